@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -31,12 +30,9 @@ func (a *Admin) GetHistory(_ context.Context, in *weirv1.GetHistoryRequest) (*we
 }
 
 func (a *Admin) history(in *weirv1.GetHistoryRequest) (*weirv1.GetHistoryResponse, *limiter.Error) {
-	limit := int(in.GetLimit())
-	switch {
-	case limit == 0:
-		limit = defaultPage
-	case limit > maxPage:
-		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "limit", Message: fmt.Sprintf("%d is too many: ask for at most %d changes at a time, and go on from next", limit, maxPage)}
+	limit, bad := pageSize(uint64(in.GetLimit()))
+	if bad != nil {
+		return nil, bad
 	}
 	st := a.cfg.Policies.State()
 	out := &weirv1.GetHistoryResponse{}

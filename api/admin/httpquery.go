@@ -37,16 +37,24 @@ func listingOf(r *http.Request, numbers, texts []string) (l listing, bad *limite
 	if l.numbers, l.texts, bad = queryOf(r, append(numbers, "limit"), append(texts, "cursor")); bad != nil {
 		return l, bad
 	}
-	limit := cmp.Or(l.numbers["limit"], defaultPage)
-	if limit > maxPage {
-		return l, &limiter.Error{Code: limiter.InvalidArgument, Field: "limit", Message: fmt.Sprintf("%d is too many: ask for at most %d at a time, and go on from next_cursor", limit, maxPage)}
+	limit, bad := pageSize(l.numbers["limit"])
+	if bad != nil {
+		return l, bad
 	}
 	after, err := base64.RawURLEncoding.DecodeString(l.texts["cursor"])
 	if err != nil {
 		return l, errCursor
 	}
-	l.limit, l.after = int(limit), string(after)
+	l.limit, l.after = limit, string(after)
 	return l, nil
+}
+
+// pageSize returns how many items a page has if a request asks for so many; 0 = the default.
+func pageSize(asked uint64) (int, *limiter.Error) {
+	if asked > maxPage {
+		return 0, &limiter.Error{Code: limiter.InvalidArgument, Field: "limit", Message: fmt.Sprintf("%d is too many: ask for at most %d at a time, then for the next page", asked, maxPage)}
+	}
+	return cmp.Or(int(asked), defaultPage), nil
 }
 
 var errCursor = &limiter.Error{Code: limiter.InvalidArgument, Field: "cursor", Message: "is not a cursor: send the one that came with the previous page"}

@@ -147,9 +147,9 @@ func (a *Admin) one(record any) (*weirv1.GetRecordsResponse, *limiter.Error) {
 
 // page returns the first records of a sequence, as many as are asked for and fit into an answer.
 func (a *Admin) page(in *weirv1.GetRecordsRequest, all iter.Seq2[records.Position, any]) (*weirv1.GetRecordsResponse, *limiter.Error) {
-	limit := cmp.Or(int(in.GetLimit()), defaultPage)
-	if limit > maxPage {
-		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "limit", Message: fmt.Sprintf("%d is too many: ask for at most %d records at a time, and go on from next", limit, maxPage)}
+	limit, bad := pageSize(uint64(in.GetLimit()))
+	if bad != nil {
+		return nil, bad
 	}
 	out := &weirv1.GetRecordsResponse{PolicyVersion: uint64(a.cfg.Snapshot().Version)}
 	last, size := records.Position{}, 0
