@@ -105,6 +105,9 @@ func TestAnswersNobodyReads(t *testing.T) {
 		}
 		return nil
 	})
+	if d.Budget.Used() == 0 {
+		t.Error("the memory came within the budget only after the clients were disconnected")
+	}
 	if _, err := d.Client.Check(t.Context(), apitest.Request("many", "client", "a")); err != nil {
 		t.Errorf("a check of another client: %v", err)
 	}
