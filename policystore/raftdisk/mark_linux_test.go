@@ -9,6 +9,9 @@ import (
 
 // A backup is taken at index 5, and the log goes on to 9.
 func TestMark(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("the backups are made as an operator makes them: put sh and coreutils on the PATH")
+	}
 	for _, s := range []struct {
 		command  string
 		last     uint64 // of the log afterwards
