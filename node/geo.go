@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	geoTopic   = "geo" // asks for the geographic databases of a node
-	geoTimeout = 2 * time.Second
+	geoTopic   = "geo"                  // asks for the geographic databases of a node
+	geoTimeout = 250 * time.Millisecond // a warning must not hold up a rollback while a member is away
 )
 
 func (n *Node) answerGeo(context.Context, []byte) ([]byte, error) {
