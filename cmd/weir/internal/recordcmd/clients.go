@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
