@@ -48,9 +48,10 @@ func (s *Store) openGroup() (opened *group, fresh bool, err error) {
 	g := &group{streams: raftnet.NewStreams(cfg.Layer)}
 	logger := newRaftLog(cfg.Log)
 	directory := &raftnet.Addresses{Newest: cfg.Address}
-	g.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	network := raft.NetworkTransportConfig{
 		Stream: g.streams, MaxPool: 3, Timeout: transportTimeout, Logger: logger, ServerAddressProvider: directory.Provider(),
-	})
+	}
+	g.transport = raft.NewNetworkTransportWithConfig(&network)
 	defer func() {
 		if err != nil {
 			if g.voting != nil {
@@ -71,7 +72,7 @@ func (s *Store) openGroup() (opened *group, fresh bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	g.voting = raftnet.NewVoting(g.transport, trust, func() []raft.ServerID { return directory.OtherVoters(cfg.NodeID) })
+	g.voting = raftnet.NewVoting(g.transport, raftnet.NewAppends(network), trust, func() []raft.ServerID { return directory.OtherVoters(cfg.NodeID) })
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(cfg.NodeID)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = heartbeat, heartbeat

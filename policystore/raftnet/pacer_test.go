@@ -9,16 +9,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
 // pipes is a layer of connections in memory. It dials one other layer.
 type pipes struct {
-	in     chan net.Conn
-	closed chan struct{}
-	to     *pipes
-	from   time.Time    // before which dials fail
-	writes atomic.Int64 // to dialled connections
+	in      chan net.Conn
+	closed  chan struct{}
+	to      *pipes
+	streams *Streams     // around this layer
+	from    time.Time    // before which dials fail
+	writes  atomic.Int64 // to dialled connections
 }
 
 func newPipes() *pipes { return &pipes{in: make(chan net.Conn), closed: make(chan struct{})} }
@@ -40,8 +42,12 @@ func (p *pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 		return nil, errors.New("the link is cut")
 	}
 	here, there := net.Pipe()
-	p.to.in <- there
-	return counting{here, &p.writes}, nil
+	select {
+	case p.to.in <- there:
+		return counting{here, &p.writes}, nil
+	case <-p.to.closed:
+		return nil, net.ErrClosed
+	}
 }
 
 type counting struct {
@@ -56,9 +62,12 @@ func (c counting) Write(b []byte) (int, error) {
 
 func startPaced(t *testing.T, id raft.ServerID, layer *pipes) *raft.Raft {
 	var known Addresses
-	voting := NewVoting(raft.NewNetworkTransport(NewStreams(layer), 1, time.Second, io.Discard), func() Trust { return Complete }, nil)
+	layer.streams = NewStreams(layer)
+	network := raft.NetworkTransportConfig{Stream: layer.streams, MaxPool: 1, Timeout: time.Second, Logger: hclog.NewNullLogger()}
+	voting := NewVoting(raft.NewNetworkTransportWithConfig(&network), NewAppends(network), func() Trust { return Complete }, nil)
 	cfg, store := raft.DefaultConfig(), raft.NewInmemStore()
 	cfg.LocalID, cfg.LogOutput, cfg.CommitTimeout = id, io.Discard, time.Millisecond
+	cfg.ShutdownOnRemove = false
 	pacer := NewPacer(voting, known.Raft.Load)
 	r, err := raft.NewRaft(cfg, &raft.MockFSM{}, pacer.Watch(store), store, raft.NewInmemSnapshotStore(), pacer)
 	if err != nil {
@@ -78,6 +87,7 @@ func startPaced(t *testing.T, id raft.ServerID, layer *pipes) *raft.Raft {
 func startPair(t *testing.T, cut time.Duration) (leader, follower *raft.Raft, link *pipes) {
 	link = newPipes()
 	link.to, link.from = newPipes(), time.Now().Add(cut)
+	link.to.to = link
 	follower, leader = startPaced(t, "b", link.to), startPaced(t, "a", link)
 	servers := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b", Suffrage: raft.Nonvoter}}
 	if err := leader.BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
@@ -121,6 +131,27 @@ func TestIdleLeaderIsQuietAndCommitsAreQuick(t *testing.T) {
 		}
 		if got := link.writes.Load(); got > 300 {
 			t.Errorf("%d requests in 11 s, want at most 300 with heartbeats", got)
+		}
+	})
+}
+
+func TestFormerLeaderClosesItsConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, follower, link := startPair(t, 0)
+		if err := errors.Join(leader.AddVoter("b", "b", 0, 0).Error(), leader.DemoteVoter("a", 0, 0).Error()); err != nil {
+			t.Fatal(err)
+		}
+		<-follower.LeaderCh()
+		time.Sleep(time.Second)
+		link.streams.mu.Lock()
+		defer link.streams.mu.Unlock()
+		for c := range link.streams.conns {
+			if _, dialled := c.Conn.(counting); dialled {
+				t.Error("a connection that the former leader dialled is open")
+			}
+		}
+		if len(link.streams.conns) == 0 {
+			t.Error("the connections of the new leader are closed")
 		}
 	})
 }

@@ -21,11 +21,12 @@ import (
 // that in their requests for pre-votes.
 type Voting struct {
 	*raft.NetworkTransport
-	trust  func() Trust
-	others func() []raft.ServerID
-	out    chan raft.RPC
-	stop   chan struct{}
-	wg     sync.WaitGroup
+	appends *raft.NetworkTransport
+	trust   func() Trust
+	others  func() []raft.ServerID
+	out     chan raft.RPC
+	stop    chan struct{}
+	wg      sync.WaitGroup
 
 	mu   sync.Mutex
 	ends map[raft.ServerID]logEnd // guarded by mu; as each voter told it last
@@ -51,9 +52,9 @@ func (e logEnd) before(o logEnd) bool {
 var errNoVote = errors.New("this node asks for no vote: its log was emptied or restored and has not caught up")
 
 // NewVoting returns a transport that votes as far as trust allows. others returns the voters but for
-// this node. End ends the transport.
-func NewVoting(t *raft.NetworkTransport, trust func() Trust, others func() []raft.ServerID) *Voting {
-	v := &Voting{NetworkTransport: t, trust: trust, others: others, out: make(chan raft.RPC), stop: make(chan struct{}), ends: map[raft.ServerID]logEnd{}}
+// this node. appends is from [NewAppends]. End ends the transport.
+func NewVoting(t, appends *raft.NetworkTransport, trust func() Trust, others func() []raft.ServerID) *Voting {
+	v := &Voting{NetworkTransport: t, appends: appends, trust: trust, others: others, out: make(chan raft.RPC), stop: make(chan struct{}), ends: map[raft.ServerID]logEnd{}}
 	v.wg.Go(v.pass)
 	return v
 }
@@ -78,6 +79,7 @@ func (v *Voting) supports(candidate logEnd) bool {
 func (v *Voting) End() {
 	close(v.stop)
 	v.wg.Wait()
+	_ = v.appends.Close() // always nil
 }
 
 // Consumer returns what other servers ask raft.
@@ -87,6 +89,9 @@ func (v *Voting) pass() {
 	for {
 		select {
 		case rpc := <-v.NetworkTransport.Consumer():
+			if _, follows := rpc.Command.(*raft.AppendEntriesRequest); follows {
+				v.appends.CloseStreams() // idle ones, from the time when this node led
+			}
 			if v.refuse(rpc) {
 				continue
 			}
@@ -123,6 +128,11 @@ func (v *Voting) refuse(rpc raft.RPC) bool {
 		}
 	}
 	return false
+}
+
+// AppendEntries sends entries or a heartbeat to a follower.
+func (v *Voting) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return v.appends.AppendEntries(id, target, args, resp)
 }
 
 // RequestVote asks another server for its vote.
