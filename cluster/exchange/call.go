@@ -19,7 +19,7 @@ type Call struct {
 	Receipts []bucket.Receipt // one for each charge, or nil
 	Epoch    ring.Epoch       // of the newest table by which an item was routed
 	Hop      time.Duration    // how long the caller waits
-	Until    time.Duration    // when the caller stops waiting
+	Until    time.Duration    // until when the items may be applied; later than Hop if they outlast their caller
 
 	// Statuses has one for each charge. Those of an item are set if it was decided.
 	Statuses []bucket.Status

@@ -8,6 +8,10 @@ import (
 	"github.com/weir-io/weir/cluster/wire"
 )
 
+// UndoTime is how long a cancel or a refund may take to arrive. Its link is likely to be a bad one, and TCP
+// needs 1.4 s for a packet that it loses three times.
+const UndoTime = 3 * time.Second
+
 // cancel queues a cancel for each take of a call that was sent and has no answer. Cancels that find
 // no room are lost, which admits too little and never too much.
 func (o *Outbox) cancel(of *Call, now time.Duration) {
@@ -29,7 +33,8 @@ func (o *Outbox) cancel(of *Call, now time.Duration) {
 	}
 	if len(c.Items) > 0 && room(c) <= o.free {
 		c.cancels = c.Items[0].Cancels.Frame
-		c.Ready(now, rememberTime)
+		c.Ready(now, of.Hop)
+		c.Until = now + UndoTime
 		o.enqueue(c)
 	}
 }

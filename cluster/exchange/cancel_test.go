@@ -105,3 +105,18 @@ func TestCancelOfNoEarlierItemIsMalformed(t *testing.T) {
 		}
 	}
 }
+
+func TestCancelOutlastsItsCallerAndHoldsNoFrameBack(t *testing.T) {
+	o, take := abandoned(t)
+	if cancel := nextFrame(t, o, time.Millisecond); cancel.Items[0].Hop != UndoTime {
+		t.Errorf("the cancel may take %v, want %v", cancel.Items[0].Hop, UndoTime)
+	}
+	c := new(Call)
+	c.Add(wire.Ask{Kind: wire.Peek}, 0)
+	c.Charge(take.Charges[0], 0)
+	c.Ready(2*time.Millisecond, time.Millisecond)
+	o.Put(c)
+	if f := nextFrame(t, o, 2*time.Millisecond); f.Done >= take.Number {
+		t.Errorf("frames up to %d are done while the cancel of frame %d has no answer", f.Done, take.Number)
+	}
+}

@@ -13,8 +13,8 @@ import (
 // Bounds of what a receiver remembers of the frames of one sender.
 const (
 	maxRemembered = 64
-	maxAnswers    = 4 << 20     // bytes of answers
-	rememberTime  = time.Second // after the time of the frame is over
+	maxAnswers    = 4 << 20  // bytes of answers
+	rememberTime  = UndoTime // after the time of the frame is over
 )
 
 // An Inbox is what this node remembers of the frames of one sender's process: the answers to

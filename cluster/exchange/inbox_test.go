@@ -43,13 +43,13 @@ func TestInboxRemembersAnswers(t *testing.T) {
 }
 
 func TestInboxForgetsAnswers(t *testing.T) {
-	t.Run("a second after the frame's time", func(t *testing.T) {
+	t.Run("UndoTime after the frame's time", func(t *testing.T) {
 		var b Inbox
 		b.Begin(frame(1, 0), 0, nil)
-		if _, fate, _ := b.Begin(frame(1, 0), 2*time.Second-1, nil); fate != Known {
+		if _, fate, _ := b.Begin(frame(1, 0), time.Second+UndoTime-1, nil); fate != Known {
 			t.Errorf("before: fate %d, want Known", fate)
 		}
-		if _, fate, _ := b.Begin(frame(1, 0), 2*time.Second, nil); fate != Stale {
+		if _, fate, _ := b.Begin(frame(1, 0), time.Second+UndoTime, nil); fate != Stale {
 			t.Errorf("then: fate %d, want Stale", fate)
 		}
 	})

@@ -61,6 +61,7 @@ type flight struct {
 	refs   []ref         // by place in the frame
 	left   int           // items without an answer
 	until  time.Duration // callers wait for an answer until then, and Grace longer at most
+	holds  time.Duration // the next frame waits for the answer until then
 	bytes  []byte        // the frame as it was sent, to be sent again on another stream
 	resent bool
 	oldest wire.Number // the receiver must remember frames from this one on: itself, or one that it cancels items of
@@ -182,8 +183,8 @@ func (o *Outbox) Next(now time.Duration) (frame []byte, items int, wait time.Dur
 	switch {
 	case len(o.queue) == 0:
 		return nil, 0, 0
-	case o.busy != nil && now < o.busy.until:
-		return nil, 0, o.busy.until - now
+	case o.busy != nil && now < o.busy.holds:
+		return nil, 0, o.busy.holds - now
 	case len(o.flights) >= MaxFlights:
 		return nil, 0, time.Millisecond
 	}
@@ -202,7 +203,7 @@ func (o *Outbox) Next(now time.Duration) (frame []byte, items int, wait time.Dur
 	o.flights, o.busy = append(o.flights, f), f
 	h.Number, h.Done = f.number, o.done()
 	f.bytes = o.enc.Append(slices.Grow(f.bytes[:0], o.enc.Size()), &h)
-	return f.bytes, len(f.refs), max(f.until-now, time.Millisecond)
+	return f.bytes, len(f.refs), max(f.holds-now, time.Millisecond)
 }
 
 // newFlight returns an empty flight, if it can in the memory of one that has ended. The bytes of
@@ -222,6 +223,7 @@ func (o *Outbox) newFlight() *flight {
 func (o *Outbox) pack(f *flight, h *wire.Header, now time.Duration, q *queued) bool {
 	c := q.call
 	h.Epoch, f.until = max(h.Epoch, c.Epoch), max(f.until, c.Until)
+	f.holds = max(f.holds, min(c.Until, now+c.Hop))
 	if c.cancels != 0 {
 		f.oldest = min(f.oldest, c.cancels)
 	}

@@ -79,11 +79,7 @@ func (b *Batch) gather() {
 		}
 	}
 	for _, c := range b.calls.open {
-		c.Patience = b.m.Since + hop
-		c.Ready(b.m.Since, hop)
-		if c.Goes {
-			c.Until = b.m.Since + b.cfg.Hop
-		}
+		c.start(b.m.Since, hop)
 	}
 }
 

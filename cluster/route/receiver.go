@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/ring"
 )
@@ -64,8 +65,8 @@ func (r *Receiver) Decide(m *Moment, memory []byte) {
 		r.decide(m, place)
 	}
 	for _, c := range r.calls.open {
-		c.Patience, c.Epoch = m.Since+c.Hop, max(r.epoch, f.Epoch)
-		c.Ready(m.Since, c.Hop)
+		c.Epoch = max(r.epoch, f.Epoch)
+		c.start(m.Since, c.Hop)
 	}
 }
 
@@ -141,11 +142,12 @@ func (r *Receiver) elsewhere(m *Moment, place uint32, charges []bucket.Charge) {
 		return
 	}
 	to := v.peerAt(v.ownerOf(other))
-	if !r.mayWait || to == nil || !to.Reachable() {
+	undoes := it.Cancels != wire.Ref{} // no caller waits for it, so it may try a slow owner
+	if !r.mayWait || to == nil || !undoes && !to.Reachable() {
 		r.outcome(place, wire.NoRight)
 		return
 	}
-	c := r.calls.to(to, false)
+	c := r.calls.to(to, undoes)
 	c.Hop = max(c.Hop, min(it.Hop, r.cfg.Hop)/2)
 	c.Add(wire.Ask{Kind: it.Kind}, int32(place))
 	for i := it.First; i < it.End; i++ {
@@ -157,8 +159,16 @@ func (r *Receiver) elsewhere(m *Moment, place uint32, charges []bucket.Charge) {
 func (r *Receiver) passBack() {
 	for _, c := range r.calls.open {
 		for i := range c.Items {
-			switch it := &c.Items[i]; it.Outcome {
+			it := &c.Items[i]
+			if c.End == Left {
+				r.outcome(uint32(it.Part), wire.Silent)
+				continue
+			}
+			switch it.Outcome {
 			case wire.Decided:
+				if it.Kind == wire.Take && it.Allowed && r.undo(uint32(it.Part), c.Statuses[it.First:it.End]) {
+					break
+				}
 				a := wire.Answer{Outcome: wire.Decided, Allowed: it.Allowed, Released: it.Released}
 				if it.Kind.HasStatuses() {
 					a.Statuses = c.Statuses[it.First:it.End]
@@ -179,6 +189,22 @@ func (r *Receiver) passBack() {
 		}
 	}
 	r.calls.end()
+}
+
+// undo reports whether a take was cancelled while its owner decided it. If so, the item becomes the refund
+// of what the statuses say was taken.
+func (r *Receiver) undo(place uint32, statuses []bucket.Status) bool {
+	f := r.frame
+	it := &f.Items[place]
+	if it.Kind != wire.Cancel {
+		return false
+	}
+	kind := wire.Undo(statuses, f.Receipts[it.First:it.End])
+	if kind == wire.Refund || kind == wire.Withdraw {
+		it.Kind, it.Cancels, it.Hop = kind, wire.Ref{Frame: f.Number, Place: place}, it.Hop+exchange.UndoTime
+	}
+	r.open = append(r.open, place)
+	return true
 }
 
 func (r *Receiver) outcome(place uint32, o wire.Outcome) {

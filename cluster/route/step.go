@@ -81,6 +81,15 @@ type Call struct {
 	End      End
 }
 
+// start ends the filling in: the caller waits for hop from now on.
+func (c *Call) start(now, hop time.Duration) {
+	c.Patience = now + hop
+	c.Ready(now, hop)
+	if c.Goes {
+		c.Until = now + max(hop, exchange.UndoTime)
+	}
+}
+
 // Score returns what a call that was not left tells the peer's circuit breaker: how many items were
 // answered, and how many were not in time. A caller that has gone, or that gave the peer less than a
 // quarter of the configured hop, says nothing against it.
@@ -105,7 +114,7 @@ type calls struct {
 // to returns the newest call to a peer that has room for another item.
 func (cs *calls) to(peer Peer, goes bool) *Call {
 	for _, c := range slices.Backward(cs.open) { // as many as there are peers, mostly
-		if c.To == peer && len(c.Charges) < wire.MaxCharges {
+		if c.To == peer && c.Goes == goes && len(c.Charges) < wire.MaxCharges {
 			return c
 		}
 	}
