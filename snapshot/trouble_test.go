@@ -252,7 +252,7 @@ func TestCloseWritesLongLogs(t *testing.T) {
 func TestPause(t *testing.T) {
 	for _, s := range []struct{ interval, took, want time.Duration }{
 		{time.Second, 10 * time.Millisecond, 990 * time.Millisecond},
-		{time.Second, 200 * time.Millisecond, 3 * time.Second},
+		{time.Second, 100 * time.Millisecond, 3100 * time.Millisecond},
 		{time.Second, 5 * time.Second, 10 * time.Second},
 		{time.Minute, time.Second, 59 * time.Second},
 	} {
