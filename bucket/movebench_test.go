@@ -10,21 +10,22 @@ import (
 
 // BenchmarkCapture takes with capture on, which is read now and then as a replica does.
 func BenchmarkCapture(b *testing.B) {
-	b.Run("warm", func(b *testing.B) {
-		s, r := newStore(), rule(1, oneOfEach[0], 1, bucket.FailLocal)
-		row := key(1).Partition()
-		s.Capture(row, 0, true)
-		charges, status := []bucket.Charge{{Hash: key(1), Rule: r, Hits: 1}}, make([]bucket.Status, 1)
-		var now int64
-		i := 0
-		b.ReportAllocs()
-		for b.Loop() {
-			if i++; i%perReading == 1 {
-				now = time.Now().UnixNano()
+	for _, on := range []bool{false, true} {
+		b.Run(fmt.Sprint("warm/capture=", on), func(b *testing.B) {
+			s, r := newStore(), rule(1, oneOfEach[0], 1, bucket.FailLocal)
+			s.Capture(key(1).Partition(), 0, on)
+			charges, status := []bucket.Charge{{Hash: key(1), Rule: r, Hits: 1}}, make([]bucket.Status, 1)
+			var now int64
+			i := 0
+			b.ReportAllocs()
+			for b.Loop() {
+				if i++; i%perReading == 1 {
+					now = time.Now().UnixNano()
+				}
+				s.Take(now, charges, status)
 			}
-			s.Take(now, charges, status)
-		}
-	})
+		})
+	}
 	b.Run("million keys", func(b *testing.B) {
 		s, r := million(b, oneOfEach[0])
 		for p := range bucket.Partitions {

@@ -31,8 +31,8 @@ func binary(b *testing.B) string {
 
 func median(of []float64) float64 { return slices.Sorted(slices.Values(of))[len(of)/2] }
 
-// BenchmarkProtocol runs `weir bench` in pairs, with replication and leases and without. It reports medians of
-// the checks that the asked node decides itself.
+// BenchmarkProtocol runs `weir bench` in pairs, with replication and leases and without. It reports medians: with
+// 10,000 keys of the checks that the asked node decides itself, with a million of all checks.
 func BenchmarkProtocol(b *testing.B) {
 	weir := binary(b)
 	for _, nodes := range []string{"1", "3"} {

@@ -33,7 +33,7 @@ type benchCmd struct {
 func (benchCmd) Help() string {
 	return `Measures checks beside empty calls (gRPC health checks) of the same servers over the same connections, in turns, so that the ratio holds on any machine. Without --rate it is a closed loop and shows throughput; with --rate, calls are due at fixed times and latency counts from then, so that a stall is not hidden.
 
-Without --addr a node is started in this process, with a limit that is never reached in domain "bench". With --nodes 3 it is a cluster of three, of which one is asked: first for keys of its own, then for keys of the others, which it forwards.
+Without --addr a node is started in this process, with a burst of 300 million hits a key in domain "bench". With --nodes 3 it is a cluster of three, of which one is asked: first for keys of its own, then for keys of the others, which it forwards. More than 100,000 keys are not told apart.
 
 Examples:
 
@@ -43,17 +43,21 @@ Examples:
   weir bench --addr 10.0.0.1:7070,10.0.0.2:7070 --domain shop-api --key-attribute client --rate 2000`
 }
 
-// benchPolicies is what the node in this process limits by.
+// benchPolicies is what the node in this process limits by. A hit counts for a second, so buckets stay in
+// memory and are replicated.
 const benchPolicies = `domain: bench
 policies:
   - name: per-key
     key: [key]
     limits:
-      - {name: pace, algorithm: token_bucket, rate: 1_000_000_000/s}
+      - {name: pace, algorithm: token_bucket, rate: 1/s, burst: 300_000_000}
 `
 
 // maxNodes is how many nodes are started in this process, at most.
 const maxNodes = 9
+
+// maxLookedUp is for how many keys the owner is looked up at most. Each takes a call.
+const maxLookedUp = 100_000
 
 // probeTimeout is how long a node of --addr may take to answer before it is left out.
 const probeTimeout = 5 * time.Second
@@ -86,7 +90,7 @@ func (c *benchCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 			return fmt.Errorf("bench: %w", err)
 		}
 		addrs = []string{asked.Addresses().GRPC}
-		if c.Nodes > 1 {
+		if c.Nodes > 1 && c.Keys <= maxLookedUp {
 			own, others, err := ownedBy(ctx, asked, &cfg, all)
 			if err != nil {
 				return fmt.Errorf("bench: %w", err)

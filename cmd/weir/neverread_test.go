@@ -180,15 +180,13 @@ func BenchmarkFlood(b *testing.B) {
 func latencies(b *testing.B, c weirv1.LimiterClient, r *weirv1.CheckRequest, d time.Duration) []time.Duration {
 	b.Helper()
 	var all []time.Duration
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
 	failed := 0
-	for end := time.Now().Add(d); time.Now().Before(end); {
-		due := <-tick.C
+	for turn, end := time.Now(), time.Now().Add(d); turn.Before(end); turn = turn.Add(5 * time.Millisecond) {
+		time.Sleep(time.Until(turn)) // a ticker would drop the turns that a slow answer overruns
 		if _, err := c.Check(b.Context(), r); err != nil {
 			failed++
 		}
-		all = append(all, time.Since(due))
+		all = append(all, time.Since(turn))
 	}
 	if failed > 0 {
 		b.Errorf("%d of %d checks failed", failed, len(all))

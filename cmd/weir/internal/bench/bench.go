@@ -39,6 +39,9 @@ func (c *Config) Validate() error {
 			c.Concurrency = 8
 		}
 	}
+	if c.Keys > maxKeys {
+		return console.Usage("--keys: %d are too many: the checks of at most %d are kept in memory", c.Keys, maxKeys)
+	}
 	if c.Concurrency < 1 || c.Duration <= 0 || c.Keys < 1 || c.Rate < 0 {
 		return console.Usage("--concurrency, --duration and --keys must be positive, --rate 0 or more")
 	}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -26,8 +27,10 @@ const (
 	callTimeout  = 10 * time.Second
 	// readEvery is one answer in how many is decoded, to know what was measured.
 	readEvery = 64
-	// encoded is how many different messages are made in advance, at most.
-	encoded = 20_000
+	// maxKeys bounds the memory of the messages, at some 70 bytes a key.
+	maxKeys = 10_000_000
+	// leastChecks is how many checks are encoded in advance at least, so that few keys come in many orders.
+	leastChecks = 20_000
 )
 
 // rawCodec passes messages that are encoded already, and leaves answers encoded: the
@@ -68,14 +71,18 @@ func (c *Config) Attributes(key int) []*weirv1.Attribute {
 	return []*weirv1.Attribute{{Key: c.Attribute, Value: "key-" + strconv.Itoa(key)}}
 }
 
-// encode makes the requests, one message each, with keys at random.
+// encode makes the messages in advance. They name every key, in random order.
 func (c *Config) encode(keys []int) [][]byte {
 	rng := rand.New(rand.NewPCG(1, 2))
-	messages := make([][]byte, max(1, min(encoded, 4_000_000/c.Batch/64, 4*len(keys))))
+	messages := make([][]byte, (max(leastChecks, len(keys))+c.Batch-1)/c.Batch)
+	var order []int // places of the keys that are yet to come in this pass
 	for i := range messages {
 		requests := make([]*weirv1.CheckRequest, c.Batch)
 		for k := range requests {
-			requests[k] = &weirv1.CheckRequest{Domain: c.Domain, Attributes: c.Attributes(keys[rng.IntN(len(keys))])}
+			if len(order) == 0 {
+				order = rng.Perm(len(keys))
+			}
+			requests[k], order = &weirv1.CheckRequest{Domain: c.Domain, Attributes: c.Attributes(keys[order[0]])}, order[1:]
 		}
 		var m proto.Message = requests[0]
 		switch c.Mode {
@@ -100,10 +107,10 @@ type caller struct {
 }
 
 // A dialler makes a caller on a connection.
-type dialler func(ctx context.Context, conn *grpc.ClientConn, worker int, m *measured) (caller, error)
+type dialler func(ctx context.Context, conn *grpc.ClientConn, m *measured) (caller, error)
 
 // emptyCall makes a caller of empty calls.
-func emptyCall(ctx context.Context, conn *grpc.ClientConn, _ int, _ *measured) (caller, error) {
+func emptyCall(ctx context.Context, conn *grpc.ClientConn, _ *measured) (caller, error) {
 	var answer []byte
 	return caller{close: func() {}, call: func() error {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -114,13 +121,10 @@ func emptyCall(ctx context.Context, conn *grpc.ClientConn, _ int, _ *measured) (
 
 // check returns a dialler of callers that check.
 func (c *Config) check(messages [][]byte) dialler {
-	return func(ctx context.Context, conn *grpc.ClientConn, worker int, m *measured) (caller, error) {
+	var sent atomic.Uint64 // by all workers in all turns
+	message := func() []byte { return messages[sent.Add(1)%uint64(len(messages))] }
+	return func(ctx context.Context, conn *grpc.ClientConn, m *measured) (caller, error) {
 		var answer []byte
-		next := worker * len(messages) / c.Concurrency
-		message := func() []byte {
-			next = (next + 1) % len(messages)
-			return messages[next]
-		}
 		if c.Mode != "stream" {
 			method := checkMethod
 			if c.Mode == "batch" {
@@ -279,7 +283,7 @@ const ringsLate = 1500 * time.Microsecond
 // work makes one worker's calls. With a rate, each is due at its time: the worker's share
 // of a schedule that all workers keep together.
 func (c *Config) work(ctx context.Context, conn *grpc.ClientConn, worker int, began time.Time, d time.Duration, m *measured, open dialler) error {
-	caller, err := open(ctx, conn, worker, m)
+	caller, err := open(ctx, conn, m)
 	if err != nil {
 		return err
 	}
