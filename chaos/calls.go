@@ -53,7 +53,8 @@ func (r *run) answers(calls []load.Call) {
 
 	during := where(calls, func(c *load.Call) bool { return c.Due >= from+int64(second) && c.Due < till })
 	v[DegradedDuring] = float64(len(where(during, degraded)))
-	v[P99Before] = latency(where(calls, func(c *load.Call) bool { return c.Due >= r.began && c.Done < from }))
+	before := where(calls, func(c *load.Call) bool { return c.Due >= r.began && c.Done < from })
+	v[P99Before], v[AvailabilityBefore] = latency(before), 100-percent(len(where(before, unanswered)), len(before))
 	byHome := map[int][]load.Call{}
 	for _, c := range during {
 		byHome[c.Home] = append(byHome[c.Home], c)

@@ -8,11 +8,12 @@ import (
 	"github.com/weir-io/weir/chaos/report"
 )
 
-// Admissions of a struck owner may be lost from lostBefore the fault, the most that its replica lags, until
-// lostAfter it: a second in which it still decides, and the time that a driver takes to make the fault.
+// A struck owner may lose the admissions that its replica lacks: those of the lag that the gauges showed
+// before the fault, and of one flushTime, by which the lag grows between two readings. It may lose more until
+// lostAfter the fault: a second in which it still decides, and the time that a driver takes to make the fault.
 const (
-	lostBefore = time.Second
-	lostAfter  = 1500 * time.Millisecond
+	flushTime = 50 * time.Millisecond
+	lostAfter = 1500 * time.Millisecond
 )
 
 // A window is the admissions that certainly fell into one fixed window of one key.
@@ -55,6 +56,7 @@ func windowsOf(events []oracle.Event, skew time.Duration) (windows []window) {
 // fault began, those that lie within it, and the rest.
 func (r *run) ceilings(windows []window) {
 	from, till := r.fault()
+	copied := from - int64(r.values[Lag]*float64(time.Millisecond)) - int64(flushTime)
 	demoted := from + int64(lostAfter+r.s.Outlasts)
 	offered, room := 0, 0
 	for _, w := range windows {
@@ -70,7 +72,7 @@ func (r *run) ceilings(windows []window) {
 		case w.end <= from:
 			continue
 		case w.start < demoted:
-			f, hits = first, hits-w.lost(from, demoted, r.fates[w.key])
+			f, hits = first, hits-w.lost(copied, demoted, r.fates[w.key])
 		case w.end <= till:
 			f = during
 		}
@@ -80,9 +82,9 @@ func (r *run) ceilings(windows []window) {
 }
 
 // lost returns how many admissions of its owner a fault may have taken from a window.
-func (w *window) lost(fault, demoted int64, f fate) int {
+func (w *window) lost(copied, demoted int64, f fate) int {
 	return len(where(w.admitted, func(e *oracle.Event) bool {
-		return !e.Degraded && e.Send < demoted && (f == cold || f == orphaned && e.Recv > fault-int64(lostBefore))
+		return !e.Degraded && e.Send < demoted && (f == cold || f == orphaned && e.Recv > copied)
 	}))
 }
 

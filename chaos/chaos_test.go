@@ -109,6 +109,7 @@ func TestCeilings(t *testing.T) {
 	for f, first := range map[fate]float64{spared: 1.7, orphaned: 1.3, cold: 0.7} {
 		r := cutRun()
 		r.fates = map[key]fate{{stream: balancedStream.Name}: f}
+		r.values[Lag] = 500
 		r.ceilings(windows)
 		expect(t, r.values, values{BalancedFirst: first, BalancedDuring: 1.5, BalancedAfter: 1.2})
 	}

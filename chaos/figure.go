@@ -21,37 +21,44 @@ var (
 // Figures of the oracle. False denials are of answers that are not degraded, and of keys that did not
 // start cold, unless the name says otherwise.
 var (
-	Accuracy          = report.Figure{Name: "right answers", Unit: "%", Least: true}
-	AccuracyFull      = report.Figure{Name: "right answers among those not degraded", Unit: "%", Least: true}
-	AccuracyDegraded  = report.Figure{Name: "right answers among those degraded", Unit: "%", Least: true}
-	FalseDenials      = report.Figure{Name: "false denials", Unit: "%"}
-	FalseDenialsSure  = report.Figure{Name: "false denials at most, with 95 % confidence", Unit: "%"}
-	FalseDenialsAfter = report.Figure{Name: "false denials from 5 s after the repair", Unit: "%"}
-	FalseDenialsReal  = report.Figure{Name: "false denials by the clients' time", Unit: "%"}
-	ColdDenials       = report.Figure{Name: "false denials of keys that started cold"}
-	Excess            = report.Figure{Name: "hits admitted too much"}
-	OverAdmitted      = report.Figure{Name: "admitted too much", Unit: "%"}
-	IdleExcess        = report.Figure{Name: "hits admitted too much to idle keys"}
-	Shortfall         = report.Figure{Name: "hits admitted too little"}
+	Accuracy             = report.Figure{Name: "right answers", Unit: "%", Least: true}
+	AccuracyBefore       = report.Figure{Name: "right answers before the fault", Unit: "%", Least: true}
+	AccuracyFull         = report.Figure{Name: "right answers among those not degraded", Unit: "%", Least: true}
+	AccuracyDegraded     = report.Figure{Name: "right answers among those degraded", Unit: "%", Least: true}
+	FalseDenials         = report.Figure{Name: "false denials", Unit: "%"}
+	FalseDenialsBefore   = report.Figure{Name: "false denials before the fault", Unit: "%"}
+	FalseDenialsAll      = report.Figure{Name: "false denials among all answers", Unit: "%"}
+	FalseDenialsDegraded = report.Figure{Name: "false denials among those degraded", Unit: "%"}
+	FalseDenialsSure     = report.Figure{Name: "false denials at most, with 95 % confidence", Unit: "%"}
+	FalseDenialsAfter    = report.Figure{Name: "false denials from 5 s after the repair", Unit: "%"}
+	FalseDenialsReal     = report.Figure{Name: "false denials by the clients' time", Unit: "%"}
+	ColdDenials          = report.Figure{Name: "false denials of keys that started cold"}
+	FalseAllowsFull      = report.Figure{Name: "false allows among those not degraded", Unit: "%"}
+	FalseAllowsDegraded  = report.Figure{Name: "false allows among those degraded", Unit: "%"}
+	Excess               = report.Figure{Name: "hits admitted too much"}
+	OverAdmitted         = report.Figure{Name: "admitted too much", Unit: "%"}
+	IdleExcess           = report.Figure{Name: "hits admitted too much to idle keys"}
+	Shortfall            = report.Figure{Name: "hits admitted too little"}
 )
 
 // Figures of the clients' calls.
 var (
-	Availability   = report.Figure{Name: "answered within 500 ms", Unit: "%", Least: true}
-	Within100      = report.Figure{Name: "answered within 100 ms", Unit: "%", Least: true}
-	Within25       = report.Figure{Name: "answered within 25 ms", Unit: "%", Least: true}
-	BadSeconds     = report.Figure{Name: "error budget spent", Unit: "s"}
-	Unanswered     = report.Figure{Name: "last unanswered call after a step", Unit: "s"}
-	Degraded       = report.Figure{Name: "degraded answers"}
-	DegradedDuring = report.Figure{Name: "degraded answers from 1 s into the fault"}
-	OnRights       = report.Figure{Name: "hits admitted by degraded answers", Least: true}
-	Recovered      = report.Figure{Name: "last degraded answer after the repair", Unit: "s"}
-	P99Before      = report.Figure{Name: "p99 before the fault", Unit: "ms"}
-	P99During      = report.Figure{Name: "p99 of the slowest client from 1 s into the fault", Unit: "ms"}
-	Slowdown       = report.Figure{Name: "p99 of other owners' keys, against before", Unit: "×"}
-	Late           = report.Figure{Name: "calls that clients sent late", Unit: "%"}
-	Interrupted    = report.Figure{Name: "requests across owners that a kill interrupted", Least: true}
-	KeptEach       = report.Figure{Name: "hits not given back, for each of them"}
+	Availability       = report.Figure{Name: "answered within 500 ms", Unit: "%", Least: true}
+	AvailabilityBefore = report.Figure{Name: "answered within 500 ms before the fault", Unit: "%", Least: true}
+	Within100          = report.Figure{Name: "answered within 100 ms", Unit: "%", Least: true}
+	Within25           = report.Figure{Name: "answered within 25 ms", Unit: "%", Least: true}
+	BadSeconds         = report.Figure{Name: "error budget spent", Unit: "s"}
+	Unanswered         = report.Figure{Name: "last unanswered call after a step", Unit: "s"}
+	Degraded           = report.Figure{Name: "degraded answers"}
+	DegradedDuring     = report.Figure{Name: "degraded answers from 1 s into the fault"}
+	OnRights           = report.Figure{Name: "hits admitted by degraded answers", Least: true}
+	Recovered          = report.Figure{Name: "last degraded answer after the repair", Unit: "s"}
+	P99Before          = report.Figure{Name: "p99 before the fault", Unit: "ms"}
+	P99During          = report.Figure{Name: "p99 of the slowest client from 1 s into the fault", Unit: "ms"}
+	Slowdown           = report.Figure{Name: "p99 of other owners' keys, against before", Unit: "×"}
+	Late               = report.Figure{Name: "calls that clients sent late", Unit: "%"}
+	Interrupted        = report.Figure{Name: "requests across owners that a kill interrupted", Least: true}
+	KeptEach           = report.Figure{Name: "hits not given back, for each of them"}
 )
 
 // Figures of the traces, of steps and of the nodes' metrics.
@@ -67,7 +74,7 @@ var (
 	Forced      = report.Figure{Name: "nodes that lost their partitions by force"}
 	Tables      = report.Figure{Name: "growth of the table's epoch during the fault"}
 	Counted     = report.Figure{Name: "all sides added up after the repair", Unit: "s"}
-	Lag         = report.Figure{Name: "greatest lag of replicas before the fault", Unit: "ms"}
+	Lag         = report.Figure{Name: "lag of replicas before the fault, p99", Unit: "ms"}
 	Processor   = report.Figure{Name: "share of all cores that nodes used before the fault", Unit: "%"}
 	Goroutines  = report.Figure{Name: "growth of goroutines", Unit: "%"}
 	Files       = report.Figure{Name: "growth of open files", Unit: "%"}
@@ -78,8 +85,10 @@ var (
 var figures = []report.Figure{
 	TwoOwners, Unexplained, FailedSteps,
 	Offered, BalancedFirst, BalancedDuring, BalancedAfter, StrictFirst, StrictLater,
-	Accuracy, AccuracyFull, AccuracyDegraded, FalseDenials, FalseDenialsSure, FalseDenialsAfter, FalseDenialsReal, ColdDenials, Excess, OverAdmitted, IdleExcess, Shortfall,
-	Availability, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
+	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
+	FalseDenials, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
+	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Shortfall,
+	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,
 }
 

@@ -59,9 +59,9 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 		return nil, err
 	}
 	r.values[Unexplained] = float64(unexplained(windowsOf(events, max(skew, firmSkew)), forced))
+	r.watched()
 	r.ceilings(windowsOf(events, skew))
 	r.answers(calls)
-	r.watched()
 	res := r.result()
 	res.Calls, res.Findings, res.Panels = len(calls), append(res.Findings, findings...), r.panels(calls, windowsOf(history, clockSkew))
 	data, err := json.Marshal(history)
@@ -154,11 +154,16 @@ func (r *run) mistakes(answered []oracle.Event, wrong func(*oracle.Event) bool) 
 	share := func(of []oracle.Event) float64 { return percent(len(where(of, wrong)), len(of)) }
 	full := where(answered, func(e *oracle.Event) bool { return !e.Degraded })
 	v := r.values
-	v[Accuracy], v[AccuracyFull] = 100-share(answered), 100-share(full)
-	if len(full) < len(answered) {
-		v[AccuracyDegraded] = 100 - share(where(answered, func(e *oracle.Event) bool { return e.Degraded }))
+	fits := func(e *oracle.Event) bool { return e.Allowed != wrong(e) } // rightly allowed, or wrongly denied
+	exceeds := func(e *oracle.Event) bool { return !fits(e) }
+	v[Accuracy], v[FalseDenialsAll] = 100-share(answered), share(where(answered, fits))
+	v[AccuracyFull], v[FalseAllowsFull] = 100-share(full), share(where(full, exceeds))
+	if rest := where(answered, func(e *oracle.Event) bool { return e.Degraded }); len(rest) > 0 {
+		v[AccuracyDegraded], v[FalseDenialsDegraded], v[FalseAllowsDegraded] = 100-share(rest), share(where(rest, fits)), share(where(rest, exceeds))
 	}
-	fitting := where(full, func(e *oracle.Event) bool { return e.Allowed != wrong(e) }) // rightly allowed, or wrongly denied
+	before := where(answered, func(e *oracle.Event) bool { return e.Recv < r.marks[0].at })
+	v[AccuracyBefore], v[FalseDenialsBefore] = 100-share(before), share(where(before, fits))
+	fitting := where(full, fits)
 	warm := where(fitting, func(e *oracle.Event) bool { return r.fates[key{e.Limit, e.Key}] != cold })
 	healed := r.repaired() + int64(healTime)
 	v[FalseDenials], v[FalseDenialsAfter] = share(warm), share(where(warm, func(e *oracle.Event) bool { return e.Send > healed }))

@@ -37,7 +37,9 @@ func (s *Scenario) needsProcesses() bool {
 const second = time.Second
 
 // always are the bounds of every scenario.
-var always = Bounds{TwoOwners: 0, Unexplained: 0, FailedSteps: 0, Availability: 99.9, Recovered: 30, Goroutines: 10, Files: 10, Memory: 576}
+var always = Bounds{
+	TwoOwners: 0, Unexplained: 0, FailedSteps: 0, AccuracyBefore: 99.99, Lag: 100, Availability: 99.9, Recovered: 30, Goroutines: 10, Files: 10, Memory: 576,
+}
 
 // scenarios are all there are. Their numbers are those of docs/reliability.md.
 var scenarios = []Scenario{
@@ -115,8 +117,8 @@ var scenarios = []Scenario{
 	{
 		Number: 14, Title: "three nodes become five, and three again", Nodes: 3, Later: 2,
 		Steps: []Step{{Do: Begin, To: Joiners}, {Do: Settle}, {Wait: 5 * second, Do: Leave, To: Joiners}, {Do: Settle}},
-		// One node at a time, a quarter and a fifth of the partitions must move each way: 90 %, and a tenth more.
-		Bounds: Bounds{OverAdmitted: 0.1, FalseDenials: 0.1, GapP99: 50, Moved: 99},
+		// Two fifths of the partitions must move each way: 80 %, and a tenth more.
+		Bounds: Bounds{OverAdmitted: 0.1, FalseDenials: 0.1, GapP99: 50, Moved: 88},
 	},
 	{
 		Number: 15, Title: "the leader's connections of raft break for 2 s, six times",

@@ -81,9 +81,14 @@ func (r *run) watched() {
 	first, last := before[0], before[len(before)-1]
 	const cpu, epoch = "process_cpu_seconds_total", "weir_table_epoch"
 	r.values[Processor] = 100 * (last.sum(cpu) - first.sum(cpu)) / time.Duration(last.at-first.at).Seconds() / float64(runtime.NumCPU())
+	var lags []float64
 	for _, l := range before[1:] { // the first look is of a cluster at rest
-		r.values.raise(Lag, 1000*l.most("weir_replica_lag_seconds"))
+		for _, n := range l.nodes {
+			lags = append(lags, 1000*n["weir_replica_lag_seconds"])
+		}
 	}
+	slices.Sort(lags)
+	r.values[Lag] = lags[len(lags)*99/100]
 	r.values[Goroutines] = 100 * (calm(r.looks, "go_goroutines")/calm(before, "go_goroutines") - 1)
 	r.values[Files] = 100 * (calm(r.looks, "process_open_fds")/calm(before, "process_open_fds") - 1)
 
