@@ -2,11 +2,12 @@ package accesslog
 
 import (
 	"cmp"
-	"container/heap"
 	"errors"
 	"io"
 	"slices"
 	"time"
+
+	"github.com/weir-io/weir/internal/minheap"
 )
 
 // A Merger gives the records of several logs in the order of their timestamps, those of
@@ -15,9 +16,9 @@ import (
 // memory at a time. A record that stands too far from its place is left out and counted.
 type Merger struct {
 	window  int
-	sources []Source // not begun; nil after the first Next
-	waiting []*part  // by the time of their first record
-	parts   parts
+	sources []Source  // not begun; nil after the first Next
+	waiting []*cursor // by the time of their first record
+	open    minheap.Heap[*cursor]
 	newest  time.Time
 	late    int
 	example Record
@@ -26,8 +27,8 @@ type Merger struct {
 // headStart is how much older than the first record of a log others in it may be.
 const headStart = time.Hour
 
-// A part is one log of several, and its next record.
-type part struct {
+// A cursor is one log of several, and its next record.
+type cursor struct {
 	Source
 	head  Record
 	place int
@@ -36,7 +37,7 @@ type part struct {
 // NewMerger returns a Merger that brings records into order that stand at most window
 // lines from their place in their own log; [Window] is the usual one.
 func NewMerger(window int, sources ...Source) *Merger {
-	return &Merger{window: window, sources: sources}
+	return &Merger{window: window, sources: sources, open: minheap.Heap[*cursor]{Less: olderHead}}
 }
 
 // Next returns the next record in order, io.EOF after the last, or the error of any
@@ -46,20 +47,20 @@ func (m *Merger) Next() (Record, error) {
 		return Record{}, err
 	}
 	for {
-		for len(m.waiting) > 0 && (len(m.parts) == 0 || !m.parts[0].head.Time.Before(m.waiting[0].head.Time.Add(-headStart))) {
-			p := m.waiting[0]
+		for len(m.waiting) > 0 && (m.open.Len() == 0 || !m.open.Min().head.Time.Before(m.waiting[0].head.Time.Add(-headStart))) {
+			c := m.waiting[0]
 			m.waiting = m.waiting[1:]
-			p.Source = newOrderer(&headed{p.head, p.Source, false}, m.window)
-			if err := m.advance(p); err != nil {
+			c.Source = newOrderer(&headed{c.head, c.Source, false}, m.window)
+			if err := m.advance(c); err != nil {
 				return Record{}, err
 			}
 		}
-		if len(m.parts) == 0 {
+		if m.open.Len() == 0 {
 			return Record{}, io.EOF
 		}
-		p := heap.Pop(&m.parts).(*part)
-		rec := p.head
-		if err := m.advance(p); err != nil {
+		c := m.open.Pop()
+		rec := c.head
+		if err := m.advance(c); err != nil {
 			return Record{}, err
 		}
 		if !rec.Time.Before(m.newest) {
@@ -82,25 +83,25 @@ func (m *Merger) begin() error {
 		if err != nil {
 			return err
 		}
-		m.waiting = append(m.waiting, &part{Source: src, head: first, place: i})
+		m.waiting = append(m.waiting, &cursor{Source: src, head: first, place: i})
 	}
 	if m.sources != nil {
-		slices.SortStableFunc(m.waiting, func(a, b *part) int { return a.head.Time.Compare(b.head.Time) })
+		slices.SortStableFunc(m.waiting, func(a, b *cursor) int { return a.head.Time.Compare(b.head.Time) })
 		m.sources = nil
 	}
 	return nil
 }
 
-// advance reads the next record of a part and puts it among the others, unless it is at
+// advance reads the next record of a cursor and puts it among the others, unless it is at
 // its end.
-func (m *Merger) advance(p *part) (err error) {
-	if p.head, err = p.Next(); err != nil {
+func (m *Merger) advance(c *cursor) (err error) {
+	if c.head, err = c.Next(); err != nil {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		return err
 	}
-	heap.Push(&m.parts, p)
+	m.open.Push(c)
 	return nil
 }
 
@@ -108,20 +109,9 @@ func (m *Merger) advance(p *part) (err error) {
 // and the first of them.
 func (m *Merger) Late() (int, Record) { return m.late, m.example }
 
-// parts is a heap with the part of the oldest head on top.
-type parts []*part
-
-func (h parts) Len() int { return len(h) }
-func (h parts) Less(i, j int) bool {
-	return cmp.Or(h[i].head.Time.Compare(h[j].head.Time), cmp.Compare(h[i].place, h[j].place)) < 0
-}
-func (h parts) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *parts) Push(x any)   { *h = append(*h, x.(*part)) }
-func (h *parts) Pop() any {
-	old := *h
-	last := old[len(old)-1]
-	*h = old[:len(old)-1]
-	return last
+// olderHead orders cursors by their next records.
+func olderHead(a, b **cursor) bool {
+	return cmp.Or((*a).head.Time.Compare((*b).head.Time), cmp.Compare((*a).place, (*b).place)) < 0
 }
 
 // A headed source gives one record before those of another.

@@ -1,10 +1,11 @@
 package accesslog
 
 import (
-	"container/heap"
 	"errors"
 	"io"
 	"time"
+
+	"github.com/weir-io/weir/internal/minheap"
 )
 
 // Window is how many lines late a record may stand and still be brought into order.
@@ -28,31 +29,31 @@ var (
 type orderer struct {
 	src    Source
 	window int
-	held   records
+	held   minheap.Heap[numbered]
 	seq    int
 	end    error // what the source ended with
 }
 
 func newOrderer(src Source, window int) *orderer {
-	return &orderer{src: src, window: max(window, 0)}
+	return &orderer{src: src, window: max(window, 0), held: minheap.Heap[numbered]{Less: (*numbered).before}}
 }
 
 // Next returns the next record in order, or what the source ended with when all
 // records before were given.
 func (o *orderer) Next() (Record, error) {
-	for o.end == nil && len(o.held) <= o.window { // one more than may come before it
+	for o.end == nil && o.held.Len() <= o.window { // one more than may come before it
 		rec, err := o.src.Next()
 		if err != nil {
 			o.end = err
 			break
 		}
-		heap.Push(&o.held, numbered{rec.Time, o.seq, &rec})
+		o.held.Push(numbered{rec.Time, o.seq, &rec})
 		o.seq++
 	}
-	if len(o.held) == 0 {
+	if o.held.Len() == 0 {
 		return Record{}, o.end
 	}
-	return *heap.Pop(&o.held).(numbered).rec, nil
+	return *o.held.Pop().rec, nil
 }
 
 // A numbered record keeps its place among those of the same time.
@@ -62,24 +63,11 @@ type numbered struct {
 	rec *Record
 }
 
-// records is a heap with the oldest record on top.
-type records []numbered
-
-func (h records) Len() int { return len(h) }
-func (h records) Less(i, j int) bool {
-	if c := h[i].at.Compare(h[j].at); c != 0 {
+func (a *numbered) before(b *numbered) bool {
+	if c := a.at.Compare(b.at); c != 0 {
 		return c < 0
 	}
-	return h[i].seq < h[j].seq
-}
-func (h records) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *records) Push(x any)   { *h = append(*h, x.(numbered)) }
-func (h *records) Pop() any {
-	old := *h
-	last := old[len(old)-1]
-	old[len(old)-1] = numbered{}
-	*h = old[:len(old)-1]
-	return last
+	return a.seq < b.seq
 }
 
 // All returns the records left in a source, up to its end.

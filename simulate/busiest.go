@@ -2,10 +2,11 @@ package simulate
 
 import (
 	"cmp"
-	"container/heap"
+	"maps"
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/minheap"
 )
 
 // maxKeys is how many keys of a policy are counted at a time.
@@ -26,7 +27,7 @@ type KeyTally struct {
 // (Metwally, Agrawal, El Abbadi: space-saving, 2005). The zero value is ready.
 type busiest struct {
 	by   map[bucket.Hash]*keyCount
-	heap rarest
+	heap minheap.Heap[*keyCount] // the rarest key first
 }
 
 type keyCount struct {
@@ -40,15 +41,17 @@ func (b *busiest) count(key bucket.Hash, denied bool, name func() string) {
 	k := b.by[key]
 	switch {
 	case k != nil:
-	case len(b.heap) < maxKeys:
+	case b.heap.Len() < maxKeys:
 		if b.by == nil {
 			b.by = map[bucket.Hash]*keyCount{}
+			b.heap.Less = func(x, y **keyCount) bool { return (*x).Requests < (*y).Requests }
+			b.heap.Moved = func(k *keyCount, place int) { k.place = place }
 		}
 		k = &keyCount{hash: key, KeyTally: KeyTally{Key: name()}}
 		b.by[key] = k
-		heap.Push(&b.heap, k)
+		b.heap.Push(k)
 	default:
-		k = b.heap[0]
+		k = b.heap.Min()
 		delete(b.by, k.hash)
 		k.hash, k.KeyTally = key, KeyTally{Key: name(), Requests: k.Requests, Over: k.Requests}
 		b.by[key] = k
@@ -57,24 +60,8 @@ func (b *busiest) count(key bucket.Hash, denied bool, name func() string) {
 	if denied {
 		k.Denied++
 	}
-	heap.Fix(&b.heap, k.place)
+	b.heap.Fix(k.place)
 }
-
-// rarest is a heap with the key that came least often on top.
-type rarest []*keyCount
-
-func (h rarest) Len() int           { return len(h) }
-func (h rarest) Less(i, j int) bool { return h[i].Requests < h[j].Requests }
-func (h rarest) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].place, h[j].place = i, j
-}
-func (h *rarest) Push(x any) {
-	k := x.(*keyCount)
-	k.place = len(*h)
-	*h = append(*h, k)
-}
-func (h *rarest) Pop() any { panic("simulate: counters are reused, never removed") }
 
 // top returns the n busiest keys, the busiest first.
 func (b *busiest) top(n int) []KeyTally {
@@ -89,8 +76,10 @@ func (b *busiest) mostDenied(n int) []KeyTally {
 
 // first returns the n keys of which there is most, nil if there is none of any.
 func (b *busiest) first(n int, of func(*keyCount) int64) (keys []KeyTally) {
-	sorted := slices.Clone(b.heap)
-	slices.SortFunc(sorted, func(x, y *keyCount) int { return cmp.Or(cmp.Compare(of(y), of(x)), cmp.Compare(x.Key, y.Key)) })
+	sorted := slices.Collect(maps.Values(b.by))
+	slices.SortFunc(sorted, func(x, y *keyCount) int {
+		return cmp.Or(cmp.Compare(of(y), of(x)), cmp.Compare(x.Key, y.Key), cmp.Compare(x.place, y.place))
+	})
 	for _, k := range sorted[:min(n, len(sorted))] {
 		if of(k) > 0 {
 			keys = append(keys, k.KeyTally)

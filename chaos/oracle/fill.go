@@ -1,3 +1,5 @@
+// The heap of calls does not use internal/minheap: the oracle imports nothing of weir (ADR 0009).
+
 package oracle
 
 import (
@@ -15,7 +17,7 @@ func (g *gcra) fewest() int64 {
 	if n := g.largest(g.limit.Burst); n > 1 {
 		brim = max(g.brim(n), 0)
 	}
-	var open ends // picked, and maybe decided up to t
+	var open calls // picked, and maybe decided up to t
 	var fed, added float64
 	var picked int64
 	last := g.origin
@@ -26,14 +28,14 @@ func (g *gcra) fewest() int64 {
 		}
 		sent := e.Send - int64(g.cfg.Skew)
 		for len(open) > 0 && open[0].t <= sent {
-			o := heap.Pop(&open).(ending)
-			fed = g.drain(fed, o.t-last) + float64(o.n)
-			added -= float64(o.n)
+			o := heap.Pop(&open).(call)
+			fed = g.drain(fed, o.t-last) + o.hits
+			added -= o.hits
 			last = o.t
 		}
 		level := g.drain(fed, max(sent-last, 0)) + added
 		if n := min(int64(math.Floor(brim-level+tiny)), e.N); n > 0 {
-			heap.Push(&open, ending{e.Recv, n})
+			heap.Push(&open, call{e.Recv, float64(n)})
 			added += float64(n)
 			picked += n
 		}

@@ -96,7 +96,7 @@ func (o *held) reachable() Interval {
 // that admits whatever fits admits no fewer, since hits all count for equally long.
 func (o *held) logLeast() int64 {
 	var picked int64
-	var open ends
+	var open calls
 	for i := range o.events {
 		e := &o.events[i]
 		if e.Unknown {
@@ -107,7 +107,7 @@ func (o *held) logLeast() int64 {
 			heap.Pop(&open)
 		}
 		if int64(len(open)) < o.limit.Count {
-			heap.Push(&open, ending{t: e.Recv, n: e.N})
+			heap.Push(&open, call{e.Recv, float64(e.N)})
 			picked++
 		}
 	}
@@ -156,18 +156,5 @@ func total(events []Event) (n int64) {
 	return n
 }
 
-// An ending is hits that matter until t; ends is a heap with the earliest on top.
+// An ending is hits that matter until t.
 type ending struct{ t, n int64 }
-
-type ends []ending
-
-func (h ends) Len() int           { return len(h) }
-func (h ends) Less(i, j int) bool { return h[i].t < h[j].t }
-func (h ends) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *ends) Push(x any)        { *h = append(*h, x.(ending)) }
-func (h *ends) Pop() any {
-	old := *h
-	last := old[len(old)-1]
-	*h = old[:len(old)-1]
-	return last
-}

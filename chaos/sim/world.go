@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"container/heap"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/minheap"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -38,7 +38,7 @@ type World struct {
 	cfg   Config
 	rand  *rand.Rand
 	now   int64 // virtual time in nanoseconds
-	queue queue
+	queue minheap.Heap[action]
 	order uint64 // of events at the same time
 
 	nodes   []*node         // in order of their start; a node that restarts is replaced in place
@@ -65,7 +65,7 @@ func New(cfg Config) *World {
 	w := &World{
 		cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, 0x73696d)), now: origin,
 		marks: map[string]bool{}, cuts: map[[2]string]bool{}, last: map[link]int64{}, hash: cfg.Seed,
-		reached: map[Point]int{},
+		reached: map[Point]int{}, queue: minheap.Heap[action]{Less: (*action).before},
 	}
 	w.log.table = ring.Empty(0)
 	for i := range cfg.Nodes {
@@ -118,32 +118,22 @@ type action struct {
 	do    func()
 }
 
-type queue []action
-
-func (q queue) Len() int { return len(q) }
-func (q queue) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(q[i].at, q[j].at), cmp.Compare(q[i].order, q[j].order)) < 0
-}
-func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *queue) Push(x any)   { *q = append(*q, x.(action)) }
-func (q *queue) Pop() any {
-	last := (*q)[len(*q)-1]
-	*q = (*q)[:len(*q)-1]
-	return last
+func (a *action) before(b *action) bool {
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.order, b.order)) < 0
 }
 
 func (w *World) after(d time.Duration, do func()) { w.at(w.now+int64(d), do) }
 
 func (w *World) at(t int64, do func()) {
 	w.order++
-	heap.Push(&w.queue, action{t, w.order, do})
+	w.queue.Push(action{t, w.order, do})
 }
 
 // Run goes on for a while and returns the first invariant that broke.
 func (w *World) Run(d time.Duration) error {
 	end := w.now + int64(d)
-	for len(w.queue) > 0 && w.queue[0].at <= end && w.problem == nil {
-		a := heap.Pop(&w.queue).(action)
+	for w.queue.Len() > 0 && w.queue.Min().at <= end && w.problem == nil {
+		a := w.queue.Pop()
 		w.now = a.at
 		a.do()
 		w.check()
