@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/limiter"
@@ -44,7 +46,7 @@ type Client struct {
 	budget  *Budget
 	stalled func()              // called if the client does not take an answer in time
 	freed   broadcast.Broadcast // told whenever the client holds less
-	first   chan struct{}       // holds the token of the stream that is first in line for memory
+	first   *semaphore.Weighted // held by the stream that is first in line for memory
 	unread  atomic.Int64        // bytes of answers that wait for the client
 	taken   atomic.Int64        // bytes of answers that have left
 
@@ -56,7 +58,7 @@ type Client struct {
 // Client returns the account of a new connection. stalled is called if the client does not take
 // an answer within [AnswerTimeout]; it should close the connection.
 func (b *Budget) Client(stalled func()) *Client {
-	return &Client{budget: b, stalled: stalled, first: make(chan struct{}, 1)}
+	return &Client{budget: b, stalled: stalled, first: semaphore.NewWeighted(1)}
 }
 
 // Close gives all memory of the client back to the budget. Memory that it takes later is
@@ -137,12 +139,10 @@ func (c *Client) unproven(n int64) bool {
 func (c *Client) wait(ctx context.Context, n int64) Hold {
 	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
 	defer cancel()
-	select {
-	case c.first <- struct{}{}:
-		defer func() { <-c.first }()
-	case <-ctx.Done():
+	if c.first.Acquire(ctx, 1) != nil {
 		return Hold{}
 	}
+	defer c.first.Release(1)
 	tick := time.NewTicker(awaitPeriod)
 	defer tick.Stop()
 	for {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
 )
@@ -33,8 +34,8 @@ type network struct {
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	inbound chan struct{}   // has a token for each open stream that another node began
-	ctx     context.Context // ends with Shutdown
+	inbound *semaphore.Weighted // counts the open streams that other nodes began
+	ctx     context.Context     // ends with Shutdown
 	stop    context.CancelFunc
 	wg      sync.WaitGroup // the two readers
 
@@ -50,7 +51,7 @@ var _ memberlist.NodeAwareTransport = (*network)(nil)
 func openNetwork(ctx context.Context, bind, advertise string, log *slog.Logger) (*network, error) {
 	n := &network{
 		log: log, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
-		conns: make(map[*stream]struct{}), inbound: make(chan struct{}, maxInbound),
+		conns: make(map[*stream]struct{}), inbound: semaphore.NewWeighted(maxInbound),
 	}
 	if err := n.bind(bind); err != nil {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
@@ -184,9 +185,7 @@ func (n *network) accept() {
 			}
 			continue
 		}
-		select {
-		case n.inbound <- struct{}{}:
-		case <-n.ctx.Done():
+		if n.inbound.Acquire(n.ctx, 1) != nil {
 			_ = c.Close() // nothing was read from it
 			return
 		}

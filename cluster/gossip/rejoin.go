@@ -1,11 +1,13 @@
 package gossip
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // memberlist drops a dead member permanently, so the two sides of a network partition never
@@ -94,33 +96,25 @@ func (g *Gossip) isAlone() bool {
 	return len(g.seen) == 0
 }
 
-// rejoin joins each missing node once and returns the last error.
+// rejoin joins each missing node once. It returns the first error of a join, or else that of a seed
+// that cannot be resolved.
 func (g *Gossip) rejoin() error {
 	if g.hasLeft() {
 		return nil
 	}
 	addrs, err := g.absent()
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		room = make(chan struct{}, rejoinAtOnce)
-	)
+	var joins errgroup.Group
+	joins.SetLimit(rejoinAtOnce)
 	for _, addr := range addrs {
-		room <- struct{}{} // a join ends in time, at once when the node is closed
-		wg.Go(func() {
-			defer func() { <-room }()
+		joins.Go(func() error { // a join has a timeout, and ends at once when the node is closed
 			if g.ctx.Err() != nil {
-				return
+				return nil
 			}
-			if _, joinErr := g.list.Join([]string{addr}); joinErr != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				err = joinErr
-			}
+			_, err := g.list.Join([]string{addr})
+			return err
 		})
 	}
-	wg.Wait()
-	return err
+	return cmp.Or(joins.Wait(), err)
 }
 
 // absent returns the gossip addresses of seeds and last known members that are not

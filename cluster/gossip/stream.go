@@ -89,7 +89,7 @@ func (s *stream) Close() error {
 	delete(s.of.conns, s)
 	s.of.mu.Unlock()
 	if open && s.inbound {
-		<-s.of.inbound
+		s.of.inbound.Release(1)
 	}
 	return s.Conn.Close()
 }

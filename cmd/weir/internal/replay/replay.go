@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -145,16 +147,14 @@ func (r *replay) discover(ctx context.Context) error {
 func (r *replay) send(ctx context.Context, log *logfiles.Input, read *logfiles.Summary, p *console.Progress) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	free := make(chan struct{}, r.cfg.InFlight)
+	free := semaphore.NewWeighted(int64(r.cfg.InFlight))
 	pace := pacer{speed: r.cfg.Speed}
 	return log.Each(func(rec *accesslog.Record) error {
 		if err := pace.wait(ctx, rec.Time); err != nil {
 			return err
 		}
-		select {
-		case free <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := free.Acquire(ctx, 1); err != nil {
+			return err
 		}
 		req := &weirv1.CheckRequest{Domain: r.domain}
 		for name, value := range rec.Attributes() {
@@ -163,7 +163,7 @@ func (r *replay) send(ctx context.Context, log *logfiles.Input, read *logfiles.S
 		read.Add(rec)
 		p.Say("  %s%s requests, log time %s", p.Left(log.Share()), console.Grouped(read.Records), rec.Time.Format(time.DateTime))
 		wg.Go(func() {
-			defer func() { <-free }()
+			defer free.Release(1)
 			call, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 			defer cancel()
 			answer, err := weirv1.NewLimiterClient(r.nodes.Conn()).Check(call, req)
