@@ -1,3 +1,5 @@
+// Bytes are counted by hand: x/sync/semaphore has no bound per client and cannot be overdrawn.
+
 package admission
 
 import (

@@ -1,3 +1,5 @@
+// By hand: generated code allocates a struct for each message of a batch (ADR 0005).
+
 package codec
 
 import (

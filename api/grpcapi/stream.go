@@ -1,3 +1,5 @@
+// Channels bound the batches of a stream: x/sync/semaphore allocates whenever a caller has to wait.
+
 package grpcapi
 
 import (

@@ -1,3 +1,5 @@
+// By hand: BenchmarkReadCheck takes 1.2 µs and 3 allocations; over encoding/json's tokens, 18.6 µs and 87.
+
 package httpapi
 
 import (
@@ -17,9 +19,7 @@ import (
 	"github.com/weir-io/weir/policy"
 )
 
-// A reader reads a check, and nothing else, from JSON. It is written by hand for speed: the
-// check of BenchmarkReadCheck takes 1.2 µs and 3 allocations here, and 18.6 µs and 87
-// allocations over the tokens of encoding/json, beside some 40 µs for the whole request.
+// A reader reads a check, and nothing else, from JSON.
 //
 // It is strict: a field that is misspelt or repeated is an error, since the check would be
 // decided without it otherwise.

@@ -1,3 +1,5 @@
+// By hand: generated code allocates for every charge (ADR 0005).
+
 package wire
 
 import (

@@ -9,7 +9,7 @@ func TestSizes(t *testing.T) {
 			t.Errorf("%q = %d, %v; want %d", text, s, err, want)
 		}
 	}
-	for _, text := range []string{"", "GiB", "1.5GiB", "1gib", "-1", "9999999TiB", "1 GiB x"} {
+	for _, text := range []string{"", "GiB", "1.5GiB", "1,5GiB", "1gib", "-1", "9999999TiB", "1 GiB x"} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q = %d, want an error", text, s)

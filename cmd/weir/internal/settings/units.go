@@ -1,3 +1,5 @@
+// Sizes are read by hand: go-humanize reads "1,5GiB" as 15 GiB, and rounds the sizes that it writes.
+
 package settings
 
 import (
