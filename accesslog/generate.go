@@ -64,7 +64,7 @@ func (g *Generator) Next() (Record, error) {
 		Referer: referers[path%uint64(len(referers))], UserAgent: userAgents[client%uint64(len(userAgents))],
 		Line: g.line,
 	}
-	rec.Text = rec.Combined()
+	rec.Text = rec.combinedLine()
 	return rec, nil
 }
 

@@ -186,9 +186,9 @@ func FuzzParse(f *testing.F) {
 		if rec.Request.Method == "" || strings.TrimSpace(rec.Request.Target) != rec.Request.Target || rec.Time.Year() > 9999 || rec.Time.Year() < 0 {
 			return // the combined format has no place for it
 		}
-		again, err := new(Format).Parse(rec.Combined())
+		again, err := new(Format).Parse(rec.combinedLine())
 		if err != nil {
-			t.Fatalf("%q was written as %q: %v", line, rec.Combined(), err)
+			t.Fatalf("%q was written as %q: %v", line, rec.combinedLine(), err)
 		}
 		if !again.Time.Equal(rec.Time.Truncate(time.Second)) {
 			t.Errorf("time %v came back as %v", rec.Time, again.Time)

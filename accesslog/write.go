@@ -2,10 +2,10 @@ package accesslog
 
 import "strings"
 
-// Combined returns r as a line of the combined format, without line end. [Format.Parse]
+// combinedLine returns r as a line of the combined format, without line end. [Format.Parse]
 // reads it back, all but what that format has no field for: a fraction of a second, the
 // host, and More. Ident, user and size are blank.
-func (r *Record) Combined() string {
+func (r *Record) combinedLine() string {
 	var b strings.Builder
 	if r.Request.Client.IsValid() {
 		b.WriteString(r.Request.Client.String())

@@ -28,15 +28,15 @@ type System struct {
 	mu    sync.Mutex
 	slept time.Duration // guarded by mu: as of the last Follow
 	ahead time.Duration // guarded by mu: monotonic time since which the wall clock is far ahead; 0 = it is not
-	told  bool          // guarded by mu: that the clocks differ by more than Step
+	told  bool          // guarded by mu: that the clocks differ by more than minStep
 }
 
 var _ Clock = (*System)(nil)
 
 // How a System follows the wall clock.
 const (
-	// Step is a difference that no clock gets by itself: somebody has set the wall clock.
-	Step = 250 * time.Millisecond
+	// minStep is a difference that no clock gets by itself: somebody has set the wall clock.
+	minStep = 250 * time.Millisecond
 	// Confirmed is how long a wall clock that was set forward must stay so before it counts, unless a
 	// [Majority] confirms it.
 	Confirmed = 10 * time.Second
@@ -123,7 +123,7 @@ type Majority struct{ Wall, Now time.Duration }
 // meet. Smaller differences are made up for without notice.
 //
 // If majority returns one, a step forward counts at once, and the majority's wall clock replaces the
-// machine's if they differ by more than [Step]. So a wrong clock on one machine changes no decision.
+// machine's if they differ by more than 250 ms. So a wrong clock on one machine changes no decision.
 func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,34 +131,34 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	before := s.look()
 	m, agreed := majority()
 	r := s.look()
-	if (time.Duration(r.wall-before.wall) - (r.mono - before.mono)).Abs() > Step {
+	if (time.Duration(r.wall-before.wall) - (r.mono - before.mono)).Abs() > minStep {
 		return 0 // the clock was set just now: m may refer to either reading
 	}
 	now := s.pace.Load()
 	behind := r.slept - s.slept
 	s.slept = max(s.slept, r.slept)
-	if agreed && m.Now > Step { // the others are still making up for a step back
+	if agreed && m.Now > minStep { // the others are still making up for a step back
 		behind = max(behind, m.Now)
 	}
 	if behind > 0 {
 		now = s.jump(now, r.mono, behind)
 	}
 	ahead := time.Duration(r.wall - now.at(r.mono))
-	if agreed && m.Wall.Abs() > Step {
+	if agreed && m.Wall.Abs() > minStep {
 		ahead += m.Wall
 	}
-	if ahead <= Step {
+	if ahead <= minStep {
 		s.ahead = 0
 	}
 	gain := int64(0)
 	switch {
-	case ahead > Step && (agreed || s.ahead != 0 && r.mono-s.ahead >= Confirmed):
+	case ahead > minStep && (agreed || s.ahead != 0 && r.mono-s.ahead >= Confirmed):
 		now = s.jump(now, r.mono, ahead)
 		s.ahead = 0
-	case ahead > Step && s.ahead == 0:
+	case ahead > minStep && s.ahead == 0:
 		s.ahead = max(r.mono, 1)
-	case ahead > Step: // it may be set back again
-	case ahead < -Step:
+	case ahead > minStep: // it may be set back again
+	case ahead < -minStep:
 		gain = -2
 	case ahead > time.Millisecond:
 		gain = drift
@@ -169,7 +169,7 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 		from := r.mono + handOver
 		s.pace.Store(&pace{now.after, line{mono: from, now: now.after.at(from), gain: gain}})
 	}
-	differ := ahead > Step || ahead < -Step
+	differ := ahead > minStep || ahead < -minStep
 	if differ && !s.told {
 		set = ahead
 	}

@@ -16,8 +16,8 @@ const ContentType = "application/problem+json"
 
 // Statuses of denials.
 const (
-	StatusDenied      = 429 // Too Many Requests
-	StatusUnavailable = 503 // Service Unavailable
+	statusDenied      = 429 // Too Many Requests
+	statusUnavailable = 503 // Service Unavailable
 )
 
 // A problem is a body as RFC 9457 has it.
@@ -29,18 +29,18 @@ type problem struct {
 	Violated []string `json:"violated-policies,omitempty"`
 }
 
-// Status returns the status of a denial: that of Response, StatusDenied, or StatusUnavailable
+// Status returns the status of a denial: that of Response, 429, or 503
 // if nobody may decide. Of an allowed request it is 200.
 func (v *Verdict) Status() int {
 	switch {
 	case v.Allowed:
 		return 200
 	case v.Unavailable:
-		return StatusUnavailable
+		return statusUnavailable
 	case v.Response != nil && v.Response.Status != 0:
 		return v.Response.Status
 	}
-	return StatusDenied
+	return statusDenied
 }
 
 // StatusMalformed is that of a request of which a part cannot be told apart from others.

@@ -177,8 +177,3 @@ func Seconds(d time.Duration) int64 {
 func clamp(n int64) int64 { return min(max(n, 0), 999_999_999_999_999) }
 
 func integer(n int64) string { return strconv.FormatInt(clamp(n), 10) }
-
-// NeverFits reports whether repeating the request cannot help.
-func (v *Verdict) NeverFits() bool {
-	return !v.Allowed && !v.Unavailable && (len(v.Limits) == 0 || v.Limits[0].RetryAfter < 0)
-}

@@ -152,7 +152,7 @@ func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error
 	return nil
 }
 
-func (in *Inline) validKey() bool { return len(in.Key) > 0 && len(in.Key) <= MaxValue }
+func (in *Inline) validKey() bool { return len(in.Key) > 0 && len(in.Key) <= bounds.MaxValue }
 
 // validate reports what is wrong with an inline limit, nil for nothing.
 func (in *Inline) validate(allowed bool) *Error {
@@ -165,7 +165,7 @@ func (in *Inline) validate(allowed bool) *Error {
 	case !bounds.IsName(in.Name):
 		return bad("limit.name", fmt.Sprintf("%q is not a name: use %s", in.Name, bounds.NameRule))
 	case !in.validKey():
-		return bad("limit.key", fmt.Sprintf("has %d bytes: give 1 to %d", len(in.Key), MaxValue))
+		return bad("limit.key", fmt.Sprintf("has %d bytes: give 1 to %d", len(in.Key), bounds.MaxValue))
 	case in.Limit.Calendar != 0:
 		return bad("limit.period", "a calendar window needs a policy: give a period in seconds")
 	}

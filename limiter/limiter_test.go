@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/limiter"
@@ -376,7 +377,7 @@ policies:
 			t.Errorf("Release of %x: %v, want InvalidArgument of permits[1]", bad, err)
 		}
 	}
-	if _, err := w.Release(t.Context(), make([][]byte, limiter.MaxItems+1)); err == nil {
+	if _, err := w.Release(t.Context(), make([][]byte, bounds.MaxItems+1)); err == nil {
 		t.Error("10,001 permits were taken")
 	}
 }
@@ -384,11 +385,11 @@ policies:
 func TestBadRequests(t *testing.T) {
 	w := newWorld(t, shop)
 	many := request("shop")
-	for i := range limiter.MaxAttributes + 1 {
+	for i := range bounds.MaxAttributes + 1 {
 		many.Attributes = append(many.Attributes, policy.Attribute{Key: "a" + strings.Repeat("b", i), Value: "1"})
 	}
 	full := request("shop")
-	full.Attributes = many.Attributes[:limiter.MaxAttributes]
+	full.Attributes = many.Attributes[:bounds.MaxAttributes]
 	tests := []struct {
 		name    string
 		request limiter.Request

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 )
@@ -47,8 +48,8 @@ func parsePermit(p []byte) (charge.Permit, bool) {
 // Release gives permits back and returns how many were held; the rest had expired or
 // were released before. The error is an *Error.
 func (l *Limiter) Release(ctx context.Context, permits [][]byte) (int, error) {
-	if len(permits) > MaxItems {
-		return 0, &Error{Code: InvalidArgument, Field: "permits", Message: fmt.Sprintf("%d permits are too many: send at most %d at once", len(permits), MaxItems)}
+	if len(permits) > bounds.MaxItems {
+		return 0, &Error{Code: InvalidArgument, Field: "permits", Message: fmt.Sprintf("%d permits are too many: send at most %d at once", len(permits), bounds.MaxItems)}
 	}
 	held := make([]charge.Permit, len(permits))
 	for i, p := range permits {

@@ -3,19 +3,12 @@ package limiter
 import (
 	"fmt"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/request"
 )
 
-// Bounds of a request, and of what is asked at once.
-const (
-	MaxAttributes = request.MaxAttributes
-	MaxName       = request.MaxName  // characters of a domain or an attribute's name
-	MaxValue      = request.MaxValue // bytes of an attribute's value
-	MaxItems      = bounds.MaxItems  // requests of a batch, permits of a release
-	MaxTogether   = 64               // requests decided together
-)
+// MaxTogether is how many requests may be decided together.
+const MaxTogether = 64
 
 var errExclusive = &Error{Code: InvalidArgument, Message: "peek, report, refund and reserve exclude each other: set one of them"}
 

@@ -37,7 +37,7 @@ func newLog(t testing.TB, documents []string) *Log {
 	founded := state.New()
 	founded.Identity, founded.Version = state.Identity{Cluster: l.ClusterID(), Secret: policy.Secret{1}}, 6
 	l.state.Store(founded)
-	first := policystore.Change{Origin: policystore.Origin{Actor: "ann", Reason: "test", Time: Start}}
+	first := policystore.Change{Origin: policystore.Origin{Actor: "ann", Reason: "test", Time: startTime}}
 	var docs []*document.Document
 	for _, text := range documents {
 		doc, err := document.Parse("test.yaml", []byte(text))
@@ -68,7 +68,7 @@ func (l *Log) Policies() *policy.Snapshot { return l.snapshot.Load() }
 func (l *Log) Documents() ([]*policystore.Document, *policy.Snapshot) {
 	var docs []*policystore.Document
 	for _, d := range *l.docs.Load() {
-		docs = append(docs, &policystore.Document{Domain: d.Domain, Text: string(d.Text), File: d.File, Version: d.Version, Actor: "ann", Reason: "test", Time: Start})
+		docs = append(docs, &policystore.Document{Domain: d.Domain, Text: string(d.Text), File: d.File, Version: d.Version, Actor: "ann", Reason: "test", Time: startTime})
 	}
 	return docs, l.Policies()
 }
@@ -140,7 +140,7 @@ func (l *Log) Apply(ctx context.Context, c policystore.Change) (policystore.Resu
 	version := l.Policies().Version + 1
 	if c.Emergency != nil {
 		before := l.State().Version
-		c.Time = Start
+		c.Time = startTime
 		l.record(c)
 		if l.State().Version == before {
 			return policystore.Result{}, fmt.Errorf("%w: %w", policystore.ErrInvalid, policystore.ErrNoRecord)
@@ -148,10 +148,10 @@ func (l *Log) Apply(ctx context.Context, c policystore.Change) (policystore.Resu
 		return policystore.Result{PolicyVersion: l.State().Version}, nil
 	}
 	if len(c.Records) > 0 {
-		if _, err := l.State().EditRecords(c.Records, version, Start); err != nil {
+		if _, err := l.State().EditRecords(c.Records, version, startTime); err != nil {
 			return policystore.Result{}, fmt.Errorf("%w: %w", policystore.ErrInvalid, err)
 		}
-		c.Time = Start
+		c.Time = startTime
 		l.record(c)
 		next := *l.Policies()
 		next.Version = version
@@ -176,7 +176,7 @@ func (l *Log) Apply(ctx context.Context, c policystore.Change) (policystore.Resu
 	}
 	l.docs.Store(&docs)
 	l.snapshot.Store(snapshot)
-	c.Time = Start
+	c.Time = startTime
 	l.record(c)
 	return policystore.Result{PolicyVersion: version}, nil
 }

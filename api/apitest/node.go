@@ -55,8 +55,8 @@ policies:
       - {name: running, algorithm: concurrency, permits: 2, ttl: 60s}
 `
 
-// Start is when the clock of a Node stands still, in nanoseconds.
-const Start = int64(1_700_000_000) * int64(time.Second)
+// startTime is when the clock of a Node stands still, in nanoseconds.
+const startTime = int64(1_700_000_000) * int64(time.Second)
 
 // A Node is the servers of one node, on loopback, with clients of them.
 type Node struct {
@@ -93,7 +93,7 @@ func Open(t testing.TB, documents ...string) *Node {
 func New(t testing.TB, documents ...string) *Node {
 	t.Helper()
 	n := &Node{Buckets: chargetest.New(256 << 20), Log: newLog(t, documents)}
-	n.Buckets.Time.Store(Start)
+	n.Buckets.Time.Store(startTime)
 	registry := prometheus.NewRegistry()
 	table := &ring.Table{Epoch: 3, Members: []ring.Member{{ID: "n1", Boot: 1, State: ring.Up, GRPCAddr: "127.0.0.1:1"}}}
 	for i := range table.Rows {

@@ -28,7 +28,7 @@ type document struct {
 var httpStatus = map[limiter.Code]int{
 	limiter.InvalidArgument: http.StatusBadRequest, limiter.DeadlineExceeded: http.StatusGatewayTimeout,
 	limiter.NotFound: http.StatusNotFound, TooLarge: http.StatusRequestEntityTooLarge, Stale: http.StatusConflict,
-	Unimplemented: http.StatusNotImplemented, limiter.Internal: http.StatusInternalServerError,
+	unimplemented: http.StatusNotImplemented, limiter.Internal: http.StatusInternalServerError,
 	limiter.Shed: http.StatusServiceUnavailable, Conflict: http.StatusConflict,
 }
 

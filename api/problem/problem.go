@@ -21,7 +21,7 @@ const (
 	TooLarge      = limiter.Code(codes.ResourceExhausted)  // only ever about the size of a message
 	Stale         = limiter.Code(codes.Aborted)            // the policies are of another version than the change expects
 	Conflict      = limiter.Code(codes.FailedPrecondition) // the state of the cluster forbids the change for now
-	Unimplemented = limiter.Code(codes.Unimplemented)
+	unimplemented = limiter.Code(codes.Unimplemented)
 )
 
 // maxDetails is how many problems of documents a status has as details, which travel in a header.

@@ -232,9 +232,6 @@ func TestTalliesTellDegradedApart(t *testing.T) {
 	if r.Excess != 1 || r.Over != 1 || r.WorstKey != "k" || r.Difference() != 1 {
 		t.Errorf("excess %v, over %v, worst %q, difference %d; want 1, 1, k, 1", r.Excess, r.Over, r.WorstKey, r.Difference())
 	}
-	if a := r.All.Accuracy(); a < 0.66 || a > 0.67 {
-		t.Errorf("accuracy %v, want two of three", a)
-	}
 }
 
 // Peeks take nothing and are passed over.

@@ -94,14 +94,6 @@ func (t *Tally) add(allowed bool, v verdict) {
 	}
 }
 
-// Accuracy returns the share of decisions that are not wrong, 1 if there are no decisions.
-func (t *Tally) Accuracy() float64 {
-	if t.Allowed+t.Denied == 0 {
-		return 1
-	}
-	return 1 - float64(t.FalseAllows+t.FalseDenies)/float64(t.Allowed+t.Denied)
-}
-
 // An Interval is all whole numbers from Lo to Hi.
 type Interval struct{ Lo, Hi int64 }
 

@@ -68,7 +68,7 @@ func (m *Members) GiveUp(now time.Duration, id string) {
 	if m.gone == nil {
 		m.gone = absences{}
 	}
-	m.gone[id] = now - Forget
+	m.gone[id] = now - forgetAfter
 }
 
 // current reports whether the log of a node is current: whether it has applied what was in force

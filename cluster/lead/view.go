@@ -9,8 +9,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// Forget is how long a member or a voter may be gone before it is given up.
-const Forget = 10 * time.Minute
+// forgetAfter is how long a member or a voter may be gone before it is given up.
+const forgetAfter = 10 * time.Minute
 
 // A Node is a live node of the leader's cluster, as gossip and pings show it. The leader is one
 // of them: it agrees and answers.
@@ -92,5 +92,5 @@ func (a *absences) note(now time.Duration, v *View) {
 // givenUp reports whether a node has been gone for so long that it is given up.
 func (a absences) givenUp(now time.Duration, id string) bool {
 	since, gone := a[id]
-	return gone && now-since >= Forget
+	return gone && now-since >= forgetAfter
 }

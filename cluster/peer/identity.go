@@ -19,8 +19,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// Version is the version of the peer protocol. Nodes of different versions refuse each other.
-const Version = 3
+// protocolVersion is the version of the peer protocol. Nodes of different versions refuse each other.
+const protocolVersion = 3
 
 // A purpose is what a connection is for. It is the first bytes that are sent: all are of one
 // length, so that one read tells them apart.
@@ -102,7 +102,7 @@ func (i *Identity) dial(ctx context.Context, addr string, to event.Process, p pu
 func (i *Identity) greet(c net.Conn, to event.Process, p purpose) error {
 	cluster := i.ClusterID()
 	err := writeMessage(c, []byte(p), &weirv1.HelloRequest{
-		Sender: nodeBoot(i.Process), Receiver: nodeBoot(to), ClusterId: cluster, Protocol: Version, RingHash: ring.SettingsHash(),
+		Sender: nodeBoot(i.Process), Receiver: nodeBoot(to), ClusterId: cluster, Protocol: protocolVersion, RingHash: ring.SettingsHash(),
 	})
 	if err != nil {
 		return err
@@ -152,8 +152,8 @@ func (i *Identity) refusal(in *weirv1.HelloRequest, cluster string) error {
 	switch {
 	case from.ID == "":
 		return errors.New("the greeting names no node")
-	case in.GetProtocol() != Version:
-		return fmt.Errorf("%s speaks peer protocol %d, %s speaks %d: run versions that follow each other", from.ID, in.GetProtocol(), self.ID, Version)
+	case in.GetProtocol() != protocolVersion:
+		return fmt.Errorf("%s speaks peer protocol %d, %s speaks %d: run versions that follow each other", from.ID, in.GetProtocol(), self.ID, protocolVersion)
 	case in.GetRingHash() != ring.SettingsHash():
 		return fmt.Errorf("%s places partitions by other settings than %s: run the same build", from.ID, self.ID)
 	case differ(in.GetClusterId(), cluster):

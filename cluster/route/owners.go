@@ -16,10 +16,10 @@ const maxRedirects = 2
 
 // How long an item waits at one node.
 const (
-	StoppedTime  = 200 * time.Millisecond // for a partition that is being handed over
-	StoppedShare = 0.8                    // of its hop's time, at most
+	stoppedTime  = 200 * time.Millisecond // for a partition that is being handed over
+	stoppedShare = 0.8                    // of its hop's time, at most
 	CatchUpTime  = 100 * time.Millisecond // for a table that another node has
-	CatchUpShare = 0.4                    // of its hop's time, at most, at a node that it was sent to
+	catchUpShare = 0.4                    // of its hop's time, at most, at a node that it was sent to
 )
 
 // retry turns parts that waited to their owners by the newest table, and gives up those that
@@ -43,7 +43,7 @@ func (b *Batch) retry() {
 func (b *Batch) waits() (until time.Duration) {
 	if b.some(stopped) {
 		if b.patience == 0 {
-			b.patience = b.m.Since + max(min(StoppedTime, time.Duration(StoppedShare*float64(b.m.hop(b.cfg.Hop)))), 1)
+			b.patience = b.m.Since + max(min(stoppedTime, time.Duration(stoppedShare*float64(b.m.hop(b.cfg.Hop)))), 1)
 		}
 		until = b.patience
 	}

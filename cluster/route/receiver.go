@@ -89,19 +89,19 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	case d.Outcome != wire.NotOwner:
 		r.answer(place, &d.Answer, d.basis)
 	case r.epoch < f.Epoch:
-		r.wait(m, place, min(CatchUpTime, time.Duration(CatchUpShare*float64(it.Hop))), wire.Behind)
+		r.wait(m, place, min(CatchUpTime, time.Duration(catchUpShare*float64(it.Hop))), wire.Behind)
 	default:
 		r.elsewhere(m, place, charges)
 	}
 }
 
-// MaxParked is how many items of other nodes may wait for the hand-over of one partition.
-const MaxParked = 1000
+// maxParked is how many items of other nodes may wait for the hand-over of one partition.
+const maxParked = 1000
 
 // park has an item wait for a hand-over, unless too many do.
 func (r *Receiver) park(m *Moment, place uint32, partition int) {
-	most := min(StoppedTime, time.Duration(StoppedShare*float64(r.frame.Items[place].Hop)))
-	if r.cfg.parked[partition].Add(1) > MaxParked {
+	most := min(stoppedTime, time.Duration(stoppedShare*float64(r.frame.Items[place].Hop)))
+	if r.cfg.parked[partition].Add(1) > maxParked {
 		most = 0
 	}
 	if r.wait(m, place, most, wire.Silent) {

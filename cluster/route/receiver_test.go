@@ -70,10 +70,10 @@ func TestParkedItemsAreBounded(t *testing.T) {
 		second.Begin(cfg, f, 0, 0, true)
 		store.SetState(0, bucket.Cut)
 		round(&first, 0, wire.Silent)
-		round(&second, 1200-MaxParked, wire.Silent)
+		round(&second, 1200-maxParked, wire.Silent)
 		store.SetState(0, bucket.Serving)
 		round(&first, 600, wire.Decided)
-		round(&second, MaxParked-600, wire.Decided)
+		round(&second, maxParked-600, wire.Decided)
 	}
 }
 

@@ -24,8 +24,8 @@ import (
 	"github.com/weir-io/weir/policy/records"
 )
 
-// None is what want says of a group of which no policy applies.
-const None = "none"
+// noPolicy is what want says of a group of which no policy applies.
+const noPolicy = "none"
 
 // A Case is a request and what is wanted of it.
 type Case struct {
@@ -166,7 +166,7 @@ func (c *Case) Compare(e *policy.Explanation) (differs []string, err error) {
 		}
 		got, why := winner(&e.Groups[i], want)
 		if e.By != "" {
-			got, why = None, "the request is "+e.Reason+" by "+e.By
+			got, why = noPolicy, "the request is "+e.Reason+" by "+e.By
 		}
 		if got != want {
 			differs = append(differs, fmt.Sprintf("group %s: got %s, want %s: %s", group, got, want, why))
@@ -187,12 +187,12 @@ func groupName(g *policy.GroupFacts) string {
 
 // winner returns the policy that applies, and why that which was wanted does not.
 func winner(g *policy.GroupFacts, want string) (name, why string) {
-	name, why = None, "no policy of that name"
+	name, why = noPolicy, "no policy of that name"
 	for _, p := range g.Policies {
 		if p.Outcome == policy.Wins.String() {
 			name = p.Policy
 		}
-		if p.Policy == want || want == None && p.Outcome == policy.Wins.String() {
+		if p.Policy == want || want == noPolicy && p.Outcome == policy.Wins.String() {
 			why = p.Policy + ": " + p.Why
 		}
 	}

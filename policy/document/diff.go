@@ -162,7 +162,7 @@ func change(o, p *Policy) PlanEntry {
 		}
 	}
 	c.limits(o, p)
-	c.add("adapt", AdaptText(o.Adapt), AdaptText(p.Adapt))
+	c.add("adapt", adaptText(o.Adapt), adaptText(p.Adapt))
 	c.add("group", o.Group, p.Group)
 	c.add("priority", strconv.Itoa(o.Priority), strconv.Itoa(p.Priority))
 	c.add("mode", o.Mode.String(), p.Mode.String())

@@ -56,7 +56,7 @@ func (r *reader) adapt(p *Policy, f *strictyaml.Field) *loop.Settings {
 	case fields["latency"] != nil && (set.Latency <= 0 || set.Latency > time.Hour):
 		r.Report(fields["latency"].Key, f.Path+".latency", "%v is out of range: write 1us to 1h", set.Latency)
 	case first != nil && *first != *set:
-		r.Report(f.Key, f.Path, "a signal has one factor, and an earlier policy has %s: write the same, or take another signal", AdaptText(first))
+		r.Report(f.Key, f.Path, "a signal has one factor, and an earlier policy has %s: write the same, or take another signal", adaptText(first))
 	case first == nil && len(r.signals) == maxSignals:
 		r.Report(f.Key, f.Path, "a domain has at most %d signals: let policies share one", maxSignals)
 	default:
@@ -81,8 +81,8 @@ func (r *reader) percentage(f *strictyaml.Field, low, high, def float64) float64
 	return def / 100
 }
 
-// AdaptText returns the field adapt as documents write it, defaults filled in; set may be nil.
-func AdaptText(set *loop.Settings) string {
+// adaptText returns the field adapt as documents write it, defaults filled in; set may be nil.
+func adaptText(set *loop.Settings) string {
 	if set == nil {
 		return none
 	}

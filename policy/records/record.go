@@ -29,8 +29,8 @@ import (
 
 // Bounds of records.
 const (
-	MaxID      = 256     // bytes of a client's id
-	MaxNote    = 1024    // bytes
+	maxID      = 256     // bytes of a client's id
+	maxNote    = 1024    // bytes
 	MaxEntries = 100_000 // of one list
 	maxLabels  = 16
 	maxLabel   = 256 // bytes of a label's value
@@ -177,12 +177,12 @@ func (c *Client) check() error {
 	switch {
 	case !bounds.IsName(c.Domain):
 		return fmt.Errorf("domain: %.64q is not a domain: %s", c.Domain, bounds.NameRule)
-	case c.ID == "" || len(c.ID) > MaxID:
-		return fmt.Errorf("id: has %d bytes: give it 1 to %d", len(c.ID), MaxID)
+	case c.ID == "" || len(c.ID) > maxID:
+		return fmt.Errorf("id: has %d bytes: give it 1 to %d", len(c.ID), maxID)
 	case len(c.Tier) > bounds.MaxValue:
 		return fmt.Errorf("tier: has %d bytes: at most %d are allowed", len(c.Tier), bounds.MaxValue)
-	case len(c.Note) > MaxNote:
-		return fmt.Errorf("note: has %d bytes: at most %d are allowed", len(c.Note), MaxNote)
+	case len(c.Note) > maxNote:
+		return fmt.Errorf("note: has %d bytes: at most %d are allowed", len(c.Note), maxNote)
 	case len(c.Labels) > maxLabels:
 		return fmt.Errorf("labels: there are %d: at most %d are allowed", len(c.Labels), maxLabels)
 	}
@@ -247,8 +247,8 @@ func (e *Entry) check(attribute string) error {
 	if e.Value == "" || len(e.Value) > bounds.MaxValue {
 		return fmt.Errorf("value: has %d bytes: give it 1 to %d", len(e.Value), bounds.MaxValue)
 	}
-	if len(e.Note) > MaxNote {
-		return fmt.Errorf("note: has %d bytes: at most %d are allowed", len(e.Note), MaxNote)
+	if len(e.Note) > maxNote {
+		return fmt.Errorf("note: has %d bytes: at most %d are allowed", len(e.Note), maxNote)
 	}
 	if _, err := nanoseconds("until", e.Until); err != nil {
 		return err

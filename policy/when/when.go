@@ -31,7 +31,7 @@ import (
 
 // Bounds of an expression.
 const (
-	MaxBytes = 4096
+	maxBytes = 4096
 	maxDepth = 32
 	maxCost  = 20_000 // as CEL estimates it, for values of [bounds.MaxValue] bytes
 )
@@ -120,15 +120,15 @@ var environment = sync.OnceValues(func() (*cel.Env, error) {
 		cel.Variable(attributes, cel.MapType(cel.StringType, cel.StringType)),
 		cel.Function(inList, cel.Overload("in_list_string_string", []*cel.Type{cel.StringType, cel.StringType}, cel.BoolType, cel.LateFunctionBinding())),
 		cel.ParserRecursionLimit(maxDepth),
-		cel.ParserExpressionSizeLimit(MaxBytes),
+		cel.ParserExpressionSizeLimit(maxBytes),
 	)
 })
 
 // Compile compiles an expression. The error is of type *[Error] if the expression is to
 // blame.
 func Compile(text string) (c *Condition, err error) {
-	if len(text) > MaxBytes {
-		return nil, &Error{Message: fmt.Sprintf("the expression has %d bytes: at most %d are allowed", len(text), MaxBytes)}
+	if len(text) > maxBytes {
+		return nil, &Error{Message: fmt.Sprintf("the expression has %d bytes: at most %d are allowed", len(text), maxBytes)}
 	}
 	if !utf8.ValidString(text) {
 		return nil, &Error{Message: "the expression is not UTF-8"}

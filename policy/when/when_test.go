@@ -98,7 +98,7 @@ func TestRefused(t *testing.T) {
 		{"bad pattern", `attr["a"].matches("[")`, "error parsing regexp"},
 		{"list from a request", `inList(attr["a"], "b")`, "must be a constant"},
 		{"macro", `["a"].exists(x, x == "a")`, "undeclared reference"},
-		{"too long", strings.Repeat(" ", MaxBytes) + "true", "at most 4096"},
+		{"too long", strings.Repeat(" ", maxBytes) + "true", "at most 4096"},
 		{"no UTF-8", "attr[\"\xff\"] == \"\"", "not UTF-8"},
 		{"parentheses", strings.Repeat("(", 1000) + "true" + strings.Repeat(")", 1000), "recursion"},
 		{"lists", strings.Repeat("[", 200) + strings.Repeat("]", 200) + " == []", "recursion"},

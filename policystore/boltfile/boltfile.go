@@ -33,13 +33,13 @@ const (
 
 var order = binary.NativeEndian
 
-// A DamagedError is returned by Check if the file is not what bbolt wrote.
-type DamagedError struct {
+// A damagedError is returned by Check if the file is not what bbolt wrote.
+type damagedError struct {
 	Page uint64
 	What string
 }
 
-func (e *DamagedError) Error() string { return fmt.Sprintf("page %d is damaged: %s", e.Page, e.What) }
+func (e *damagedError) Error() string { return fmt.Sprintf("page %d is damaged: %s", e.Page, e.What) }
 
 // A checker walks the pages of one file.
 type checker struct {
@@ -49,7 +49,7 @@ type checker struct {
 	seen     map[uint64]struct{} // pages that something refers to
 }
 
-// Check returns a *DamagedError if the file of size bytes is damaged, or an error of reading
+// Check returns an error that names the page if the file of size bytes is damaged, or an error of reading
 // it. An empty file is whole.
 func Check(file io.ReaderAt, size int64) error {
 	if size == 0 {
@@ -70,12 +70,12 @@ func (c *checker) metas(size int64) (root uint64, err error) {
 	for i := range uint64(2) {
 		meta := make([]byte, metaSize+8)
 		if _, err := c.file.ReadAt(meta, int64(i)*c.pageSize+headerSize); err != nil {
-			return 0, &DamagedError{i, "the file is cut short"}
+			return 0, &damagedError{i, "the file is cut short"}
 		}
 		h := fnv.New64a()
 		_, _ = h.Write(meta[:metaSize]) // a hash returns no error
 		if h.Sum64() != order.Uint64(meta[metaSize:]) || order.Uint32(meta) != magic || order.Uint32(meta[4:]) != version {
-			return 0, &DamagedError{i, "its checksum is wrong"}
+			return 0, &damagedError{i, "its checksum is wrong"}
 		}
 		c.pageSize = int64(order.Uint32(meta[8:]))
 		if tx := order.Uint64(meta[48:]); i == 0 || tx > newest {
@@ -83,7 +83,7 @@ func (c *checker) metas(size int64) (root uint64, err error) {
 		}
 	}
 	if c.pages > uint64(size/c.pageSize) {
-		return 0, &DamagedError{0, fmt.Sprintf("the file is cut short: %d pages of %d", size/c.pageSize, c.pages)}
+		return 0, &damagedError{0, fmt.Sprintf("the file is cut short: %d pages of %d", size/c.pageSize, c.pages)}
 	}
 	return root, nil
 }
@@ -93,18 +93,18 @@ func (c *checker) metas(size int64) (root uint64, err error) {
 func (c *checker) page(id uint64, low, high []byte, depth int) error {
 	head := make([]byte, headerSize)
 	if id < 2 || id >= c.pages || depth > maxDepth {
-		return &DamagedError{id, "it is out of place"}
+		return &damagedError{id, "it is out of place"}
 	}
 	if _, err := c.file.ReadAt(head, int64(id)*c.pageSize); err != nil {
 		return fmt.Errorf("read page %d: %w", id, err)
 	}
 	more := uint64(order.Uint32(head[12:]))
 	if order.Uint64(head) != id || id+more >= c.pages {
-		return &DamagedError{id, "its header is wrong"}
+		return &damagedError{id, "its header is wrong"}
 	}
 	for p := id; p <= id+more; p++ {
 		if _, twice := c.seen[p]; twice {
-			return &DamagedError{p, "it is used twice"}
+			return &damagedError{p, "it is used twice"}
 		}
 		c.seen[p] = struct{}{}
 	}
@@ -119,18 +119,18 @@ func (c *checker) page(id uint64, low, high []byte, depth int) error {
 func (c *checker) content(id uint64, page, low, high []byte, depth int) error {
 	flags, count := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
 	if flags != branchFlag && flags != leafFlag || headerSize+count*leafElement > len(page) || flags == branchFlag && count == 0 {
-		return &DamagedError{id, "its header is wrong"}
+		return &damagedError{id, "its header is wrong"}
 	}
 	elements := make([]element, count)
 	for i := range elements {
 		e, ok := elementAt(page, i, flags == leafFlag)
 		switch {
 		case !ok:
-			return &DamagedError{id, fmt.Sprintf("element %d reaches beyond it", i)}
+			return &damagedError{id, fmt.Sprintf("element %d reaches beyond it", i)}
 		case i == 0 && low != nil && bytes.Compare(e.key, low) < 0,
 			i > 0 && bytes.Compare(e.key, elements[i-1].key) <= 0,
 			high != nil && bytes.Compare(e.key, high) >= 0:
-			return &DamagedError{id, fmt.Sprintf("element %d is out of order", i)}
+			return &damagedError{id, fmt.Sprintf("element %d is out of order", i)}
 		}
 		elements[i] = e
 	}
@@ -157,11 +157,11 @@ func (c *checker) content(id uint64, page, low, high []byte, depth int) error {
 func (c *checker) bucket(id uint64, value []byte, depth int) error {
 	switch {
 	case len(value) < bucketHeader:
-		return &DamagedError{id, "a bucket is cut short"}
+		return &damagedError{id, "a bucket is cut short"}
 	case order.Uint64(value) != 0:
 		return c.page(order.Uint64(value), nil, nil, depth)
 	case len(value) < bucketHeader+headerSize, order.Uint16(value[bucketHeader+8:]) != leafFlag:
-		return &DamagedError{id, "a bucket is cut short"}
+		return &damagedError{id, "a bucket is cut short"}
 	}
 	return c.content(id, value[bucketHeader:], nil, nil, depth)
 }

@@ -64,9 +64,9 @@ func TestCheck(t *testing.T) {
 		t.Errorf("empty: %v", err)
 	}
 	for _, cut := range []int{1, 100, 4096, 8191, len(good) / 2} {
-		var damaged *DamagedError
+		var damaged *damagedError
 		if err := check(good[:cut]); !errors.As(err, &damaged) {
-			t.Errorf("cut to %d bytes: %v, want a DamagedError", cut, err)
+			t.Errorf("cut to %d bytes: %v, want a damagedError", cut, err)
 		}
 	}
 }

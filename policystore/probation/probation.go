@@ -1,7 +1,7 @@
 // Package probation keeps a policy version from crashing a node again and again.
 //
 // Some failures cannot be recovered from, such as running out of memory. A node therefore notes a
-// version in a file before it parses it, and removes the note after [Period] or when it stops in
+// version in a file before it parses it, and removes the note after a minute or when it stops in
 // order. If two starts in a row find the note, the version is not admitted any more. Of several such
 // versions the newest is blamed first, and the others after two more starts.
 //
@@ -24,8 +24,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 )
 
-// Period is how long a node has to run with a version before the version is trusted.
-const Period = time.Minute
+// period is how long a node has to run with a version before the version is trusted.
+const period = time.Minute
 
 const (
 	maxBoots = 2                      // starts that find a note before its version is refused
@@ -33,8 +33,8 @@ const (
 	diskWait = 250 * time.Millisecond // how long Admit waits for the disk
 )
 
-// ErrCrashed is returned by Admit for a version that the node did not survive.
-var ErrCrashed = errors.New("the node crashed twice within a minute of activating this version: apply a new one, or stop and start the node to try again")
+// errCrashed is returned by Admit for a version that the node did not survive.
+var errCrashed = errors.New("the node crashed twice within a minute of activating this version: apply a new one, or stop and start the node to try again")
 
 // A note says that a version is being activated.
 type note struct {
@@ -83,12 +83,12 @@ func Open(path string, log *slog.Logger) *List {
 	return l
 }
 
-// Check returns ErrCrashed if a version has failed its probation.
+// Check returns an error if a version has failed its probation.
 func (l *List) Check(version bucket.PolicyVersion) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if slices.ContainsFunc(l.notes, func(n note) bool { return n.Version == version && n.Refused }) {
-		return ErrCrashed
+		return errCrashed
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (l *List) run(ctx context.Context) {
 			l.save()
 			close(saved)
 		case <-tick.C:
-			if l.trust(Period) {
+			if l.trust(period) {
 				l.save()
 			}
 		case <-ctx.Done():

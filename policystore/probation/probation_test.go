@@ -15,16 +15,16 @@ import (
 func TestProbation(t *testing.T) {
 	for events, want := range map[string]error{
 		"crash":                         nil,
-		"crash crash":                   ErrCrashed,
-		"59s crash 59s crash":           ErrCrashed,
+		"crash crash":                   errCrashed,
+		"59s crash 59s crash":           errCrashed,
 		"61s crash crash":               nil,
 		"crash 61s crash crash":         nil,
 		"stop crash crash":              nil,
-		"crash crash 61s crash":         ErrCrashed,
+		"crash crash 61s crash":         errCrashed,
 		"crash crash stop":              nil,
-		"crash crash stop crash":        ErrCrashed,
+		"crash crash stop crash":        errCrashed,
 		"newer crash crash crash":       nil,
-		"newer crash crash crash crash": ErrCrashed,
+		"newer crash crash crash crash": errCrashed,
 		"crash damage crash":            nil,
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -85,10 +85,10 @@ const (
 	termRetry = 100 * time.Millisecond
 )
 
-// A DamagedError says what of the log on disk is not what was written.
-type DamagedError struct{ what string }
+// A damagedError says what of the log on disk is not what was written.
+type damagedError struct{ what string }
 
-func (e *DamagedError) Error() string { return e.what + " is damaged" }
+func (e *damagedError) Error() string { return e.what + " is damaged" }
 
 // New returns a Disk on a store.
 func New(store Store) *Disk { return &Disk{store: store, end: make(chan struct{})} }
@@ -156,7 +156,7 @@ func (d *Disk) GetLog(index uint64, l *raft.Log) (err error) {
 	case errors.Is(err, raft.ErrLogNotFound):
 		return err
 	case err != nil, l.Index != index, string(l.Extensions) != string(entrySum(l)):
-		return &DamagedError{fmt.Sprintf("entry %d", index)}
+		return &damagedError{fmt.Sprintf("entry %d", index)}
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (d *Disk) Get(key []byte) ([]byte, error) {
 	}
 	value := sealed[:max(0, len(sealed)-sumSize)]
 	if string(sealed[len(value):]) != string(valueSum(key, value)) {
-		return nil, &DamagedError{"the value of " + string(key)}
+		return nil, &damagedError{"the value of " + string(key)}
 	}
 	return value, nil
 }
@@ -223,7 +223,7 @@ func (d *Disk) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, &DamagedError{"the value of " + string(key)}
+		return 0, &damagedError{"the value of " + string(key)}
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
@@ -240,11 +240,11 @@ func (d *Disk) Check() (err error) {
 		return err
 	}
 	if last < first {
-		return &DamagedError{"the index"}
+		return &damagedError{"the index"}
 	}
 	for i := first; i <= last && i > 0; i++ {
 		if err := d.GetLog(i, new(raft.Log)); errors.Is(err, raft.ErrLogNotFound) {
-			return &DamagedError{fmt.Sprintf("the index: entry %d of %d to %d is missing, it", i, first, last)}
+			return &damagedError{fmt.Sprintf("the index: entry %d of %d to %d is missing, it", i, first, last)}
 		} else if err != nil {
 			return err
 		}
@@ -277,6 +277,6 @@ func CheckFile(path string) error {
 // recovered turns a panic of the store into an error: it trusts what it reads.
 func recovered(doing string, err *error) {
 	if r := recover(); r != nil {
-		*err = fmt.Errorf("%s: %w", doing, &DamagedError{fmt.Sprintf("its page: %v: it", r)})
+		*err = fmt.Errorf("%s: %w", doing, &damagedError{fmt.Sprintf("its page: %v: it", r)})
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/weir-io/weir/policy"
 )
 
-// MaxGroups is how many groups of a rollout have counts of their own.
-const MaxGroups = 100
+// maxGroups is how many groups of a rollout have counts of their own.
+const maxGroups = 100
 
 // Denied says, by [policy.Arm], whether an arm denies a request.
 type Denied [2]bool
@@ -115,7 +115,7 @@ func (f *Figures) addGroup(name string, c Counts) {
 	if f.Groups == nil {
 		f.Groups = map[string]Counts{}
 	}
-	if was, ok := f.Groups[name]; ok || len(f.Groups) < MaxGroups {
+	if was, ok := f.Groups[name]; ok || len(f.Groups) < maxGroups {
 		f.Groups[name] = was.plus(c)
 	}
 }

@@ -30,11 +30,11 @@ func TestP99OfTwoNodes(t *testing.T) {
 
 func TestMeterIsBounded(t *testing.T) {
 	var m Meter
-	for i := range 2 * MaxGroups {
+	for i := range 2 * maxGroups {
 		m.Add("shop", 2, &Sample{})
 		m.Add("shop", 5, &Sample{Groups: []GroupSample{{Name: strconv.Itoa(i)}}})
 	}
-	if old, f := m.Figures("shop", 2), m.Figures("shop", 5); old.Requests != 0 || f.Requests != 2*MaxGroups || len(f.Groups) != MaxGroups {
+	if old, f := m.Figures("shop", 2), m.Figures("shop", 5); old.Requests != 0 || f.Requests != 2*maxGroups || len(f.Groups) != maxGroups {
 		t.Errorf("%d requests of the old rollout; %d in %d groups of the new one", old.Requests, f.Requests, len(f.Groups))
 	}
 }

@@ -25,8 +25,8 @@ import (
 // MaxBytes is the size that a chunk has at most, unless a single bucket needs more.
 const MaxBytes = 64 << 10
 
-// Version is the version of the format that Append writes. Others are refused.
-const Version = 3
+// formatVersion is the version of the format that Append writes. Others are refused.
+const formatVersion = 3
 
 // magic begins every chunk.
 const magic = "weir chunk"
@@ -85,7 +85,7 @@ const headBytes = 35
 func Append(b []byte, c *Chunk) []byte {
 	start := len(b)
 	b = slices.Grow(b, len(magic)+2+len(c.Cluster)+headBytes+len(c.Buckets)+crc32.Size)
-	b = append(append(b, magic...), Version, byte(len(c.Cluster)))
+	b = append(append(b, magic...), formatVersion, byte(len(c.Cluster)))
 	b = append(b, c.Cluster...)
 	b = binary.BigEndian.AppendUint16(b, uint16(c.Partition))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.ID.Since))
@@ -113,7 +113,7 @@ func Read(b []byte) (*Chunk, error) {
 		return nil, ErrDamaged
 	}
 	version, size, rest := body[len(magic)], int(body[len(magic)+1]), body[len(magic)+2:]
-	if version != Version {
+	if version != formatVersion {
 		return nil, fmt.Errorf("%w: %d", ErrVersion, version)
 	}
 	if len(rest) < size+headBytes || rest[size+18] > 1 {

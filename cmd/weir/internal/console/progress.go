@@ -25,7 +25,7 @@ func NewProgress(s *Streams) *Progress {
 
 // Say replaces the line, a few times a second at most.
 func (p *Progress) Say(format string, args ...any) {
-	if time.Since(p.last) < 200*time.Millisecond || !Terminal(p.s.Err) || os.Getenv("TERM") == "dumb" {
+	if time.Since(p.last) < 200*time.Millisecond || !isTerminal(p.s.Err) || os.Getenv("TERM") == "dumb" {
 		return
 	}
 	p.last, p.shown = time.Now(), true

@@ -26,7 +26,7 @@ func (s *Streams) Printf(format string, args ...any) {
 // PrintText prints a text of several lines: byte for byte to a file or pipe, and as
 // package printable shows it to a terminal.
 func (s *Streams) PrintText(text string) {
-	if Terminal(s.Out) {
+	if isTerminal(s.Out) {
 		text = printable.Lines(text)
 	}
 	_, _ = io.WriteString(s.Out, text) // as Printf
@@ -58,8 +58,8 @@ func (s *Streams) Warn(format string, args ...any) {
 	s.Note("warning: %s", message)
 }
 
-// Terminal reports whether a person may be watching a stream.
-func Terminal(w io.Writer) bool {
+// isTerminal reports whether a person may be watching a stream.
+func isTerminal(w io.Writer) bool {
 	if o, ok := w.(*output); ok {
 		w = o.w
 	}

@@ -144,7 +144,7 @@ func Answering(ctx context.Context, s *console.Streams, n *Flags) ([]string, err
 func Addresses(given []string) []string {
 	addrs := make([]string, len(given))
 	for i, addr := range given {
-		addrs[i] = Reachable(addr, GRPCPort)
+		addrs[i] = Reachable(addr, grpcPort)
 	}
 	return addrs
 }
@@ -154,7 +154,7 @@ const dnsScheme = "dns:///"
 
 // Ports of a node, for addresses without one.
 const (
-	GRPCPort = "7070"
+	grpcPort = "7070"
 	HTTPPort = "7072"
 )
 
@@ -192,7 +192,7 @@ func Misasked(err error) error {
 // Dial returns a bare connection to one node, for what measures calls; it is made with the
 // first.
 func Dial(addr string) (*grpc.ClientConn, error) {
-	return local.Dial(Reachable(strings.TrimPrefix(addr, dnsScheme), GRPCPort))
+	return local.Dial(Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort))
 }
 
 // A failure says what a call's error means, and still is that error.
