@@ -171,7 +171,7 @@ func TestSpreaderIsBounded(t *testing.T) {
 	}
 }
 
-func TestGeneratorIsOfItsSeed(t *testing.T) {
+func TestGeneratorIsDeterministic(t *testing.T) {
 	text := func(seed uint64) string {
 		var b bytes.Buffer
 		if _, err := NewGenerator(2000, seed).WriteTo(&b); err != nil {

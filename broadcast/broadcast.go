@@ -34,9 +34,9 @@ func (b *Broadcast) Send() {
 	}
 }
 
-// Poke signals on a channel with room for one signal, which stands for any number: the one goroutine
+// Notify signals on a channel with room for one signal, which stands for any number: the one goroutine
 // that receives them reads the state again. It does not block.
-func Poke(c chan<- struct{}) {
+func Notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -110,7 +110,7 @@ func (p *partition) find(b Hash) int {
 func (p *partition) room(now int64) bool {
 	for p.crowded() {
 		size := max(firstSlots, len(p.slots)+len(p.slots)/2)
-		if p.heap.Budget.Take(int64(size-len(p.slots)) * slotBytes) {
+		if p.heap.Budget.Reserve(int64(size-len(p.slots)) * slotBytes) {
 			p.resize(size)
 		} else if p.sweep(now, fullLooks); p.crowded() {
 			return false
@@ -228,7 +228,7 @@ func (p *partition) tidy(now int64) {
 func (p *partition) shrink() {
 	p.heap.Arena.Trim(p.heap.Budget)
 	if size := max(firstSlots, 2*int(p.live)); size < len(p.slots)*2/3 {
-		p.heap.Budget.Give(int64(len(p.slots)-size) * slotBytes)
+		p.heap.Budget.Release(int64(len(p.slots)-size) * slotBytes)
 		p.resize(size)
 	}
 }
@@ -251,7 +251,7 @@ func (p *partition) clear() {
 			p.rules.release(number)
 		}
 	}
-	p.heap.Budget.Give(p.bytes())
+	p.heap.Budget.Release(p.bytes())
 	p.slots, p.live, p.hand, p.heap.Arena = nil, 0, 0, limit.Arena{}
 	p.capture, p.catches, p.row, p.shifted = capture{}, false, row{}, false
 	p.seen.Store(nil)

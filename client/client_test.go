@@ -57,13 +57,13 @@ func dialWith(t testing.TB, addrs []string, options ...client.Option) *client.Cl
 	return c
 }
 
-// A door is a listener that closes every new connection until open is set.
-type door struct {
+// A refusingListener is a listener that closes every new connection until open is set.
+type refusingListener struct {
 	net.Listener
 	open atomic.Bool
 }
 
-func (d *door) Accept() (net.Conn, error) {
+func (d *refusingListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := d.Listener.Accept()
 		if err != nil || d.open.Load() {
@@ -202,12 +202,12 @@ func TestFailover(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		door := &door{Listener: l}
-		c := dial(t, serveOn(t, door, allow).addr)
+		refusing := &refusingListener{Listener: l}
+		c := dial(t, serveOn(t, refusing, allow).addr)
 		if _, err := c.Allow(t.Context(), "d"); !errors.Is(err, client.ErrNoNode) {
 			t.Fatalf("error %v, want ErrNoNode", err)
 		}
-		door.open.Store(true)
+		refusing.open.Store(true)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		for {

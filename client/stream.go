@@ -72,7 +72,7 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
 			q.answer <- answer{err: errClosed}
 		}
 	} else if len(s.waiting) == 1 && s.free() {
-		s.poke()
+		s.notify()
 	}
 	return q
 }
@@ -116,8 +116,8 @@ func (s *stream) free() bool {
 	return fresh < framesAhead && len(s.frames) < mostFrames
 }
 
-// poke wakes the sender.
-func (s *stream) poke() {
+// notify wakes the sender.
+func (s *stream) notify() {
 	select {
 	case s.wake <- struct{}{}:
 	default: // it will look anyway
@@ -233,7 +233,7 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		delete(s.frames, r.GetId())
 		s.passed, s.heard = max(s.passed, r.GetId()), time.Now()
 		if len(s.waiting) > 0 {
-			s.poke()
+			s.notify()
 		}
 		s.mu.Unlock()
 		if !known {

@@ -47,7 +47,7 @@ func TestCallersShareFrames(t *testing.T) {
 }
 
 // A check that waits for something slow at the node does not hold back those of later frames.
-func TestSlowCheckHoldsNobodyBack(t *testing.T) {
+func TestSlowCheckDelaysNoOther(t *testing.T) {
 	gate, arrived := make(chan struct{}), make(chan struct{})
 	s := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if r.GetDomain() == "slow" {

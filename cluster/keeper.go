@@ -23,7 +23,7 @@ import (
 const (
 	lookEvery     = time.Second     // between two looks, even if nothing was reported
 	serverTimeout = 2 * time.Second // for one change of raft's configuration
-	sayAgain      = time.Minute     // between two log lines that say the same
+	logRepeat     = time.Minute     // between two log lines that say the same
 )
 
 var (
@@ -81,7 +81,7 @@ func newKeeper(cfg keeperConfig) *keeper {
 
 // wake makes run look again: a node was seen or lost, answers or not, or the leader or the table
 // changed. It never blocks.
-func (k *keeper) wake() { broadcast.Poke(k.news) }
+func (k *keeper) wake() { broadcast.Notify(k.news) }
 
 // run keeps the configuration while this node leads, until ctx ends.
 func (k *keeper) run(ctx context.Context) {
@@ -304,7 +304,7 @@ func (k *keeper) remove(ctx context.Context, id string) error {
 // complain logs a recurring error at most once a minute.
 func (k *keeper) complain(err error) {
 	text := err.Error()
-	if at, known := k.said[text]; known && time.Since(at) < sayAgain {
+	if at, known := k.said[text]; known && time.Since(at) < logRepeat {
 		return
 	}
 	if len(k.said) > 100 {

@@ -46,21 +46,21 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err == nil {
 		err = n.awaitDrained(ctx)
 	}
-	if errors.Is(err, errNobody) {
+	if errors.Is(err, errNoOtherMember) {
 		n.log.Warn("no other node is up to take the partitions: the table still names this node", "err", err)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot(), Resign: true}); err != nil && !errors.Is(err, errNobody) {
+	if err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot(), Resign: true}); err != nil && !errors.Is(err, errNoOtherMember) {
 		n.log.Warn("if this node is a voter, it stops without a successor", "err", err)
 	}
 	n.awaitPeers(ctx, n.Table().Epoch)
 	return ctx.Err()
 }
 
-// awaitDrained waits until no row names this node any more. It returns errNobody if all
+// awaitDrained waits until no row names this node any more. It returns errNoOtherMember if all
 // others go too.
 func (n *Node) awaitDrained(ctx context.Context) error {
 	again := time.NewTicker(lookForTakers)
@@ -73,7 +73,7 @@ func (n *Node) awaitDrained(ctx context.Context) error {
 		}
 		// Rows may have left while this node waited for a taker to answer.
 		if n.deserted(ctx, func(m ring.Member) bool { return m.State == ring.Up }) && rowsOf(n.view.Load()) > 0 {
-			return fmt.Errorf("%w to take %d rows", errNobody, left)
+			return fmt.Errorf("%w to take %d rows", errNoOtherMember, left)
 		}
 		select {
 		case <-news:
@@ -137,11 +137,11 @@ func silent(ctx context.Context, look func() (answers, mayAnswer bool)) bool {
 	}
 }
 
-// errNobody is returned if a node is to leave and no other member is up.
-var errNobody = errors.New("no other member is up")
+// errNoOtherMember is returned if a node is to leave and no other member is up.
+var errNoOtherMember = errors.New("no other member is up")
 
 // askLeaders asks one leader after the other until one has done what a request says. It returns
-// errNobody if all others are gone, as when a whole cluster is stopped at once.
+// errNoOtherMember if all others are gone, as when a whole cluster is stopped at once.
 func (n *Node) askLeaders(ctx context.Context, in *weirv1.LeaveRequest) error {
 	led := time.Now() // when a leader was known last
 	for {
@@ -156,7 +156,7 @@ func (n *Node) askLeaders(ctx context.Context, in *weirv1.LeaveRequest) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, errLastUp) || status.Code(err) == codes.FailedPrecondition || n.alone(ctx):
-			return fmt.Errorf("%w: %w", errNobody, err)
+			return fmt.Errorf("%w: %w", errNoOtherMember, err)
 		case now.Sub(led) >= leaderless:
 			return fmt.Errorf("no leader lets this node leave: %w", err)
 		}

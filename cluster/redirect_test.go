@@ -37,7 +37,7 @@ func TestLateTableIsWaitedForOnce(t *testing.T) {
 
 // Charges of one item whose partitions went to different nodes, one of them to none: that one is
 // not decided.
-func TestRedirectToNobody(t *testing.T) {
+func TestRedirectToUnknownNode(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
@@ -102,7 +102,7 @@ func TestReleaseOfOwnRight(t *testing.T) {
 
 // A hit that was taken on another member's right is given back if the owner of the item's
 // other charge refuses.
-func TestRefundOfAnothersRight(t *testing.T) {
+func TestRefundOnAnotherMembersRight(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return 2 - p%2 })) // even rows n3, odd rows n2
 	awaitRights(t, members...)

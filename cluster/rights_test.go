@@ -85,7 +85,7 @@ func TestOwnRightIsHealed(t *testing.T) {
 func TestPassOnAndCancel(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
-	s, c := meetStranger(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
+	s, c := connectSender(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
 	for i, ask := range []wire.Ask{{Kind: wire.Take, Via: wire.PassOn}, {Kind: wire.Cancel, Via: wire.PassOn, Cancels: wire.Ref{Frame: 1}}} {
 		h := s.header(wire.Number(i + 1))
 		h.Hop = aWhile

@@ -21,8 +21,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// A stranger is a test client that sends frames to a member over streams of its own.
-type stranger struct {
+// A frameSender is a test client that sends frames to a member over streams of its own.
+type frameSender struct {
 	t      testing.TB
 	m      *member
 	self   peer.Identity
@@ -31,26 +31,26 @@ type stranger struct {
 	began  time.Time // of its process: a minute ago
 }
 
-func meetStranger(t testing.TB, m *member) *stranger {
+func connectSender(t testing.TB, m *member) *frameSender {
 	t.Helper()
-	s := newStranger(t, m, 1)
+	s := newFrameSender(t, m, 1)
 	s.reopen()
 	return s
 }
 
-func newStranger(t testing.TB, m *member, boot ring.Boot) *stranger {
-	self := peer.Identity{Process: event.Process{ID: "stranger", Boot: boot}, ClusterID: func() string { return "c1" }}
-	return &stranger{t: t, m: m, self: self, began: time.Now().Add(-time.Minute)}
+func newFrameSender(t testing.TB, m *member, boot ring.Boot) *frameSender {
+	self := peer.Identity{Process: event.Process{ID: "outsider", Boot: boot}, ClusterID: func() string { return "c1" }}
+	return &frameSender{t: t, m: m, self: self, began: time.Now().Add(-time.Minute)}
 }
 
 // reopen opens a stream and tells the time.
-func (s *stranger) reopen() {
+func (s *frameSender) reopen() {
 	s.t.Helper()
 	s.open()
 	s.send(wire.Header{Sent: time.Since(s.began)})
 }
 
-func (s *stranger) open() {
+func (s *frameSender) open() {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -63,7 +63,7 @@ func (s *stranger) open() {
 }
 
 // send sends a frame of takes, each of one charge.
-func (s *stranger) send(h wire.Header, charges ...bucket.Charge) {
+func (s *frameSender) send(h wire.Header, charges ...bucket.Charge) {
 	s.t.Helper()
 	s.enc.Begin()
 	for i := range charges {
@@ -75,7 +75,7 @@ func (s *stranger) send(h wire.Header, charges ...bucket.Charge) {
 }
 
 // next returns the next part: outcomes by place, and how many are allowed.
-func (s *stranger) next() (number wire.Number, outcomes map[uint32]wire.Outcome, allowed int) {
+func (s *frameSender) next() (number wire.Number, outcomes map[uint32]wire.Outcome, allowed int) {
 	s.t.Helper()
 	message, err := s.stream.Receive()
 	if err != nil {
@@ -102,7 +102,7 @@ func (s *stranger) next() (number wire.Number, outcomes map[uint32]wire.Outcome,
 	}
 }
 
-func (s *stranger) header(number wire.Number) wire.Header {
+func (s *frameSender) header(number wire.Number) wire.Header {
 	return wire.Header{Number: number, Epoch: 1, Hop: time.Second, Sent: time.Since(s.began)}
 }
 
@@ -111,7 +111,7 @@ func (s *stranger) header(number wire.Number) wire.Header {
 func TestFramesAreDecidedOnce(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
-	s := meetStranger(t, members[0])
+	s := connectSender(t, members[0])
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
 	h := s.header(1)
 	for i := range 3 {
@@ -149,7 +149,7 @@ func remaining(m *member, c bucket.Charge) int64 {
 func TestLateItemsAreDropped(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
-	s := meetStranger(t, members[0])
+	s := connectSender(t, members[0])
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
 	h := s.header(1)
 	h.Sent -= 2 * time.Second // it says so itself: sent two seconds ago
@@ -166,7 +166,7 @@ func TestLateItemsAreDropped(t *testing.T) {
 func TestAnswersComeInParts(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
-	s := meetStranger(t, members[0])
+	s := connectSender(t, members[0])
 	rule := window(10, 1, bucket.FailLocal)
 	h := s.header(1)
 	h.Epoch = 2
@@ -198,7 +198,7 @@ func TestAnswersComeInParts(t *testing.T) {
 func TestFrameOfItemsThatWait(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return int(ring.None) }))
-	s := meetStranger(t, members[0])
+	s := connectSender(t, members[0])
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
 	h := s.header(1)
 	h.Epoch = 2
@@ -229,30 +229,30 @@ func TestBrokenStreams(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
-	wantEnd := func(s *stranger) {
+	wantEnd := func(s *frameSender) {
 		t.Helper()
 		if m, err := s.stream.Receive(); err == nil {
 			t.Errorf("an answer of %d bytes, want the end of the stream", len(m))
 		}
 	}
 	t.Run("not a frame", func(t *testing.T) {
-		s := meetStranger(t, members[0])
+		s := connectSender(t, members[0])
 		if err := s.stream.Send([]byte{0xff, 0xff}); err != nil {
 			t.Fatal(err)
 		}
 		wantEnd(s)
 	})
 	t.Run("too large", func(t *testing.T) {
-		s := meetStranger(t, members[0])
+		s := connectSender(t, members[0])
 		_ = s.stream.Send(make([]byte, wire.MaxBytes+1)) // it may end before all is written
 		wantEnd(s)
 	})
 	t.Run("an older process", func(t *testing.T) {
-		newer := newStranger(t, members[0], 2)
+		newer := newFrameSender(t, members[0], 2)
 		newer.reopen()
 		newer.send(newer.header(1), hit(keyAt(1, 2), one.Rule))
 		newer.next() // it is known now
-		older := newStranger(t, members[0], 1)
+		older := newFrameSender(t, members[0], 1)
 		older.open()
 		wantEnd(older)
 	})
@@ -293,7 +293,7 @@ func TestNodesAreRefused(t *testing.T) {
 // A message that reads as no protobuf is the sender's mistake, not the receiver's.
 func TestMalformedCall(t *testing.T) {
 	m := startMembers(t, 1)[0]
-	s := newStranger(t, m, 1)
+	s := newFrameSender(t, m, 1)
 	conn, err := s.self.Dial(m.cfg.Identity.Process, m.cfg.Self.PeerAddr)
 	if err != nil {
 		t.Fatal(err)

@@ -52,7 +52,7 @@ func wantWhole(t *testing.T, b *charge.Batch) {
 
 // While tables and peers change faster than the nodes can follow, every item gets a whole answer,
 // and no state is left over at the end.
-func TestStormOfTables(t *testing.T) {
+func TestRapidTableChanges(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	end := time.Now().Add(2 * time.Second)

@@ -110,7 +110,7 @@ func TestShadowsAreReportedAndNeverDecide(t *testing.T) {
 
 func TestNeighboursOfABadItem(t *testing.T) {
 	w := newWorld(t, shop)
-	refused := &limiter.Error{Code: limiter.InvalidArgument, Message: "the door could not read it"}
+	refused := &limiter.Error{Code: limiter.InvalidArgument, Message: "the front end could not read it"}
 	b := &limiter.Batch{Requests: []limiter.Request{
 		request("shop", "client", "a"), request("", "client", "a"), request("shop", "client", "a"), {Err: refused}, request("shop", "client", "a"),
 	}}
@@ -125,7 +125,7 @@ func TestNeighboursOfABadItem(t *testing.T) {
 		}
 	}
 	if b.Verdicts[3].Err != refused {
-		t.Errorf("the door's error became %v", b.Verdicts[3].Err)
+		t.Errorf("the front end's error became %v", b.Verdicts[3].Err)
 	}
 	if b.Version != 1 {
 		t.Errorf("policy version %d, want 1", b.Version)

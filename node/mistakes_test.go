@@ -197,7 +197,7 @@ func makeMistake(t *testing.T, cfg *node.Config, ready bool, want string) {
 }
 
 // wantOwn reports anything at a node that is not its cluster's.
-func wantOwn(t *testing.T, n *nodetest.Node, domain, cluster string, strangers []*nodetest.Node) {
+func wantOwn(t *testing.T, n *nodetest.Node, domain, cluster string, foreign []*nodetest.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -214,7 +214,7 @@ func wantOwn(t *testing.T, n *nodetest.Node, domain, cluster string, strangers [
 		t.Error(err)
 	}
 	for _, m := range members.GetMembers() {
-		if slices.ContainsFunc(strangers, func(s *nodetest.Node) bool { return s.Addresses().Peer == m.GetPeerAddr() }) {
+		if slices.ContainsFunc(foreign, func(s *nodetest.Node) bool { return s.Addresses().Peer == m.GetPeerAddr() }) {
 			t.Errorf("%s of cluster %s has a member of the other cluster: %v", n.Config.NodeID, domain, m)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policystore/inforce"
 	"github.com/weir-io/weir/policystore/probation"
@@ -63,7 +64,7 @@ func (s *Store) deliver() {
 		}
 		s.cfg.OnTable(t)
 		s.table.Store(t)
-		poke(s.unsaved)
+		broadcast.Notify(s.unsaved)
 		s.news.Send()
 	}
 }
@@ -101,7 +102,7 @@ func (s *Store) activate(st *state.State) {
 	}
 	s.enforce(s.force.Load(), st)
 	s.tried.Store(uint64(st.Version))
-	poke(s.unsaved)
+	broadcast.Notify(s.unsaved)
 	s.news.Send()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -39,12 +40,12 @@ func (m *machine) Apply(entry *raft.Log) (result any) {
 	if after.Version > before.Version && res.Err() == nil {
 		m.changes.WithLabelValues(weirv1.Word(after.History[len(after.History)-1].Kind)).Inc()
 	}
-	m.take(before, after)
+	m.publish(before, after)
 	return res
 }
 
-// take makes a state the applied one and passes on what is new in it.
-func (m *machine) take(before, after *state.State) {
+// publish makes a state the applied one and passes on what is new in it.
+func (m *machine) publish(before, after *state.State) {
 	m.applied.Store(after)
 	if !(*Store)(m).ours(after.Identity) {
 		return // nothing of another cluster comes in force
@@ -53,8 +54,8 @@ func (m *machine) take(before, after *state.State) {
 		m.tables <- after.Table // deliver receives until raft is down
 	}
 	if after.Version != before.Version || !before.Founded() && after.Founded() {
-		poke(m.recompile)
-		poke(m.unsaved)
+		broadcast.Notify(m.recompile)
+		broadcast.Notify(m.unsaved)
 	}
 	m.news.Send()
 }
@@ -79,7 +80,7 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	if before.Founded() && before.Identity != st.Identity {
 		return fmt.Errorf("refuse a snapshot of cluster %s: this node belongs to %s", st.Identity.Cluster, before.Identity.Cluster)
 	}
-	m.take(before, st)
+	m.publish(before, st)
 	return nil
 }
 
@@ -101,14 +102,6 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 
 // Release does nothing: a state holds only memory.
 func (s snapshot) Release() {}
-
-// poke signals on a channel with room for one signal, which stands for any number.
-func poke(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
 
 // stale reports whether a table is no newer than the one delivered: the log replays
 // tables that the last-good bundle has overtaken.

@@ -84,7 +84,7 @@ func TestLeaderDies(t *testing.T) {
 	agree(t, nodes[1:]...)
 }
 
-func TestLeadIsHandedOn(t *testing.T) {
+func TestLeadershipTransfer(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t)
 	nodes := c.voters(3)

@@ -171,7 +171,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestNobodyOwnsNothing(t *testing.T) {
+func TestPlacementWithoutMembers(t *testing.T) {
 	for _, ms := range [][]ring.Member{nil, {{ID: "a", State: ring.Silent}}, {{ID: "a", State: ring.Leaving}}} {
 		if o := ring.Place(ms).Owner(3); o != nil {
 			t.Errorf("members %v: %s owns a row", ms, o.ID)

@@ -77,8 +77,8 @@ func (c *Client) Hold() Hold { return Hold{client: c} }
 
 var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "the node has no memory for this request now: too many batches are in flight, or their answers are not read; retry, or send smaller batches"}
 
-// Take reserves n bytes, or says that there are none. The Hold is released by its owner.
-func (c *Client) Take(n int64) (Hold, *limiter.Error) {
+// Reserve reserves n bytes, or says that there are none. The Hold is released by its owner.
+func (c *Client) Reserve(n int64) (Hold, *limiter.Error) {
 	h := c.Hold()
 	if !h.Grow(n) {
 		return Hold{}, errNoMemory
@@ -89,7 +89,7 @@ func (c *Client) Take(n int64) (Hold, *limiter.Error) {
 // awaitPeriod is how often a client that waits looks whether others have freed memory.
 const awaitPeriod = 100 * time.Millisecond
 
-// Await is Take for a stream, which can be slowed down instead of being refused. It waits if the
+// Await is Reserve for a stream, which can be slowed down instead of being refused. It waits if the
 // client's own batches and answers hold memory, or if its last batch was refused: a client that sends
 // on must not keep the node busy with refusals. It gives up after [AnswerTimeout], or when ctx ends.
 func (c *Client) Await(ctx context.Context, n int64) (Hold, *limiter.Error) {

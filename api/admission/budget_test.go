@@ -25,7 +25,7 @@ func TestAwait(t *testing.T) {
 		time.AfterFunc(time.Millisecond, first.Release)
 		second := await("behind its own batch", time.Millisecond, false)
 		second.Release()
-		theirs, _ := other.Take(60)
+		theirs, _ := other.Reserve(60)
 		await("behind another client", 0, true)
 		await("after a refusal", AnswerTimeout, true)
 		time.AfterFunc(awaitPeriod/2, theirs.Release)
@@ -39,7 +39,7 @@ func TestMessageThatNeverArrives(t *testing.T) {
 		b := NewBudget(100)
 		var c *Client
 		c = b.Client(func() { c.Close() })
-		h, _ := c.Take(10)
+		h, _ := c.Reserve(10)
 		h.Arriving()
 		h.Arrived()
 		time.Sleep(2 * AnswerTimeout)

@@ -45,7 +45,7 @@ func receive(ctx context.Context, recv func(any) error, v any) error {
 		return err
 	}
 	if size > StreamWindow {
-		hold, refused := admission.Of(ctx).Take(int64(size))
+		hold, refused := admission.Of(ctx).Reserve(int64(size))
 		if refused != nil {
 			return problem.Status(refused)
 		}

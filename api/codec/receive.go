@@ -104,7 +104,7 @@ func (f *Frame) admit(ctx context.Context, n int) {
 		f.hold, f.Err = f.client.Await(ctx, f.cost)
 	case f.kind == Batch || n > smallCheck:
 		f.cost = admission.BatchCost(int64(n))
-		f.hold, f.Err = f.client.Take(f.cost)
+		f.hold, f.Err = f.client.Reserve(f.cost)
 	}
 }
 

@@ -177,7 +177,7 @@ func TestBadQueries(t *testing.T) {
 	}
 }
 
-func TestNobodyDecides(t *testing.T) {
+func TestNoNodeMayDecide(t *testing.T) {
 	open := false
 	_, h := server(t, admission.New(func() error {
 		if open {

@@ -71,7 +71,7 @@ func (m *message) ReadMessage(data mem.BufferSlice) error {
 		return nil
 	}
 	if n > smallMessage {
-		if m.hold, m.err = m.client.Take(admission.BatchCost(int64(n))); m.err != nil {
+		if m.hold, m.err = m.client.Reserve(admission.BatchCost(int64(n))); m.err != nil {
 			return nil
 		}
 	}

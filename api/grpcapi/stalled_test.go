@@ -93,7 +93,7 @@ func neverRead(t *testing.T, d *apitest.Node, connections, streams int) {
 
 // Clients that send batches and never read an answer cost no more memory than the budget, and
 // others are served meanwhile.
-func TestAnswersNobodyReads(t *testing.T) {
+func TestUnreadAnswers(t *testing.T) {
 	d := apitest.Open(t, sixLimits())
 	before := heap()
 	neverRead(t, d, 4, 5)
@@ -222,7 +222,7 @@ func inMemory(t *testing.T, d *apitest.Node) *grpc.ClientConn {
 func TestMessagesWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := apitest.New(t, sixLimits())
-		all, _ := d.Budget.Client(nil).Take(apitest.RequestMemory)
+		all, _ := d.Budget.Client(nil).Reserve(apitest.RequestMemory)
 		client := weirv1.NewLimiterClient(inMemory(t, d))
 		batch := &weirv1.CheckStreamRequest{Id: 7}
 		for range 200 { // 400 kB
@@ -274,7 +274,7 @@ func TestEveryLargeMessageNeedsMemory(t *testing.T) {
 		return strings.Contains(status.Convert(err).Message(), "no memory")
 	}
 	for _, method := range []string{"/weir.v1.Limiter/Reset", "/grpc.health.v1.Health/Check", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"} {
-		all, _ := d.Budget.Client(nil).Take(apitest.RequestMemory)
+		all, _ := d.Budget.Client(nil).Reserve(apitest.RequestMemory)
 		if large, small := refused(method, 500_000), refused(method, 500); !large || small {
 			t.Errorf("%s without memory: large message refused %t, small one %t", method, large, small)
 		}

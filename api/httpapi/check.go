@@ -44,7 +44,7 @@ func reserve(r *http.Request, cost func(size int64) int64) (admission.Hold, *lim
 	if n < 0 || n > bounds.MaxMessage { // unknown, or refused once so much is read
 		n = bounds.MaxMessage
 	}
-	return admission.OfHTTP(r).Take(cost(n))
+	return admission.OfHTTP(r).Reserve(cost(n))
 }
 
 // check answers POST /v1/check.

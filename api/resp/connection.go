@@ -103,7 +103,7 @@ func (c *connection) grow() error {
 	if len(c.reader.buf) >= maxCommand {
 		return errTooLarge
 	}
-	hold, err := c.client.Take(maxCommand)
+	hold, err := c.client.Reserve(maxCommand)
 	if err != nil {
 		return protocolError("no memory for a command of more than 4 KiB now: retry later")
 	}

@@ -55,9 +55,9 @@ func (a *Arena) alloc(class int, budget *Budget) int64 {
 // just what is needed.
 func (a *Arena) grow(need int, budget *Budget) bool {
 	size := max(cap(a.cells)+cap(a.cells)/2, len(a.cells)+need)
-	if !budget.Take(int64(size-cap(a.cells)) * cellBytes) {
+	if !budget.Reserve(int64(size-cap(a.cells)) * cellBytes) {
 		size = len(a.cells) + need
-		if !budget.Take(int64(size-cap(a.cells)) * cellBytes) {
+		if !budget.Reserve(int64(size-cap(a.cells)) * cellBytes) {
 			return false
 		}
 	}
@@ -77,7 +77,7 @@ func (a *Arena) release(place int64, class int) {
 // Trim gives the memory of an arena without chunks back.
 func (a *Arena) Trim(budget *Budget) {
 	if a.live == 0 && cap(a.cells) > 0 {
-		budget.Give(int64(cap(a.cells)) * cellBytes)
+		budget.Release(int64(cap(a.cells)) * cellBytes)
 		*a = Arena{}
 	}
 }
@@ -91,8 +91,8 @@ type Budget struct {
 	most int64
 }
 
-// Take takes n more bytes and reports whether there were as many.
-func (b *Budget) Take(n int64) bool {
+// Reserve reserves n more bytes and reports whether there were as many.
+func (b *Budget) Reserve(n int64) bool {
 	for {
 		used := b.used.Load()
 		if n > b.most-used {
@@ -104,8 +104,8 @@ func (b *Budget) Take(n int64) bool {
 	}
 }
 
-// Give gives n bytes back.
-func (b *Budget) Give(n int64) { b.used.Add(-n) }
+// Release returns n bytes to the budget.
+func (b *Budget) Release(n int64) { b.used.Add(-n) }
 
 // NewBudget returns a budget of so many bytes.
 func NewBudget(most int64) *Budget { return &Budget{most: most} }

@@ -85,7 +85,7 @@ func (p *partition) charge(status *bucket.Status, store *bucket.Store, name buck
 
 // add returns a new entry, nil if memory has no room for it. mu is held.
 func (p *partition) add(name bucket.Hash, rule *bucket.Rule) *entry {
-	if !p.heap.Budget.Take(entryBytes) {
+	if !p.heap.Budget.Reserve(entryBytes) {
 		return nil
 	}
 	if p.byName == nil {
@@ -108,7 +108,7 @@ func (p *partition) sweep(now, idle int64) {
 		e.rule.Limit.ClearShare(&e.share, &p.heap.Arena)
 		e.unsent = false
 		delete(p.byName, e.name)
-		p.heap.Budget.Give(entryBytes)
+		p.heap.Budget.Release(entryBytes)
 		return true
 	})
 	p.unsent = slices.DeleteFunc(p.unsent, func(e *entry) bool { return !e.unsent })

@@ -67,7 +67,7 @@ func FuzzDelivery(f *testing.F) {
 	})
 }
 
-func TestNotesOfStrangersAreIgnored(t *testing.T) {
+func TestNotesOfNonMembersAreIgnored(t *testing.T) {
 	store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
 	n := core.New(event.Process{ID: "n1", Boot: 1}, event.Defaults(), store, overlay.New(store, 1<<20))
 	for i, m := range []core.Message{delivery(bucket.FixedWindow), &rights.Borrow{Round: 1}, &rights.Lent{Round: 1}, &reach.Report{Unleased: true}} {

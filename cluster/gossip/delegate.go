@@ -93,7 +93,7 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	if foreign == nil {
 		return nil
 	}
-	e.stranger = fmt.Errorf("this node belongs to cluster %s, and the nodes that it meets to cluster %s, as %s does: check --join, or give this node its own --data-dir", e.self.ClusterID, cluster, foreign.Address())
+	e.foreignErr = fmt.Errorf("this node belongs to cluster %s, and the nodes that it meets to cluster %s, as %s does: check --join, or give this node its own --data-dir", e.self.ClusterID, cluster, foreign.Address())
 	e.met = time.Now()
 	e.foreign.Warn("nodes of another cluster refused", "cluster", cluster, "addr", foreign.Address(), "own_cluster", e.self.ClusterID)
 	return errForeign
@@ -109,10 +109,10 @@ func (g *Gossip) Stranded() error {
 			return nil
 		}
 	}
-	if g.stranger == nil || time.Since(g.met) > strangerMemory {
+	if g.foreignErr == nil || time.Since(g.met) > foreignMemory {
 		return nil
 	}
-	return g.stranger
+	return g.foreignErr
 }
 
 // NotifyJoin records a node as alive.
@@ -155,7 +155,7 @@ func (e *delegate) hear(n *memberlist.Node) {
 		e.log.Debug("gossip found a node", "peer", h.ID, "boot", h.Boot, "gossip_addr", h.addr, "cluster", h.ClusterID)
 	}
 	if several {
-		broadcast.Poke(e.suspect)
+		broadcast.Notify(e.suspect)
 	}
 	e.cfg.Changed()
 }
@@ -178,7 +178,7 @@ func (e *delegate) NotifyLeave(n *memberlist.Node) {
 		return
 	}
 	e.log.Debug("gossip lost a node", "peer", h.ID, "boot", h.Boot, "gossip_addr", h.addr)
-	broadcast.Poke(e.alone)
+	broadcast.Notify(e.alone)
 	e.cfg.Changed()
 }
 

@@ -34,7 +34,7 @@ const (
 	reclaimAfter   = 5 * time.Second // a dead node's name may come back at another address
 	publishTimeout = time.Second
 	lookupTimeout  = 2 * time.Second
-	strangerMemory = 3 * rejoinEvery // after nodes of another cluster were met
+	foreignMemory  = 3 * rejoinEvery // after nodes of another cluster were met
 )
 
 // A Config holds a node's identity and the seeds through which it finds other nodes.
@@ -73,16 +73,16 @@ type Gossip struct {
 
 	foreign *slog.Logger // for lines about nodes of other clusters, which come again and again
 
-	mu       sync.Mutex           // never held while memberlist is called, which calls back under its lock
-	self     nodeinfo.Info        // guarded by mu
-	meta     []byte               // guarded by mu; self as it is published
-	seen     map[string]heard     // guarded by mu; live processes by gossip name, without this one
-	known    map[string]lastKnown // guarded by mu; where nodes were last, by id
-	clash    error                // guarded by mu; another live node has this id and comes first
-	answers  int                  // guarded by mu; of that one
-	stranger error                // guarded by mu; nodes of another cluster were met
-	met      time.Time            // guarded by mu; when that was
-	left     bool                 // guarded by mu
+	mu         sync.Mutex           // never held while memberlist is called, which calls back under its lock
+	self       nodeinfo.Info        // guarded by mu
+	meta       []byte               // guarded by mu; self as it is published
+	seen       map[string]heard     // guarded by mu; live processes by gossip name, without this one
+	known      map[string]lastKnown // guarded by mu; where nodes were last, by id
+	clash      error                // guarded by mu; another live node has this id and comes first
+	answers    int                  // guarded by mu; of that one
+	foreignErr error                // guarded by mu; nodes of another cluster were met
+	met        time.Time            // guarded by mu; when that was
+	left       bool                 // guarded by mu
 
 	// Timers of memberlist outlive its shutdown and call back: not after Close has returned.
 	calls sync.RWMutex // read-locked by every call back
@@ -233,7 +233,7 @@ func (g *Gossip) Update(change func(self *nodeinfo.Info)) {
 		g.log.Error("gossip cannot publish this node's metadata", "err", err)
 		return
 	}
-	broadcast.Poke(g.publish)
+	broadcast.Notify(g.publish)
 	g.cfg.Changed()
 }
 

@@ -86,7 +86,7 @@ func (h *testGossip) sees(t testing.TB, want string) {
 	})
 }
 
-func TestGossipTells(t *testing.T) {
+func TestGossipReportsMembers(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 7, a.Addr()))
 	c := startGossip(t, gossipOf(t, "c", 3, a.Addr()))
@@ -179,7 +179,7 @@ func TestRestartIsNoConflict(t *testing.T) {
 }
 
 // Of two live nodes with one id, the later one ends, and does not take the place of the first.
-func TestNamesakeEnds(t *testing.T) {
+func TestNodeWithDuplicateIDStops(t *testing.T) {
 	witness := startGossip(t, gossipOf(t, "w", 1))
 	cfg := gossipOf(t, "n", 1, witness.Addr())
 	cfg.Self.ClusterID, cfg.Self.Fresh = "one", false

@@ -19,8 +19,8 @@ const (
 	rejoinAtOnce = 16              // joins under way
 	forgetKnown  = 24 * time.Hour  // a lost member; seeds are never forgotten
 	maxKnown     = 64              // lost members; the longest lost go first
-	sayFirst     = 5 * time.Second // without any other node: seeds may start a little later
-	sayAgain     = time.Minute     // between two lines that say the same
+	logFirst     = 5 * time.Second // without any other node: seeds may start a little later
+	logRepeat    = time.Minute     // between two lines that say the same
 )
 
 // lastKnown is where a node was last.
@@ -58,7 +58,7 @@ func (g *Gossip) loseLocked(h heard) {
 
 // rejoinAll joins what is missing, more often while this node is alone.
 func (g *Gossip) rejoinAll() {
-	said := time.Now().Add(sayFirst - sayAgain)
+	said := time.Now().Add(logFirst - logRepeat)
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for {
@@ -72,7 +72,7 @@ func (g *Gossip) rejoinAll() {
 			continue
 		case <-next.C:
 		}
-		if err := g.rejoin(); err != nil && g.isAlone() && time.Since(said) > sayAgain {
+		if err := g.rejoin(); err != nil && g.isAlone() && time.Since(said) > logRepeat {
 			said = time.Now()
 			if first := errors.Unwrap(err); first != nil {
 				err = first // memberlist's list of one error takes several lines

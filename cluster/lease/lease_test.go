@@ -136,7 +136,7 @@ func TestBookLosesNodes(t *testing.T) {
 }
 
 // A node that renews and applies nothing gets no lease: rows it owns could never move.
-func TestBookRefusesWhoIsBehind(t *testing.T) {
+func TestBookRefusesNodesThatAreBehind(t *testing.T) {
 	b := lease.NewBook("n1", &timings)
 	b.Lead(at(0), 1, []string{"n1"})
 	b.Applied(at(0), 10)

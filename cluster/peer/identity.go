@@ -116,7 +116,7 @@ func (i *Identity) greet(c net.Conn, to event.Process, p purpose) error {
 	case out.GetRefused() != "":
 		return fmt.Errorf("%w: %s", errRefused, out.GetRefused())
 	case differ(cluster, out.GetClusterId()):
-		return fmt.Errorf("%w: %s", errRefused, strangers(there.ID, out.GetClusterId(), i.Process.ID, cluster))
+		return fmt.Errorf("%w: %s", errRefused, clusterMismatch(there.ID, out.GetClusterId(), i.Process.ID, cluster))
 	case !means(to, there):
 		return fmt.Errorf("%w: %s answers there", errRefused, there)
 	}
@@ -157,7 +157,7 @@ func (i *Identity) refusal(in *weirv1.HelloRequest, cluster string) error {
 	case in.GetRingHash() != ring.SettingsHash():
 		return fmt.Errorf("%s places partitions by other settings than %s: run the same build", from.ID, self.ID)
 	case differ(in.GetClusterId(), cluster):
-		return errors.New(strangers(from.ID, in.GetClusterId(), self.ID, cluster))
+		return errors.New(clusterMismatch(from.ID, in.GetClusterId(), self.ID, cluster))
 	case !means(process(in.GetReceiver()), self):
 		return fmt.Errorf("%s looks for %s, and %s answers", from.ID, process(in.GetReceiver()), self)
 	}
@@ -188,8 +188,8 @@ func means(meant, is event.Process) bool {
 	return (meant.ID == "" || meant.ID == is.ID) && (meant.Boot == 0 || meant.Boot == is.Boot)
 }
 
-// strangers returns the error text for two nodes of different clusters, with what to do.
-func strangers(a, clusterA, b, clusterB string) string {
+// clusterMismatch returns the error text for two nodes of different clusters, with what to do.
+func clusterMismatch(a, clusterA, b, clusterB string) string {
 	return fmt.Sprintf("%s belongs to cluster %s, %s to cluster %s: check --join, the addresses and --data-dir of the node that is in the wrong place", a, clusterA, b, clusterB)
 }
 

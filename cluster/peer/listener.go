@@ -17,8 +17,8 @@ import (
 // there are more, the one whose greeting has been awaited for longest is closed: nodes greet at
 // once.
 const (
-	maxMembers   = 128
-	maxStrangers = 128
+	maxMembers = 128
+	maxUnknown = 128
 )
 
 // A Listener accepts the connections of other nodes: calls, raft and checks on one port.
@@ -138,7 +138,7 @@ func (l *Listener) open(c net.Conn) {
 // makeRoomLocked reports whether one more connection may be opened, from the address of a member
 // or from another one. It may close the one that has been silent for longest. l.mu is held.
 func (l *Listener) makeRoomLocked(member bool) bool {
-	room := maxStrangers
+	room := maxUnknown
 	if member {
 		room = maxMembers
 	}

@@ -193,13 +193,13 @@ func TestForeignProtocolIsClosed(t *testing.T) {
 // However many connections say nothing, a node that greets is let in, and memory is bounded.
 func TestSilentConnections(t *testing.T) {
 	tr := listen(t)
-	for range 3 * maxStrangers {
+	for range 3 * maxUnknown {
 		connect(t, tr, "")
 	}
 	await(t, "the oldest of them to be closed", func() bool {
 		tr.mu.Lock()
 		defer tr.mu.Unlock()
-		return len(tr.opening) <= maxStrangers
+		return len(tr.opening) <= maxUnknown
 	})
 	c, err := identity("n2", "c1").dial(within(t), tr.Addr().String(), event.Process{}, forCalls)
 	if err != nil {
@@ -210,13 +210,13 @@ func TestSilentConnections(t *testing.T) {
 
 // Connections from addresses of members have a share of their own, which other addresses
 // cannot use up.
-func TestMembersComeBeforeStrangers(t *testing.T) {
+func TestMembersComeBeforeUnknownHosts(t *testing.T) {
 	tr := &Listener{}
-	for range maxStrangers {
+	for range maxUnknown {
 		tr.opening = append(tr.opening, &opening{greeted: true})
 	}
 	if tr.makeRoomLocked(false) {
-		t.Error("room for one more stranger")
+		t.Error("room for one more unknown connection")
 	}
 	if !tr.makeRoomLocked(true) {
 		t.Error("no room for a member")

@@ -38,8 +38,8 @@ func newOutbox(began time.Time, last wire.Number, sent func(items int)) *outbox 
 
 func (o *outbox) now() time.Duration { return time.Since(o.began) }
 
-// poke wakes the sender.
-func (o *outbox) poke() { broadcast.Poke(o.wake) }
+// notify wakes the sender.
+func (o *outbox) notify() { broadcast.Notify(o.wake) }
 
 // use says over which stream frames are sent from now on, nil if there is none.
 func (o *outbox) use(stream *Stream) {
@@ -61,7 +61,7 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 	}
 	if o.stream == nil || o.sending || small && !o.box.Quiet() {
 		if small {
-			o.pokeLocked()
+			o.notifyLocked()
 		}
 		return lookEvery, nil
 	}
@@ -70,7 +70,7 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 		return wait, nil
 	}
 	if small {
-		o.pokeLocked()
+		o.notifyLocked()
 	}
 	stream := o.stream
 	o.sending = true
@@ -93,13 +93,13 @@ func (o *outbox) gatherLocked() {
 	o.gathering = false
 }
 
-// pokeLocked wakes the sender if it has something to do. A frame that waits for the answer to
+// notifyLocked wakes the sender if it has something to do. A frame that waits for the answer to
 // another one leaves when that comes: the sender need only look whether it does. o.mu is held.
-func (o *outbox) pokeLocked() {
+func (o *outbox) notifyLocked() {
 	if o.box.Busy() && o.watched || !o.box.Busy() && o.box.Idle() {
 		return
 	}
-	o.poke()
+	o.notify()
 }
 
 // watch records whether the sender polls the outbox without being woken.
@@ -137,7 +137,7 @@ func (o *outbox) put(c *exchange.Call) {
 	open := o.stream != nil
 	o.mu.Unlock()
 	if !open {
-		o.poke()
+		o.notify()
 		return
 	}
 	o.sendSmall()
@@ -158,7 +158,7 @@ func (o *outbox) abandon(c *exchange.Call) (left int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	left = o.box.Abandon(c, o.now())
-	o.pokeLocked() // for its cancels
+	o.notifyLocked() // for its cancels
 	return left
 }
 

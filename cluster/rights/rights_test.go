@@ -79,7 +79,7 @@ func TestLoanEndsAtTheBorrowerFirst(t *testing.T) {
 }
 
 // A suspended machine stops its monotonic clock, and a wall clock may jump. Neither gives a right two holders.
-func TestBorrowerSleepsOverItsLoan(t *testing.T) {
+func TestLoanExpiresWhileBorrowerIsPaused(t *testing.T) {
 	owner, _, third := three()
 	owner.Leased = false
 	owner.borrow(at(0), third)
@@ -133,7 +133,7 @@ func TestBorrowerStopsAtOnce(t *testing.T) {
 	third.wantHeld(t, at(1), 0)
 }
 
-func TestStrangeAnswersLendNothing(t *testing.T) {
+func TestUnexpectedAnswersLendNothing(t *testing.T) {
 	owner, _, third := three()
 	owner.Leased = false
 	first := owner.borrow(at(0), third)

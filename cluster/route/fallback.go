@@ -17,7 +17,7 @@ const (
 	byReplica       // on the rights that it holds, knowing the owner's counts
 	byFailMode      // at this node
 	byMember        // on its right, since this node has none
-	byNobody
+	exhausted
 )
 
 // fallBack moves the i-th part, which is unanswered, to the next step. The part stays unanswered if

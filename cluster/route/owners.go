@@ -191,15 +191,15 @@ func (b *Batch) collect() {
 				p.state, p.err = failed, b.m.Ended
 				b.doubt(p)
 			default:
-				b.take(int(it.Part), c, it)
+				b.recordOutcome(int(it.Part), c, it)
 			}
 		}
 	}
 	b.calls.end()
 }
 
-// take processes the outcome of the i-th part's item.
-func (b *Batch) take(i int, c *Call, it *exchange.Item) {
+// recordOutcome processes the outcome of the i-th part's item.
+func (b *Batch) recordOutcome(i int, c *Call, it *exchange.Item) {
 	p := &b.parts[i]
 	switch it.Outcome {
 	case wire.Decided:

@@ -46,7 +46,7 @@ type Machine struct {
 type role uint8
 
 const (
-	nobody role = iota
+	noRole role = iota
 	shadow      // replica or target: the owner's stream writes its buckets
 	owner
 )
@@ -151,7 +151,7 @@ func (m *Machine) Apply(now event.Time, t *ring.Table) {
 		case process(t, row.Target):
 			m.follow(now, p, row.TargetSince)
 		default:
-			if r.role != nobody {
+			if r.role != noRole {
 				m.leave(p)
 				m.store.Clear(p)
 				m.rows[p] = row0

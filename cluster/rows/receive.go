@@ -113,7 +113,7 @@ func (m *Machine) Received(now event.Time, from event.Process, f *Flush) *Ack {
 		if fr.Partition < 0 || fr.Partition >= ring.Partitions {
 			continue
 		}
-		if !m.take(now, in, fr) {
+		if !m.importFrame(now, in, fr) {
 			a.Refused = append(a.Refused, Refusal{fr.Partition, fr.Owner, fr.Receiver})
 		} else if fr.Cut != 0 {
 			a.Complete = append(a.Complete, fr.Cut)
@@ -122,9 +122,9 @@ func (m *Machine) Received(now event.Time, from event.Process, f *Flush) *Ack {
 	return a
 }
 
-// take puts a frame into the store. It reports false if the row must be sent again: the frame's
+// importFrame puts a frame into the store. It reports false if the row must be sent again: the frame's
 // sender or epochs do not match the row, a part of the row is missing, or the store has no room.
-func (m *Machine) take(now event.Time, in *inbound, f *Frame) bool {
+func (m *Machine) importFrame(now event.Time, in *inbound, f *Frame) bool {
 	r := &m.rows[f.Partition]
 	if r.role != shadow || r.owner != f.Owner || r.came != f.Receiver || process(m.table, m.table.Rows[f.Partition].Owner) != in.from {
 		return false

@@ -219,7 +219,7 @@ func TestMovesChangeNoVerdict(t *testing.T) {
 }
 
 // A flush that no correct sender would send changes no copy: it is refused or ignored.
-func TestStrangeFlushesChangeNothing(t *testing.T) {
+func TestUnexpectedFlushesChangeNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := newPair(t)
 		for range 10 {

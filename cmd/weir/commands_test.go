@@ -78,7 +78,7 @@ func deadAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestNoNodeAnswers(t *testing.T) {
 	addr := deadAddr(t)
 	doc := file(t, "p.yaml", "domain: shop\npolicies: []\n")
 	for _, args := range [][]string{

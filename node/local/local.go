@@ -33,9 +33,9 @@ const (
 	bucketMemory = 128 << 20
 	// maxAnswer is how large an answer may grow, in bytes.
 	maxAnswer = 8 << 20
-	// nobody is an address at which no node listens. The first node of several needs one:
+	// deadAddr is an address at which no node listens. The first node of several needs one:
 	// without any address to join it would start a cluster by itself.
-	nobody = "127.0.0.1:1"
+	deadAddr = "127.0.0.1:1"
 )
 
 // Config says which cluster to start. The zero Config is a cluster of one.
@@ -91,7 +91,7 @@ func (c *Cluster) startAll(ctx context.Context, n int) error {
 		if n > 1 {
 			cfg.BootstrapExpect = n
 			if cfg.Join = c.seeds(); len(cfg.Join) == 0 {
-				cfg.Join = []string{nobody}
+				cfg.Join = []string{deadAddr}
 			}
 		}
 		if _, err := c.start(ctx, cfg); err != nil {

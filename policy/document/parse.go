@@ -97,7 +97,7 @@ func parse(file string, text []byte, firstLine int) (*Document, Problems) {
 }
 
 // root reads all of a document that is not in its list of policies.
-func (r *reader) root(d *Document, rest *strictyaml.Part, listed bool) {
+func (r *reader) root(d *Document, rest *strictyaml.Piece, listed bool) {
 	before := len(r.Problems)
 	n := r.Parse(rest)
 	if n == nil {

@@ -2,7 +2,7 @@
 // every mistake with its file, line and remedy. Package document gives the values their meaning.
 //
 // The YAML parser stops at the first error, and takes quadratic time for some texts: deep nesting,
-// blank values, block text. [Reader.Divide] therefore cuts a document into small parts, one for
+// blank values, block text. [Reader.Divide] therefore cuts a document into small pieces, one for
 // each policy, and [Reader.Parse] refuses anchors, tags and other syntax that no policy needs
 // before the parser sees it. The other methods of [Reader] read typed values. After a mistake they
 // return a default, so that one pass finds all mistakes.

@@ -12,8 +12,8 @@ func ExampleReader() {
   - {nane: reads, priority: 1}
   - {name: writes, priority: 10}
 `), 1)
-	for i, part := range policies {
-		fields := r.Known(r.Parse(part), fmt.Sprintf("policies[%d]", i), "want a policy", []string{"name", "priority"}, nil)
+	for i, piece := range policies {
+		fields := r.Known(r.Parse(piece), fmt.Sprintf("policies[%d]", i), "want a policy", []string{"name", "priority"}, nil)
 		fmt.Println(r.NameOf(fields["name"], "unnamed"), r.Integer(fields["priority"], 0, 9, 0))
 	}
 	fmt.Println(r.Problems)

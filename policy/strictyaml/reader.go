@@ -18,7 +18,7 @@ type Reader struct {
 	File     string   // for messages
 	Problems Problems // in the order in which they were found
 
-	part *Part // whose nodes are being read
+	piece *Piece // whose nodes are being read
 }
 
 // A Field is one name and value of a mapping.
@@ -39,14 +39,14 @@ func (r *Reader) ReportAt(line, column int, message string) {
 	r.Problems = append(r.Problems, Problem{File: r.File, Line: line, Column: column, Message: message})
 }
 
-// Line returns the line in the file of a token of the part that was parsed last.
-func (r *Reader) Line(at *token.Token) int { return r.part.line(at.Position.Line) }
+// Line returns the line in the file of a token of the piece that was parsed last.
+func (r *Reader) Line(at *token.Token) int { return r.piece.line(at.Position.Line) }
 
-// Problem returns a problem at a token, or at the beginning of the part for nil, without adding it.
+// Problem returns a problem at a token, or at the beginning of the piece for nil, without adding it.
 func (r *Reader) Problem(at *token.Token, path, format string, args ...any) Problem {
-	p := Problem{File: r.File, Line: r.part.line(1), Column: 1, Path: path, Message: fmt.Sprintf(format, args...)}
+	p := Problem{File: r.File, Line: r.piece.line(1), Column: 1, Path: path, Message: fmt.Sprintf(format, args...)}
 	if at != nil && at.Position != nil {
-		p.Line, p.Column = r.part.line(at.Position.Line), at.Position.Column
+		p.Line, p.Column = r.piece.line(at.Position.Line), at.Position.Column
 	}
 	return p
 }
@@ -96,7 +96,7 @@ func (r *Reader) Fields(n ast.Node, path, what string) []Field {
 		}
 		f := Field{name.Value, Join(path, name.Value), key, v.Value}
 		if first, ok := seen[f.Name]; ok {
-			r.Report(key, f.Path, "repeated: it is on line %d already; keep one", r.part.line(first.Position.Line))
+			r.Report(key, f.Path, "repeated: it is on line %d already; keep one", r.piece.line(first.Position.Line))
 			continue
 		}
 		seen[f.Name] = key

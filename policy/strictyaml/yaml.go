@@ -17,29 +17,29 @@ import (
 const (
 	maxPart  = 64 << 10 // bytes of one policy, or of all that is not in a list of policies
 	maxDepth = 12       // lists and mappings in each other on one line
-	maxBlank = 20       // blank values in one part
+	maxBlank = 20       // blank values in one piece
 )
 
-// A Part is a piece of a document that is parsed by itself.
-type Part struct {
+// A Piece holds lines of a document that are parsed apart from the rest.
+type Piece struct {
 	text  strings.Builder
 	lines []int // the line in the file of each line of text
 }
 
-func (p *Part) add(line string, number int) {
+func (p *Piece) add(line string, number int) {
 	p.text.WriteString(line)
 	p.lines = append(p.lines, number)
 }
 
-// line returns the line in the file of a line of the part, both from 1.
-func (p *Part) line(n int) int {
+// line returns the line in the file of a line of the piece, both from 1.
+func (p *Piece) line(n int) int {
 	return p.lines[max(0, min(n, len(p.lines))-1)]
 }
 
 // Divide cuts a document, which begins on a line of its file, into the items of its list
 // "policies" and the rest. It reports characters and syntax that must not reach the parser; ok is
 // false then.
-func (r *Reader) Divide(text []byte, firstLine int) (rest *Part, policies []*Part, ok bool) {
+func (r *Reader) Divide(text []byte, firstLine int) (rest *Piece, policies []*Piece, ok bool) {
 	body := strip(string(text), firstLine, r.ReportAt)
 	if guard(body, firstLine, r.ReportAt) {
 		return nil, nil, false
@@ -52,9 +52,9 @@ func (r *Reader) Divide(text []byte, firstLine int) (rest *Part, policies []*Par
 
 // divide cuts a document into the list of its policies and all the rest, by the
 // indentation of the list. A list in flow style stays in the rest.
-func divide(text string, firstLine int) (rest *Part, policies []*Part) {
-	rest = &Part{}
-	var item *Part
+func divide(text string, firstLine int) (rest *Piece, policies []*Piece) {
+	rest = &Piece{}
+	var item *Piece
 	inside, indent := false, -1
 	number := firstLine - 1
 	for line := range strings.Lines(text) {
@@ -72,7 +72,7 @@ func divide(text string, firstLine int) (rest *Part, policies []*Part) {
 				continue
 			case entry && (indent < 0 || in == indent):
 				indent = in
-				item = &Part{}
+				item = &Piece{}
 				policies = append(policies, item)
 				item.add(line[:in]+" "+line[in+1:], number)
 				continue
@@ -239,10 +239,10 @@ func isBlank(tk *token.Token, mapping bool) bool {
 	return next.Position.Line > tk.Position.Line && tk.Prev != nil && next.Position.Column <= tk.Prev.Position.Column && next.Type != token.SequenceEntryType
 }
 
-// Parse returns the body of a part, nil if it has none or was refused. Further calls of the
-// reader are about the nodes of this part.
-func (r *Reader) Parse(p *Part) (body ast.Node) {
-	r.part = p
+// Parse returns the body of a piece, nil if it has none or was refused. Further calls of the
+// reader are about the nodes of this piece.
+func (r *Reader) Parse(p *Piece) (body ast.Node) {
+	r.piece = p
 	report := func(line, column int, message string) { r.ReportAt(p.line(line), column, message) }
 	if p.text.Len() > maxPart {
 		report(1, 1, fmt.Sprintf("%d KiB in one piece: a policy has at most %d KiB, and so has all that is not in the list of policies; write policies one below the other, each beginning with a dash",

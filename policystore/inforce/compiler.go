@@ -91,7 +91,7 @@ func (cp *Compiler) parsed(domain string, v *state.Version) (*document.Document,
 	if err != nil {
 		return nil, err
 	}
-	doc := cp.drafts.take(func(doc *document.Document) bool { return doc.Domain == domain && string(doc.Text) == text })
+	doc := cp.drafts.remove(func(doc *document.Document) bool { return doc.Domain == domain && string(doc.Text) == text })
 	if doc == nil {
 		if doc, err = parse(v.File, []byte(text)); err != nil {
 			return nil, err
@@ -148,8 +148,8 @@ func (d *drafts) dropPlan() {
 	d.base, d.planned = nil, nil
 }
 
-// take removes and returns the first draft that meant accepts, nil if there is none.
-func (d *drafts) take(meant func(*document.Document) bool) *document.Document {
+// remove removes and returns the first draft that meant accepts, nil if there is none.
+func (d *drafts) remove(meant func(*document.Document) bool) *document.Document {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	i := slices.IndexFunc(d.docs, meant)

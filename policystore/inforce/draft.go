@@ -121,7 +121,7 @@ func (cp *Compiler) tryDocument(file string, in *state.Document) (*document.Docu
 	if len(in.Text) > document.MaxDocument {
 		return nil, document.Problems{{File: file, Message: fmt.Sprintf("the document has %d bytes: at most %d, split it by domain", len(in.Text), document.MaxDocument)}}
 	}
-	doc := cp.drafts.take(func(doc *document.Document) bool { return doc.File == file && string(doc.Text) == in.Text })
+	doc := cp.drafts.remove(func(doc *document.Document) bool { return doc.File == file && string(doc.Text) == in.Text })
 	if doc == nil {
 		var err error
 		if doc, err = parse(file, []byte(in.Text)); err != nil {
