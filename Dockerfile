@@ -11,7 +11,7 @@ COPY --chown=65532:65532 data /data
 USER 65532:65532
 VOLUME /data
 # State is kept in /data. Clients are answered on all addresses of the container, which
-# nobody reaches but through a published port or a network of Docker: hence WEIR_INSECURE.
+# are reachable only through a published port or a network of Docker: hence WEIR_INSECURE.
 # The addresses for other nodes stay on loopback until they are set, as docker-compose.yml
 # does.
 ENV WEIR_DATA_DIR=/data WEIR_GRPC_ADDR=:7070 WEIR_HTTP_ADDR=:7072 WEIR_INSECURE=true

@@ -92,7 +92,7 @@ MISTAKES ?= 20
 SEED     ?= 0
 
 .PHONY: mistakes
-mistakes: ## two clusters of the same ids, and 20 random mistakes of whoever starts nodes
+mistakes: ## two clusters of the same ids, and 20 random operator mistakes
 	$(GO) test ./node/ -run TestMistakes -v -args -mistakes=$(MISTAKES) -mistakes-seed=$(SEED)
 
 .PHONY: frameworks

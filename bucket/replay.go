@@ -153,7 +153,7 @@ func (s *Store) endReplay(now int64, p *partition, gap int64) error {
 
 // Used returns charges that report what the buckets of a partition count at now. A bucket that
 // is charged with them counts those hits besides its own. Permits are left out, since they are
-// in somebody's hands; permits is how many buckets hold some.
+// held by clients; permits is how many buckets hold some.
 func (s *Store) Used(now int64, partition int) (charges []Charge, permits int) {
 	p := &s.partitions[partition]
 	p.mu.Lock()

@@ -20,7 +20,7 @@ const (
 	refreshDenied = time.Second            // age of a denial at which it is asked for again, if it is in use
 	maxAsyncKeys  = 10_000                 // combinations of attributes
 	maxAsyncBytes = 8 << 20                // of their texts, each of which is held three times
-	deniedFor     = time.Minute            // how long a denial without a RetryAfter holds if nobody asks again
+	deniedFor     = time.Minute            // how long a denial without a RetryAfter holds if the key is not checked again
 )
 
 // AsyncOptions change how an [Async] works. The zero value is ready.

@@ -36,7 +36,7 @@ type CallOptions struct {
 //     is none if no waiting would help.
 //   - The handler finds the verdict by [FromContext]. A leaky bucket's wait is slept before it
 //     runs, and permits of concurrency limits are given back when it has returned.
-//   - If nobody may decide, or if no node answers and the mode is [FailClosed], the call ends
+//   - If no node may decide, or if no node answers and the mode is [FailClosed], the call ends
 //     with UNAVAILABLE.
 func UnaryServerInterceptor(c Checker, request CallRequest, opts CallOptions) grpc.UnaryServerInterceptor {
 	g := newGate(c, request, opts)

@@ -67,7 +67,7 @@ type MiddlewareOptions struct {
 //     Retry-After, and the body says so.
 //   - A leaky bucket's wait is slept before the handler runs.
 //   - Permits of concurrency limits are given back when the handler has returned.
-//   - If the verdict is that nobody may decide (reason unavailable) the answer is 503,
+//   - If the verdict is that no node may decide (reason unavailable) the answer is 503,
 //     since no quota was exceeded.
 //   - If no verdict could be had, [MiddlewareOptions.NoAnswer] decides. A request
 //     that the node refuses as malformed is answered 400 in either mode: it must not be
@@ -125,7 +125,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	}
 	switch {
 	case v.Allowed && pause(r.Context(), v.Wait) != nil:
-		unavailable(w) // nobody may be left to read it
+		unavailable(w) // the client may have disconnected
 	case v.Allowed:
 		next.ServeHTTP(w, r)
 	case said.Unavailable:

@@ -77,7 +77,7 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
 	return q
 }
 
-// forget takes a check back that nobody waits for any more, if it was not sent.
+// forget withdraws a check whose caller has stopped waiting, if it was not sent.
 func (s *stream) forget(q *question) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -131,7 +131,7 @@ const (
 	NoPolicy    Reason = "no_policy"   // nothing enforces, or the domain is unknown: allowed
 	Blocked     Reason = "blocked"     // by a list
 	Exempt      Reason = "exempt"      // unlimited: allowed
-	Unavailable Reason = "unavailable" // nobody in reach may decide, and fail_mode denies
+	Unavailable Reason = "unavailable" // no reachable node may decide, and fail_mode denies
 )
 
 // Never is the RetryAfter of a request that can never be admitted: it asks for more

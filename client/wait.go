@@ -50,7 +50,7 @@ const leastPause = 10 * time.Millisecond
 //
 // The error wraps [ErrDenied] at once, without a sleep, if the hits never fit or if the
 // context's deadline would pass before they do. Permits of concurrency limits come back when
-// others release them, which nobody can foresee: see [Client.Acquire].
+// others release them, which cannot be predicted: see [Client.Acquire].
 func (c *Client) Wait(ctx context.Context, r Request) (Verdict, error) {
 	for {
 		v, err := c.Check(c.question(ctx), r)

@@ -2,7 +2,7 @@
 //
 // Everything below the front ends is handed the time as a number: nanoseconds since the Unix epoch,
 // never going back. A [System] makes that number from the wall clock at its start and the monotonic
-// time since. Somebody has to call [System.Follow] now and then: it lets the number follow the wall
+// time since. The process has to call [System.Follow] now and then: it lets the number follow the wall
 // clock, so that calendar windows come right after the machine has slept or its clock was set, and no
 // key gets a fresh window because the clock was set back.
 package clock
@@ -35,7 +35,7 @@ var _ Clock = (*System)(nil)
 
 // How a System follows the wall clock.
 const (
-	// minStep is a difference that no clock gets by itself: somebody has set the wall clock.
+	// minStep is a difference that no clock gets by itself: the wall clock was set.
 	minStep = 250 * time.Millisecond
 	// Confirmed is how long a wall clock that was set forward must stay so before it counts, unless a
 	// [Majority] confirms it.
@@ -116,7 +116,7 @@ func (s *System) look() reading {
 type Majority struct{ Wall, Now time.Duration }
 
 // Follow lets the time follow the wall clock. It is to be called about once a second, and returns by
-// how much the wall clock is ahead, or behind if that is negative, when somebody has just set it.
+// how much the wall clock is ahead, or behind if that is negative, if it has just been set.
 //
 // Time for which the machine slept counts at once. A wall clock that was set forward counts after it
 // has stayed so for [Confirmed]. One that was set back makes the time pass at half speed until both

@@ -118,7 +118,7 @@ func (f *founder) ask(ctx context.Context, m *founding.Machine, member string) {
 	defer cancel()
 	err := f.cfg.Ask(call, member)
 	if err == nil {
-		f.log.Info("the leader lets this node follow the log", "asked", member)
+		f.log.Info("the leader added this node to raft", "asked", member)
 	}
 	m.Asked(f.now(), member, err)
 }

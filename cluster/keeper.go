@@ -202,7 +202,7 @@ func (k *keeper) change(ctx context.Context, c lead.Change) error {
 		if err := k.cfg.Quorum.DemoteServer(call, c.Server.ID); err != nil {
 			return fmt.Errorf("take the vote of server %s (%s): %w", c.Server.ID, c.Why, err)
 		}
-		k.log.Info("server is no voter any more", "peer", c.Server.ID, "reason", c.Why)
+		k.log.Info("raft server is no longer a voter", "peer", c.Server.ID, "reason", c.Why)
 		return nil
 	}
 	if err := k.cfg.Quorum.AddServer(call, c.Server); err != nil {
@@ -311,5 +311,5 @@ func (k *keeper) complain(err error) {
 		clear(k.said)
 	}
 	k.said[text] = time.Now()
-	k.log.Warn("the leader's work is held up", "err", err)
+	k.log.Warn("the leader cannot update the cluster's membership", "err", err)
 }

@@ -159,7 +159,7 @@ func (n *Node) Start() error {
 
 func (n *Node) serve() {
 	if err := n.server.Serve(n.cfg.Listener.GRPC()); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-		n.log.Error("peers are not served any more", "err", err)
+		n.log.Error("the peer server stopped", "err", err)
 	}
 }
 
@@ -244,7 +244,7 @@ func (n *Node) Close(ctx context.Context) error {
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {
 			if err := g.Leave(min(left, leaveTime)); err != nil { // nodes that miss it will find this one dead
-				n.log.Info("no node acknowledged that this one leaves gossip", "err", err)
+				n.log.Info("no peer acknowledged the leave", "err", err)
 			}
 		}
 	}

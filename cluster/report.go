@@ -88,7 +88,7 @@ func (r *report) follow(now time.Time, t *ring.Table) {
 // members logs how the members of two tables differ.
 func (r *report) members(was, t *ring.Table) {
 	if len(was.Members) == 0 {
-		r.log.Info("the cluster has members", "members", names(t.Members), "epoch", t.Epoch, "owned_here", t.Owned(r.self))
+		r.log.Info("cluster members loaded", "members", names(t.Members), "epoch", t.Epoch, "owned_here", t.Owned(r.self))
 		return
 	}
 	for i := range t.Members {
@@ -118,7 +118,7 @@ func (r *report) members(was, t *ring.Table) {
 	}
 	for i := range was.Members {
 		if m := &was.Members[i]; t.Find(m.ID) < 0 {
-			r.log.Info("node is no member of the cluster any more", "peer", m.ID, "members", len(t.Members))
+			r.log.Info("node removed from the cluster", "peer", m.ID, "members", len(t.Members))
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestReport(t *testing.T) {
 	}
 
 	table([]int16{0, 1}, up("a", 1), up("b", 1))
-	expect("first table", `level=INFO msg="the cluster has members" members="a, b" epoch=1 owned_here=512`+"\n")
+	expect("first table", `level=INFO msg="cluster members loaded" members="a, b" epoch=1 owned_here=512`+"\n")
 	table([]int16{0, 1}, up("a", 1), up("b", 1), up("c", 1))
 	expect("join", `level=INFO msg="node joined the cluster" peer=c addr=c:7071 members=3`+"\n")
 	table([]int16{0, 1, 2, 2}, up("a", 1), up("b", 1), up("c", 1))
@@ -65,7 +65,7 @@ func TestReport(t *testing.T) {
 	table([]int16{0, 1, 0, 0}, up("a", 1), is(up("b", 1), ring.Leaving), up("c", 2))
 	expect("drain", `level=INFO msg="node is drained: its partitions move to other nodes" peer=b partitions=256`+"\n")
 	table([]int16{0, 1, 0, 0}, up("a", 1), up("c", 2))
-	expect("removal", `level=INFO msg="node is no member of the cluster any more" peer=b members=2`+"\n")
+	expect("removal", `level=INFO msg="node removed from the cluster" peer=b members=2`+"\n")
 
 	r.lead(now, "a")
 	r.lead(now.Add(leaderless-1), "")

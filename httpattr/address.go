@@ -8,7 +8,7 @@ import (
 )
 
 // Proxies are the networks whose X-Forwarded-For is believed. The zero value trusts
-// nobody.
+// no proxy.
 type Proxies []netip.Prefix
 
 // Networks that [Proxies] know by a word.
@@ -22,7 +22,7 @@ var (
 )
 
 // UnmarshalText reads a list with commas of networks, addresses and the words loopback
-// and private, as "loopback, 203.0.113.0/24". An empty text trusts nobody.
+// and private, as "loopback, 203.0.113.0/24". An empty text trusts no proxy.
 func (p *Proxies) UnmarshalText(text []byte) error {
 	var all Proxies
 	for item := range strings.SplitSeq(string(text), ",") {

@@ -6,5 +6,5 @@
 // middleware, the proxy and a node's answers to proxies all write them with this package, so that
 // clients see the same fields from every front end.
 //
-// All functions are pure; a [Verdict] is safe for concurrent use while nobody changes it.
+// All functions are pure; a [Verdict] is safe for concurrent use while it is not modified.
 package httpverdict

@@ -30,7 +30,7 @@ type problem struct {
 }
 
 // Status returns the status of a denial: that of Response, 429, or 503
-// if nobody may decide. Of an allowed request it is 200.
+// if no node may decide. Of an allowed request it is 200.
 func (v *Verdict) Status() int {
 	switch {
 	case v.Allowed:

@@ -26,7 +26,7 @@ type Limit struct {
 // A Verdict is what a client may know of the answer to its request.
 type Verdict struct {
 	Allowed bool
-	// Unavailable is set if nobody may decide and the policy admits nothing undecided: the
+	// Unavailable is set if no node may decide and the policy admits nothing undecided: the
 	// client did not exceed a quota.
 	Unavailable bool
 	Limits      []Limit // the one that decided first; none if no limit applies

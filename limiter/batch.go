@@ -20,7 +20,7 @@ const (
 	NoPolicy           // nothing enforces: allowed
 	Blocked            // by a list
 	Exempt             // unlimited
-	Unavailable        // nobody in reach may decide, fail_mode denies
+	Unavailable        // no reachable node may decide, fail_mode denies
 )
 
 var reasonNames = [...]string{"", "ok", "limited", "no_policy", "blocked", "exempt", "unavailable"}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A lazyDeadline is a context with a deadline that costs nothing until somebody asks for
+// A lazyDeadline is a context with a deadline that costs nothing until a caller asks for
 // it. Most checks are decided without waiting for anything, and a timer for each
 // would cost more than the decision. A function that is handed one must not use it after it
 // has returned.
@@ -16,7 +16,7 @@ type lazyDeadline struct {
 
 	mu   sync.Mutex
 	end  time.Time          // guarded by mu: zero until asked for
-	real context.Context    // guarded by mu: nil until somebody waits
+	real context.Context    // guarded by mu: nil until a caller waits
 	stop context.CancelFunc // guarded by mu: set with real
 }
 
@@ -81,7 +81,7 @@ func (b *Batch) unbound() {
 	defer l.mu.Unlock()
 	if l.stop != nil {
 		l.stop()
-		b.lazy = nil // whoever waited may look at it once more
+		b.lazy = nil // a caller that waited may look at it once more
 		return
 	}
 	l.Context = nil

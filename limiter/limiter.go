@@ -32,7 +32,7 @@ type Config struct {
 	Policies func() *policy.Snapshot // those in force; never nil
 	// Records returns what is known of clients and lists; nil = nothing.
 	Records func() policy.Records
-	// Geography says where clients are; nil = nobody knows.
+	// Geography says where clients are; nil = locations are unknown.
 	Geography policy.Geography
 	Decider   Decider
 	Keys      Keys

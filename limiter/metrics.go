@@ -198,7 +198,7 @@ func (m *metrics) label(snapshot *policy.Snapshot) *series {
 	return s
 }
 
-// outcomes returns the counters of id, those of s or old where they have them, and notes
+// outcomes returns the counters of id, those of s or old if they have them, and notes
 // them in s. A policy may be named like what stands for no policy or all others: then one
 // id is asked for with several outcomes, and has them all. Readers of the others are
 // not disturbed: a set that lacks one is copied.

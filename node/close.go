@@ -19,7 +19,7 @@ func (n *Node) Close(ctx context.Context) error {
 		n.draining.Store(true)
 		drain, cancel := context.WithTimeout(ctx, drainTime)
 		if leaveErr := n.cluster.Leave(drain); leaveErr != nil {
-			n.log.Warn("the table goes on naming this node", "err", leaveErr)
+			n.log.Warn("drain failed: the table still names this node", "err", leaveErr)
 		}
 		cancel()
 		err = n.shutdown(ctx)
@@ -29,7 +29,7 @@ func (n *Node) Close(ctx context.Context) error {
 	return err
 }
 
-// Kill stops the node as a crash would: nothing is drained, nobody is told.
+// Kill stops the node as a crash would: nothing is drained, no peer is told.
 func (n *Node) Kill() {
 	n.closing.Do(func() {
 		now, cancel := context.WithCancel(context.Background())
@@ -91,6 +91,6 @@ func (n *Node) shutdown(whole context.Context) error {
 // cut logs that a server of clients was stopped before its calls had ended.
 func (n *Node) cut(server string, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
-		n.log.Warn("calls of clients were cut short", "server", server, "err", err)
+		n.log.Warn("client calls were cancelled at shutdown", "server", server, "err", err)
 	}
 }

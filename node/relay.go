@@ -9,7 +9,7 @@ import (
 
 // A tableRelay hands tables from the log to the cluster. The log may replay tables
 // while it opens, before there is a cluster to take them: the newest is kept. By those
-// before it nobody can have decided.
+// before it no node can have decided.
 type tableRelay struct {
 	mu      sync.Mutex
 	cluster *cluster.Node // guarded by mu; nil before connect

@@ -58,7 +58,7 @@ func (n *Node) seed(ctx context.Context, docs []policystore.Document) {
 			n.seeded.Store(true)
 			return
 		case errors.Is(err, policystore.ErrSeeded):
-			n.log.Info("the cluster keeps the policies it has: documents to seed it are for an empty one")
+			n.log.Info("seed policies ignored: the cluster already has policies")
 			n.seeded.Store(true)
 			return
 		case errors.Is(err, policystore.ErrInvalid):

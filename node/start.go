@@ -316,7 +316,7 @@ func (n *Node) served(err error) {
 	if err == nil {
 		return
 	}
-	n.log.Error("a server of clients stopped by itself", "err", err)
+	n.log.Error("an API server stopped unexpectedly", "err", err)
 	n.fail(err)
 }
 

@@ -13,7 +13,7 @@ import (
 type Facts struct {
 	Now     int64   // nanoseconds since the Unix epoch
 	Records Records // nil = none
-	// Geography says where addresses are; nil = nobody knows. Like Records it is asked on the
+	// Geography says where addresses are; nil = unknown. Like Records it is asked on the
 	// way of checks, but only if policies name it.
 	Geography Geography
 }

@@ -207,7 +207,7 @@ var ErrUnknown = errors.New("no such policy")
 
 // ByName fills in c with one policy's key for the attributes, whether or not it matches.
 // A policy that the domain lacks is looked for in domain "*". The error wraps ErrUnknown
-// for a name nobody has, or says what is missing.
+// for an unknown name, or says what is missing.
 func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute, c *Choice) error {
 	c.Winners, c.Exempt, c.Known = c.Winners[:0], false, s.global != nil || s.domains[domain] != nil
 	c.Access, c.By = NoAccess, ""

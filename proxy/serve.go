@@ -50,7 +50,7 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) 
 	select {
 	case <-done:
 	case <-wait.Done():
-		p.log.Info("requests were ended that took longer than the proxy waits", "grace", grace)
+		p.log.Info("requests were cancelled after the shutdown grace period", "grace", grace)
 		end()
 		err = server.Close()
 		<-done

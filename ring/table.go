@@ -68,7 +68,7 @@ type Table struct {
 	Rows         [Partitions]Row
 }
 
-// Empty returns a table without members, whose rows are nobody's.
+// Empty returns a table without members, whose rows have no owner.
 func Empty(epoch Epoch) *Table {
 	t := &Table{Epoch: epoch}
 	for p := range t.Rows {

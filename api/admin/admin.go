@@ -382,7 +382,7 @@ func (a *Admin) GetTable(context.Context, *weirv1.GetTableRequest) (*weirv1.GetT
 func (a *Admin) members(table *ring.Table) ([]*weirv1.Member, []*weirv1.Row) {
 	members, rows := state.TableToProto(table)
 	suffrage := map[string]string{}
-	servers, err := a.cfg.Log.Servers() // where raft cannot say, nobody is in it
+	servers, err := a.cfg.Log.Servers() // the list is empty if raft cannot report it
 	if err == nil {
 		for _, s := range servers {
 			suffrage[s.ID] = "non-voter"

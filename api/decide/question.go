@@ -13,7 +13,7 @@ import (
 	"github.com/weir-io/weir/policy"
 )
 
-// A question is what the query says: it is written by whoever configures the proxy.
+// A question is what the query says: it comes from the configuration of the proxy.
 type question struct {
 	domain     string
 	hits       int64

@@ -187,8 +187,8 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 	return t
 }
 
-// ConvertShare is [Limit.Convert] for a share of old. Neither limit has a Count of 0. What memory has no
-// room for is forgotten.
+// ConvertShare is [Limit.Convert] for a share of old. Neither limit has a Count of 0. Hits are forgotten
+// if there is no memory for them.
 func (l *Limit) ConvertShare(old *Limit, how Carry, sh *Share, m *Place, now int64, permit func(n int64) Receipt) {
 	now = max(now, sh.last)
 	t, right := old.Close(sh, &m.Arena, now), max(sh.right, 1)

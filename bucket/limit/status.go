@@ -15,7 +15,7 @@ const (
 	Replica                      // the replica
 	OwnRight                     // the asked node, on its share of the limit
 	Open                         // fail_mode open, counting nothing
-	Closed                       // fail_mode closed, or nobody in reach has a right
+	Closed                       // fail_mode closed, or no reachable node has a right
 	Memory                       // no room for a new bucket
 )
 

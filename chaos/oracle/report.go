@@ -52,7 +52,7 @@ type LimitReport struct {
 	// Under is how many hits certainly should have been admitted and were not.
 	Under int64
 
-	WorstKey  string // the key with the greatest Excess, empty where there is none
+	WorstKey  string // the key with the greatest Excess, empty if there is none
 	Findings  []Finding
 	MoreFound int // findings beyond those kept
 }
@@ -125,7 +125,7 @@ const (
 type Finding struct {
 	Kind   Kind
 	Key    string
-	Event  uint64 // ID of the event; 0 where it is about a whole key or window
+	Event  uint64 // ID of the event; 0 if it is about a whole key or window
 	Detail string
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// An Outage is one fault that outlasts every lease and loan. What it may cost has a stated bound.
+// An Outage is one fault that outlasts every lease and loan. Its cost has a stated bound.
 type Outage string
 
 // The outages.

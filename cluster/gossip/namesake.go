@@ -143,7 +143,7 @@ func (g *Gossip) answered(h heard, lives bool) {
 		g.cfg.Changed()
 	}
 	if ends != nil {
-		g.log.Error("this node ends", "reason", ends)
+		g.log.Error("this node stops because of a duplicate node id", "reason", ends)
 		g.cfg.Ends(ends)
 	}
 }

@@ -39,7 +39,7 @@ func (simulateCmd) Help() string {
 
 Lines may be of the common and the combined format, with a virtual host, syslog's header or a list of addresses before them and X-Forwarded-For after them; JSON as of Caddy, nginx and Traefik, or any with --field; and those of AWS application load balancers. Each request has, as far as its line tells them, the attributes client_ip, method, path, host, status, user_agent and referer.
 
-What cannot be judged exactly is said. If a log tells whole seconds, the requests of one second are spread evenly over it. It does not say when requests ended, so permits of concurrency limits are held for their ttl. 4,096 keys of a policy are counted at a time: if there are more, REQUESTS of a rare key is a range.
+The report says what cannot be judged exactly. If a log tells whole seconds, the requests of one second are spread evenly over it. It does not say when requests ended, so permits of concurrency limits are held for their ttl. 4,096 keys of a policy are counted at a time: if there are more, REQUESTS of a rare key is a range.
 
 --generate makes a log up. With -f it is simulated; without, its lines are printed.
 

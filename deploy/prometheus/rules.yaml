@@ -23,7 +23,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: no leader for 30 s
-          description: Checks go on, but policies and the table stand still, and rows of a node that dies now are nobody's. Admin writes name the voters that are missing.
+          description: Checks go on, but policies and the table stand still, and rows of a node that dies now get no new owner. Admin writes name the voters that are missing.
 
       - alert: WeirDegraded
         # Part of all checks, by what decided them in the owner's place.

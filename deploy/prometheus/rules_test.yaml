@@ -88,7 +88,7 @@ tests:
           - exp_labels: {severity: page, job: weir}
             exp_annotations:
               summary: no leader for 30 s
-              description: Checks go on, but policies and the table stand still, and rows of a node that dies now are nobody's. Admin writes name the voters that are missing.
+              description: Checks go on, but policies and the table stand still, and rows of a node that dies now get no new owner. Admin writes name the voters that are missing.
       - eval_time: 14m
         alertname: WeirDegraded
         exp_alerts:

@@ -16,7 +16,7 @@ const (
 	last  = 32_000
 )
 
-// Free returns a loopback address, as host:port, at which nobody listens.
+// Free returns a loopback address, as host:port, at which no process listens.
 func Free(t testing.TB) string {
 	t.Helper()
 	var err error

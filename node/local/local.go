@@ -209,7 +209,7 @@ func (c *Cluster) Kill(n *Node) {
 	}
 }
 
-// Close kills all nodes at once, since nobody else uses them, and removes the data if it
+// Close kills all nodes at once, since no other code uses them, and removes the data if it
 // lies in a temporary folder.
 func (c *Cluster) Close() error {
 	var wg sync.WaitGroup

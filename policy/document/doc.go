@@ -7,5 +7,5 @@
 // is the matter of package policy.
 //
 // The package does no I/O, reads no clock and starts no goroutine. A [Document] is safe
-// for concurrent use as long as nobody changes it.
+// for concurrent use as long as it is not modified.
 package document

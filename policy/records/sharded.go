@@ -74,7 +74,7 @@ func (s *sharded[V]) names(domain string) []name {
 // An edit changes a sharded map, of which it copies what it changes once.
 type edit[V any] struct {
 	sharded[V]
-	own []bool // maps that nobody else has; nil until the first change
+	own []bool // maps that are not shared; nil until the first change
 }
 
 func (e *edit[V]) shard(n name) map[name]V {

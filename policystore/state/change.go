@@ -46,7 +46,7 @@ type Change struct {
 
 // A Document is the policies of one domain as they were written.
 type Document struct {
-	Domain string // taken from the text where a change leaves it empty
+	Domain string // taken from the text if a change leaves it empty
 	Text   string // YAML; in the log, no text empties the domain
 	File   string // where it came from, for messages; may be empty
 

@@ -28,7 +28,7 @@ type inspectCmd struct{ keyArgs }
 
 // Help is shown by --help.
 func (inspectCmd) Help() string {
-	return `Names a key as check does: by domain and attributes. Nothing is consumed. Exits 1 where no policy applies.
+	return `Names a key as check does: by domain and attributes. Nothing is consumed. Exits 1 if no policy applies.
 
 Example:
 
@@ -79,7 +79,7 @@ type resetCmd struct{ keyArgs }
 
 // Help is shown by --help.
 func (resetCmd) Help() string {
-	return `What the key has used is forgotten. Exits 1 where no policy applies.
+	return `Forgets what the key has used. Exits 1 if no policy applies.
 
 Example:
 

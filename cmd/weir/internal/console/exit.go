@@ -107,7 +107,7 @@ func (s *Streams) complain(err error) int {
 		if stale, ok := errors.AsType[*StaleError](err); ok {
 			out.Conflict = &stale.Conflict
 		}
-		_ = json.NewEncoder(s.Err).Encode(out) // there is nobody left to tell
+		_ = json.NewEncoder(s.Err).Encode(out) // a failure of standard error cannot be reported
 	default:
 		for line := range strings.SplitSeq(message, "\n") {
 			if line != "" {

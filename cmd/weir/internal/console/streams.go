@@ -45,14 +45,14 @@ func (s *Streams) PrintJSON(v any) error {
 
 // Note prints to standard error what is not part of the output proper.
 func (s *Streams) Note(format string, args ...any) {
-	_, _ = io.WriteString(s.Err, printable.Sprintf(format+"\n", args...)) // there is nobody left to tell
+	_, _ = io.WriteString(s.Err, printable.Sprintf(format+"\n", args...)) // a failure of standard error cannot be reported
 }
 
 // Warn prints to standard error what did not stop a command and should be known.
 func (s *Streams) Warn(format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	if s.JSON {
-		_ = json.NewEncoder(s.Err).Encode(map[string]string{"warning": message}) // there is nobody left to tell
+		_ = json.NewEncoder(s.Err).Encode(map[string]string{"warning": message}) // a failure of standard error cannot be reported
 		return
 	}
 	s.Note("warning: %s", message)

@@ -63,7 +63,7 @@ func (f *Flags) Open(stdin io.Reader, window int) (*Input, error) {
 	}
 	format := accesslog.Format{Client: clientSources[f.ClientFrom], Proxies: f.TrustedProxies, Fields: f.Field}
 	if format.Proxies == nil {
-		format.Proxies = httpattr.Proxies{} // an empty list trusts nobody
+		format.Proxies = httpattr.Proxies{} // an empty list trusts no proxy
 	}
 	for _, name := range names {
 		file, err := openLog(name, stdin, format)
@@ -192,7 +192,7 @@ func (l *Input) Close() error {
 	return errors.Join(errs...)
 }
 
-// Share returns how much of the logs was read, from 0 to 1, or 0 if nobody knows.
+// Share returns how much of the logs was read, from 0 to 1, or 0 if their size is unknown.
 func (l *Input) Share() float64 {
 	var read, size int64
 	for _, f := range l.files {

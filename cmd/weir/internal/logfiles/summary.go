@@ -15,7 +15,7 @@ type Summary struct {
 	Late      int           `json:"late,omitempty"`      // records left out since they stood too far from their place
 	NoClient  int           `json:"no_client,omitempty"` // records without a client's address
 	Proxied   int           `json:"proxied,omitempty"`   // records whose client a trusted proxy named
-	Doubted   int           `json:"doubted,omitempty"`   // records whose client somebody named who is not trusted
+	Doubted   int           `json:"doubted,omitempty"`   // records whose client was named by an untrusted proxy
 	Problems  []problemJSON `json:"problems,omitempty"`
 
 	Window int `json:"-"` // of lines, within which records are sorted
@@ -74,7 +74,7 @@ func (sum *Summary) Finish(l *Input) {
 	sum.Late, _ = l.merger.Late()
 }
 
-// Readable returns an error where not one line of a log could be read.
+// Readable returns an error if no line of a log could be read.
 func (sum *Summary) Readable() error {
 	if sum.Records > 0 || sum.Malformed == 0 {
 		return nil

@@ -248,8 +248,8 @@ type getCmd struct {
 
 // Help is shown by --help.
 func (getCmd) Help() string {
-	return `Prints the YAML as it was written, so that it can be edited and applied again. Who made it what
-it is, when and why goes to standard error.
+	return `Prints the YAML as it was written, so that it can be edited and applied again. The actor, time
+and reason of its last change go to standard error.
 
 Example:
 

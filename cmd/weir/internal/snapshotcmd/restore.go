@@ -77,7 +77,7 @@ func (restoreCmd) Help() string {
 
 Without it, the policies of the snapshot are applied to a running cluster, as by weir policy apply. Domains that the snapshot does not have stay as they are, and so do clients, lists and all counts. Restore --records lists before policies that name them, and --records clients after the policies whose limits they change.
 
-With --counts, hits that the snapshot has are counted in a running cluster on top of its own, as if they were reported now: for counts that were lost while the cluster runs. Do it once, since each time adds them again. Permits are left out: they are held by somebody, or released.
+With --counts, hits that the snapshot has are counted in a running cluster on top of its own, as if they were reported now: for counts that were lost while the cluster runs. Do it once, since each time adds them again. Permits are left out: they are held by clients, or released.
 
 Examples:
 
