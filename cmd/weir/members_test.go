@@ -18,6 +18,12 @@ func TestDrainSaysWhatIsLeft(t *testing.T) {
 	weir(t, "cluster", "drain", "n2", "--addr", f.addr).want(t, 0, "n2 is drained")
 }
 
+func TestMembersShowVersion(t *testing.T) {
+	f := startFake(t)
+	f.member = []*weirv1.Member{{NodeId: "n1", Version: "v1.2.3"}}
+	weir(t, "cluster", "members", "--addr", f.addr).want(t, 0, "VERSION", "v1.2.3")
+}
+
 func TestMembersShowSkew(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", ClockSkewSeconds: new(-2.5)}}

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,26 +69,73 @@ func TestSimulate(t *testing.T) {
 	weirIn(t.Context(), simLog+busy, "simulate", "-f", policies, "-", "--top", "1").want(t, exitOK, "busiest keys of per-client", "most denied keys of per-client")
 }
 
-func TestSimulateReadsGzip(t *testing.T) {
+func gzipped(t *testing.T, text string) []byte {
+	t.Helper()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	if _, err := z.Write([]byte(simLog)); err != nil {
+	if _, err := z.Write([]byte(text)); err != nil {
 		t.Fatal(err)
 	}
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
+	return b.Bytes()
+}
+
+func TestSimulateReadsGzip(t *testing.T) {
+	log := gzipped(t, simLog)
 	path := filepath.Join(t.TempDir(), "access.log.gz")
-	if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {
+	if err := os.WriteFile(path, log, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	policies := file(t, "p.yaml", simPolicies)
 	weir(t, "simulate", "-f", policies, path).want(t, exitOK, "6 requests read")
-	if err := os.WriteFile(path, b.Bytes()[:40], 0o600); err != nil {
+	if err := os.WriteFile(path, log[:40], 0o600); err != nil {
 		t.Fatal(err)
 	}
 	weir(t, "simulate", "-f", policies, path).want(t, exitError, path+" ends in the middle")
 	weir(t, "simulate", "-f", policies, "nowhere.log").want(t, exitError, "nowhere.log")
+}
+
+// Rotated logs are merged by time, whatever their names and compression.
+func TestSimulateRotatedLogs(t *testing.T) {
+	line := func(second string) string {
+		return `10.0.0.1 - - [17/May/2015:10:05:` + second + ` +0000] "GET / HTTP/1.1" 200 1` + "\n"
+	}
+	dir := t.TempDir()
+	for name, content := range map[string][]byte{
+		"access.log":      []byte(line("04")),
+		"access.log.1.gz": gzipped(t, line("02")+line("03")),
+		"access.log.2.gz": gzipped(t, line("01")),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	policies, logs, denied := file(t, "p.yaml", simPolicies), filepath.Join(dir, "access.log*"), filepath.Join(dir, "denied")
+	weir(t, "simulate", "-f", policies, logs, "--denied-out", filepath.Join(dir, "access.log")).want(t, exitUsage, "one of the logs")
+	weir(t, "simulate", "-f", policies, logs, "--denied-out", denied).want(t, exitOK, "4 requests read")
+	got, err := os.ReadFile(denied)
+	if want := line("03") + line("04"); err != nil || string(got) != want {
+		t.Errorf("denied lines: %q, %v; want %q", got, err, want)
+	}
+}
+
+// An interrupter is an empty reader that calls a function when it is read.
+type interrupter func()
+
+func (f interrupter) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
+}
+
+func TestInterruptedSimulatePrintsWhatItHas(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var out, stderr bytes.Buffer
+	log := io.MultiReader(strings.NewReader(simLog), interrupter(cancel))
+	code := run(ctx, []string{"simulate", "-f", file(t, "p.yaml", simPolicies), "-"}, log, &out, &stderr)
+	result{code, out.String(), stderr.String()}.want(t, exitError, "per-client", "stopped before the end of the log")
 }
 
 // The log that --generate prints is the log that it simulates.
