@@ -18,7 +18,7 @@ func TestTableAligns(t *testing.T) {
 }
 
 func TestNumbersForPeople(t *testing.T) {
-	for n, want := range map[int64]string{0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
+	for n, want := range map[int64]string{-123: "-123", 0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
 		if got := Grouped(n); got != want {
 			t.Errorf("Grouped(%d) = %s, want %s", n, got, want)
 		}

@@ -3,16 +3,12 @@ package console
 import (
 	"fmt"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Grouped writes a number with commas between its thousands.
-func Grouped[N int | int64 | uint64](n N) string {
-	text := fmt.Sprint(n)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return text
-}
+func Grouped[N int | int64 | uint64](n N) string { return humanize.Comma(int64(n)) }
 
 // Counted writes a number of things: 1 request, 2 requests.
 func Counted[N int | int64 | uint64](n N, thing string) string {
