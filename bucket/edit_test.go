@@ -82,8 +82,8 @@ func TestEditKeepsConsumption(t *testing.T) {
 	}
 }
 
-// A lowered burst keeps its pace: what was said to who was refused still holds.
-func TestLoweredBurstReportsTrueTimes(t *testing.T) {
+// A lowered burst keeps its pace: the retry time of a denied request still holds.
+func TestLoweredBurstKeepsRetryAfter(t *testing.T) {
 	s, low := newStore(), rule(1, sized(hundred(bucket.TokenBucket), 20), 2, bucket.FailLocal)
 	take(s, at, key(1), rule(1, hundred(bucket.TokenBucket), 1, bucket.FailLocal), 60)
 	refused := take(s, at, key(1), low, 1)

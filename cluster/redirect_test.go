@@ -37,7 +37,7 @@ func TestLateTableIsWaitedForOnce(t *testing.T) {
 
 // Charges of one item whose partitions went to different nodes, one of them to none: that one is
 // not decided.
-func TestRedirectToUnknownNode(t *testing.T) {
+func TestRedirectToRowWithoutOwner(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
