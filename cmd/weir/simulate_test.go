@@ -206,3 +206,18 @@ func TestWebPolicies(t *testing.T) {
 		t.Errorf("%d of %d denied, %d without a policy", r.Denied, r.Requests, r.NoPolicy)
 	}
 }
+
+func TestSimulatePrintsDenialsByLimit(t *testing.T) {
+	policies := file(t, "p.yaml", `domain: site
+policies:
+  - name: per-client
+    key: [client_ip]
+    limits:
+      - {name: minute, algorithm: fixed_window, rate: 2/1m}
+      - {name: daily, algorithm: fixed_window, rate: 100/day}
+`)
+	out := weirIn(t.Context(), simLog, "simulate", "-f", policies, "-").want(t, exitOK).out
+	if got, want := strings.Join(strings.Fields(out), " "), "minute 1 "; !strings.Contains(got, want) {
+		t.Errorf("output lacks the row %q:\n%s", want, out)
+	}
+}
