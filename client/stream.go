@@ -72,12 +72,12 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
 			q.answer <- answer{err: errClosed}
 		}
 	} else if len(s.waiting) == 1 && s.free() {
-		s.poke()
+		s.notify()
 	}
 	return q
 }
 
-// forget takes a check back that nobody waits for any more, if it was not sent.
+// forget withdraws a check whose caller has stopped waiting, if it was not sent.
 func (s *stream) forget(q *question) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,8 +116,8 @@ func (s *stream) free() bool {
 	return fresh < framesAhead && len(s.frames) < mostFrames
 }
 
-// poke wakes the sender.
-func (s *stream) poke() {
+// notify wakes the sender.
+func (s *stream) notify() {
 	select {
 	case s.wake <- struct{}{}:
 	default: // it will look anyway
@@ -233,7 +233,7 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		delete(s.frames, r.GetId())
 		s.passed, s.heard = max(s.passed, r.GetId()), time.Now()
 		if len(s.waiting) > 0 {
-			s.poke()
+			s.notify()
 		}
 		s.mu.Unlock()
 		if !known {

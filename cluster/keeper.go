@@ -23,7 +23,7 @@ import (
 const (
 	lookEvery     = time.Second     // between two looks, even if nothing was reported
 	serverTimeout = 2 * time.Second // for one change of raft's configuration
-	sayAgain      = time.Minute     // between two log lines that say the same
+	logRepeat     = time.Minute     // between two log lines that say the same
 )
 
 var (
@@ -81,7 +81,7 @@ func newKeeper(cfg keeperConfig) *keeper {
 
 // wake makes run look again: a node was seen or lost, answers or not, or the leader or the table
 // changed. It never blocks.
-func (k *keeper) wake() { broadcast.Poke(k.news) }
+func (k *keeper) wake() { broadcast.Notify(k.news) }
 
 // run keeps the configuration while this node leads, until ctx ends.
 func (k *keeper) run(ctx context.Context) {
@@ -202,7 +202,7 @@ func (k *keeper) change(ctx context.Context, c lead.Change) error {
 		if err := k.cfg.Quorum.DemoteServer(call, c.Server.ID); err != nil {
 			return fmt.Errorf("take the vote of server %s (%s): %w", c.Server.ID, c.Why, err)
 		}
-		k.log.Info("server is no voter any more", "peer", c.Server.ID, "reason", c.Why)
+		k.log.Info("raft server is no longer a voter", "peer", c.Server.ID, "reason", c.Why)
 		return nil
 	}
 	if err := k.cfg.Quorum.AddServer(call, c.Server); err != nil {
@@ -304,12 +304,12 @@ func (k *keeper) remove(ctx context.Context, id string) error {
 // complain logs a recurring error at most once a minute.
 func (k *keeper) complain(err error) {
 	text := err.Error()
-	if at, known := k.said[text]; known && time.Since(at) < sayAgain {
+	if at, known := k.said[text]; known && time.Since(at) < logRepeat {
 		return
 	}
 	if len(k.said) > 100 {
 		clear(k.said)
 	}
 	k.said[text] = time.Now()
-	k.log.Warn("the leader's work is held up", "err", err)
+	k.log.Warn("the leader cannot update the cluster's membership", "err", err)
 }

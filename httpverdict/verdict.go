@@ -26,7 +26,7 @@ type Limit struct {
 // A Verdict is what a client may know of the answer to its request.
 type Verdict struct {
 	Allowed bool
-	// Unavailable is set if nobody may decide and the policy admits nothing undecided: the
+	// Unavailable is set if no node may decide and the policy admits nothing undecided: the
 	// client did not exceed a quota.
 	Unavailable bool
 	Limits      []Limit // the one that decided first; none if no limit applies
@@ -177,8 +177,3 @@ func Seconds(d time.Duration) int64 {
 func clamp(n int64) int64 { return min(max(n, 0), 999_999_999_999_999) }
 
 func integer(n int64) string { return strconv.FormatInt(clamp(n), 10) }
-
-// NeverFits reports whether repeating the request cannot help.
-func (v *Verdict) NeverFits() bool {
-	return !v.Allowed && !v.Unavailable && (len(v.Limits) == 0 || v.Limits[0].RetryAfter < 0)
-}

@@ -1,3 +1,5 @@
+// Bytes are counted by hand: x/sync/semaphore has no bound per client and cannot be overdrawn.
+
 package admission
 
 import (
@@ -5,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/broadcast"
@@ -44,7 +48,7 @@ type Client struct {
 	budget  *Budget
 	stalled func()              // called if the client does not take an answer in time
 	freed   broadcast.Broadcast // told whenever the client holds less
-	first   chan struct{}       // holds the token of the stream that is first in line for memory
+	first   *semaphore.Weighted // held by the stream that is first in line for memory
 	unread  atomic.Int64        // bytes of answers that wait for the client
 	taken   atomic.Int64        // bytes of answers that have left
 
@@ -56,7 +60,7 @@ type Client struct {
 // Client returns the account of a new connection. stalled is called if the client does not take
 // an answer within [AnswerTimeout]; it should close the connection.
 func (b *Budget) Client(stalled func()) *Client {
-	return &Client{budget: b, stalled: stalled, first: make(chan struct{}, 1)}
+	return &Client{budget: b, stalled: stalled, first: semaphore.NewWeighted(1)}
 }
 
 // Close gives all memory of the client back to the budget. Memory that it takes later is
@@ -73,8 +77,8 @@ func (c *Client) Hold() Hold { return Hold{client: c} }
 
 var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "the node has no memory for this request now: too many batches are in flight, or their answers are not read; retry, or send smaller batches"}
 
-// Take reserves n bytes, or says that there are none. The Hold is released by its owner.
-func (c *Client) Take(n int64) (Hold, *limiter.Error) {
+// Reserve reserves n bytes, or says that there are none. The Hold is released by its owner.
+func (c *Client) Reserve(n int64) (Hold, *limiter.Error) {
 	h := c.Hold()
 	if !h.Grow(n) {
 		return Hold{}, errNoMemory
@@ -85,7 +89,7 @@ func (c *Client) Take(n int64) (Hold, *limiter.Error) {
 // awaitPeriod is how often a client that waits looks whether others have freed memory.
 const awaitPeriod = 100 * time.Millisecond
 
-// Await is Take for a stream, which can be slowed down instead of being refused. It waits if the
+// Await is Reserve for a stream, which can be slowed down instead of being refused. It waits if the
 // client's own batches and answers hold memory, or if its last batch was refused: a client that sends
 // on must not keep the node busy with refusals. It gives up after [AnswerTimeout], or when ctx ends.
 func (c *Client) Await(ctx context.Context, n int64) (Hold, *limiter.Error) {
@@ -137,12 +141,10 @@ func (c *Client) unproven(n int64) bool {
 func (c *Client) wait(ctx context.Context, n int64) Hold {
 	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
 	defer cancel()
-	select {
-	case c.first <- struct{}{}:
-		defer func() { <-c.first }()
-	case <-ctx.Done():
+	if c.first.Acquire(ctx, 1) != nil {
 		return Hold{}
 	}
+	defer c.first.Release(1)
 	tick := time.NewTicker(awaitPeriod)
 	defer tick.Stop()
 	for {

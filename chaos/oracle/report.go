@@ -52,7 +52,7 @@ type LimitReport struct {
 	// Under is how many hits certainly should have been admitted and were not.
 	Under int64
 
-	WorstKey  string // the key with the greatest Excess, empty where there is none
+	WorstKey  string // the key with the greatest Excess, empty if there is none
 	Findings  []Finding
 	MoreFound int // findings beyond those kept
 }
@@ -94,14 +94,6 @@ func (t *Tally) add(allowed bool, v verdict) {
 	}
 }
 
-// Accuracy returns the share of decisions that are not wrong, 1 if there are no decisions.
-func (t *Tally) Accuracy() float64 {
-	if t.Allowed+t.Denied == 0 {
-		return 1
-	}
-	return 1 - float64(t.FalseAllows+t.FalseDenies)/float64(t.Allowed+t.Denied)
-}
-
 // An Interval is all whole numbers from Lo to Hi.
 type Interval struct{ Lo, Hi int64 }
 
@@ -133,7 +125,7 @@ const (
 type Finding struct {
 	Kind   Kind
 	Key    string
-	Event  uint64 // ID of the event; 0 where it is about a whole key or window
+	Event  uint64 // ID of the event; 0 if it is about a whole key or window
 	Detail string
 }
 

@@ -1,11 +1,13 @@
 package gossip
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // memberlist drops a dead member permanently, so the two sides of a network partition never
@@ -17,8 +19,8 @@ const (
 	rejoinAtOnce = 16              // joins under way
 	forgetKnown  = 24 * time.Hour  // a lost member; seeds are never forgotten
 	maxKnown     = 64              // lost members; the longest lost go first
-	sayFirst     = 5 * time.Second // without any other node: seeds may start a little later
-	sayAgain     = time.Minute     // between two lines that say the same
+	logFirst     = 5 * time.Second // without any other node: seeds may start a little later
+	logRepeat    = time.Minute     // between two lines that say the same
 )
 
 // lastKnown is where a node was last.
@@ -56,7 +58,7 @@ func (g *Gossip) loseLocked(h heard) {
 
 // rejoinAll joins what is missing, more often while this node is alone.
 func (g *Gossip) rejoinAll() {
-	said := time.Now().Add(sayFirst - sayAgain)
+	said := time.Now().Add(logFirst - logRepeat)
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for {
@@ -70,12 +72,12 @@ func (g *Gossip) rejoinAll() {
 			continue
 		case <-next.C:
 		}
-		if err := g.rejoin(); err != nil && g.isAlone() && time.Since(said) > sayAgain {
+		if err := g.rejoin(); err != nil && g.isAlone() && time.Since(said) > logRepeat {
 			said = time.Now()
 			if first := errors.Unwrap(err); first != nil {
 				err = first // memberlist's list of one error takes several lines
 			}
-			g.log.Warn("no other node answers: the addresses of --join and of lost members are tried again and again", "join", g.cfg.Join, "err", err)
+			g.log.Warn("no other node answers: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err)
 		}
 		next.Reset(g.pace())
 	}
@@ -94,33 +96,25 @@ func (g *Gossip) isAlone() bool {
 	return len(g.seen) == 0
 }
 
-// rejoin joins each missing node once and returns the last error.
+// rejoin joins each missing node once. It returns the first error of a join, or else that of a seed
+// that cannot be resolved.
 func (g *Gossip) rejoin() error {
 	if g.hasLeft() {
 		return nil
 	}
 	addrs, err := g.absent()
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		room = make(chan struct{}, rejoinAtOnce)
-	)
+	var joins errgroup.Group
+	joins.SetLimit(rejoinAtOnce)
 	for _, addr := range addrs {
-		room <- struct{}{} // a join ends in time, at once when the node is closed
-		wg.Go(func() {
-			defer func() { <-room }()
+		joins.Go(func() error { // a join has a timeout, and ends at once when the node is closed
 			if g.ctx.Err() != nil {
-				return
+				return nil
 			}
-			if _, joinErr := g.list.Join([]string{addr}); joinErr != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				err = joinErr
-			}
+			_, err := g.list.Join([]string{addr})
+			return err
 		})
 	}
-	wg.Wait()
-	return err
+	return cmp.Or(joins.Wait(), err)
 }
 
 // absent returns the gossip addresses of seeds and last known members that are not

@@ -19,8 +19,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// Version is the version of the peer protocol. Nodes of different versions refuse each other.
-const Version = 3
+// protocolVersion is the version of the peer protocol. Nodes of different versions refuse each other.
+const protocolVersion = 3
 
 // A purpose is what a connection is for. It is the first bytes that are sent: all are of one
 // length, so that one read tells them apart.
@@ -102,7 +102,7 @@ func (i *Identity) dial(ctx context.Context, addr string, to event.Process, p pu
 func (i *Identity) greet(c net.Conn, to event.Process, p purpose) error {
 	cluster := i.ClusterID()
 	err := writeMessage(c, []byte(p), &weirv1.HelloRequest{
-		Sender: nodeBoot(i.Process), Receiver: nodeBoot(to), ClusterId: cluster, Protocol: Version, RingHash: ring.SettingsHash(),
+		Sender: nodeBoot(i.Process), Receiver: nodeBoot(to), ClusterId: cluster, Protocol: protocolVersion, RingHash: ring.SettingsHash(),
 	})
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (i *Identity) greet(c net.Conn, to event.Process, p purpose) error {
 	case out.GetRefused() != "":
 		return fmt.Errorf("%w: %s", errRefused, out.GetRefused())
 	case differ(cluster, out.GetClusterId()):
-		return fmt.Errorf("%w: %s", errRefused, strangers(there.ID, out.GetClusterId(), i.Process.ID, cluster))
+		return fmt.Errorf("%w: %s", errRefused, clusterMismatch(there.ID, out.GetClusterId(), i.Process.ID, cluster))
 	case !means(to, there):
 		return fmt.Errorf("%w: %s answers there", errRefused, there)
 	}
@@ -152,12 +152,12 @@ func (i *Identity) refusal(in *weirv1.HelloRequest, cluster string) error {
 	switch {
 	case from.ID == "":
 		return errors.New("the greeting names no node")
-	case in.GetProtocol() != Version:
-		return fmt.Errorf("%s speaks peer protocol %d, %s speaks %d: run versions that follow each other", from.ID, in.GetProtocol(), self.ID, Version)
+	case in.GetProtocol() != protocolVersion:
+		return fmt.Errorf("%s speaks peer protocol %d, %s speaks %d: run versions that follow each other", from.ID, in.GetProtocol(), self.ID, protocolVersion)
 	case in.GetRingHash() != ring.SettingsHash():
 		return fmt.Errorf("%s places partitions by other settings than %s: run the same build", from.ID, self.ID)
 	case differ(in.GetClusterId(), cluster):
-		return errors.New(strangers(from.ID, in.GetClusterId(), self.ID, cluster))
+		return errors.New(clusterMismatch(from.ID, in.GetClusterId(), self.ID, cluster))
 	case !means(process(in.GetReceiver()), self):
 		return fmt.Errorf("%s looks for %s, and %s answers", from.ID, process(in.GetReceiver()), self)
 	}
@@ -188,8 +188,8 @@ func means(meant, is event.Process) bool {
 	return (meant.ID == "" || meant.ID == is.ID) && (meant.Boot == 0 || meant.Boot == is.Boot)
 }
 
-// strangers returns the error text for two nodes of different clusters, with what to do.
-func strangers(a, clusterA, b, clusterB string) string {
+// clusterMismatch returns the error text for two nodes of different clusters, with what to do.
+func clusterMismatch(a, clusterA, b, clusterB string) string {
 	return fmt.Sprintf("%s belongs to cluster %s, %s to cluster %s: check --join, the addresses and --data-dir of the node that is in the wrong place", a, clusterA, b, clusterB)
 }
 

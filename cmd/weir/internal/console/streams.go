@@ -26,7 +26,7 @@ func (s *Streams) Printf(format string, args ...any) {
 // PrintText prints a text of several lines: byte for byte to a file or pipe, and as
 // package printable shows it to a terminal.
 func (s *Streams) PrintText(text string) {
-	if Terminal(s.Out) {
+	if isTerminal(s.Out) {
 		text = printable.Lines(text)
 	}
 	_, _ = io.WriteString(s.Out, text) // as Printf
@@ -45,21 +45,21 @@ func (s *Streams) PrintJSON(v any) error {
 
 // Note prints to standard error what is not part of the output proper.
 func (s *Streams) Note(format string, args ...any) {
-	_, _ = io.WriteString(s.Err, printable.Sprintf(format+"\n", args...)) // there is nobody left to tell
+	_, _ = io.WriteString(s.Err, printable.Sprintf(format+"\n", args...)) // a failure of standard error cannot be reported
 }
 
 // Warn prints to standard error what did not stop a command and should be known.
 func (s *Streams) Warn(format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	if s.JSON {
-		_ = json.NewEncoder(s.Err).Encode(map[string]string{"warning": message}) // there is nobody left to tell
+		_ = json.NewEncoder(s.Err).Encode(map[string]string{"warning": message}) // a failure of standard error cannot be reported
 		return
 	}
 	s.Note("warning: %s", message)
 }
 
-// Terminal reports whether a person may be watching a stream.
-func Terminal(w io.Writer) bool {
+// isTerminal reports whether a person may be watching a stream.
+func isTerminal(w io.Writer) bool {
 	if o, ok := w.(*output); ok {
 		w = o.w
 	}
