@@ -2,6 +2,8 @@ package httpattr_test
 
 import (
 	"net/netip"
+	"net/url"
+	"path"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -18,7 +20,11 @@ func TestPath(t *testing.T) {
 	}{
 		{"/v1/orders/7", "/v1/orders/7", true},
 		{"/v1/orders/7?page=2&x=/../a", "/v1/orders/7", true},
-		{"/v1/orders#top", "/v1/orders", true},
+		{"/v1/orders?a#top", "/v1/orders", true},
+		{"http:/few/1", "/few/1", true},
+		{"x:/few/http://h/1", "/few/http:/h/1", true},
+		{"http:///few/1", "/few/1", true},
+		{"[::1]:443", "", true},
 		{"/v1/%6frders/%37", "/v1/orders/7", true},
 		{"/v1/%6Frders/7", "/v1/orders/7", true},
 		{"/v1/%256frders/7", "/v1/%6frders/7", true}, // once
@@ -41,6 +47,15 @@ func TestPath(t *testing.T) {
 		{"/caf%C3%A9", "/café", true},
 
 		{"/v1/orders%2F..%2Fadmin", "/v1/admin", false},
+		{"/v1/orders#top", "/v1/orders", false},
+		{"/x#/../few/1", "/x", false},
+		{"/a%2fb/../few/1", "/a/few/1", false},
+		{"http:few/1", "", false},
+		{"x:few://h/1", "", false},
+		{"few/1", "", false},
+		{"few/1:80", "", false},
+		{"shop.example:443/few", "", false},
+		{"?x", "", false},
 		{"/v1/%2e%2e/admin", "/admin", false},
 		{"/v1/100%/x", "/v1/100%/x", false},
 		{"/v1/%zz%6f%6", "/v1/%zzo%6", false},
@@ -182,14 +197,33 @@ func TestAttributes(t *testing.T) {
 	}
 }
 
+// servedPath returns the cleaned path that net/http reads from a target.
+func servedPath(target string) (string, error) {
+	u, err := url.ParseRequestURI(target)
+	if err != nil {
+		return "", err
+	}
+	if u.Opaque != "" || u.Path == "*" {
+		return u.Path, nil
+	}
+	clean := path.Clean("/" + u.Path)
+	if _, last := path.Split(u.Path); clean != "/" && (last == "" || last == "." || last == "..") {
+		clean += "/"
+	}
+	return clean, nil
+}
+
 func FuzzPath(f *testing.F) {
-	for _, s := range []string{"/a/b", "/a%2f..//%2e/b%", "http://h/\xff/..", "/" + strings.Repeat("ab/", 900), "/" + strings.Repeat("%ff/", 90)} {
+	for _, s := range []string{"/a/b", "http:/a/b", "http://h", "/x#/../a", "h:1", "/a%2f..//%2e/b%", "http://h/\xff/..", "/" + strings.Repeat("ab/", 900), "/" + strings.Repeat("%ff/", 90)} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, target string) {
 		path, plain := httpattr.Path(target)
 		if len(path) > httpattr.MaxValue || !utf8.ValidString(path) {
 			t.Fatalf("Path(%q) = %q is no attribute value", target, path)
+		}
+		if want, err := servedPath(target); plain && err == nil && path != want {
+			t.Errorf("Path(%q) = %q and plain, but net/http reads %q", target, path, want)
 		}
 		if path == "" || path == "*" {
 			return

@@ -9,45 +9,80 @@ import (
 // Path returns the path of a request target as policies see it: without query and
 // fragment, percent-decoded once, without dot segments and doubled slashes. A slash at
 // the end and the case of letters stay as they are. Targets are of any form that HTTP
-// has: "/a?b", "http://host/a", "*"; that of CONNECT ("host:443") has no path: "".
+// has: "/a?b", "http://host/a", "http:/a", "*"; that of CONNECT ("host:443") has no path: "".
 //
 // A path that is not an attribute value keeps its shape, so that policies of its prefix
 // still apply: each segment that is not UTF-8, and each long one of a path of more than
 // [MaxValue] bytes, becomes its hash, as by [Value].
 //
-// plain is false if servers disagree on which resource the target names, or if the path
-// has hashes in it: an escape is malformed, or a dot segment is there only once slashes
-// or dots are decoded ("/a/..%2fb"). A caller that can refuse such a request should.
+// plain is false if the target is [Ambiguous], or if the path has hashes in it. A caller
+// that can refuse such a request should.
 func Path(target string) (path string, plain bool) {
-	raw := rawPath(target)
-	if raw == "" || raw == "*" {
-		return raw, true
-	}
-	decoded, plain := unescape(raw)
-	plain = plain && dotSegments(raw) == dotSegments(decoded)
+	decoded, ok := decodedPath(target)
 	clean := withoutDots(decoded)
 	path = PathValue(clean)
-	return path, plain && path == clean
+	return path, ok && path == clean
 }
 
-// rawPath cuts a target down to its path, which begins with a slash unless it is "*" or
-// there is none.
-func rawPath(target string) string {
-	if i := strings.IndexAny(target, "?#"); i >= 0 {
-		target = target[:i]
+// Ambiguous reports whether servers disagree on which resource a target names: it has none
+// of the forms of HTTP, its path has a "#" or a malformed escape, or its dot segments depend
+// on when slashes and dots are decoded ("/a/..%2fb", "/a%2fb/../c").
+func Ambiguous(target string) bool {
+	_, ok := decodedPath(target)
+	return !ok
+}
+
+// decodedPath returns the path of a target, decoded once. It begins with a slash unless it is
+// "*" or there is none. ok is false if the target is ambiguous.
+func decodedPath(target string) (path string, ok bool) {
+	if target == "" || target == "*" {
+		return target, true
 	}
-	if strings.HasPrefix(target, "/") || target == "*" {
+	raw, _, _ := strings.Cut(target, "?")
+	raw, _, fragment := strings.Cut(raw, "#") // net/http keeps it as a part of the path
+	if raw = rawPath(raw); raw == "" {
+		return "", isHostPort(target)
+	}
+	path, ok = unescape(raw)
+	if dots := dotSegments(path); dots > 0 {
+		ok = ok && dots == dotSegments(raw) && strings.Count(path, "/") == strings.Count(raw, "/")
+	}
+	return path, ok && !fragment
+}
+
+// rawPath returns the path of "/path", "scheme:/path" or "scheme://host/path", and "" for
+// any other form.
+func rawPath(target string) string {
+	if strings.HasPrefix(target, "/") {
 		return target
 	}
-	_, rest, ok := strings.Cut(target, "://")
-	if !ok {
+	scheme, rest, _ := strings.Cut(target, ":")
+	if !consistsOf(scheme, letters+digits+"+-.") || !strings.HasPrefix(rest, "/") {
 		return ""
+	}
+	rest, hasHost := strings.CutPrefix(rest, "//")
+	if !hasHost {
+		return rest
 	}
 	if i := strings.IndexByte(rest, '/'); i >= 0 {
 		return rest[i:]
 	}
 	return "/"
 }
+
+const (
+	letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	digits  = "0123456789"
+)
+
+// isHostPort reports whether a target has the form that CONNECT takes.
+func isHostPort(target string) bool {
+	i := strings.LastIndexByte(target, ':')
+	return i >= 0 && consistsOf(target[:i], letters+digits+"-._[:]") && consistsOf(target[i+1:], digits)
+}
+
+// consistsOf reports whether s is one or more characters of set.
+func consistsOf(s, set string) bool { return s != "" && strings.Trim(s, set) == "" }
 
 // unescape decodes percent escapes once. Malformed ones stay as they are, and ok is
 // false.
