@@ -112,10 +112,8 @@ func (v *Verdict) quotas() (policies, limits string) {
 			q = appendParameter(q, ";w=", w)
 		}
 		r = appendParameter(appendItem(r, name), ";r=", min(l.Remaining, l.Most))
-		if t, ok := l.next(); ok {
-			if i == 0 && retry > 0 {
-				t = min(t, retry)
-			}
+		// A t after Retry-After is left out: a shorter one would promise quota too early.
+		if t, ok := l.next(); ok && (retry == 0 || t <= retry) {
 			r = appendParameter(r, ";t=", t)
 		}
 		if i > 0 && max(len(q), len(r)) > maxField {

@@ -36,6 +36,8 @@ func TestFields(t *testing.T) {
 		{"several limits", httpverdict.Verdict{Limits: []httpverdict.Limit{day, pace}},
 			"RateLimit-Policy: \"client-rate/day\";q=10000;w=86400, \"client-rate/pace\";q=200;w=2\n" +
 				"RateLimit: \"client-rate/day\";r=0;t=32, \"client-rate/pace\";r=143;t=1\nRetry-After: 32\n"},
+		{"quota that returns after Retry-After", httpverdict.Verdict{Limits: []httpverdict.Limit{day, {Policy: "hourly", Algorithm: "fixed_window", Allowed: true, Most: 5, Remaining: 4, Reset: time.Hour}}},
+			"RateLimit-Policy: \"client-rate\";q=10000;w=86400, \"hourly\";q=5\nRateLimit: \"client-rate\";r=0;t=32, \"hourly\";r=4\nRetry-After: 32\n"},
 		{"no limit", httpverdict.Verdict{Allowed: true}, ""},
 		{"hour of a fixed window", httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{{Policy: "hourly", Name: "1", Algorithm: "fixed_window", Allowed: true, Most: 5, Remaining: 4, Window: time.Hour, Reset: 61 * time.Second}}},
 			"RateLimit-Policy: \"hourly\";q=5;w=3600\nRateLimit: \"hourly\";r=4;t=61\n"},
@@ -91,6 +93,7 @@ func TestProblem(t *testing.T) {
 func FuzzFields(f *testing.F) {
 	f.Add("client-rate", "pace", "token_bucket", false, int64(200), int64(3), int64(2e9), int64(1e9), int64(5e8), uint8(1))
 	f.Add("p", "1", "concurrency", true, int64(math.MaxInt64), int64(-1), int64(0), int64(math.MaxInt64), int64(-1), uint8(20))
+	f.Add("p", "1", "fixed_window", false, int64(9), int64(3), int64(60e9), int64(50e9), int64(1e9), uint8(2))
 	f.Fuzz(func(t *testing.T, policy, name, algorithm string, allowed bool, most, remaining, window, reset, retry int64, n uint8) {
 		if !isName(policy) || !isName(name) || most < 0 || window < 0 || reset < 0 {
 			return
@@ -100,6 +103,7 @@ func FuzzFields(f *testing.F) {
 		v := httpverdict.Verdict{Allowed: allowed, Limits: []httpverdict.Limit{l}}
 		for i := range n {
 			l.Name = strings.Repeat("x", int(i%64)+1)
+			l.Allowed = allowed || i%2 == 0
 			v.Limits = append(v.Limits, l)
 		}
 		fields, size := map[string]httpsfv.List{}, 0
@@ -121,6 +125,9 @@ func FuzzFields(f *testing.F) {
 		if len(quotas) == 0 || len(quotas) != len(left) {
 			t.Fatalf("%d quotas, but %d say what is left", len(quotas), len(left))
 		}
+		if len(quotas) > 8 {
+			t.Errorf("%d quotas, want at most 8", len(quotas))
+		}
 		for i := range quotas {
 			q, r := quotas[i].(httpsfv.Item), left[i].(httpsfv.Item)
 			most, _ := q.Params.Get("q")
@@ -128,7 +135,7 @@ func FuzzFields(f *testing.F) {
 			if q.Value != r.Value || remaining.(int64) > most.(int64) || remaining.(int64) < 0 {
 				t.Errorf("quota %v of %v, left %v of %v", q.Value, most, r.Value, remaining)
 			}
-			if at, ok := r.Params.Get("t"); ok && i == 0 && v.RetryAfter() > 0 && at.(int64) > v.RetryAfter() {
+			if at, ok := r.Params.Get("t"); ok && v.RetryAfter() > 0 && at.(int64) > v.RetryAfter() {
 				t.Errorf("t=%v is after Retry-After: %d", at, v.RetryAfter())
 			}
 		}
