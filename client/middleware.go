@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -73,6 +74,8 @@ type MiddlewareOptions struct {
 //     that the node refuses as malformed is answered 400 in either mode: it must not be
 //     a way around the limit. Values of more than 2,048 bytes and those that are not
 //     UTF-8 are replaced by their hash.
+//   - The answer is also 400 if the check has an attribute twice, or has a path and the
+//     request's target is [httpattr.Ambiguous].
 func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareOptions) func(http.Handler) http.Handler {
 	if opts.Skip == nil {
 		opts.Skip = func(*http.Request) bool { return false }
@@ -110,7 +113,13 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		next.ServeHTTP(w, r)
 		return
 	}
-	v, err := m.checker.Check(r.Context(), checkable(m.request(r)))
+	request := m.request(r)
+	if name := ambiguous(r, request.Attributes); name != "" {
+		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous", name))
+		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
+		return
+	}
+	v, err := m.checker.Check(r.Context(), checkable(request))
 	if err != nil {
 		m.undecided(w, r, next, err)
 		return
@@ -139,6 +148,21 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		contentType, body := said.Body(said.Status())
 		writeAs(w, said.Status(), contentType, body)
 	}
+}
+
+// ambiguous returns the name of an attribute that the handler may read differently than the
+// check does, "" for none.
+func ambiguous(r *http.Request, attributes []Attribute) string {
+	for i, a := range attributes {
+		if a.Value == "" { // left out
+			continue
+		}
+		twice := slices.ContainsFunc(attributes[:i], func(b Attribute) bool { return b.Key == a.Key && b.Value != "" })
+		if twice || a.Key == httpattr.NamePath && httpattr.Ambiguous(requestTarget(r)) {
+			return a.Key
+		}
+	}
+	return ""
 }
 
 // checkable replaces values that a check would refuse by ones of their own: clients choose
@@ -259,9 +283,18 @@ func FromHTTP(proxies httpattr.Proxies) Extractor {
 	return func(r *http.Request) []Attribute { return HTTPAttributes(r, proxies) }
 }
 
-// FromHeader extracts an attribute from a header field.
+// FromHeader extracts an attribute from a header field, as [httpattr.Field] spells it. A
+// repeated field yields the attribute twice, which [Middleware] and nodes refuse: a client
+// could otherwise get a new key by adding a value that the handler ignores.
 func FromHeader(attribute, field string) Extractor {
-	return func(r *http.Request) []Attribute { return []Attribute{{attribute, r.Header.Get(field)}} }
+	return func(r *http.Request) []Attribute {
+		values := r.Header.Values(field)
+		value, _ := httpattr.Field(values) // long values and those that are not UTF-8 count by their hash
+		if len(values) > 1 {
+			return []Attribute{{attribute, value}, {attribute, value}}
+		}
+		return []Attribute{{attribute, value}}
+	}
 }
 
 // FromCookie extracts an attribute from a cookie.
@@ -279,19 +312,23 @@ func FromCookie(attribute, name string) Extractor {
 // path and host, each in the spelling of package httpattr. proxies are believed when they
 // name the client in X-Forwarded-For; without any, the client is the peer of the connection.
 func HTTPAttributes(r *http.Request, proxies httpattr.Proxies) []Attribute {
-	target := r.RequestURI
-	if target == "" { // a request that no server read
-		target = r.URL.RequestURI()
-	}
 	request := httpattr.Request{
 		Client: httpattr.Client(httpattr.Peer(r.RemoteAddr), r.Header.Values("X-Forwarded-For"), proxies),
-		Method: r.Method, Target: target, Host: r.Host,
+		Method: r.Method, Target: requestTarget(r), Host: r.Host,
 	}
 	attributes := make([]Attribute, 0, 8) // with room for some more
 	for name, value := range request.Attributes() {
 		attributes = append(attributes, Attribute{name, value})
 	}
 	return attributes
+}
+
+// requestTarget returns the target as the request line has it.
+func requestTarget(r *http.Request) string {
+	if r.RequestURI == "" { // a request that no server read
+		return r.URL.RequestURI()
+	}
+	return r.RequestURI
 }
 
 // RemoteIP returns the address of the peer that sent r, for an attribute client_ip; it

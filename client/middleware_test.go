@@ -307,3 +307,45 @@ func TestRemoteIP(t *testing.T) {
 		}
 	}
 }
+
+func TestMiddlewareExtracts(t *testing.T) {
+	path, header, cookie := client.FromHTTP(nil), client.FromHeader("key", "X-Key"), client.FromCookie("key", "id")
+	long := strings.Repeat("x", 3000)
+	for _, c := range []struct {
+		extract client.Extractor
+		target  string
+		header  http.Header
+		status  int
+		value   string // of the attribute path or key
+	}{
+		{path, "http:/few/1", nil, 200, "/few/1"},
+		{path, "/few/%ff", nil, 200, "/few/" + httpattr.Value("\xff")},
+		{path, "/few/" + long, nil, 200, "/few/" + httpattr.Value(long)},
+		{path, "/v1/orders/..%2f..%2fx", nil, 400, ""},
+		{path, "/x#/../few/1", nil, 400, ""},
+		{header, "/v1/orders/..%2f..%2fx", nil, 200, ""}, // the check has no path
+		{header, "/", http.Header{"X-Key": {"k"}}, 200, "k"},
+		{header, "/", http.Header{"X-Key": {""}}, 200, "\x00"},
+		{header, "/", http.Header{"X-Key": {long}}, 200, httpattr.Value(long)},
+		{header, "/", http.Header{"X-Key": {"", "k"}}, 400, ""},
+		{cookie, "/", http.Header{"Cookie": {"a=b; id=k"}}, 200, "k"},
+		{cookie, "/", http.Header{"Cookie": {"a=b"}}, 200, ""},
+	} {
+		d := &double{verdict: client.Verdict{LimitStatus: client.LimitStatus{Allowed: true}}}
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, c.target, nil)
+		r.Header = c.header
+		limit := client.Middleware(d, client.HTTPRequest("shop", c.extract), client.MiddlewareOptions{})
+		limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
+		value := ""
+		for _, asked := range d.asked {
+			for _, a := range asked.Attributes {
+				if a.Key == "path" || a.Key == "key" {
+					value = a.Value
+				}
+			}
+		}
+		if w.Code != c.status || value != c.value {
+			t.Errorf("%.40s %.40q: %d, asked with %q; want %d, %q", c.target, c.header, w.Code, value, c.status, c.value)
+		}
+	}
+}
