@@ -34,9 +34,13 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 // ask has a node decide one request, in one frame with those of other callers.
 func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (resp *weirv1.CheckResponse, err error) {
 	err = c.do(ctx, op, func(ctx context.Context, n *node, last bool) (err error) {
-		resp, err = c.await(ctx, n, n.stream.ask(c.life, r), last)
-		if err == nil {
-			err = itemError(resp.GetError()) // shed or out of reach: another node may do better
+		q := n.stream.ask(c.life, r)
+		resp, err = c.await(ctx, n, q, last)
+		switch {
+		case err == nil:
+			return itemError(resp.GetError()) // shed or out of reach: another node may do better
+		case q.unrepeatable():
+			return unrepeated(err)
 		}
 		return err
 	})
@@ -59,7 +63,7 @@ func (c *Client) await(ctx context.Context, n *node, q *question, last bool) (*w
 			return a.response, a.err
 		case <-patience:
 			patience = nil
-			if n.stream.silentSince(asked) {
+			if n.stream.silentSince(asked) && !q.unrepeatable() {
 				n.stream.forget(q)
 				c.giveUp(n, asked)
 				return nil, status.Errorf(codes.Unavailable, "no answer in %v", time.Since(asked).Round(time.Millisecond))
@@ -83,7 +87,7 @@ func (c *Client) giveUp(n *node, since time.Time) {
 
 // unanswered returns what a check comes to that failed with err.
 func (c *Client) unanswered(err error) (Verdict, error) {
-	if c.noAnswer == nil || !errors.Is(err, ErrNoNode) {
+	if c.noAnswer == nil || !errors.Is(err, ErrNoNode) && !errors.Is(err, ErrUnknownOutcome) || errors.Is(err, context.Canceled) {
 		return Verdict{}, err
 	}
 	v := Verdict{LimitStatus: LimitStatus{Degraded: true, DegradedReason: "no_answer"}, Reason: Unavailable}

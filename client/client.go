@@ -99,7 +99,8 @@ func WithRoundRobin() Option {
 
 // WithNoAnswer has Check, Allow and what builds on them return a verdict in place of an error
 // if no node answers: [FailOpen] allows, [FailClosed] denies with reason unavailable. Both are
-// degraded by "no_answer", and nothing is counted.
+// degraded by "no_answer", and nothing is counted. Reserve and Report also return such a
+// verdict in place of [ErrUnknownOutcome]; their hits may have been counted then.
 func WithNoAnswer(mode FailMode) Option {
 	return func(s *settings) { s.noAnswer = &mode }
 }

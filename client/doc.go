@@ -23,7 +23,8 @@
 // and the next node counts it again. The error is on the safe side: a limit never
 // admits more for it. A permit of a concurrency limit that got lost in that way frees
 // itself after the limit's ttl. Requests that give hits back are never sent twice, for the
-// same reason: see [ErrUnknownOutcome].
+// same reason. Neither are those of [Client.Reserve] and [Client.Report], whose hits may be
+// many: see [ErrUnknownOutcome].
 //
 // # Concurrency
 //

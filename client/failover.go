@@ -101,6 +101,13 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 				c.pool.prefer(n)
 			}
 			return nil
+		case errors.Is(err, ErrUnknownOutcome):
+			if errors.Is(ctx.Err(), context.Canceled) {
+				err = fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
+			} else {
+				c.pool.prefer(nodes[(first+i+1)%len(nodes)]) // the next call must not fail here too
+			}
+			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, err})
 		case errors.Is(ctx.Err(), context.Canceled):
 			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, ctx.Err()})
 		case code == codes.Unavailable || code == codes.DeadlineExceeded:
@@ -137,23 +144,22 @@ func unary(call func(context.Context, *grpc.ClientConn) error) func(context.Cont
 // once has one node answer call, which is never repeated: for what must not happen twice. It
 // goes to the first node that is connected.
 func (c *Client) once(ctx context.Context, op string, call func(context.Context, *grpc.ClientConn) error) error {
-	var asked *node
-	var outcome error
-	err := c.do(ctx, op, func(ctx context.Context, n *node, _ bool) error {
+	return c.do(ctx, op, func(ctx context.Context, n *node, _ bool) error {
 		if err := n.connect(ctx); err != nil {
 			return err
 		}
 		if n.conn.GetState() != connectivity.Ready {
 			return status.Error(codes.Unavailable, "not connected")
 		}
-		asked, outcome = n, call(ctx, n.conn)
-		return nil // whatever the outcome was, no other node is asked
+		return unrepeated(call(ctx, n.conn))
 	})
-	switch code := status.Code(outcome); {
-	case err != nil || outcome == nil:
-		return err
-	case code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled:
-		return fmt.Errorf("%s: %w: %w", op, ErrUnknownOutcome, &NodeError{asked.addr, outcome})
+}
+
+// unrepeated adds ErrUnknownOutcome to the error of a call that was sent, unless the error says
+// that the call had no effect. do asks no other node then.
+func unrepeated(err error) error {
+	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled {
+		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
-	return fmt.Errorf("%s: %w", op, &NodeError{asked.addr, outcome})
+	return err
 }

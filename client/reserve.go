@@ -16,7 +16,8 @@ var ErrSettled = errors.New("client: the reservation is settled")
 
 // Report counts hits that have happened, whether or not there is room; it is never denied.
 // The part above a limit is debt, which delays later requests. It is for costs that are known
-// only afterwards. Not for concurrency limits.
+// only afterwards. It is never made twice: if the node breaks off, the error wraps
+// [ErrUnknownOutcome]. Not for concurrency limits.
 func (c *Client) Report(ctx context.Context, r Request) (Verdict, error) {
 	r.intent = report
 	return c.Check(ctx, r)
@@ -52,7 +53,8 @@ type Reservation struct {
 }
 
 // Reserve takes the hits of a request, as many as it may cost. The error wraps [ErrDenied] if
-// there is no room. Not for concurrency limits.
+// there is no room. It is never made twice: if the node breaks off, the error wraps
+// [ErrUnknownOutcome] and the hits may stay taken. Not for concurrency limits.
 //
 //	r, err := c.Reserve(ctx, client.Request{Domain: "llm", Attributes: …, Hits: 4000})
 //	if err != nil {

@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/node"
@@ -102,6 +107,15 @@ func TestUsage(t *testing.T) {
 			t.Errorf("%d admitted, want 100", admitted.Load())
 		}
 	})
+	t.Run("several hits", func(t *testing.T) {
+		t.Parallel()
+		for _, want := range []bool{true, false} {
+			if ok, err := c.AllowN(t.Context(), 60, "shop", client.Attr("kind", "hour"), client.Attr("client", "bulk")); ok != want || err != nil {
+				t.Errorf("AllowN(60) = %v, %v; want %v", ok, err, want)
+			}
+			left(t, "bulk", 40)
+		}
+	})
 	t.Run("reserve", func(t *testing.T) {
 		t.Parallel()
 		r, err := c.Reserve(t.Context(), request("hour", "reserver", 70))
@@ -188,6 +202,9 @@ func TestUsage(t *testing.T) {
 		if _, err := c.Check(t.Context(), request("hour", "spent", 100)); err != nil {
 			t.Fatal(err)
 		}
+		if _, err := c.Wait(ctx, request("hour", "spent", 1)); !errors.Is(err, client.ErrDenied) || !strings.Contains(err.Error(), "deadline would pass") {
+			t.Errorf("error %v; there is room in a day, after the deadline: want ErrDenied at once", err)
+		}
 		denied, ok := errors.AsType[*client.DeniedError](second(c.Wait(ctx, request("hour", "spent", 101))))
 		if !ok || denied.Verdict.RetryAfter != client.Never {
 			t.Errorf("101 of 100: %v, want a denial for ever", denied)
@@ -211,8 +228,8 @@ func TestUsage(t *testing.T) {
 	t.Run("limits of requests are refused by name", func(t *testing.T) {
 		t.Parallel()
 		_, err := c.Check(t.Context(), client.Request{Domain: "shop", Limit: &client.Limit{Name: "n", Key: []byte("k"), Algorithm: "fixed_window", Count: 1, Period: time.Hour}})
-		if err == nil {
-			t.Error("a node without inline_limits took a limit along")
+		if err == nil || !strings.Contains(err.Error(), "inline_limits") {
+			t.Errorf("error %v, want one that names inline_limits", err)
 		}
 	})
 }
@@ -271,6 +288,64 @@ func TestSettleOnce(t *testing.T) {
 		}
 		if used := int64(v.Limit - v.Remaining); used < taken[key].Load() {
 			t.Errorf("key %d: %d hits count, want at least the %d that were committed: some came back twice", key, used, taken[key].Load())
+		}
+	}
+}
+
+// A call passes over a node that cannot be reached. It is not repeated after a node has read it and died.
+func TestNeverSentTwice(t *testing.T) {
+	r := ask("ann", "/")
+	for name, call := range map[string]func(*client.Client) error{
+		"reserve": func(c *client.Client) error { return second(c.Reserve(t.Context(), r)) },
+		"report":  func(c *client.Client) error { return second(c.Report(t.Context(), r)) },
+		"refund":  func(c *client.Client) error { return second(c.Refund(t.Context(), r)) },
+		"settle": func(c *client.Client) error {
+			held, err := c.Reserve(t.Context(), r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return held.Commit(t.Context(), 1)
+		},
+	} {
+		read, hasRead := context.WithCancel(t.Context())
+		dying := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+			if name != "settle" || !r.GetReserve() {
+				hasRead()
+				<-ctx.Done()
+			}
+			return &weirv1.CheckResponse{Allowed: true, Reservation: []byte("r")}, nil
+		})
+		context.AfterFunc(read, dying.grpc.Stop)
+		spare := startServer(t, allow)
+		c := dialPatiently(t, deadAddr(t), dying.addr, spare.addr)
+		err := call(c)
+		if again, _ := spare.counts(); !errors.Is(err, client.ErrUnknownOutcome) || again != 0 {
+			t.Errorf("%s: error %v, repeated %d times; want ErrUnknownOutcome and 0", name, err, again)
+		}
+		if err := call(c); err != nil {
+			t.Errorf("the next %s: %v", name, err)
+		}
+	}
+}
+
+// A node that sheds a reservation has not counted it, so the next node is asked.
+func TestShedReserveFailsOver(t *testing.T) {
+	c := dialPatiently(t, startServer(t, refuse(status.Error(codes.Unavailable, "starting"))).addr, startServer(t, allow).addr)
+	if _, err := c.Reserve(t.Context(), ask("ann", "/")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestInlineLimit(t *testing.T) {
+	c := dialPatiently(t, apitest.Open(t, apitest.Shop).Addr)
+	for i, step := range []struct {
+		key   string
+		retry time.Duration // 0 if it is allowed
+	}{{"a", 0}, {"a", 0}, {"a", 15 * time.Minute}, {"b", 0}} {
+		limit := &client.Limit{Name: "n", Key: []byte(step.key), Algorithm: "token_bucket", Count: 4, Period: time.Hour, Burst: 2}
+		v, err := c.Check(t.Context(), client.Request{Domain: "shop", Limit: limit})
+		if err != nil || v.Allowed != (step.retry == 0) || v.RetryAfter != step.retry || v.Policy != "_inline" || v.LimitName != "n" {
+			t.Errorf("step %d: %+v, %v; want limit _inline/n and a retry after %v", i, v, err, step.retry)
 		}
 	}
 }

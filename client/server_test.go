@@ -128,6 +128,12 @@ func (s *server) Release(_ context.Context, r *weirv1.ReleaseRequest) (*weirv1.R
 	return &weirv1.ReleaseResponse{Released: uint32(len(r.GetPermits()))}, nil
 }
 
+// Settle counts and answers as an empty check does.
+func (s *server) Settle(ctx context.Context, _ *weirv1.SettleRequest) (*weirv1.SettleResponse, error) {
+	_, err := s.Check(ctx, &weirv1.CheckRequest{})
+	return &weirv1.SettleResponse{}, err
+}
+
 // counts returns how many checks came in and which permits came back.
 func (s *server) counts() (checks int, released [][]byte) {
 	s.mu.Lock()

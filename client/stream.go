@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -50,6 +51,13 @@ type stream struct {
 type question struct {
 	request *weirv1.CheckRequest
 	answer  chan answer // holds one
+	// sent is set when the check is put into a frame, and cleared if the node refuses that frame.
+	sent atomic.Bool
+}
+
+// unrepeatable reports whether the node may have counted a check that must not count twice.
+func (q *question) unrepeatable() bool {
+	return (q.request.GetReserve() || q.request.GetReport()) && q.sent.Load()
 }
 
 type answer struct {
@@ -203,6 +211,7 @@ func (s *stream) next() (id uint64, requests []*weirv1.CheckRequest) {
 	requests = make([]*weirv1.CheckRequest, n)
 	for i, q := range frame {
 		requests[i] = q.request
+		q.sent.Store(true)
 	}
 	s.last++
 	s.frames[s.last] = frame
@@ -245,6 +254,7 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		}
 		for i, q := range questions {
 			if refused != nil {
+				q.sent.Store(r.GetError() == nil)
 				q.answer <- answer{err: refused}
 			} else {
 				q.answer <- answer{response: r.GetResponses()[i]}
