@@ -12,6 +12,8 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/envoyattr"
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -135,7 +137,12 @@ func check(_ *connection, p *pipeline, args [][]byte) {
 	}
 	attributes := make([]policy.Attribute, 0, len(args)/2)
 	for i := 3; i < len(args); i += 2 {
-		attributes = append(attributes, policy.Attribute{Key: view(args[i]), Value: view(args[i+1])})
+		// The caller's own clients choose the values, and an error would be a way around the limit.
+		name, value := view(args[i]), view(args[i+1])
+		if name == httpattr.NamePath {
+			value = httpattr.PathValue(value) // policies of its prefix still apply
+		}
+		attributes = append(attributes, policy.Attribute{Key: name, Value: envoyattr.Value(name, value)})
 	}
 	p.ask(limiter.Request{Domain: view(args[1]), Attributes: attributes}, hits)
 }

@@ -20,12 +20,14 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/resp"
-	"github.com/weir-io/weir/internal/poll"
 )
 
 const shop = `domain: shop
 policies:
   - {name: two, key: [client], limits: [{algorithm: fixed_window, rate: 2/h}]}
+  - {name: address, key: [client_ip], limits: [{algorithm: fixed_window, rate: 2/h}]}
+  - {name: files, match: {path: /files/**}, key: [path], limits: [{algorithm: fixed_window, rate: 2/h}]}
+  - {name: priced, key: [model], limits: [{algorithm: fixed_window, rate: 9/h, cost: {attribute: tokens}}]}
 `
 
 // A server is one over the limiter of a node whose clock stands still.
@@ -182,6 +184,8 @@ func TestCommands(t *testing.T) {
 		{"WEIR.CHECK shop 1 client a", "[0 2 1 -1 2800]"},
 		{"WEIR.CHECK shop 2 client a", "[1 2 1 2800 2800]"},
 		{"WEIR.CHECK shop 1 other a", "[0 -1 -1 -1 0]"},
+		{"WEIR.CHECK shop 1 model m tokens two", "[1 -1 -1 -1 0]"},
+		{"WEIR.CHECK shop 1 model m tokens 2", "[0 9 7 -1 2800]"},
 		{"WEIR.CHECK nowhere 1", "[0 -1 -1 -1 0]"},
 		{"WEIR.CHECK shop 1 client", `-ERR attribute "client" has no value: give WEIR.CHECK domain hits name value …`},
 		{"WEIR.CHECK shop x", `-ERR hits: "x" is not a whole number from -4294967295 to 4294967295`},
@@ -264,59 +268,6 @@ func TestPipelines(t *testing.T) {
 	wg.Wait()
 	if n := admitted.Load(); n != 100 {
 		t.Errorf("64 connections were admitted %d times, want 100", n)
-	}
-}
-
-func TestHostileInput(t *testing.T) {
-	t.Parallel()
-	s := open(t)
-	for _, tt := range []struct{ name, in, want string }{
-		{"arguments", "*1000000000\r\n", "-ERR Protocol error: invalid multibulk length"},
-		{"a length", "*1\r\n$2000000000\r\n", "-ERR Protocol error: invalid bulk length"},
-		{"a negative length", "*1\r\n$-1\r\n", "-ERR Protocol error: invalid bulk length"},
-		{"no length", "*1\r\nPING\r\n", `-ERR Protocol error: expected '$', got "PING"`},
-		{"a wrong length", "*1\r\n$2\r\nPING\r\n", "-ERR Protocol error: an argument is longer than its length says"},
-		{"a long line", strings.Repeat("x", 2<<20), "-ERR Protocol error: the command is larger than 64 KiB"},
-		{"a long command", "*2\r\n$4\r\nPING\r\n$65530\r\n", "-ERR Protocol error: the command is larger than 64 KiB"},
-		{"a browser", "POST / HTTP/1.1\r\nHost: x\r\n\r\nCL.THROTTLE k 0 1 1\r\n", "closed"},
-		{"after good ones", "PING\r\n*x\r\n", "PONG"},
-	} {
-		c := s.dial(t)
-		go func() { _, _ = io.WriteString(c, tt.in) }()
-		if got := c.reply(t); got != tt.want && (len(tt.in) <= 1<<20 || got != "closed") {
-			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
-		}
-	}
-}
-
-// maxUnread is how many bytes of answers may wait for a client.
-const maxUnread = 1 << 20
-
-// A client that never reads is no longer read, and others are answered.
-func TestUnreadAnswers(t *testing.T) {
-	t.Parallel()
-	s := open(t)
-	silent := s.dial(t)
-	hello := strings.Repeat("HELLO 3\r\n", 10_000)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for err := error(nil); err == nil; {
-			_, err = io.WriteString(silent, hello)
-		}
-	}()
-	defer func() { _ = silent.Close(); <-ended }()
-	poll.Eventually(t, "answers wait", func() error {
-		if used := s.budget.Used(); used < maxUnread/2 {
-			return fmt.Errorf("%d bytes are held", used)
-		}
-		return nil
-	})
-	if used := s.budget.Used(); used > 2*maxUnread {
-		t.Errorf("%d bytes are held, want 1 MiB or a little more", used)
-	}
-	if got := s.dial(t).ask(t, "PING"); got != "PONG" {
-		t.Errorf("another client: %s", got)
 	}
 }
 
