@@ -24,6 +24,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/envoy"
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/grpccodec"
@@ -73,6 +74,13 @@ func hits(d *descriptor, n uint64) *descriptor {
 	return d
 }
 
+// onePerHour returns a descriptor with a limit of its own.
+func onePerHour() *descriptor {
+	d := of("a", "b")
+	d.Limit = &ratelimitv3.RateLimitDescriptor_RateLimitOverride{RequestsPerUnit: 1, Unit: typev3.RateLimitUnit_HOUR}
+	return d
+}
+
 // told writes an answer as "CODE: CODE REMAINING COUNT/UNIT", a part for each descriptor.
 func told(r *response) string {
 	parts := []string{}
@@ -97,6 +105,11 @@ func TestFacts(t *testing.T) {
 	back := func(d *descriptor, n uint64) *descriptor { d.IsNegativeHits = true; return hits(d, n) }
 	own := func(d *descriptor) *descriptor {
 		d.Limit = &ratelimitv3.RateLimitDescriptor_RateLimitOverride{RequestsPerUnit: 2, Unit: typev3.RateLimitUnit_MINUTE}
+		return d
+	}
+	per := func(n uint32, unit typev3.RateLimitUnit) *descriptor {
+		d := own(of("a", "b"))
+		d.Limit.Unit, d.Limit.UnitMultiplier = unit, wrapperspb.UInt32(n)
 		return d
 	}
 	key := func(v string) *descriptor { return of("generic_key", v) }
@@ -126,6 +139,13 @@ func TestFacts(t *testing.T) {
 		{"an override counts apart", []step{
 			one(1, own(key("minute")), "OK: OK 1 2/MINUTE"), one(1, own(key("minute")), "OK: OK 0 2/MINUTE"),
 			one(1, own(key("minute")), "OVER_LIMIT: OVER_LIMIT 0 2/MINUTE"), one(1, key("minute"), "OK: OK 19 20/MINUTE"),
+		}},
+		{"an override with a multiplier", []step{one(1, per(5, typev3.RateLimitUnit_MINUTE), "OK: OK 1 2/MINUTEx5")}},
+		{"an override of a month", []step{one(1, per(1, typev3.RateLimitUnit_MONTH), "OK: OK 1 2/MONTH")}},
+		{"an override of a year", []step{one(1, per(1, typev3.RateLimitUnit_YEAR), "OK: OK 1 2/YEAR")}},
+		{"a refused call counts the hits that descriptors have of their own", []step{
+			{1, []*descriptor{hits(key("hour"), 11), hits(key("hundred"), 30), key("minute")}, 0, "OVER_LIMIT: OVER_LIMIT 0 10/HOUR, OK 70 100/HOUR, OK 20 20/MINUTE"},
+			one(1, look(key("hundred")), "OK: OK 70 100/HOUR"), one(1, look(key("minute")), "OK: OK 20 20/MINUTE"),
 		}},
 		{"hits of the call", []step{
 			{1, []*descriptor{key("minute")}, 3, "OK: OK 17 20/MINUTE"},
@@ -207,6 +227,12 @@ func TestHeadersAndReset(t *testing.T) {
 	if got := r.GetStatuses()[0].GetDurationUntilReset().AsDuration(); got != 40*time.Second {
 		t.Errorf("the minute is over in %v, want 40s", got)
 	}
+	if got := r.GetStatuses()[1].GetCurrentLimit().GetName(); got != "hour" {
+		t.Errorf("the second limit has the name %q, want hour", got)
+	}
+	if got := told(ask(2, "elsewhere", onePerHour())); got != "OK: OK 0" {
+		t.Errorf("an override in an unknown domain: got %s, want OK and no limit", got)
+	}
 	if got := headers(ask(20, "edge", of("generic_key", "minute"))); !strings.Contains(got, "\nRetry-After: 40") {
 		t.Errorf("refused: got\n%s\nwant Retry-After: 40", got)
 	}
@@ -242,6 +268,10 @@ func TestBadCalls(t *testing.T) {
 	}
 	if _, err := n.Raw(t.Context(), "/"+envoy.ServiceName+"/ShouldRateLimit", []byte{0x0a, 0xff}); status.Code(err) != codes.InvalidArgument {
 		t.Errorf("a malformed message: %v, want INVALID_ARGUMENT", err)
+	}
+	huge := &request{Domain: "edge", Descriptors: []*descriptor{of("odd", strings.Repeat("x", bounds.MaxMessage))}}
+	if _, err := client.ShouldRateLimit(t.Context(), huge); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("an oversized message: %v, want RESOURCE_EXHAUSTED", err)
 	}
 	why := errors.New("no table")
 	starting := apitest.Open(t, edge)

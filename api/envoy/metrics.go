@@ -81,13 +81,13 @@ func (m *metrics) add(snapshot *policy.Snapshot, c *call) {
 	k := m.of(snapshot)
 	for i := range c.batch.Verdicts {
 		if r := &c.batch.Requests[i]; !r.NoHits && !c.descriptors[i].negative {
-			k.add(m.hits, &c.batch.Verdicts[i], c.refused && c.batch.Together)
+			k.add(m.hits, &c.batch.Verdicts[i], c.refused && c.batch.Together || !c.batch.Verdicts[i].Allowed)
 		}
 	}
 }
 
-// add counts the hits of one descriptor for each policy that applied to it. refused says that nothing was
-// taken because of another descriptor.
+// add counts the hits of one descriptor for each policy that applied to it. refused says that the
+// descriptor was refused, by any of its policies or with its call.
 func (k *known) add(hits *prometheus.CounterVec, v *limiter.Verdict, refused bool) {
 	for first := 0; first < len(v.Limits); {
 		l := &v.Limits[first]
@@ -111,9 +111,9 @@ func (k *known) add(hits *prometheus.CounterVec, v *limiter.Verdict, refused boo
 		switch {
 		case l.Shadow && !fits:
 			count("shadow", l.Hits)
-		case !fits:
+		case !fits || refused:
 			count("over", l.Hits)
-		case !refused:
+		default:
 			count("within", l.Hits)
 			if near > 0 {
 				count("near", near)

@@ -1,8 +1,8 @@
 // Package envoy answers Envoy's rate limit service, envoy.service.ratelimit.v3.RateLimitService.
 //
 // A descriptor is a request of weir: package envoyattr says which attributes it has. Those of a
-// call are decided together, so a refused call consumes nothing. Package limiter decides; this
-// package translates.
+// call are decided together, so a refused call consumes nothing but the hits that descriptors have
+// of their own. Package limiter decides; this package translates.
 //
 // Envoy lets a request pass if its call ends in an error, unless it is told otherwise. Therefore
 // nothing that a client writes is an error, and messages are read by hand: generated code fails

@@ -1,0 +1,36 @@
+package envoy_test
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+
+	"github.com/weir-io/weir/api/apitest"
+)
+
+// All hits of a refused call are over, also those of a descriptor that had room.
+func TestHitsOfARefusedCall(t *testing.T) {
+	t.Parallel()
+	n := apitest.Open(t, edge)
+	client := rlsv3.NewRateLimitServiceClient(n.Conn)
+	for range 3 {
+		if _, err := client.ShouldRateLimit(t.Context(), &request{Domain: "edge", Descriptors: []*descriptor{onePerHour(), of("generic_key", "minute")}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := n.Do(t, http.MethodGet, "/metrics", "").Text
+	for _, labels := range []string{`domain="_inline",policy="_inline"`, `domain="edge",policy="minute"`} {
+		for state, count := range map[string]int{"total": 3, "within": 1, "over": 2} {
+			if want := fmt.Sprintf("weir_envoy_hits_total{%s,state=%q} %d\n", labels, state, count); !strings.Contains(got, want) {
+				t.Errorf("the metrics lack %s", want)
+			}
+		}
+	}
+	if !regexp.MustCompile(`(?m)^weir_.*"denied".*policy="_inline".* 2$|^weir_.*policy="_inline".*"denied".* 2$`).MatchString(got) {
+		t.Errorf("the limiter's metrics lack 2 denials by policy _inline:\n%s", got)
+	}
+}
