@@ -40,7 +40,7 @@ type domain struct {
 var periods = map[string]string{"SECOND": "1s", "MINUTE": "1m", "HOUR": "1h", "DAY": "1d", "WEEK": "7d", "MONTH": "30d", "YEAR": "365d"}
 
 // metrics are fields that change what the service counts of itself.
-var metrics = []string{"detailed_metric", "value_to_metric", "metadata"}
+var metrics = []string{"detailed_metric", "value_to_metric"}
 
 // A config reads trees and collects what is wrong with them.
 type config struct {
@@ -133,7 +133,7 @@ func (c *config) descriptors(v *value, path string) []*descriptor {
 }
 
 func (c *config) descriptor(v *value, path string) *descriptor {
-	c.known(v, path, append([]string{"key", "value", "rate_limit", "descriptors", "shadow_mode", "quota_mode", "share_threshold"}, metrics...)...)
+	c.known(v, path, append([]string{"key", "value", "rate_limit", "descriptors", "shadow_mode", "quota_mode", "share_threshold", "metadata"}, metrics...)...)
 	text := func(name string) string {
 		f := v.field(name)
 		if f == nil || f.kind == null || !c.want(f, join(path, name), scalar) {
@@ -146,6 +146,9 @@ func (c *config) descriptor(v *value, path string) *descriptor {
 	if c.truth(v, path, "quota_mode") {
 		c.lose(v.field("quota_mode").at, path+".quota_mode", "needs all descriptors of a call: kept as a label, the limit denies")
 		d.lost = append(d.lost, label{"envoy.quota_mode", "true"})
+	}
+	if f := v.field("metadata"); f != nil && f.kind != null {
+		c.lose(f.at, path+".metadata", "weir sends no dynamic metadata to Envoy: left out")
 	}
 	for _, name := range metrics {
 		if f := v.field(name); f != nil {

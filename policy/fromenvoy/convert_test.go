@@ -125,6 +125,7 @@ func TestWhatCannotBeConverted(t *testing.T) {
 		{"domain: [\n", "envoy.yaml:", ""},
 		{"a: &a [1,1,1,1,1,1,1,1,1,1]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n" +
 			"e: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\nf: &f [*e,*e,*e,*e,*e,*e,*e,*e,*e,*e]\n", "too large once its aliases are written out", ""},
+		{"domain: a\ndescriptors: [{key: a, metadata: {b: c}, rate_limit: {unit: day}}]", "", "descriptors[0].metadata: weir sends no dynamic metadata"},
 		{"domain: a\ndescriptors: [{key: 'a*', rate_limit: {unit: day}}]", "", "a star in a key"},
 		{"domain: a\ndescriptors: [{key: a, quota_mode: true, rate_limit: {unit: day, replaces: [{name: x}]}}]", "", "needs all descriptors of a call"},
 	} {
