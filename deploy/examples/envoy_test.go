@@ -34,6 +34,14 @@ func TestEnvoyIsValid(t *testing.T) {
 	if err := config.GetStaticResources().GetListeners()[0].GetFilterChains()[0].GetFilters()[0].GetTypedConfig().UnmarshalTo(&manager); err != nil {
 		t.Fatal(err)
 	}
+	if err := manager.ValidateAll(); err != nil {
+		t.Error(err)
+	}
+	limits := manager.GetRouteConfig().GetVirtualHosts()[0].GetRoutes()[0].GetRoute().GetRateLimits()
+	key, keyless := limits[0].GetActions()[0].GetRequestHeaders(), limits[1].GetActions()[0].GetHeaderValueMatch()
+	if expect := keyless.GetExpectMatch(); expect == nil || expect.GetValue() || keyless.GetHeaders()[0].GetName() != key.GetHeaderName() {
+		t.Errorf("the second descriptor is %v, want it only for requests without %s", limits[1], key.GetHeaderName())
+	}
 	var filter ratelimitv3.RateLimit
 	if err := manager.GetHttpFilters()[0].GetTypedConfig().UnmarshalTo(&filter); err != nil {
 		t.Fatal(err)

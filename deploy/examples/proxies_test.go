@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml"
-
 	"github.com/weir-io/weir/internal/freeaddr"
 )
 
@@ -201,42 +199,5 @@ func TestNginxDeniesUnreadableKeys(t *testing.T) {
 	runNginx(t, addr, dir, "include "+site+";")
 	if got := rawStatus(t, addr, controlField); got != http.StatusTooManyRequests {
 		t.Errorf("status %d, want 429", got)
-	}
-}
-
-// Traefik is not run: its file is read as YAML, and its question as a node reads it.
-func TestTraefikIsValid(t *testing.T) {
-	text, err := os.ReadFile("traefik/dynamic.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var config struct {
-		HTTP struct {
-			Middlewares struct {
-				Weir struct {
-					ForwardAuth struct {
-						Address            string
-						TrustForwardHeader *bool `yaml:"trustForwardHeader"`
-					} `yaml:"forwardAuth"`
-				}
-			}
-			Routers map[string]struct {
-				Rule, Service string
-				Middlewares   []string
-			}
-			Services map[string]any
-		}
-	}
-	if err := yaml.UnmarshalWithOptions(text, &config, yaml.Strict()); err != nil {
-		t.Fatal(err)
-	}
-	auth := config.HTTP.Middlewares.Weir.ForwardAuth
-	if auth.Address != "http://127.0.0.1:7072/v1/decide?domain=site" || auth.TrustForwardHeader == nil || *auth.TrustForwardHeader {
-		t.Errorf("forwardAuth is %+v", auth)
-	}
-	for name, r := range config.HTTP.Routers {
-		if _, ok := config.HTTP.Services[r.Service]; !ok || r.Rule == "" || len(r.Middlewares) != 1 || r.Middlewares[0] != "weir" {
-			t.Errorf("router %s is %+v", name, r)
-		}
 	}
 }

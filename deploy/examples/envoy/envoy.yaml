@@ -37,9 +37,14 @@ static_resources:
                           route:
                             cluster: service
                             rate_limits:
-                              # Two descriptors, decided together. One whose header is missing is left out.
+                              # A request has one of two descriptors: its key, or its address if it has no key.
                               - actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]
-                              - actions: [{remote_address: {}}]
+                              - actions:
+                                  - header_value_match:
+                                      descriptor_value: no_key
+                                      expect_match: false
+                                      headers: [{name: x-api-key, present_match: true}]
+                                  - remote_address: {}
   clusters:
     - name: service
       type: STRICT_DNS

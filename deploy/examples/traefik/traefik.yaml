@@ -1,0 +1,23 @@
+# Static configuration for dynamic.yaml:
+#
+#   traefik --configFile traefik.yaml
+
+entryPoints:
+  web:
+    address: ":80"
+  # Traefik alone calls the others. The first two keep the X-Forwarded fields that forwardAuth sets.
+  weir-open:
+    address: "127.0.0.1:7080"
+    forwardedHeaders: {trustedIPs: [127.0.0.1/32]}
+  weir-closed:
+    address: "127.0.0.1:7081"
+    forwardedHeaders: {trustedIPs: [127.0.0.1/32]}
+  allow:
+    address: "127.0.0.1:7082"
+
+ping:
+  manualRouting: true
+
+providers:
+  file:
+    filename: dynamic.yaml
