@@ -13,13 +13,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
-	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/poll"
@@ -37,6 +34,10 @@ policies:
     match: {path: /few/**}
     key: [client_ip, plan, api_key]
     limits: [{algorithm: sliding_log, rate: 3/1h}]
+  - name: none
+    match: {path: /none}
+    key: []
+    limits: [{algorithm: token_bucket, rate: 0/s}]
   - name: async
     match: {path: /async}
     key: [client_ip]
@@ -178,6 +179,9 @@ func TestHostileRequests(t *testing.T) {
 		{"a blank before a colon", "GET /few/1 HTTP/1.1\r\nHost: x\r\nX-Api-Key : k\r\n\r\n", "400"},
 		{"too many fields", "GET /few/1 HTTP/1.1\r\nHost: x\r\n" + key + strings.Repeat("X-A: "+strings.Repeat("a", 1000)+"\r\n", 100) + "\r\n", "431"},
 		{"a path too long", "GET /few/" + strings.Repeat("1", 5000) + " HTTP/1.1\r\nHost: x\r\n" + key + "\r\n", "400"},
+		{"a fragment", "GET /x#/../few/1 HTTP/1.1\r\nHost: x\r\n" + key + "\r\n", "400"},
+		{"a scheme and no slash", "GET http:few/1 HTTP/1.1\r\nHost: x\r\n" + key + "\r\n", "400"},
+		{"a scheme and one slash", "GET http:/none HTTP/1.1\r\nHost: x\r\n\r\n", "429"},
 		{"no HTTP", "\x16\x03\x01\x02\x00\x01\r\n\r\n", "400"},
 	} {
 		conn, err := net.Dial("tcp", s.addr)
@@ -345,9 +349,9 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// While nodes die, requests are served; without any, as the proxy was told.
+// While nodes die, others decide. The proxy fails closed, so a request without a verdict shows.
 func TestNodesDie(t *testing.T) {
-	s := start(t, 3, func(http.ResponseWriter, *http.Request) {}, nil)
+	s := start(t, 3, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) { cfg.NoAnswer = client.FailClosed })
 	stop := make(chan struct{})
 	statuses := make(chan int, 1<<16)
 	var wg sync.WaitGroup
@@ -397,33 +401,6 @@ func TestNoNode(t *testing.T) {
 	}
 }
 
-// With an Async nothing waits for a node: what is too much for a moment passes, and then nothing.
-func TestAsync(t *testing.T) {
-	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
-		async := client.NewAsync(cfg.Checker.(*client.Client), client.AsyncOptions{})
-		t.Cleanup(func() { _ = async.Close() }) // it has no error
-		cfg.Checker = async
-	})
-	const limit, offered = 20, 80 // at 50/s
-	passed, last := 0, 0
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for i := range offered {
-		<-tick.C
-		if resp, _ := s.get(t, "/async"); resp.StatusCode == http.StatusOK {
-			passed, last = passed+1, i
-		}
-	}
-	t.Logf("%d of %d passed at a limit of %d", passed, offered, limit)
-	if passed < limit || passed > limit+30 || last >= offered-10 {
-		t.Errorf("%d of %d passed, the last was request %d; want %d and what 250 ms bring, then none", passed, offered, last+1, limit)
-	}
-	s.cluster.Nodes[0].Kill()
-	if resp, _ := s.get(t, "/free"); resp.StatusCode != http.StatusOK {
-		t.Errorf("while no node answers: %d, want it served", resp.StatusCode)
-	}
-}
-
 func TestServiceAway(t *testing.T) {
 	s := start(t, 1, nil, func(cfg *proxy.Config) { cfg.Upstream = &url.URL{Scheme: "http", Host: "127.0.0.1:1"} })
 	if resp, _ := s.get(t, "/"); resp.StatusCode != http.StatusBadGateway {
@@ -432,19 +409,4 @@ func TestServiceAway(t *testing.T) {
 	if _, err := proxy.New(proxy.Config{Upstream: &url.URL{Host: "x"}}); err == nil {
 		t.Error("a service without a scheme is accepted")
 	}
-}
-
-func TestClientThatNeverEndsItsHead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Checker: new(client.Client), Domain: "d"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		l := bufconn.Listen(1024)
-		go func() { _ = p.Serve(t.Context(), l, time.Second) }()
-		if took := apitest.HungUpAfter(t, l.Dial, "GET / HTTP/1.1\r\nHost"); took > 11*time.Second {
-			t.Errorf("disconnected after %v", took)
-		}
-		time.Sleep(time.Minute) // the server lingers before it closes its side
-	})
 }

@@ -1,6 +1,7 @@
 package decide_test
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/decide"
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/limiter"
 )
@@ -129,6 +132,7 @@ func TestWhatCannotBeToldApart(t *testing.T) {
 	for _, headers := range [][]string{
 		{"X-Forwarded-Uri", "/v1/orders/" + strings.Repeat("x", 4000)},
 		{"X-Forwarded-Uri", "/v1/%zz"},
+		{"X-Forwarded-Uri", "/x#/../v1/orders/7"},
 		{"X-Forwarded-Uri", "/v1/%ff"},
 		{"X-Forwarded-Uri", "/static%2f..%2fv1/orders"},
 		{"X-Api-Key", strings.Repeat("x", 4000)},
@@ -191,5 +195,24 @@ func TestNobodyDecides(t *testing.T) {
 	open = true
 	if w := ask(h, "domain=site&deny=403"); w.Code != http.StatusOK {
 		t.Errorf("once started: %d", w.Code)
+	}
+}
+
+// noOwner answers as a cluster does for fail_mode closed if no owner is in reach.
+type noOwner struct{}
+
+func (noOwner) Decide(_ context.Context, b *charge.Batch) {
+	for i := range b.Statuses {
+		b.Statuses[i] = bucket.Status{Degraded: bucket.Closed}
+	}
+}
+
+// With deny, a closed policy answers that status: a proxy that fails open would let 503 pass.
+func TestClosedWithoutOwner(t *testing.T) {
+	h := decide.New(decide.Config{Limiter: limiter.New(limiter.Config{Policies: apitest.New(t, policies).Log.Policies, Decider: noOwner{}})})
+	for query, want := range map[string]int{"domain=site": 503, "domain=site&deny=403": 403} {
+		if w := ask(h, query, "X-Forwarded-Uri", "/v1/orders/7"); w.Code != want || w.Header().Get("Retry-After") != "1" {
+			t.Errorf("%s: %d %v, want %d with Retry-After", query, w.Code, w.Header(), want)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -69,6 +70,42 @@ func TestProxy(t *testing.T) {
 	}
 	stop()
 	(<-done).want(t, exitOK)
+}
+
+// Each flag changes the answer to the first request.
+func TestProxyFlags(t *testing.T) {
+	const forwarded = "203.0.113.7" // the one client that the node allows
+	node := startFake(t)
+	node.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		return &weirv1.CheckResponse{Allowed: r.GetAttributes()[0].GetValue() == forwarded}, nil
+	}
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer service.Close()
+	for flags, want := range map[string]int{
+		"--addr " + node.addr:                            429,
+		"--trusted-proxies loopback --addr " + node.addr: 200,
+		"--async --addr " + node.addr:                    200,
+		"--addr 127.0.0.1:1":                             200,
+		"--no-answer closed --addr 127.0.0.1:1":          503,
+	} {
+		socket := filepath.Join(t.TempDir(), "s")
+		args := append([]string{"proxy", "--listen", "unix:" + socket, "--upstream", service.URL, "--domain", "site", "--timeout", "1m"}, strings.Fields(flags)...)
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan result, 1)
+		go func() { done <- weirIn(ctx, "", args...) }()
+		var conn net.Conn
+		poll.Eventually(t, "the proxy's listener", func() (err error) {
+			conn, err = net.Dial("unix", socket)
+			return err
+		})
+		_, _ = io.WriteString(conn, "GET / HTTP/1.0\r\nX-Forwarded-For: "+forwarded+"\r\n\r\n") // an error shows in the answer
+		if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), fmt.Sprint("HTTP/1.0 ", want)) {
+			t.Errorf("%s: got %.40q, %v; want %d", flags, got, err, want)
+		}
+		_ = conn.Close()
+		stop()
+		(<-done).want(t, exitOK)
+	}
 }
 
 func TestProxyUsage(t *testing.T) {

@@ -1,0 +1,87 @@
+package proxy_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/proxy"
+)
+
+func TestClientThatNeverEndsItsHead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Checker: new(client.Client), Domain: "d"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := bufconn.Listen(1024)
+		go func() { _ = p.Serve(t.Context(), l, time.Second) }()
+		if took := apitest.HungUpAfter(t, l.Dial, "GET / HTTP/1.1\r\nHost"); took > 11*time.Second {
+			t.Errorf("disconnected after %v", took)
+		}
+		time.Sleep(time.Minute) // the server lingers before it closes its side
+	})
+}
+
+// unlimited allows every request.
+type unlimited struct{ client.Checker }
+
+func (unlimited) Check(context.Context, client.Request) (client.Verdict, error) {
+	return client.Verdict{LimitStatus: client.LimitStatus{Allowed: true}}, nil
+}
+
+// A proxy that stops accepts no more connections, and answers the requests in flight.
+func TestDrains(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	finish, release := context.WithCancel(t.Context())
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		stop()
+		<-finish.Done()
+		_, _ = io.WriteString(w, "served")
+	}))
+	defer service.Close()
+	defer release()
+	p, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: service.Listener.Addr().String()}, Checker: unlimited{}, Domain: "d"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := bufconn.Listen(1024)
+	served := make(chan error, 1)
+	go func() { served <- p.Serve(ctx, l, time.Hour) }()
+	conn, err := l.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	poll.Eventually(t, "the listener to close", poll.True(func() bool {
+		c, err := l.Dial()
+		if err == nil {
+			_ = c.Close()
+		}
+		return err != nil
+	}))
+	if len(served) > 0 {
+		t.Error("Serve returned while a request was in flight")
+	}
+	release()
+	if answer, err := io.ReadAll(conn); err != nil || !strings.HasSuffix(string(answer), "served") {
+		t.Errorf("got %q, %v; want the service's answer", answer, err)
+	}
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+}
