@@ -287,3 +287,11 @@ func FuzzClient(f *testing.F) {
 		}
 	})
 }
+
+func TestDotsAfterDoubledSlashes(t *testing.T) {
+	for target, want := range map[string]bool{"/a//../b": true, "/a//b/./../../c": true, "/a//b/../c": false, "/../a//": false} {
+		if got := httpattr.Ambiguous(target); got != want {
+			t.Errorf("Ambiguous(%q) = %t, want %t", target, got, want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package httpattr
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -26,7 +27,7 @@ func Path(target string) (path string, plain bool) {
 
 // Ambiguous reports whether servers disagree on which resource a target names: it has none
 // of the forms of HTTP, its path has a "#" or a malformed escape, or its dot segments depend
-// on when slashes and dots are decoded ("/a/..%2fb", "/a%2fb/../c").
+// on when slashes and dots are decoded ("/a/..%2fb", "/a%2fb/../c") or slashes are merged ("/a//../b").
 func Ambiguous(target string) bool {
 	_, ok := decodedPath(target)
 	return !ok
@@ -45,7 +46,7 @@ func decodedPath(target string) (path string, ok bool) {
 	}
 	path, ok = unescape(raw)
 	if dots := dotSegments(path); dots > 0 {
-		ok = ok && dots == dotSegments(raw) && strings.Count(path, "/") == strings.Count(raw, "/")
+		ok = ok && dots == dotSegments(raw) && strings.Count(path, "/") == strings.Count(raw, "/") && !removesEmpty(path)
 	}
 	return path, ok && !fragment
 }
@@ -130,6 +131,22 @@ func dotSegments(path string) (n int) {
 		}
 	}
 	return n
+}
+
+// removesEmpty reports whether a ".." removes an empty segment, if doubled slashes are kept.
+func removesEmpty(path string) bool {
+	up := 0 // segments that are yet to be removed
+	for _, segment := range slices.Backward(strings.Split(path[1:], "/")) {
+		switch {
+		case segment == "..":
+			up++
+		case segment == "" && up > 0:
+			return true
+		case segment != "." && up > 0:
+			up--
+		}
+	}
+	return false
 }
 
 // withoutDots removes dot segments (RFC 3986, 5.2.4) and empty segments from a path that
