@@ -196,8 +196,7 @@ func extended[T any](s []T) []T {
 	if n := len(s); n < cap(s) {
 		return s[:n+1]
 	}
-	var zero T
-	return append(s, zero)
+	return append(make([]T, 0, 2*len(s)+1), s...)[:len(s)+1] // append would grow a large batch by quarters, and leave five times the garbage
 }
 
 // decide has the charges of b decided.

@@ -27,13 +27,14 @@ func BatchCost(size int64) int64 { return min(80*size, 2*size+bounds.MaxItems*20
 // Hahne 1998). A Budget is safe for concurrent use.
 type Budget struct {
 	limit int64
+	trial *semaphore.Weighted // see [Client.awaitTrial]
 
 	mu   sync.Mutex
 	used int64 // guarded by mu: what all clients hold
 }
 
 // NewBudget returns a Budget of limit bytes.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+func NewBudget(limit int64) *Budget { return &Budget{limit: limit, trial: semaphore.NewWeighted(1)} }
 
 // Used returns the bytes that are held now.
 func (b *Budget) Used() int64 {
@@ -77,7 +78,7 @@ func (c *Client) Hold() Hold { return Hold{client: c} }
 
 var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "the node has no memory for this request now: too many batches are in flight, or their answers are not read; retry, or send smaller batches"}
 
-// Reserve reserves n bytes, or says that there are none. The Hold is released by its owner.
+// Reserve takes n bytes of the budget, or says that there are none. The Hold is released by its owner.
 func (c *Client) Reserve(n int64) (Hold, *limiter.Error) {
 	h := c.Hold()
 	if !h.Grow(n) {
@@ -100,10 +101,28 @@ func (c *Client) Await(ctx context.Context, n int64) (Hold, *limiter.Error) {
 	if wait {
 		h = c.wait(ctx, n)
 	}
+	if h.client != nil && n >= largeCost && c.taken.Load() < proof {
+		c.awaitTrial(ctx, &h)
+	}
 	if h.client == nil {
 		return Hold{}, errNoMemory
 	}
 	return h, nil
+}
+
+// trialTime is the longest time for which one trial holds up the next.
+const trialTime = 100 * time.Millisecond
+
+// awaitTrial lets the large batches of connections that are not known to read pass one at a time, each until
+// its answer is read or trialTime is over. Together they would occupy every processor. The budget bounds how
+// many wait. If ctx ends, h is released.
+func (c *Client) awaitTrial(ctx context.Context, h *Hold) {
+	if c.budget.trial.Acquire(ctx, 1) != nil {
+		h.Release()
+		return
+	}
+	h.endTrial = sync.OnceFunc(func() { c.budget.trial.Release(1) })
+	time.AfterFunc(trialTime, h.endTrial)
 }
 
 // try takes n bytes for Await. If there are none it returns the zero Hold, and whether to wait.
@@ -176,6 +195,8 @@ type Hold struct {
 	n      int64
 	timer  *time.Timer // runs while the client is to send a message or to take an answer
 	sent   int64       // bytes that count as unread
+
+	endTrial func() // nil unless its batch is on trial
 }
 
 // Arriving says that the memory is for a message that the client has yet to send. The client's
@@ -247,6 +268,9 @@ func (h *Hold) Release() {
 		h.timer.Stop()
 		h.client.unread.Add(-h.sent)
 		h.client.taken.Add(h.sent)
+	}
+	if h.endTrial != nil {
+		h.endTrial()
 	}
 	h.Resize(0)
 	*h = Hold{}

@@ -61,7 +61,7 @@ func TestLargeBatchesWaitForTheFirstAnswer(t *testing.T) {
 		_, err := c.Await(ended, n)
 		return err == nil
 	}
-	first, _ := c.Await(ended, 20<<20)
+	first, _ := c.Await(t.Context(), 20<<20)
 	first.Resize(4 << 20)
 	first.Sent()
 	if large, small := admits(20<<20), admits(1<<20); large || !small {
@@ -73,4 +73,27 @@ func TestLargeBatchesWaitForTheFirstAnswer(t *testing.T) {
 			t.Errorf("large batch %d waits although an answer was read", i)
 		}
 	}
+}
+
+func TestFirstLargeBatchesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(100 * largeCost)
+		await := func(c *Client, n int64, want time.Duration) Hold {
+			t.Helper()
+			began := time.Now()
+			h, err := c.Await(t.Context(), n)
+			if got := time.Since(began); err != nil || got != want {
+				t.Fatalf("a batch of cost %d waited %v, want %v: %v", n, got, want, err)
+			}
+			return h
+		}
+		reader := b.Client(func() {})
+		h := await(reader, largeCost, 0)
+		h.Sent()
+		h.Release()
+		await(b.Client(nil), largeCost, 0) // the answer before it was read; its own is not
+		await(b.Client(nil), largeCost-1, 0)
+		await(reader, largeCost, 0)
+		await(b.Client(nil), largeCost, trialTime)
+	})
 }

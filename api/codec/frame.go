@@ -14,6 +14,8 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"weak"
 
 	"google.golang.org/grpc/mem"
 
@@ -65,11 +67,26 @@ func poolOf(cost int64) *sync.Pool {
 	return nil
 }
 
-// NewFrame returns an empty frame from a pool. Its memory is taken of the client's budget.
-func NewFrame(kind Kind, client *admission.Client) *Frame { return frameOf(poolOf(0), kind, client) }
+// spare is the newest frame that was too large for the pools, until the next garbage collection.
+// Growing such a frame takes longer than deciding its checks.
+var spare atomic.Pointer[spareFrame]
 
-func frameOf(pool *sync.Pool, kind Kind, client *admission.Client) *Frame {
-	f, ok := pool.Get().(*Frame)
+type spareFrame struct {
+	frame weak.Pointer[Frame]
+	cost  int64 // of its last message
+}
+
+// takeSpare returns the spare frame, unless it may hold more memory than a cost pays for.
+func takeSpare(cost int64) *Frame {
+	if s := spare.Swap(nil); s != nil && s.cost <= cost {
+		return s.frame.Value()
+	}
+	return nil
+}
+
+// NewFrame returns an empty frame from a pool. Its memory is taken of the client's budget.
+func NewFrame(kind Kind, client *admission.Client) *Frame {
+	f, ok := poolOf(0).Get().(*Frame)
 	if !ok {
 		f = new(Frame)
 	}
@@ -98,11 +115,17 @@ const smallCheck = 4 << 10
 
 // fitted returns a frame with memory for the message that f was admitted for. It takes the place of f.
 func (f *Frame) fitted() *Frame {
-	pool := poolOf(f.cost)
-	if pool == nil || pool == poolOf(0) {
+	var large *Frame
+	switch pool := poolOf(f.cost); {
+	case pool == nil:
+		large = takeSpare(f.cost)
+	case pool != poolOf(0):
+		large, _ = pool.Get().(*Frame)
+	}
+	if large == nil {
 		return f
 	}
-	large := frameOf(pool, f.kind, f.client)
+	large.kind, large.client = f.kind, f.client
 	large.cost, large.hold, f.cost, f.hold = f.cost, f.hold, 0, admission.Hold{}
 	f.Release()
 	return large
@@ -112,16 +135,17 @@ func (f *Frame) fitted() *Frame {
 // be used any more.
 func (f *Frame) Release() {
 	f.hold.Release()
-	pool := poolOf(f.cost)
-	if pool == nil {
-		return
-	}
+	cost := f.cost
 	f.Batch.Reset()
 	if f.attributes = f.attributes[:0]; cap(f.attributes) > maxAttributesKept {
 		f.attributes = nil
 	}
 	f.cost, f.id, f.Err, f.client = 0, 0, nil, nil
-	pool.Put(f)
+	if pool := poolOf(cost); pool != nil {
+		pool.Put(f)
+	} else {
+		spare.Store(&spareFrame{weak.Make(f), cost})
+	}
 }
 
 // ReadMessage copies a message out of gRPC's buffers and walks it once. If it is malformed,

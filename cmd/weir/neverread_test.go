@@ -103,12 +103,13 @@ func besideNeverRead(b *testing.B, keyBytes int) {
 		before := latencies(b, other, one, 10*time.Second)
 		stop := neverRead(b, at.GRPC, keyBytes)
 		onset := latencies(b, other, one, 2*time.Second)
-		during := slices.Concat(onset, latencies(b, other, one, 28*time.Second)) // until the node disconnects them
+		stalled := latencies(b, other, one, 28*time.Second) // until the node disconnects them
 		peak := peakMemory(b, serve.Process.Pid)
 		stop()
 		b.ReportMetric(p99(before), "ms-p99-before")
 		b.ReportMetric(p99(onset), "ms-p99-first-2s")
-		b.ReportMetric(p99(during), "ms-p99-all-30s")
+		b.ReportMetric(p99(stalled), "ms-p99-next-28s")
+		b.ReportMetric(p99(slices.Concat(onset, stalled)), "ms-p99-all-30s")
 		b.ReportMetric(float64(peak)/(1<<20), "MiB-peak")
 		if peak > (64+512)<<20 {
 			b.Errorf("the node took %d MiB, want at most bucket_memory + 512 MiB = 576 MiB", peak>>20)
