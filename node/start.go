@@ -188,7 +188,7 @@ func (n *Node) refuse(c peer.Caller) error {
 func (n *Node) openLog() (err error) {
 	n.store, err = policystore.Open(policystore.Config{
 		NodeID: n.self.ID, Boot: n.self.Boot, Dir: n.dir, Layer: n.peers.Raft(n.self.PeerAddr), Clock: n.cfg.Clock, Log: n.log,
-		Snapshots: n.cfg.Snapshot != "", OnTable: n.tables.apply,
+		Snapshots: n.cfg.Snapshot != "", OnTable: n.tables.apply, OnDamage: n.fail,
 		OnLead: func() {
 			if c := n.reach.Load(); c != nil {
 				c.LeadTaken()

@@ -76,8 +76,8 @@ func (n *Node) policies() cluster.Policies {
 	return p
 }
 
-// Done is closed if the node cannot go on, because one of its servers broke or another node has
-// its id: Err says why, and Close is still to be called.
+// Done is closed if the node cannot go on, because one of its servers broke, its log is damaged or
+// another node has its id: Err says why, and Close is still to be called.
 func (n *Node) Done() <-chan struct{} { return n.broken }
 
 // Err returns why the node cannot go on, nil while it can.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,6 +74,7 @@ type testNode struct {
 	dir            *datadir.Dir
 	mu             sync.Mutex
 	epochs         []ring.Epoch           // guarded by mu; of the tables delivered
+	damages        atomic.Int32           // calls of OnDamage
 	ahead          bool                   // guarded by mu; Table returned a table before OnTable saw it
 	versions       []bucket.PolicyVersion // guarded by mu; of the policies that came into force
 }
@@ -109,7 +111,7 @@ func (c *testCluster) tryStart(id, path string) (*testNode, error) {
 	}
 	opened, err := Open(Config{
 		NodeID: id, Boot: ring.Boot(boot), Dir: n.dir, wrapDisk: c.wrapDisk, beforeCompile: c.beforeCompile, Layer: memberLayer{layer{l}, c}, Forward: c.forward, Address: c.address,
-		Kinds: c.kinds, Clock: c.clock, OnTable: n.onTable, OnPolicies: n.onPolicies,
+		Kinds: c.kinds, Clock: c.clock, OnTable: n.onTable, OnPolicies: n.onPolicies, OnDamage: func(error) { n.damages.Add(1) },
 		Log: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", id),
 	})
 	if err != nil {

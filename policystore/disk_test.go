@@ -1,6 +1,7 @@
 package policystore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -25,6 +27,15 @@ type faultyDisk struct {
 	mu     sync.Mutex
 	err    error         // guarded by mu; what writes return
 	frozen chan struct{} // guarded by mu; writes wait until it is closed; nil = they do not
+	flip   atomic.Uint64 // index of an entry that is read with a flipped bit
+}
+
+func (f *faultyDisk) GetLog(index uint64, l *raft.Log) error {
+	err := f.Store.GetLog(index, l)
+	if err == nil && index == f.flip.Load() {
+		l.Extensions[0] ^= 1
+	}
+	return err
 }
 
 func (f *faultyDisk) pause() error {
@@ -129,7 +140,9 @@ func TestFollowerWhoseDiskHangs(t *testing.T) {
 	agree(t, nodes...)
 	thaw := diskOf(nodes[1], *disks).freeze()
 	t.Cleanup(thaw) // before the nodes close
+	began := time.Now()
 	_, err := nodes[1].Apply(within(t, long), change(documentOf("shop", "b")))
+	t.Logf("answered after %v", time.Since(began))
 	if !errors.Is(err, ErrLags) || !errors.Is(err, errDisk) || !strings.Contains(err.Error(), "version 2 is committed") {
 		t.Errorf("apply at the node whose disk hangs: %v, want that version 2 is committed but not in force here", err)
 	}
@@ -177,6 +190,10 @@ func TestFlippedBits(t *testing.T) {
 	}
 	hash := n.Policies().Hash
 	log := n.dir.RaftLog()
+	var last raft.Log
+	if err := n.group.logs.GetLog(n.Status().Last, &last); err != nil {
+		t.Fatal(err)
+	}
 	n.stop()
 	good, err := os.ReadFile(log)
 	if err != nil {
@@ -210,6 +227,13 @@ func TestFlippedBits(t *testing.T) {
 	if found < 8 {
 		t.Errorf("damage was found in %d of 16 files", found)
 	}
+	flipped := slices.Clone(last.Data)
+	flipped[0] ^= 1
+	if err := os.WriteFile(log, bytes.ReplaceAll(good, last.Data, flipped), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.tryStart("n1", n.path)
+	wantDamage(t, err, last.Index)
 }
 
 // A voter that lost its disk gives no vote until it holds all that it had acknowledged: else

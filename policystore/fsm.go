@@ -24,6 +24,9 @@ var _ raft.FSM = (*machine)(nil)
 // recover, and again on replay: an entry that panicked here would stop every node for
 // good. It is skipped instead.
 func (m *machine) Apply(entry *raft.Log) (result any) {
+	if (*Store)(m).damage() != nil {
+		return nil // an earlier entry may be missing
+	}
 	before := m.applied.Load()
 	defer func() {
 		if r := recover(); r != nil {
@@ -61,6 +64,9 @@ func (m *machine) take(before, after *state.State) {
 
 // Snapshot returns the state of now, which no later entry changes.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+	if err := (*Store)(m).damage(); err != nil {
+		return nil, err
+	}
 	return snapshot{m.applied.Load()}, nil
 }
 

@@ -80,6 +80,7 @@ func (s *Store) openGroup() (opened *group, fresh bool, err error) {
 	conf.SnapshotInterval, conf.SnapshotThreshold, conf.TrailingLogs = snapshotEvery, snapshotEntries, keptEntries
 	conf.ShutdownOnRemove = false // the store's owner closes it
 	conf.Logger = logger
+	logs = guardedLog{logs, s, g.streams}
 	g.logs = logs
 	pacer := raftnet.NewPacer(g.voting, directory.Raft.Load)
 	r, err := raft.NewRaft(conf, (*machine)(s), pacer.Watch(logs), stable, snapshots, pacer)
@@ -120,15 +121,25 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 		return snapshotLog{mem, snapshots}, mem, snapshots, nil
 	}
 	folder, path := cfg.Dir.RaftFolder(), cfg.Dir.RaftLog()
+	if snapshots, err = raft.NewFileSnapshotStoreWithLogger(folder, keptSnapshots, newRaftLog(cfg.Log)); err != nil {
+		return nil, nil, nil, fmt.Errorf("open raft's snapshots in %s: %w", folder, err)
+	}
+	kept, err := snapshots.List()
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("list raft's snapshots in %s: %w", folder, err)
+	}
+	var covered uint64
+	if len(kept) > 0 {
+		covered = kept[0].Index
+	}
 	if err = raftdisk.CheckFile(path); err == nil {
 		g.bolt, err = openBolt(path)
 	}
 	if err == nil {
-		err = raftdisk.New(raftdisk.Bolt{BoltStore: g.bolt}).Check()
+		err = raftdisk.New(raftdisk.Bolt{BoltStore: g.bolt}).Check(covered)
 	}
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("raft's log %s: %w: move the folder %s away and start again, then the node gets the log from its cluster; "+
-			"a node that is alone needs an empty --data-dir and its policies applied again", path, err, folder)
+		return nil, nil, nil, unusableLog(cfg.Dir, err)
 	}
 	last, err := g.bolt.LastIndex()
 	if err == nil {
@@ -144,9 +155,6 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 	g.disk = raftdisk.New(store)
 	if logs, err = raft.NewLogCache(cachedEntries, g.disk); err != nil {
 		return nil, nil, nil, fmt.Errorf("cache raft's log: %w", err)
-	}
-	if snapshots, err = raft.NewFileSnapshotStoreWithLogger(folder, keptSnapshots, newRaftLog(cfg.Log)); err != nil {
-		return nil, nil, nil, fmt.Errorf("open raft's snapshots in %s: %w", folder, err)
 	}
 	return snapshotLog{logs, snapshots}, g.disk, snapshots, nil
 }

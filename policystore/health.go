@@ -73,5 +73,5 @@ func (s *Store) diskError() error {
 	if e := s.disk.Load(); e != nil {
 		return *e
 	}
-	return nil
+	return s.damage()
 }

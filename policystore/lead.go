@@ -23,7 +23,7 @@ const (
 // before its term.
 func (s *Store) Leading() bool {
 	term, r := s.led.Load(), s.group.raft
-	return term != 0 && r.CurrentTerm() == term && r.State() == raft.Leader && s.foreign.Load() == nil && s.disk.Load() == nil
+	return term != 0 && r.CurrentTerm() == term && r.State() == raft.Leader && s.foreign.Load() == nil && s.diskError() == nil
 }
 
 // Term returns raft's current term.
@@ -69,7 +69,7 @@ func (s *Store) followLead() {
 // has a name, or returns when another leads.
 func (s *Store) takeLead() {
 	r := s.group.raft
-	for r.State() == raft.Leader && s.ctx.Err() == nil {
+	for r.State() == raft.Leader && s.ctx.Err() == nil && s.damage() == nil {
 		term := r.CurrentTerm()
 		ctx, cancel := context.WithTimeout(s.ctx, leadTimeout)
 		err := s.catchUp(ctx)

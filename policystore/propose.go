@@ -134,6 +134,7 @@ func (s *Store) commit(ctx context.Context, entry []byte) (Result, error) {
 		err := f.Error()
 		if err == nil {
 			res = f.Response()
+			err = s.damage() // the state machine may have skipped the entry
 		}
 		return err
 	})
@@ -300,7 +301,7 @@ func (s *Store) over() error {
 	if s.ctx.Err() != nil {
 		return ErrClosed
 	}
-	return nil
+	return s.damage()
 }
 
 // errUnknownLeader is returned by tryLeader if there is no leader to ask.

@@ -92,6 +92,8 @@ type Config struct {
 	OnPolicies func(*policy.Snapshot)
 	// OnLead is called when Leading becomes true. It must not block.
 	OnLead func()
+	// OnDamage is called once if a damaged entry stops the store. It must not block.
+	OnDamage func(why error)
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool
@@ -120,6 +122,9 @@ func (c *Config) fill() error {
 	if c.OnLead == nil {
 		c.OnLead = func() {}
 	}
+	if c.OnDamage == nil {
+		c.OnDamage = func(error) {}
+	}
 	if c.Clock == nil {
 		c.Clock = clock.NewSystem()
 	}
@@ -143,6 +148,7 @@ type Store struct {
 	force       atomic.Pointer[inforce.Set] // stored by activate only
 	tried       atomic.Uint64               // newest policy version activate has dealt with
 	foreign     atomic.Pointer[error]       // the log is of another cluster than the directory
+	damaged     atomic.Pointer[error]       // see guardedLog
 	votes       atomic.Bool                 // see mayVote
 	disk        atomic.Pointer[error]       // why the disk takes no write; nil = it does
 	led         atomic.Uint64               // newest term this node led with all before it applied
@@ -324,7 +330,7 @@ type Status struct {
 	Quarantined   uint64               // entries whose application panicked and was skipped
 	Contact       time.Duration        // since the leader was heard, 0 at the leader; negative if it never was
 	Disk          error                // why the disk takes no write: no change is made here, and another voter has to lead
-	Err           error                // the store cannot go on: its log is of another cluster
+	Err           error                // the store cannot go on: its log is damaged or of another cluster
 }
 
 // Status returns the current status of the store.
@@ -333,7 +339,7 @@ func (s *Store) Status() Status {
 	r := s.group.raft
 	st := Status{
 		State: stateNames[r.State()], Term: r.CurrentTerm(), Commit: r.CommitIndex(), Applied: r.AppliedIndex(), Last: r.LastIndex(),
-		Leader: id, PolicyVersion: s.Policies().Version, Quarantined: s.quarantined.Load(), Disk: s.diskError(),
+		Leader: id, PolicyVersion: s.Policies().Version, Quarantined: s.quarantined.Load(), Disk: s.diskError(), Err: s.damage(),
 	}
 	switch last := r.LastContact(); {
 	case r.State() == raft.Leader:

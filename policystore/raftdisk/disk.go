@@ -86,9 +86,11 @@ const (
 )
 
 // A DamagedError says what of the log on disk is not what was written.
-type DamagedError struct{ what string }
+type DamagedError struct{ at, why string }
 
-func (e *DamagedError) Error() string { return e.what + " is damaged" }
+func (e *DamagedError) Error() string { return "raft.db is damaged at " + e.at + ": " + e.why }
+
+const wrongSum = "its checksum is wrong"
 
 // New returns a Disk on a store.
 func New(store Store) *Disk { return &Disk{store: store, end: make(chan struct{})} }
@@ -149,14 +151,16 @@ func (d *Disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) 
 
 // GetLog reads an entry and compares its checksum.
 func (d *Disk) GetLog(index uint64, l *raft.Log) (err error) {
-	defer recovered(fmt.Sprintf("read entry %d", index), &err)
+	defer recovered(fmt.Sprintf("entry %d", index), &err)
 	*l = raft.Log{}
 	err = d.store.GetLog(index, l)
 	switch {
 	case errors.Is(err, raft.ErrLogNotFound):
 		return err
-	case err != nil, l.Index != index, string(l.Extensions) != string(entrySum(l)):
-		return &DamagedError{fmt.Sprintf("entry %d", index)}
+	case err != nil:
+		return &DamagedError{fmt.Sprintf("entry %d", index), err.Error()}
+	case l.Index != index, string(l.Extensions) != string(entrySum(l)):
+		return &DamagedError{fmt.Sprintf("entry %d", index), wrongSum}
 	}
 	return nil
 }
@@ -193,7 +197,7 @@ func (d *Disk) Get(key []byte) ([]byte, error) {
 	}
 	value := sealed[:max(0, len(sealed)-sumSize)]
 	if string(sealed[len(value):]) != string(valueSum(key, value)) {
-		return nil, &DamagedError{"the value of " + string(key)}
+		return nil, &DamagedError{"the value of " + string(key), wrongSum}
 	}
 	return value, nil
 }
@@ -223,14 +227,15 @@ func (d *Disk) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, &DamagedError{"the value of " + string(key)}
+		return 0, &DamagedError{"the value of " + string(key), "it is no number"}
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// Check reads and verifies all that the disk holds: raft would panic if it found damage later.
-func (d *Disk) Check() (err error) {
-	defer recovered("read the log", &err)
+// Check reads and verifies all that the disk holds. Entries up to covered, the index of the newest
+// snapshot, may be missing: raft keeps the old entries of a node that catches up by a snapshot.
+func (d *Disk) Check(covered uint64) (err error) {
+	defer recovered("its index", &err)
 	first, err := d.FirstIndex()
 	if err != nil {
 		return err
@@ -240,11 +245,13 @@ func (d *Disk) Check() (err error) {
 		return err
 	}
 	if last < first {
-		return &DamagedError{"the index"}
+		return &DamagedError{"its index", "the last entry lies before the first"}
 	}
 	for i := first; i <= last && i > 0; i++ {
 		if err := d.GetLog(i, new(raft.Log)); errors.Is(err, raft.ErrLogNotFound) {
-			return &DamagedError{fmt.Sprintf("the index: entry %d of %d to %d is missing, it", i, first, last)}
+			if i > covered {
+				return &DamagedError{fmt.Sprintf("entry %d", i), "it is missing"}
+			}
 		} else if err != nil {
 			return err
 		}
@@ -275,8 +282,8 @@ func CheckFile(path string) error {
 }
 
 // recovered turns a panic of the store into an error: it trusts what it reads.
-func recovered(doing string, err *error) {
+func recovered(at string, err *error) {
 	if r := recover(); r != nil {
-		*err = fmt.Errorf("%s: %w", doing, &DamagedError{fmt.Sprintf("its page: %v: it", r)})
+		*err = &DamagedError{at, fmt.Sprintf("a page cannot be read: %v", r)}
 	}
 }

@@ -18,13 +18,22 @@ type Streams struct {
 	conns  map[*stream]struct{} // guarded by mu; the open ones
 	closed bool                 // guarded by mu
 	shut   bool                 // guarded by mu; see Refuse
+	cut    bool                 // guarded by mu; see Cut
+}
+
+// Cut closes all connections and those that come, for good.
+func (s *Streams) Cut() {
+	s.mu.Lock()
+	s.cut = true
+	s.mu.Unlock()
+	s.Refuse(true)
 }
 
 // Refuse closes all connections and those that come, until it is called with false.
 func (s *Streams) Refuse(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.shut = on
+	s.shut = on || s.cut
 	if on {
 		for c := range s.conns {
 			_ = c.Conn.Close() // raft takes it for a lost connection

@@ -1,0 +1,96 @@
+package policystore
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/ring"
+)
+
+func wantDamage(t *testing.T, err error, index uint64) {
+	t.Helper()
+	want := fmt.Sprintf("raft.db is damaged at entry %d: its checksum is wrong: move the folder", index)
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
+// wantStopped waits until a damaged entry has stopped the store.
+func (n *testNode) wantStopped(t *testing.T, index uint64) {
+	t.Helper()
+	eventually(t, "the store stops", func() bool { return n.damages.Load() == 1 })
+	wantDamage(t, n.Status().Err, index)
+	_, err := n.Apply(within(t, long), change(documentOf("shop", "late")))
+	wantDamage(t, err, index)
+	if n.Leading() || n.group.raft.Snapshot().Error() == nil {
+		t.Error("the store leads, or has made a snapshot")
+	}
+}
+
+// An entry is damaged after the check at the start, and read when it is to be applied.
+func TestDamageFoundWhileApplying(t *testing.T) {
+	t.Parallel()
+	c, disks := faulty(t)
+	nodes := c.voters(2)
+	nodes[0].mustApply(change(documentOf("shop", "a")))
+	index := nodes[0].State().Index
+	nodes[0].mustApply(change(documentOf("shop", "b")))
+	nodes[0].stop()
+	nodes[1].stop()
+	n := c.start(nodes[0].id, nodes[0].path) // applies nothing without the other voter
+	(*disks)[2].flip.Store(index)
+	c.start(nodes[1].id, nodes[1].path)
+	n.wantStopped(t, index)
+	n.stop()
+	if v := n.applied.Load().Version; v != 0 {
+		t.Errorf("version %d: entries after the damaged one were applied", v)
+	}
+}
+
+// A leader reads a damaged entry for a new node, which gets nothing in its place.
+func TestDamageFoundWhileReplicating(t *testing.T) {
+	t.Parallel()
+	c, disks := faulty(t)
+	n := c.lone(volume.InMemory(t))
+	n.mustApply(change(documentOf("shop", "a")))
+	index := n.State().Index
+	n.stop()
+	n = c.leader(c.start(n.id, n.path)) // its cache of entries is empty
+	(*disks)[1].flip.Store(index)
+	joiner := c.start("n2", "")
+	_ = n.AddServer(within(t, long), ring.Server{ID: joiner.id, Addr: joiner.addr}) // the store may stop first
+	n.wantStopped(t, index)
+	n.stop()
+	if last := joiner.Status().Last; last >= index {
+		t.Errorf("the new node has %d entries; entry %d is damaged", last, index)
+	}
+}
+
+// A node that catches up by a snapshot keeps its old entries. The gap after them is no damage.
+func TestGapBeforeASnapshot(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t)
+	leader, n := c.lone(volume.InMemory(t)), c.start("n2", volume.InMemory(t))
+	if err := leader.AddServer(within(t, long), ring.Server{ID: n.id, Addr: n.addr}); err != nil {
+		t.Fatal(err)
+	}
+	agree(t, leader, n)
+	n.stop()
+	for i := range batch + 2 { // more than a request that is being retried has
+		leader.mustApply(change(documentOf("shop", fmt.Sprint("a", i))))
+	}
+	r := leader.group.raft
+	conf := r.ReloadableConfig()
+	conf.TrailingLogs = 0
+	if err := errors.Join(r.ReloadConfig(conf), r.Snapshot().Error()); err != nil {
+		t.Fatal(err)
+	}
+	leader.mustApply(change(documentOf("shop", "b")))
+	n = c.start(n.id, n.path)
+	agree(t, leader, n)
+	n.stop()
+	agree(t, leader, c.start(n.id, n.path))
+}
