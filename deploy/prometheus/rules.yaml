@@ -56,7 +56,12 @@ groups:
           description: Checks are not affected. If all nodes stopped now, counts since then would be lost. The log says what the store answers.
 
       - alert: WeirSnapshotRefused
-        expr: sum by (job, why) (increase(weir_snapshot_refused_total{job="weir"}[10m])) > 0
+        # Copies are mostly refused before the first scrape of a process, which shows no increase.
+        expr: |
+          sum by (job, why) (
+            (weir_snapshot_refused_total{job="weir"} > 0 and on (job, instance) time() - process_start_time_seconds{job="weir"} < 600)
+              or increase(weir_snapshot_refused_total{job="weir"}[10m])
+          ) > 0
         labels: {severity: warn}
         annotations:
           summary: "snapshots of partitions are refused: {{ $labels.why }}"

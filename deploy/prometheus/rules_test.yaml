@@ -124,3 +124,26 @@ tests:
             exp_annotations:
               summary: "one in a hundred forwarded checks takes 95ms"
               description: A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at its processor. From forward_timeout on (250 ms) such checks turn degraded.
+
+  - name: copies are refused before the first scrape of a new node and of a restarted one
+    interval: 1m
+    input_series:
+      - {series: 'weir_snapshot_refused_total{job="weir", instance="n1", why="damaged"}', values: _x15 7x15}
+      - {series: 'weir_snapshot_refused_total{job="weir", instance="n1", why="later"}', values: _x15 0x15}
+      - {series: 'process_start_time_seconds{job="weir", instance="n1"}', values: _x15 890x15}
+      - {series: 'weir_snapshot_refused_total{job="weir", instance="n2", why="version"}', values: 7x30}
+      - {series: 'process_start_time_seconds{job="weir", instance="n2"}', values: 0x14 890x15}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: WeirSnapshotRefused}
+      - eval_time: 17m
+        alertname: WeirSnapshotRefused
+        exp_alerts:
+          - exp_labels: {severity: warn, job: weir, why: damaged}
+            exp_annotations:
+              summary: "snapshots of partitions are refused: damaged"
+              description: Keys of these partitions count as half used, until their periods are over. `weir snapshot verify` names what is wrong.
+          - exp_labels: {severity: warn, job: weir, why: version}
+            exp_annotations:
+              summary: "snapshots of partitions are refused: version"
+              description: Keys of these partitions count as half used, until their periods are over. `weir snapshot verify` names what is wrong.
+      - {eval_time: 27m, alertname: WeirSnapshotRefused}
