@@ -218,6 +218,7 @@ func TestServeRefuses(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := serve(t, "--node-id", "n1", "--data-dir", dir)
 	s.ready(t)
+	refused("another node is called n1 and answers at 127.0.0.1:", "--node-id", "n1", "--join", s.gossip)
 	if code := s.end(t); code != exitOK {
 		t.Fatalf("serve ended with %d: %s", code, s.err)
 	}

@@ -17,7 +17,7 @@ func TestSnapshotCommands(t *testing.T) {
 	n := serve(t, "--node-id", "a", "--data-dir", filepath.Join(dir, "a"), "--snapshot", from)
 	n.ready(t)
 	policies := file(t, "shop.yaml", "domain: shop\npolicies:\n  - {name: few, key: [client], cold_start: replay, limits: [{algorithm: fixed_window, rate: 10/week}]}\n")
-	weir(t, "policy", "apply", policies, "--yes", "--addr", n.grpc).want(t, exitOK, "applied")
+	weir(t, "policy", "apply", policies, "--yes", "--reason", "opening day", "--addr", n.grpc).want(t, exitOK, "applied")
 	for _, client := range []string{"a", "b", "c"} {
 		weir(t, "check", "shop", "client="+client, "--addr", n.grpc).want(t, exitOK, "allowed")
 	}
@@ -37,7 +37,11 @@ func TestSnapshotCommands(t *testing.T) {
 	}
 	weir(t, "snapshot", "verify", "--from", from).want(t, exitOK, found.Cluster)
 	copied := "file:" + filepath.Join(dir, "copy")
-	weir(t, "snapshot", "save", "--from", from, "--to", copied).want(t, exitOK, "3 buckets")
+	weir(t, "snapshot", "save", "--to", copied).want(t, exitUsage, "--from", "--config", "--snapshot")
+	weir(t, "snapshot", "save", "--config", file(t, "weir.yaml", "snapshot: "+from), "--to", copied).want(t, exitOK, "3 buckets")
+	locked := file(t, "locked.yaml", "snapshot: redis://a\nsnapshot_password_file: nowhere")
+	weir(t, "snapshot", "list", "--config", locked).want(t, exitError, "nowhere")
+	weir(t, "snapshot", "list", "--config", locked, "--from", from).want(t, exitOK, found.Cluster)
 
 	chunks, err := filepath.Glob(filepath.Join(dir, "copy", found.Cluster, "0*", "*"))
 	if err != nil || len(chunks) == 0 {
@@ -57,6 +61,10 @@ func TestSnapshotCommands(t *testing.T) {
 	}
 	weir(t, args...).want(t, exitOK, "version 1, 1 domains", "--data-dir")
 	weir(t, args...).want(t, exitError, "belongs to cluster "+found.Cluster)
+	n = serve(t, "--data-dir", next)
+	n.ready(t)
+	weir(t, "policy", "history", "--addr", n.grpc).want(t, exitOK, "opening day")
+	n.end(t)
 
 	n = serve(t, "--node-id", "a", "--data-dir", filepath.Join(dir, "a"))
 	n.ready(t)
@@ -65,6 +73,9 @@ func TestSnapshotCommands(t *testing.T) {
 	weir(t, append(counts, "--yes")...).want(t, exitOK, "3 hits are added to 3 buckets")
 	// Without its snapshot a restarted cluster supposes that five of ten are used.
 	weir(t, "check", "shop", "client=a", "--addr", n.grpc, "-o", "json").want(t, exitOK, `"remaining": 3`)
+	damaged := []string{"snapshot", "restore", "--from", copied, "--counts", "--addr", n.grpc}
+	weir(t, append(damaged, "--dry-run", "-o", "json")...).want(t, exitError, `"damaged": 1`)
+	weir(t, append(damaged, "--yes")...).want(t, exitError, "1 partitions are left out: damaged", "do not add them again")
 
 	weir(t, "policy", "apply", file(t, "empty.yaml", "domain: shop\npolicies: []\n"), "--yes", "--addr", n.grpc).want(t, exitOK, "applied")
 	weir(t, "snapshot", "restore", "--from", from, "--yes", "--reason", "undo", "--addr", n.grpc).want(t, exitOK, "applied: policy version 3", "cold_start")

@@ -15,7 +15,8 @@ import (
 
 // A File is the --config file: the settings of `weir serve` as a flat map whose
 // keys are its flags, spelt with underscores. Commands that talk to a node take the
-// addresses where it listens from there. Flags and environment win over the file.
+// addresses where it listens from there, and `weir snapshot` the place of its snapshots.
+// Flags and environment win over the file.
 type File struct {
 	path     string
 	settings map[string]setting // by flag name of serve
@@ -74,9 +75,17 @@ func settingOf(ctx *kong.Context, flag *kong.Flag) string {
 		return "grpc-addr"
 	case flag.Name == "http-addr":
 		return flag.Name
+	case namesSnapshot(flag):
+		return "snapshot"
+	case flag.Name == "password-file": // the password of the file is for the server of the file only
+		if slices.ContainsFunc(ctx.Selected().Flags, func(f *kong.Flag) bool { return namesSnapshot(f) && !isSet(ctx, f) }) {
+			return "snapshot-password-file"
+		}
 	}
 	return ""
 }
+
+func namesSnapshot(flag *kong.Flag) bool { return slices.Contains(flag.Envs, "WEIR_SNAPSHOT") }
 
 // isSet reports whether the command line or the environment has a flag.
 func isSet(ctx *kong.Context, flag *kong.Flag) bool {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -24,6 +26,8 @@ type saveCmd struct {
 // Help is shown by --help.
 func (saveCmd) Help() string {
 	return `Copies policies and counts while the cluster runs or is off. Each partition is copied as it was last written, a second or two ago while the cluster runs. Partitions that cannot be used are left out, and the command exits 1 then.
+
+It reads the snapshot that the nodes write, so they need --snapshot. --from defaults to that setting in the environment or the --config file.
 
 The copy holds the secret that spreads keys over the cluster: keep it as you keep the data directories.
 
@@ -77,7 +81,7 @@ func (restoreCmd) Help() string {
 
 Without it, the policies of the snapshot are applied to a running cluster, as by weir policy apply. Domains that the snapshot does not have stay as they are, and so do clients, lists and all counts. Restore --records lists before policies that name them, and --records clients after the policies whose limits they change.
 
-With --counts, hits that the snapshot has are counted in a running cluster on top of its own, as if they were reported now: for counts that were lost while the cluster runs. Do it once, since each time adds them again. Permits are left out: they are held by somebody, or released.
+With --counts, hits that the snapshot has are counted in a running cluster on top of its own, as if they were reported now: for counts that were lost while the cluster runs. Do it once, since each time adds them again. Permits are left out: they are held by somebody, or released. Partitions that cannot be used are left out too, and the command exits 1 then.
 
 Examples:
 
@@ -150,18 +154,20 @@ func (c *restoreCmd) agree(ctx context.Context, s *console.Streams, plan string)
 
 // addedJSON is what adding counts gives, or would give.
 type addedJSON struct {
-	Buckets uint64 `json:"buckets"`
-	Hits    uint64 `json:"hits"`
-	Permits uint64 `json:"permits_left_out"` // buckets
-	DryRun  bool   `json:"dry_run"`
+	Buckets uint64         `json:"buckets"`
+	Hits    uint64         `json:"hits"`
+	Permits uint64         `json:"permits_left_out"` // buckets
+	Refused map[string]int `json:"refused"`          // partitions, by why
+	DryRun  bool           `json:"dry_run"`
 }
 
 // addCounts says what the counts of a snapshot add to a running cluster, asks and adds them.
 func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store snapshot.Store, id string) error {
+	var read snapshot.Summary
 	add := func(dryRun bool) (sum addedJSON, err error) {
 		var mu sync.Mutex // guards sum
 		sum.DryRun = dryRun
-		_, err = snapshot.Read(ctx, store, id, func(partition int, buckets [][]byte) error {
+		read, err = snapshot.Read(ctx, store, id, func(partition int, buckets [][]byte) error {
 			r, err := nodes.Call(ctx, &c.Flags, nodes.Service.AddCounts, &weirv1.AddCountsRequest{ClusterId: id, Partition: uint32(partition), Buckets: buckets, DryRun: dryRun})
 			mu.Lock()
 			defer mu.Unlock()
@@ -170,13 +176,18 @@ func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store sn
 			sum.Permits += uint64(r.GetPermits())
 			return err
 		})
+		sum.Refused = read.Refused
 		return sum, err
 	}
 	sum, err := add(true)
 	if err != nil {
 		return err
 	}
-	write, err := c.agree(ctx, s, fmt.Sprintf("%s hits are added to %s buckets; %s buckets of permits are left out", console.Grouped(sum.Hits), console.Grouped(sum.Buckets), console.Grouped(sum.Permits)))
+	plan := fmt.Sprintf("%s hits are added to %s buckets; %s buckets of permits are left out", console.Grouped(sum.Hits), console.Grouped(sum.Buckets), console.Grouped(sum.Permits))
+	for _, why := range slices.Sorted(maps.Keys(sum.Refused)) {
+		plan += fmt.Sprintf("\n%d partitions are left out: %s", sum.Refused[why], why)
+	}
+	write, err := c.agree(ctx, s, plan)
 	if err != nil {
 		return err
 	}
@@ -185,10 +196,13 @@ func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store sn
 			return fmt.Errorf("some counts may have been added: %w", err)
 		}
 	}
-	if s.JSON {
-		return s.PrintJSON(sum)
+	if err = refusal(&read); err != nil && write {
+		err = fmt.Errorf("%w; the counts of all others were added: do not add them again", err)
 	}
-	return nil
+	if s.JSON {
+		return errors.Join(s.PrintJSON(sum), err)
+	}
+	return err
 }
 
 // begin makes a data directory.

@@ -28,7 +28,7 @@ type Snapshot struct {
 
 // snapshotFlags say which snapshot a command reads.
 type snapshotFlags struct {
-	From         string `env:"WEIR_SNAPSHOT" required:"" placeholder:"PLACE" help:"Where the snapshot is: file:DIR or redis://HOST:PORT/DB (${env})."`
+	From         string `env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where the snapshot is: file:DIR or redis://HOST:PORT/DB; default: snapshot of the --config file (${env})."`
 	PasswordFile string `env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of a Redis server (${env})."`
 	Cluster      string `placeholder:"ID" help:"Id of the cluster, if the place has several."`
 }
@@ -51,9 +51,18 @@ func (f *snapshotFlags) open(flag, text string) (snapshot.Store, error) {
 	return store, nil
 }
 
+// source opens the place to read.
+func (f *snapshotFlags) source() (snapshot.Store, error) {
+	if f.From == "" {
+		return nil, console.Usage("no snapshot is named: give --from with the place that the nodes write to, or their settings as --config; " +
+			"if they write none, restart them one after the other with --snapshot file:DIR or redis://HOST:PORT/DB")
+	}
+	return f.open("from", f.From)
+}
+
 // find opens the place and settles the cluster: the one that was given, or the only one.
 func (f *snapshotFlags) find(ctx context.Context) (store snapshot.Store, cluster string, err error) {
-	if store, err = f.open("from", f.From); err != nil {
+	if store, err = f.source(); err != nil {
 		return nil, "", err
 	}
 	ids, err := snapshot.Clusters(ctx, store)
@@ -127,7 +136,7 @@ func clusterOf(id string, st *savedState) clusterJSON {
 
 // Run lists.
 func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
-	store, err := c.open("from", c.From)
+	store, err := c.source()
 	if err != nil {
 		return err
 	}
