@@ -146,7 +146,7 @@ func (g *Gossip) settings() *memberlist.Config {
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = 3, 2
 	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = gossipEvery, pushPullEvery, gossipTCP
 	c.DeadNodeReclaimTime = reclaimAfter
-	c.EnableCompression = false // see stream
+	c.EnableCompression = false // see stream and plainDatagram
 	d := (*delegate)(g)
 	c.Delegate, c.Events, c.Alive, c.Merge = d, d, d, d
 	c.Logger = log.New(libraryLog{g}, "", 0)

@@ -213,7 +213,7 @@ func (n *network) receive() {
 			}
 			continue
 		}
-		if size == 0 {
+		if !plainDatagram(buf[:size]) {
 			continue
 		}
 		select {
