@@ -40,7 +40,7 @@ func Parse(text string) (Location, error) {
 		dir := rest
 		if after, ok := strings.CutPrefix(rest, "//"); ok {
 			if dir = after; !strings.HasPrefix(after, "/") {
-				return Location{}, fmt.Errorf("%q names a host: give file:DIR with one slash or three", text)
+				return Location{}, fmt.Errorf("%q names a host: give file:DIR with one slash or three", redacted(text))
 			}
 		}
 		if dir == "" {
@@ -57,7 +57,16 @@ func Parse(text string) (Location, error) {
 		}
 		return Location{text: fmt.Sprintf("%s://%s/%d?prefix=%s", scheme, strings.Join(cfg.Addrs, ","), cfg.DB, url.QueryEscape(cfg.Prefix)), redis: *cfg}, nil
 	}
-	return Location{}, fmt.Errorf("%.100q is no place for snapshots: %s", text, usage)
+	return Location{}, fmt.Errorf("%.100q is no place for snapshots: %s", redacted(text), usage)
+}
+
+// redacted returns text without the parts that may be a password: all before an @, and a query.
+func redacted(text string) string {
+	if at := strings.LastIndexByte(text, '@'); at >= 0 {
+		text = "…" + text[at:]
+	}
+	text, _, _ = strings.Cut(text, "?")
+	return text
 }
 
 // parseRedis reads what follows the scheme.
@@ -71,6 +80,10 @@ func parseRedis(rest string) (*redis.Config, error) {
 		end = len(rest)
 	}
 	authority, rest := rest[:end], rest[end:]
+	path, query, _ := strings.Cut(rest, "?")
+	if name, _, _ := strings.Cut(query, "="); strings.Contains(path+name, "@") {
+		return nil, fmt.Errorf("write / in a password as %%2F and ? as %%3F") // other errors would quote a part of it
+	}
 	user, hosts := "", authority
 	if at := strings.LastIndexByte(authority, '@'); at >= 0 {
 		user, hosts = authority[:at+1], authority[at+1:]
