@@ -247,6 +247,12 @@ func TestRefusedCopies(t *testing.T) {
 		if got := again.take(1, r, 0); got != want || again.metric(t, "weir_snapshot_refused_total", s.why) != refused {
 			t.Errorf("%q: %d are left, want %d; %v refused", s.why, got, want, again.metric(t, "weir_snapshot_refused_total", ""))
 		}
+		if named := strings.Contains(again.log.String(), fmt.Sprintf(`partitions=1 example="partition %d: `, row)); named != (s.why != "") {
+			t.Errorf("%q: the log is\n%s", s.why, &again.log)
+		}
+		if got := again.metric(t, "weir_cold_rows", "replaying"); got != 0 {
+			t.Errorf("%q: %v partitions are still replaying", s.why, got)
+		}
 	}
 }
 
@@ -343,5 +349,8 @@ func TestBusiestPartitionsAreReadFirst(t *testing.T) {
 	}
 	if got := n.metric(t, "weir_snapshot_errors_total", "list"); got != 64 {
 		t.Errorf("%v reads failed, want the first 64", got)
+	}
+	if got := n.metric(t, "weir_cold_rows", "replaying"); got != 100 {
+		t.Errorf("%v partitions are replaying, want 100", got)
 	}
 }

@@ -10,3 +10,11 @@ func (c *Copier) Round(ctx context.Context) error {
 
 // Pause is pause.
 var Pause = pause
+
+// Waiting returns the bytes of the values that are not stored yet.
+func (c *Copier) Waiting() (bytes int) {
+	for _, v := range c.waiting {
+		bytes += len(v.Data)
+	}
+	return bytes
+}

@@ -87,6 +87,19 @@ func TestTotalStop(t *testing.T) {
 	needBinary(t)
 	t.Run("file", func(t *testing.T) { totalStop(t, "file:"+volume.InMemory(t)) })
 	t.Run("redis", func(t *testing.T) { totalStop(t, "redis://"+snapshottest.StartRedis(t).Addr) })
+	t.Run("no snapshot", func(t *testing.T) {
+		nodes := newCluster(t, 3, "--bootstrap-expect", "3")
+		start(nodes...)
+		sharing(nodes...)
+		nodes[0].applied(shop())
+		usedReplay.has(nodes[0], 20)
+		use(nodes[0], 12)
+		stop(syscall.SIGKILL, nodes...)
+		start(nodes...)
+		for _, g := range []group{usedReplay, usedHalf, unusedReplay, unusedHalf} {
+			g.has(nodes[0], 10)
+		}
+	})
 }
 
 func totalStop(t *testing.T, place string) {
