@@ -18,7 +18,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 	"github.com/weir-io/weir/node/nodetest"
@@ -89,7 +92,7 @@ var allMistakes = []mistake{
 }
 
 // Two clusters whose nodes have the same ids live on one network, and somebody starts nodes with
-// the wrong directory, id, seed or address. No policy, row or vote crosses, and each mistake that
+// the wrong directory, id, seed or address. No policy, row, vote or count crosses, and each mistake that
 // is one is told in one line. `make mistakes` makes 20.
 func TestMistakes(t *testing.T) {
 	clusters := [2]*nodetest.Cluster{nodetest.Start(t, 3), nodetest.Start(t, 3)}
@@ -97,6 +100,13 @@ func TestMistakes(t *testing.T) {
 	var ids [2]string
 	for i, c := range clusters {
 		c.Apply(c.Nodes[0], fmt.Sprintf("domain: %s\npolicies:\n  - name: p\n    key: [client]\n    limits: [{algorithm: fixed_window, rate: 3/day}]\n", names[i]))
+		c.Apply(c.Nodes[0], hundredADay)
+		settled(t, c)
+		c.Agree(poll.Patience)
+		for k := range sharedKeys * sharedHits[i] {
+			check(t, c.Nodes[0], "shop", "client", fmt.Sprint(k%sharedKeys))
+		}
+		replicated(t, c)
 		for _, n := range c.Nodes {
 			nodetest.Eventually(t, "the cluster's id to be saved", func() error { // before the bundle is
 				_, err := os.Stat(filepath.Join(n.Config.DataDir, "last-good"))
@@ -107,6 +117,17 @@ func TestMistakes(t *testing.T) {
 		for _, n := range c.Nodes {
 			if err := os.CopyFS(n.Config.DataDir+".backup", os.DirFS(copied(t, n.Config.DataDir))); err != nil {
 				t.Fatal(err)
+			}
+		}
+	}
+	for version := 0; lastEntry(t, clusters[1]) <= lastEntry(t, clusters[0]); version++ { // raft prefers the longer log
+		clusters[1].Apply(clusters[1].Nodes[0], fmt.Sprint(hundredADay, "# ", version))
+	}
+	wantApart := func() {
+		for i, c := range clusters {
+			for _, n := range c.Running() {
+				wantOwn(t, n, names[i], ids[i], clusters[1-i].Running())
+				wantCounts(t, n.Limiter, sharedHits[i])
 			}
 		}
 	}
@@ -125,6 +146,8 @@ func TestMistakes(t *testing.T) {
 		victim := own.Nodes[at]
 		if m.stop {
 			own.Kill(victim)
+		} else {
+			settled(t, own)
 		}
 		cfg := victim.Config
 		cfg.Join = nil
@@ -132,7 +155,18 @@ func TestMistakes(t *testing.T) {
 			cfg.Join = append(cfg.Join, n.Addresses().Gossip)
 		}
 		m.make(t, &cfg, other, at)
-		makeMistake(t, &cfg, m.ready, m.want)
+		wrong := makeMistake(t, &cfg, m.ready, m.want)
+		via := weirv1.NewLimiterClient(nodetest.Dial(t, wrong.Addresses().GRPC))
+		if m.ready {
+			wantCounts(t, via, sharedHits[side])
+		} else if got, err := peekShared(t, via, 0); status.Code(err) != codes.Unavailable {
+			t.Errorf("the node that is not ready answers %v, %v; want UNAVAILABLE", got, err)
+		}
+		if !m.stop {
+			wantOwner(t, own, victim)
+		}
+		wantApart()
+		wrong.Kill()
 		for _, c := range clusters {
 			for _, n := range c.Nodes {
 				if len(c.Running()) < 3 && n.Config.NodeID == missing(c) {
@@ -142,19 +176,15 @@ func TestMistakes(t *testing.T) {
 			}
 			c.WaitReady()
 		}
-		for j, c := range clusters {
-			for _, n := range c.Running() {
-				wantOwn(t, n, names[j], ids[j], clusters[1-j].Running())
-			}
-		}
+		wantApart()
 		if t.Failed() {
 			return
 		}
 	}
 }
 
-// makeMistake starts a node and waits until it has said what is wrong, and ends it.
-func makeMistake(t *testing.T, cfg *node.Config, ready bool, want string) {
+// makeMistake starts a node and waits until it has said what is wrong.
+func makeMistake(t *testing.T, cfg *node.Config, ready bool, want string) *node.Node {
 	t.Helper()
 	var log lines
 	cfg.Logger, cfg.Registry = slog.New(slog.NewTextHandler(&log, nil)), prometheus.NewRegistry()
@@ -162,7 +192,7 @@ func makeMistake(t *testing.T, cfg *node.Config, ready bool, want string) {
 	if err != nil {
 		t.Fatalf("the node does not start: %v", err)
 	}
-	defer n.Kill()
+	t.Cleanup(n.Kill)
 	said := regexp.MustCompile(want)
 	nodetest.Eventually(t, "the node to say "+want, func() error {
 		err := n.Ready()
@@ -179,7 +209,7 @@ func makeMistake(t *testing.T, cfg *node.Config, ready bool, want string) {
 		return nil
 	})
 	if ready {
-		return
+		return n
 	}
 	if strings.Contains(want, "another node is called") {
 		select {
@@ -194,6 +224,7 @@ func makeMistake(t *testing.T, cfg *node.Config, ready bool, want string) {
 	if !said.MatchString(log.String()) && !strings.Contains(log.String(), "another cluster") {
 		t.Errorf("its log does not name the mistake:\n%s", log.String())
 	}
+	return n
 }
 
 // wantOwn reports anything at a node that is not its cluster's.
@@ -206,7 +237,7 @@ func wantOwn(t *testing.T, n *nodetest.Node, domain, cluster string, strangers [
 		t.Error(err)
 		return
 	}
-	if docs := got.GetDocuments(); len(docs) != 1 || docs[0].GetDomain() != domain {
+	if docs := got.GetDocuments(); len(docs) != 2 || docs[0].GetDomain() != domain {
 		t.Errorf("%s of cluster %s has policies %v", n.Config.NodeID, domain, docs)
 	}
 	members, err := n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})

@@ -60,6 +60,8 @@ func TestSettingsThatCannotWork(t *testing.T) {
 		{"expect without seeds", func(c *node.Config) { c.BootstrapExpect = 3 }, "--join"},
 		{"no memory", func(c *node.Config) { c.BucketMemory = 1 }, "--bucket-memory"},
 		{"no time", func(c *node.Config) { c.CheckTimeout = 0 }, "--check-timeout"},
+		{"snapshots too often", func(c *node.Config) { c.Snapshot, c.SnapshotInterval = "redis://a", time.Second-1 }, "--snapshot-interval"},
+		{"no password file", func(c *node.Config) { c.Snapshot, c.SnapshotPasswordFile = "redis://a", "nowhere" }, "--snapshot-password-file"},
 		{"policies that are not there", func(c *node.Config) { c.Policies = "nowhere.yaml" }, "--policies"},
 		{"folder without policies", func(c *node.Config) { c.Policies = c.DataDir }, "no .yaml"},
 		{"policies that are wrong", func(c *node.Config) { c.Policies = written(t, strings.Replace(threeADay, "key:", "keys:", 1)) }, "did you mean \"key\"?"},

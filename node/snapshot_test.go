@@ -37,6 +37,18 @@ func replayed(t *testing.T, nodes []*nodetest.Node, clients, left int) {
 	})
 }
 
+// wantCold waits until a node owns so many partitions whose counts are lost.
+func wantCold(t *testing.T, n *nodetest.Node, want float64) {
+	t.Helper()
+	poll.Eventually(t, fmt.Sprint(want, " cold partitions"), func() error {
+		got, err := metric(n, `weir_cold_rows{state="half"}`)
+		if err == nil && got != want {
+			err = fmt.Errorf("there are %v", got)
+		}
+		return err
+	})
+}
+
 // All nodes are killed at once and started again: keys have what they had left. Then the
 // machines are lost as well, and a new one begins with the snapshot alone.
 func TestSnapshotOutlivesTheCluster(t *testing.T) {
@@ -99,6 +111,7 @@ func TestSnapshotOutlivesTheCluster(t *testing.T) {
 	t.Cleanup(n.Kill)
 	fresh := []*nodetest.Node{{Node: n, Limiter: weirv1.NewLimiterClient(nodetest.Dial(t, n.Addresses().GRPC))}}
 	replayed(t, fresh, clients, 6)
+	wantCold(t, fresh[0], 0)
 	keys.ask(fresh, 9)
 	keys.expect("on a new machine", 10)
 }

@@ -1,0 +1,100 @@
+package node_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"testing"
+
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Both clusters of TestMistakes have this document and so many keys of the same names.
+const (
+	hundredADay = "domain: shop\npolicies: [{name: p, key: [client], limits: [{algorithm: sliding_log, rate: 100/d}]}]\n"
+	sharedKeys  = 40
+)
+
+// sharedHits is what each cluster charges each of those keys.
+var sharedHits = [2]int{2, 5}
+
+func peekShared(t *testing.T, via weirv1.LimiterClient, key int) (*weirv1.CheckResponse, error) {
+	return via.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop", Attributes: attributes("client", fmt.Sprint(key)), Peek: true})
+}
+
+// wantCounts waits for an answer that is not degraded for each shared key. It must show the hits of
+// the node's own cluster. Nodes are killed while replicas fill, so some keys may be lost and half used.
+func wantCounts(t *testing.T, via weirv1.LimiterClient, hits int) {
+	t.Helper()
+	keys := map[int]int{} // by hits used
+	for key := range sharedKeys {
+		nodetest.Eventually(t, "an answer that is not degraded", func() error {
+			got, err := peekShared(t, via, key)
+			if err != nil {
+				return err
+			}
+			if got.GetDegraded() {
+				return fmt.Errorf("key %d: %v", key, got)
+			}
+			keys[100-int(got.GetRemaining())]++
+			return nil
+		})
+	}
+	if keys[hits] == 0 || keys[hits]+keys[50] != sharedKeys {
+		t.Errorf("keys by hits used: %v, want %d hits", keys, hits)
+	}
+}
+
+// wantOwner fails unless every table has rows of a node, at the address of that very process.
+func wantOwner(t *testing.T, c *nodetest.Cluster, owner *nodetest.Node) {
+	t.Helper()
+	for _, n := range c.Running() {
+		table, err := n.Admin.GetTable(t.Context(), &weirv1.GetTableRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows := map[string]int{}
+		for _, row := range table.GetRows() {
+			if row.GetOwner() >= 0 {
+				rows[table.GetMembers()[row.GetOwner()].GetPeerAddr()]++
+			}
+		}
+		if rows[owner.Addresses().Peer] == 0 {
+			t.Errorf("%s has rows at %v, none at %s", n.ID(), rows, owner.Addresses().Peer)
+		}
+	}
+}
+
+func lastEntry(t *testing.T, c *nodetest.Cluster) float64 {
+	t.Helper()
+	last, err := metric(c.Nodes[0], `weir_raft_index{entry="last"}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return last
+}
+
+// The only voter of a cluster goes on serving it if all its seeds are foreign, and says so in /readyz.
+func TestAllSeedsAreForeign(t *testing.T) {
+	own, other := nodetest.Start(t, 1), nodetest.Start(t, 1)
+	own.Apply(own.Nodes[0], hundredADay)
+	own.Kill(own.Nodes[0])
+	cfg := nodetest.Config(t, "n1")
+	cfg.DataDir, cfg.Join = own.Nodes[0].Config.DataDir, []string{other.Nodes[0].Addresses().Gossip}
+	n := makeMistake(t, &cfg, true, "another cluster")
+	nodetest.Eventually(t, "/readyz to name the seeds", func() error {
+		r, err := http.Get("http://" + n.Addresses().HTTP + "/readyz")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = r.Body.Close() }()
+		page, err := io.ReadAll(r.Body)
+		if r.StatusCode != http.StatusOK || !regexp.MustCompile("^ready, but .*--join").Match(page) {
+			return fmt.Errorf("%s: %s", r.Status, page)
+		}
+		return err
+	})
+	wantCold(t, &nodetest.Node{Node: n}, 1024) // it owns all partitions, and has no snapshot
+}
