@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/weir-io/weir/bucket"
 )
 
@@ -43,6 +45,17 @@ func TestPoliciesThatDiffer(t *testing.T) {
 	if err := members[0].Ready(); err != nil {
 		t.Errorf("n1, which most others agree with: %v", err)
 	}
+	eventually(t, "n3 to count two conflicts", func() error {
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(members[2].metrics)
+		families, err := registry.Gather()
+		for _, f := range families {
+			if f.GetName() == "weir_policy_conflicts" && f.GetMetric()[0].GetGauge().GetValue() == 2 {
+				return nil
+			}
+		}
+		return errors.Join(errors.New("weir_policy_conflicts is not 2"), err)
+	})
 	set(2, 8, "z")
 	conflict(2, "")
 }

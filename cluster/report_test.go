@@ -67,6 +67,11 @@ func TestReport(t *testing.T) {
 	table([]int16{0, 1, 0, 0}, up("a", 1), up("c", 2))
 	expect("removal", `level=INFO msg="node is no member of the cluster any more" peer=b members=2`+"\n")
 
+	r.agree([]string{"c"}, 7)
+	r.agree([]string{"c"}, 7)
+	r.agree(nil, 8)
+	expect("other policies", `level=ERROR msg="nodes have other policies than this one at the same version" peers=c policy_version=7`+"\n")
+
 	r.lead(now, "a")
 	r.lead(now.Add(leaderless-1), "")
 	r.lead(now.Add(leaderless), "")

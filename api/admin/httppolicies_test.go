@@ -1,10 +1,16 @@
 package admin_test
 
 import (
+	"context"
 	"errors"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/bucket"
@@ -83,4 +89,30 @@ func TestHTTPChangesThatFail(t *testing.T) {
 			t.Errorf("%v: status %d, %s; want %d", err, got.StatusCode, detail, status)
 		}
 	}
+}
+
+// A change may take longer than the 30 s in which the server wants other answers written.
+func TestSlowChangeIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, l := apitest.New(t), bufconn.Listen(1) // a write notices its deadline only if it has to wait
+		d.Log.Delay = 59 * time.Second
+		go func() { _ = d.HTTP.Serve(l) }()
+		defer func() { _ = d.HTTP.Shutdown(t.Context()) }()
+		client := http.Client{Transport: &http.Transport{
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return l.DialContext(ctx) }, DisableKeepAlives: true,
+		}}
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://localhost/v1/policies/shop", strings.NewReader(apitest.Shop))
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		got, err := client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = got.Body.Close() }()
+		if got.StatusCode != http.StatusOK || time.Since(began) < d.Log.Delay {
+			t.Errorf("%s after %v, want 200 after %v", got.Status, time.Since(began), d.Log.Delay)
+		}
+	})
 }

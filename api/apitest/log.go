@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/policy"
@@ -23,6 +24,7 @@ type Log struct {
 	docs     atomic.Pointer[[]*document.Document]
 	state    atomic.Pointer[state.State]
 	Refuse   atomic.Pointer[error] // if set, Apply fails with it
+	Delay    time.Duration         // that Apply takes; set it before the node serves
 }
 
 var (
@@ -131,6 +133,7 @@ func (l *Log) record(c policystore.Change) {
 
 // Apply makes a change.
 func (l *Log) Apply(ctx context.Context, c policystore.Change) (policystore.Result, error) {
+	time.Sleep(l.Delay)
 	if err := l.Refuse.Load(); err != nil {
 		return policystore.Result{}, *err
 	}

@@ -283,3 +283,23 @@ func TestEveryLargeMessageNeedsMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestHundredStreamsAConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, l := apitest.New(t), bufconn.Listen(1<<20)
+		go func() { _ = d.GRPC.Serve(l) }()
+		client := weirv1.NewLimiterClient(apitest.Dial(t, "memory", grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) })))
+		var open atomic.Int32
+		for range 110 {
+			go func() {
+				if _, err := client.CheckStream(t.Context()); err == nil {
+					open.Add(1)
+				}
+			}()
+			synctest.Wait()
+		}
+		if got := open.Load(); got != 100 {
+			t.Errorf("%d streams are open, want 100", got)
+		}
+	})
+}
