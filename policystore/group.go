@@ -80,10 +80,9 @@ func (s *Store) openGroup() (opened *group, fresh bool, err error) {
 	conf.SnapshotInterval, conf.SnapshotThreshold, conf.TrailingLogs = snapshotEvery, snapshotEntries, keptEntries
 	conf.ShutdownOnRemove = false // the store's owner closes it
 	conf.Logger = logger
-	logs = guardedLog{logs, s, g.streams}
 	g.logs = logs
 	pacer := raftnet.NewPacer(g.voting, directory.Raft.Load)
-	r, err := raft.NewRaft(conf, (*machine)(s), pacer.Watch(logs), stable, snapshots, pacer)
+	r, err := raft.NewRaft(conf, (*machine)(s), pacer.Watch(guardedLog{logs, s, g.streams}), stable, snapshots, pacer)
 	if err != nil {
 		return nil, false, fmt.Errorf("start raft: %w", err)
 	}
