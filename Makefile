@@ -84,9 +84,11 @@ drills: ## total stops, frozen and full disks (as root), failing compilers and 2
 	$(GO) test ./internal/drill -count=1 -v -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
+TURNS ?= 320
+
 .PHONY: bench-snapshots
-bench-snapshots: build ## what snapshots cost, also while Redis is in trouble
-	$(GO) test ./internal/drill -run='^$$' -bench=. -benchtime=65x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
+bench-snapshots: build ## what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
+	$(GO) test ./internal/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
 
 MISTAKES ?= 20
 SEED     ?= 0

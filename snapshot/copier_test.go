@@ -216,12 +216,12 @@ func TestRefusedCopies(t *testing.T) {
 		{"damaged", func(b []byte) []byte { return b[:len(b)/2] }},
 		{"damaged", func([]byte) []byte { return nil }},
 		{"damaged", func(b []byte) []byte { b[len(b)/2]++; return b }},
-		{"damaged", edited(t, func(c *chunk.Chunk) { c.Buckets = []byte("random") })},
-		{"cluster", edited(t, func(c *chunk.Chunk) { c.Cluster = "another" })},
-		{"version", newerFormat},
-		{"place", edited(t, func(c *chunk.Chunk) { c.Partition++ })},
-		{"future", edited(t, func(c *chunk.Chunk) { c.Time += int64(time.Hour) })},
-		{"incomplete", edited(t, func(c *chunk.Chunk) { c.Whole = false })},
+		{"damaged", snapshottest.Edited(t, func(c *chunk.Chunk) { c.Buckets = []byte("random") })},
+		{"cluster", snapshottest.Edited(t, func(c *chunk.Chunk) { c.Cluster = "another" })},
+		{"version", snapshottest.NewerFormat},
+		{"place", snapshottest.Edited(t, func(c *chunk.Chunk) { c.Partition++ })},
+		{"future", snapshottest.Edited(t, func(c *chunk.Chunk) { c.Time += int64(time.Hour) })},
+		{"incomplete", snapshottest.Edited(t, func(c *chunk.Chunk) { c.Whole = false })},
 	} {
 		dir := volume.InMemory(t)
 		n := start(t, file.Open(dir), "c1", 1, hourStart)

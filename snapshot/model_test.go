@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
 	"github.com/weir-io/weir/snapshot/file"
+	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
 // A partition that knows its counts keeps them, whichever chunks appear in the store: older ones,
@@ -36,7 +37,7 @@ func TestCopiesNeverChangeLiveCounts(t *testing.T) {
 		}
 		round := func(*rapid.T) {
 			_ = n.Round(t.Context()) // it notices some of the wrong chunks
-			rewrite(t, store, 1, edited(t, func(c *chunk.Chunk) { seen = append(seen, c) }))
+			snapshottest.Rewrite(t, store, "c1", 1, snapshottest.Edited(t, func(c *chunk.Chunk) { seen = append(seen, c) }))
 		}
 		charge(rt)
 		round(rt)

@@ -2,9 +2,7 @@ package snapshot_test
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"strings"
 	"testing"
@@ -29,37 +27,6 @@ func must(t testing.TB, err error) {
 }
 
 func group(partition int) string { return fmt.Sprintf("c1/%04d", partition) }
-
-// rewrite replaces every chunk of the first partitions of cluster c1 by what edit makes of it.
-func rewrite(t *testing.T, store snapshot.Store, partitions int, edit func([]byte) []byte) {
-	t.Helper()
-	for p := range partitions {
-		names, err := store.List(t.Context(), group(p))
-		must(t, err)
-		for _, name := range names {
-			data, err := store.Get(t.Context(), group(p), name)
-			must(t, err)
-			must(t, store.Put(t.Context(), []snapshot.Value{{Group: group(p), Name: name, Data: edit(data)}}))
-		}
-	}
-}
-
-// edited returns a function that changes an encoded chunk and keeps its checksum valid.
-func edited(t *testing.T, f func(c *chunk.Chunk)) func([]byte) []byte {
-	return func(b []byte) []byte {
-		c, err := chunk.Read(b)
-		must(t, err)
-		f(c)
-		return chunk.Append(nil, c)
-	}
-}
-
-// newerFormat makes an encoded chunk an intact one of the next version.
-func newerFormat(b []byte) []byte {
-	b = b[:len(b)-crc32.Size]
-	b[len("weir chunk")]++
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
-}
 
 // survives has a node copy to a store while trouble begins and ends. The node must log one warning,
 // and its copy must become whole again, policies included.
@@ -111,12 +78,16 @@ func TestRedisTrouble(t *testing.T) {
 		{"flushed", do("FLUSHALL"), nothing},
 		{"full", do("CONFIG SET maxmemory 1"), do("CONFIG SET maxmemory 0")},
 		{"read-only", do("REPLICAOF 127.0.0.1 1"), do("REPLICAOF NO ONE")},
-		{"random bytes", func(t *testing.T) { rewrite(t, store, rows, func([]byte) []byte { return []byte("random") }) }, nothing},
+		{"random bytes", func(t *testing.T) {
+			snapshottest.Rewrite(t, store, "c1", rows, func([]byte) []byte { return []byte("random") })
+		}, nothing},
 		{"random bytes as policies", do("HSET weir:c1/cluster state random"), nothing},
 		{"random bytes under a later name", do("HSET weir:c1/0001 " + chunk.ID{Since: 99, Copy: 1, Number: 1}.String() + " random"), nothing},
 		{"a key of another type", do("SET weir:c1/0001 random"), nothing},
-		{"values of another cluster", func(t *testing.T) { rewrite(t, store, rows, edited(t, func(c *chunk.Chunk) { c.Cluster = "c2" })) }, nothing},
-		{"a newer format", func(t *testing.T) { rewrite(t, store, rows, newerFormat) }, nothing},
+		{"values of another cluster", func(t *testing.T) {
+			snapshottest.Rewrite(t, store, "c1", rows, snapshottest.Edited(t, func(c *chunk.Chunk) { c.Cluster = "c2" }))
+		}, nothing},
+		{"a newer format", func(t *testing.T) { snapshottest.Rewrite(t, store, "c1", rows, snapshottest.NewerFormat) }, nothing},
 		{"password changed", restart("--requirepass", "x"), restart()},
 		{"killed", func(*testing.T) { server.Kill() }, restart()},
 	} {

@@ -12,8 +12,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/snapshot/chunk"
+	"github.com/weir-io/weir/snapshot/redis"
 	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
@@ -73,7 +77,7 @@ func saturate(n *node, batches []*weirv1.CheckBatchRequest, d time.Duration) []t
 // Its clock runs on, which makes it copy more often for its work than it would. To keep that small, the
 // turns of the first node are weight times as long.
 func inTurns(b *testing.B, nodes [2]*node, weight int, batches []*weirv1.CheckBatchRequest) (calls int) {
-	const turn = 230 * time.Millisecond // not in step with the rounds
+	const turn = 47 * time.Millisecond // short, so that both nodes meet the same noise
 	turns := [2]time.Duration{time.Duration(weight) * turn, turn}
 	var times [2][]time.Duration
 	for b.Loop() {
@@ -125,13 +129,23 @@ func snapshotCost(b *testing.B, place string, keys int, measured func()) {
 }
 
 // BenchmarkRedisTrouble compares a node whose Redis is in trouble with one whose Redis is well. It fails
-// unless the snapshot becomes whole afterwards.
+// unless the snapshot becomes whole afterwards. Redis starts with the end of the first case, which the others need.
 func BenchmarkRedisTrouble(b *testing.B) {
 	needBinary(b)
 	server := snapshottest.StartRedis(b)
 	place, batches := "redis://"+server.Addr, batchesOf(b, 10_000, 10)
+	store := redis.Open(redis.Config{Addrs: []string{server.Addr}, Prefix: "weir"})
+	defer func() { must(b, store.Close()) }()
+	server.Kill()
 	ill, well := loaded(b, batches, "--snapshot", place), loaded(b, batches, "--snapshot", "redis://"+snapshottest.StartRedis(b).Addr)
 	do := func(command ...string) func() { return func() { server.Do(b, command...) } }
+	rewrite := func(edit func([]byte) []byte) func() {
+		return func() {
+			clusters, err := snapshot.Clusters(b.Context(), store)
+			must(b, err)
+			snapshottest.Rewrite(b, store, clusters[0], bucket.Partitions, edit)
+		}
+	}
 	var quick atomic.Bool
 	var pausing sync.WaitGroup
 	slowDown := func() { // each of these calls waits for the pause before it, as all others do
@@ -143,6 +157,7 @@ func BenchmarkRedisTrouble(b *testing.B) {
 		name          string
 		begin, finish func()
 	}{
+		{"down at the start", func() {}, func() { server.Start(b) }},
 		{"none", func() {}, func() {}},
 		{"killed", server.Kill, func() { server.Start(b) }},
 		{"stopped", func() { server.Stop(b) }, func() { server.Continue(b) }},
@@ -150,6 +165,9 @@ func BenchmarkRedisTrouble(b *testing.B) {
 		{"full", do("CONFIG", "SET", "maxmemory", "1"), do("CONFIG", "SET", "maxmemory", "0")},
 		{"read-only", do("REPLICAOF", "127.0.0.1", "1"), do("REPLICAOF", "NO", "ONE")},
 		{"flushed", do("FLUSHALL"), func() {}},
+		{"another cluster", rewrite(snapshottest.Edited(b, func(c *chunk.Chunk) { c.Cluster = "another" })), func() {}},
+		{"newer format", rewrite(snapshottest.NewerFormat), func() {}},
+		{"random bytes", rewrite(func([]byte) []byte { return []byte("random") }), func() {}},
 		{"password", func() { server.Kill(); server.Start(b, "--requirepass", "x") }, func() { server.Kill(); server.Start(b) }},
 	} {
 		b.Run(s.name, func(b *testing.B) {
