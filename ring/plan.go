@@ -2,7 +2,7 @@ package ring
 
 import "slices"
 
-// maxFilling is how many rows of one owner are filled at once.
+// maxFilling is how many rows of one owner have a target at once.
 const maxFilling = 32
 
 // A Plan is the next step of a table towards where its rows belong.
@@ -103,7 +103,7 @@ func (p *planner) row(at int, r *Row) {
 			p.plan.HandOver = append(p.plan.HandOver, at)
 			p.plan.Moving++
 		}
-	case next.Replica == None:
+	case next.Replica == None: // not bounded by maxFilling: the row has no copy meanwhile
 		next.Replica, next.Target = need, None
 	case next.Target == None:
 		p.plan.Moving++

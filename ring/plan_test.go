@@ -184,3 +184,26 @@ func TestPlansAvoid(t *testing.T) {
 		t.Errorf("members %v, want %v", table.Members, all)
 	}
 }
+
+// An owner fills 32 targets at once, however often the leader plans.
+func TestFillsAreBounded(t *testing.T) {
+	table, _ := step(t, ring.Empty(0), members("a", "b"))
+	all := members("a", "b", "c")
+	for range 2 {
+		if c := table.Next(all, ring.Place(all), ring.Avoid{}).Change; c != nil {
+			var err error
+			if table, _, err = table.Apply(table.Epoch+1, c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var got [3]int
+		for _, r := range table.Rows {
+			if r.Target != ring.None {
+				got[r.Owner]++
+			}
+		}
+		if want := [3]int{32, 32, 0}; got != want {
+			t.Errorf("rows with a target, by owner: %v, want %v", got, want)
+		}
+	}
+}

@@ -59,6 +59,8 @@ type row struct {
 	// Of a shadow:
 	came   ring.Epoch // epoch at which this node came into the row
 	kept   bool       // the copy is this process's own, from when it was the owner: the stream adds to it
+	keptAt int64      // with kept: monotonic time at which the hand-over was applied
+	heir   *inbound   // with kept: of the new owner
 	stream *inbound   // the source of the copy; nil before the stream has begun
 	begun  bool       // the row was sent from its beginning in this session
 	filled bool       // and sent every bucket
@@ -103,6 +105,8 @@ type Stats struct {
 	LongestCut       int64  // nanoseconds for which such a row was stopped here, at most
 	CutsTakenBack    uint64 // rows that were stopped for a hand-over and went on here
 	FillsRefused     uint64 // rows that had to be sent anew
+	FlushesIgnored   uint64 // repeated, or of an earlier session
+	AcksIgnored      uint64 // repeated, or of another session or process
 }
 
 // New returns the machine of a process that has applied no table: its store decides
@@ -203,6 +207,9 @@ func (m *Machine) follow(now event.Time, p int, came ring.Epoch) {
 	m.store.SetState(p, bucket.Shadow)
 	*r = row0
 	r.role, r.owner, r.came, r.kept, r.filled = shadow, row.Since, came, kept, kept
+	if kept {
+		r.keptAt, r.heir = now.Mono, m.inbound(process(m.table, row.Owner))
+	}
 }
 
 // leave ends what this process did as the owner of a row.

@@ -80,17 +80,18 @@ func (m *Machine) keepTime(now event.Time, p int) {
 // The table may name a new owner already, so the previous one is taken from the stream.
 func (m *Machine) fresh(p int) bool {
 	r := &m.rows[p]
-	if r.kept && r.stream == nil {
-		return true
+	if r.kept && r.stream == nil { // the hand-over counts as the newest flush
+		return r.heir.alive-r.keptAt < int64(m.t.Sync)
 	}
 	return r.stream != nil && r.stream.alive-r.stream.at < int64(m.t.Sync)
 }
 
 // Received takes a flush of an owner and returns its acknowledgement, nil if it is of an
-// earlier session.
+// earlier session or was taken before.
 func (m *Machine) Received(now event.Time, from event.Process, f *Flush) *Ack {
 	in := m.inbound(from)
 	if f.Session < in.session || f.Session == in.session && f.Number <= in.number {
+		m.stats.FlushesIgnored++
 		return nil
 	}
 	if f.Session > in.session {

@@ -215,10 +215,11 @@ func (m *Machine) frame(now event.Time, p, i, most int) (f Frame, more bool) {
 }
 
 // Acked handles an acknowledgement from a process. Each flush has one, in order. If one is missing,
-// the owner cannot know which rows it refused.
+// the owner cannot know which rows it refused. One that comes again is ignored.
 func (m *Machine) Acked(now event.Time, from event.Process, a *Ack) {
 	l := m.linked(from)
-	if l == nil || l.session != a.Session {
+	if l == nil || l.session != a.Session || !a.Gap && a.Number <= l.number-uint64(len(l.open)) {
+		m.stats.AcksIgnored++
 		return
 	}
 	if a.Gap || len(l.open) == 0 || l.open[0].number != a.Number {

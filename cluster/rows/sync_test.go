@@ -1,0 +1,149 @@
+package rows_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/ring"
+)
+
+// flush charges keys and returns the one flush that carries them.
+func (l *link) flush(keys uint64) *rows.Flush {
+	l.charge(partition, keys)
+	l.now.Mono += int64(100 * time.Millisecond)
+	return l.owner.machine.Flushes(l.now)[0].Flush
+}
+
+// deliver gives a flush to the replica, and its acknowledgement to the owner.
+func (l *link) deliver(f *rows.Flush) *rows.Ack {
+	ack := l.replica.machine.Received(l.now, l.owner.self, f)
+	l.owner.machine.Acked(l.now, l.replica.self, ack)
+	return ack
+}
+
+// cut stops the partition for a hand-over and returns its last flush.
+func (l *link) cut() *rows.Flush {
+	return l.owner.machine.HandOver(l.now, []rows.RowAt{{Partition: partition}})[0].Flush
+}
+
+// assign tells one side of a new owner and replica of the partition.
+func (l *link) assign(s side, epoch ring.Epoch, owner, replica int16) {
+	next := *l.table
+	next.Rows[partition] = ring.Row{Owner: owner, Replica: replica, Target: ring.None, Since: epoch, Epoch: epoch}
+	s.machine.Apply(l.now, &next)
+}
+
+// A copy is in sync unless its owner answered pings for a second without sending. That holds for a copy
+// that was kept after a hand-over too.
+func TestReplicaJudgesItsCopy(t *testing.T) {
+	for _, kept := range []bool{false, true} {
+		for quiet, cold := range map[time.Duration]uint64{999 * time.Millisecond: 0, time.Second: 1} {
+			l := newLink(0, 1<<20)
+			l.run(2, true)
+			survivor, dead, place := l.replica, l.owner, int16(1)
+			if kept {
+				l.deliver(l.cut())
+				l.assign(l.owner, 2, 1, 0)
+				survivor, dead, place = l.owner, l.replica, 0
+			}
+			l.now.Mono += int64(quiet)
+			survivor.machine.Heard(l.now, dead.self)
+			l.now.Mono += int64(5 * time.Second)
+			l.assign(survivor, 3, place, ring.None)
+			if got := survivor.machine.Stats(); got.Cold != cold || got.Warm != 1-cold {
+				t.Errorf("kept %v, no flush for %v: %+v, want %d cold", kept, quiet, got, cold)
+			}
+		}
+	}
+}
+
+func TestRepeatedMessagesAreIgnored(t *testing.T) {
+	l := newLink(0, 1<<20)
+	l.run(1, true)
+	owner, replica := l.owner.machine, l.replica.machine
+	first, second := l.flush(1), l.flush(1)
+	ack := l.deliver(first)
+	owner.Acked(l.now, l.replica.self, ack) // while a flush is open
+	owner.Acked(l.now, l.replica.self, l.deliver(second))
+	owner.Acked(l.now, l.replica.self, &rows.Ack{Session: ack.Session - 1, Gap: true})
+	other := l.replica.self
+	other.Boot++
+	owner.Acked(l.now, other, &rows.Ack{Session: ack.Session, Gap: true})
+	if got := owner.Stats(); got.AcksIgnored != 4 || got.FillsRefused != 0 {
+		t.Errorf("%+v, want 4 acknowledgements ignored and nothing sent anew", got)
+	}
+	for i, f := range []*rows.Flush{first, second, {Session: first.Session - 1, Number: second.Number + 1}} {
+		if ack := replica.Received(l.now, l.owner.self, f); ack != nil || replica.Stats().FlushesIgnored != uint64(i+1) {
+			t.Errorf("flush %d: answer %+v, %+v; want it ignored", i, ack, replica.Stats())
+		}
+	}
+}
+
+func TestGapFillsTheRowAnew(t *testing.T) {
+	l := newLink(0, 1<<20)
+	l.run(1, true)
+	l.flush(10) // is lost
+	ack := l.deliver(l.flush(1))
+	if got, _ := l.replica.store.Digest(partition, l.now.Now); !ack.Gap || got != 0 {
+		t.Errorf("answer %+v and %d buckets, want a gap and none", ack, got)
+	}
+	l.run(1, true)
+	if got, _ := l.replica.store.Digest(partition, l.now.Now); got != 10 {
+		t.Errorf("the replica has %d buckets, want 10", got)
+	}
+}
+
+func TestWrongDigestTakesTheCutBack(t *testing.T) {
+	l := newLink(0, 1<<20)
+	l.deliver(l.flush(10))
+	f := l.flush(1)
+	f.Frames = nil // the replica has all buckets, and lacks one hit
+	l.deliver(f)
+	l.deliver(l.cut())
+	if m := l.owner.machine; len(m.Moves(l.now)) != 0 || m.Stopped() != 0 || l.replica.machine.Counts().Filling != 1 {
+		t.Fatalf("owner %+v, replica %+v; want the row served and filled anew", m.Counts(), l.replica.machine.Counts())
+	}
+	l.run(1, true)
+	l.deliver(l.cut())
+	if got := l.owner.machine.Moves(l.now); len(got) != 1 {
+		t.Errorf("after the fill the owner asks for %+v, want the hand-over", got)
+	}
+}
+
+func TestHandOversAndFlushesAreBounded(t *testing.T) {
+	l := newLink(0, 1<<30)
+	table := *l.table
+	named := make([]rows.RowAt, 40)
+	for p := range named {
+		table.Rows[p], named[p].Partition = table.Rows[partition], p
+	}
+	l.owner.machine.Apply(l.now, &table)
+	l.replica.machine.Apply(l.now, &table)
+	for _, send := range []func() []rows.Send{
+		func() []rows.Send { return l.owner.machine.Flushes(l.now) },
+		func() []rows.Send { return l.owner.machine.HandOver(l.now, named) },
+	} {
+		l.run(1, true)
+		l.charge(0, 12_000)
+		l.charge(1, 6_000)
+		l.now.Mono += int64(time.Second / 2)
+		sends := send()
+		for _, s := range sends {
+			size := 0
+			for _, f := range s.Flush.Frames {
+				size += len(f.Entries)
+			}
+			if l.deliver(s.Flush); size > 256<<10 {
+				t.Errorf("a flush of %d bytes, want 256 KiB at most", size)
+			}
+		}
+		if len(sends) < 2 {
+			t.Errorf("%d flushes, want several", len(sends))
+		}
+	}
+	l.owner.machine.HandOver(l.now, named)
+	if got := l.owner.machine.Stopped(); got != 32 {
+		t.Errorf("%d rows are stopped, want 32", got)
+	}
+}
