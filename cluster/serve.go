@@ -20,6 +20,7 @@ const maxWaiting = exchange.MaxFlights
 func (n *Node) serveFrames(stream *peer.Stream) {
 	s := &frameServer{node: n, receiver: new(route.Receiver), rules: bucket.RuleReader{Intern: n.stores.Own.Intern}, out: stream}
 	if s.box = n.inboxes.open(stream.Process); s.box == nil {
+		n.control.StreamRefused()
 		n.log.Warn("stream of an earlier process of a node refused", "peer", stream.Process.ID, "boot", stream.Process.Boot)
 		return
 	}
@@ -34,6 +35,7 @@ func (n *Node) serveFrames(stream *peer.Stream) {
 			return // the sender has disconnected, or will come on another stream
 		}
 		if err := f.Read(message, &s.rules); err != nil {
+			n.control.StreamRefused()
 			n.log.Warn("stream of another node ended: a frame cannot be read", "peer", stream.Process.ID, "err", err)
 			return
 		}

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -211,7 +212,8 @@ func TestOneNodeIsACluster(t *testing.T) {
 }
 
 func TestRestartKeepsPoliciesAndIdentity(t *testing.T) {
-	c := nodetest.Start(t, 1)
+	var log lines
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	c.Apply(c.Nodes[0], threeADay)
 	before, err := c.Nodes[0].Admin.ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 	if err != nil {
@@ -231,6 +233,9 @@ func TestRestartKeepsPoliciesAndIdentity(t *testing.T) {
 	}
 	if r := check(t, n, "shop", "client", "a"); !r.GetAllowed() || r.GetPolicy() != "per-client" {
 		t.Errorf("check after the restart: %v", r)
+	}
+	if first, second, _ := strings.Cut(log.String(), "msg=stopped"); strings.Contains(first, "start cold") || !strings.Contains(second, "start cold") {
+		t.Errorf("want cold partitions logged after the restart only:\n%s", log.String())
 	}
 }
 

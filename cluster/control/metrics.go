@@ -16,7 +16,7 @@ var (
 	leaseDesc   = prometheus.NewDesc("weir_lease_seconds", "How long this node may still decide as an owner if the leader does not answer it again.", nil, nil)
 	movesDesc   = prometheus.NewDesc("weir_moves_total", "Partitions that changed their owner: handed_over by this node; taken warm, with all counts, cold, without, or new, as the first owner; taken_back, a hand-over that did not succeed; deposed, lost by force in spite of a lease, which must stay 0.", []string{"how"}, nil)
 	unfitDesc   = prometheus.NewDesc("weir_member_unfit", "1 for each member that the leader gives no partitions, by the reason: returned, clock_off, clock_wrong, gray, fenced. Only the leader has it.", []string{"member", "why"}, nil)
-	refusedDesc = prometheus.NewDesc("weir_replication_refused_total", "What was refused between nodes: stream, one that this node ended because it was malformed or foreign; copy, a partition that this node had to send again.", []string{"what"}, nil)
+	refusedDesc = prometheus.NewDesc("weir_replication_refused_total", "What was refused between nodes: stream, one that this node ended because it was malformed, foreign or of an earlier process; flush and ack, one that was repeated or stale; copy, a partition that this node had to send again.", []string{"what"}, nil)
 	overlayDesc = prometheus.NewDesc("weir_overlay_buckets", "Buckets with hits that this node admitted on rights and that no owner has counted yet.", nil, nil)
 	chunksDesc  = prometheus.NewDesc("weir_heal_chunks_total", "Chunks of hits that were admitted on rights: delivered to an owner or resent by this node; malformed, of another node.", []string{"how"}, nil)
 	droppedDesc = prometheus.NewDesc("weir_heal_dropped_buckets_total", "Buckets whose hits on rights this node had no memory for as their owner.", nil, nil)
@@ -62,6 +62,8 @@ func (p *Plane) Collect(ch chan<- prometheus.Metric) {
 	send(cutDesc, prometheus.GaugeValue, time.Duration(stats.LongestCut).Seconds())
 	send(refusedDesc, prometheus.CounterValue, float64(p.refused.Load()), "stream")
 	send(refusedDesc, prometheus.CounterValue, float64(stats.FillsRefused), "copy")
+	send(refusedDesc, prometheus.CounterValue, float64(stats.FlushesIgnored), "flush")
+	send(refusedDesc, prometheus.CounterValue, float64(stats.AcksIgnored), "ack")
 	for _, j := range unfit {
 		send(unfitDesc, prometheus.GaugeValue, 1, j.Member.ID, j.Standing.String())
 	}
@@ -71,3 +73,6 @@ func (p *Plane) Collect(ch chan<- prometheus.Metric) {
 		send(movesDesc, prometheus.CounterValue, float64(n), how)
 	}
 }
+
+// StreamRefused counts a stream of another node that this one has ended.
+func (p *Plane) StreamRefused() { p.refused.Add(1) }

@@ -59,7 +59,7 @@ type Plane struct {
 	published atomic.Pointer[core.Published] // stored under mu
 	alone     atomic.Bool                    // stored by run
 
-	refused atomic.Uint64 // streams of notes that this node ended
+	refused atomic.Uint64 // streams of notes or frames that this node ended
 
 	ctx  context.Context // of proposals and notes; ends when Close begins
 	stop context.CancelFunc
@@ -156,6 +156,7 @@ func (p *Plane) step(ev core.Event) {
 	defer p.mu.Unlock()
 	began := p.tracer.clock()
 	now, stopped := p.Now(), p.core.Rows().Stopped()
+	cold := p.core.Rows().Stats().Cold
 	effects := p.core.Step(now, ev)
 	next := p.core.Published(now)
 	l, was := next.Lease, p.published.Swap(next).Lease
@@ -172,6 +173,9 @@ func (p *Plane) step(ev core.Event) {
 		}
 	}
 	p.tracer.note(began, p, l)
+	if taken := p.core.Rows().Stats().Cold - cold; taken > 0 {
+		p.log.Warn("partitions start cold: no replica had their counts, so cold_start applies to their keys", "partitions", taken)
+	}
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
 	}

@@ -53,7 +53,7 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 
 // refuse counts a stream that is ended, and returns the error for its sender.
 func (p *Plane) refuse(code codes.Code, format string, args ...any) error {
-	p.refused.Add(1)
+	p.StreamRefused()
 	return status.Errorf(code, format, args...)
 }
 
