@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
 	"github.com/weir-io/weir/bucket"
@@ -33,7 +34,10 @@ const patience = 20 * time.Second
 // A quietLog is a replicated log that says nothing by itself: tests hand tables to the nodes.
 // n1 leads it, as the only voter, so all nodes have leases as long as n1 lives; no change
 // that it wants of the table is ever made.
-type quietLog struct{ cluster, self string }
+type quietLog struct {
+	cluster, self string
+	transfers     *atomic.Int32 // calls of TransferLead
+}
 
 var errNoLog = errors.New("there is no log in this test")
 
@@ -59,14 +63,19 @@ func (quietLog) Fresh() bool                                          { return f
 func (quietLog) Bootstrap([]ring.Server) error                        { return errNoLog }
 func (l quietLog) ClusterID() string                                  { return l.cluster }
 func (quietLog) ProposeLocal(context.Context, []byte) ([]byte, error) { return nil, errNoLog }
-func (quietLog) TransferLead(context.Context) error                   { return nil }
+
+func (l quietLog) TransferLead(context.Context) error {
+	l.transfers.Add(1)
+	return nil
+}
 
 // A member is a node of a test and what it was made of.
 type member struct {
 	*Node
-	listener *peer.Listener
-	policies atomic.Pointer[Policies]
-	stopped  bool
+	listener  *peer.Listener
+	policies  atomic.Pointer[Policies]
+	transfers atomic.Int32 // how often it handed the lead on
+	stopped   bool
 }
 
 func (m *member) kill() {
@@ -99,8 +108,8 @@ func startMember(t testing.TB, id, cluster string, c clock.Clock) *member {
 		t.Fatal(err)
 	}
 	addr := listener.Addr().String()
-	log := quietLog{cluster, id}
 	m := &member{listener: listener}
+	log := quietLog{cluster, id, &m.transfers}
 	node, err := New(Config{
 		Self:       ring.Member{ID: id, Boot: 1, PeerAddr: addr, GRPCAddr: addr, HTTPAddr: addr, State: ring.Up},
 		GossipAddr: "127.0.0.1:0", Voters: 1,
@@ -198,6 +207,23 @@ func awaitSilence(t testing.TB, m *member, id string) {
 func eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
 	poll.Eventually(t, what, check)
+}
+
+// metric returns the value of a member's gauge or counter. label is the value of its label, if it has one.
+func (m *member) metric(t testing.TB, name, label string) float64 {
+	t.Helper()
+	r := prometheus.NewRegistry()
+	r.MustRegister(m.metrics)
+	families, err := r.Gather()
+	for _, f := range families {
+		for _, s := range f.GetMetric() {
+			if f.GetName() == name && (label == "" || s.GetLabel()[0].GetValue() == label) {
+				return s.GetGauge().GetValue() + s.GetCounter().GetValue()
+			}
+		}
+	}
+	t.Fatalf("no metric %s %s: %v", name, label, err)
+	return 0
 }
 
 // keyAt returns the hash of the i-th key of a partition.

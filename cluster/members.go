@@ -19,6 +19,7 @@ var (
 	errNoMember   = errors.New("no member has this id: weir cluster members lists them")
 	errLastUp     = errors.New("no other member is up to take its partitions")
 	errNotLeaving = errors.New("it is not being drained")
+	errLost       = errors.New("it is silent, and its partitions have moved already: start it again, or forget it with weir cluster remove")
 	errAnswers    = errors.New("it answers: drain it and stop it first")
 )
 
@@ -90,11 +91,15 @@ func (n *Node) leave(ctx context.Context, in *weirv1.LeaveRequest) (epoch ring.E
 
 // mark has this node, the leader, mark a member, and returns once the table says so. A node that
 // leaves by itself passes its boot, and mark does nothing if that process is no longer a member. An
-// operator's request has boot 0, and fails if the id is not a member's.
+// operator's request has boot 0, and fails if the id is not a member's or the member is silent.
 func (n *Node) mark(ctx context.Context, id string, boot ring.Boot, leaving bool) (epoch ring.Epoch, err error) {
 	done := func(t *ring.Table) bool {
 		place := t.Find(id)
 		return place < 0 || boot != 0 && t.Members[place].Boot != boot || (t.Members[place].State == ring.Leaving) == leaving
+	}
+	refused := func(t *ring.Table) bool {
+		place := t.Find(id)
+		return boot == 0 && leaving && place >= 0 && t.Members[place].State == ring.Silent
 	}
 	t := n.Table()
 	switch {
@@ -102,6 +107,8 @@ func (n *Node) mark(ctx context.Context, id string, boot ring.Boot, leaving bool
 		return 0, fmt.Errorf("drain %q: %w", id, errNoMember)
 	case boot == 0 && !leaving && done(t):
 		return 0, fmt.Errorf("end the drain of %s: %w", id, errNotLeaving)
+	case refused(t):
+		return 0, fmt.Errorf("drain %s: %w", id, errLost)
 	case done(t):
 		return t.Epoch, nil
 	case leaving && !slices.ContainsFunc(t.Members, func(m ring.Member) bool { return m.ID != id && m.State == ring.Up }):
@@ -117,7 +124,14 @@ func (n *Node) mark(ctx context.Context, id string, boot ring.Boot, leaving bool
 		}
 	}
 	// A term that begins meanwhile forgets what was marked before.
-	return n.awaitTable(ctx, done, func() { n.control.Mark(id, leaving) })
+	epoch, err = n.awaitTable(ctx, func(next *ring.Table) bool {
+		t = next
+		return done(t) || refused(t)
+	}, func() { n.control.Mark(id, leaving) })
+	if refused(t) {
+		return 0, fmt.Errorf("drain %s: %w", id, errLost)
+	}
+	return epoch, err
 }
 
 // resign has this node, the leader, change the voters so that a member can stop. If that takes its own
@@ -146,7 +160,23 @@ func (n *Node) forget(ctx context.Context, id string) (epoch ring.Epoch, err err
 	if err := n.keeper.remove(ctx, id); err != nil {
 		return 0, err
 	}
-	return n.awaitTable(ctx, func(t *ring.Table) bool { return t.Find(id) < 0 }, n.keeper.wake)
+	if epoch, err = n.awaitTable(ctx, func(t *ring.Table) bool { return t.Find(id) < 0 }, n.keeper.wake); err != nil {
+		return 0, err
+	}
+	tell, cancel := context.WithTimeout(ctx, hearTime)
+	defer cancel()
+	n.Gather(tell, removedTopic, []byte(id)) // a member that misses this goes on dialling the node
+	return epoch, nil
+}
+
+// removedTopic tells members the id of a node that an operator has removed. The table cannot tell them:
+// it also drops members behind a long cut, which gossip must find again.
+const removedTopic = "removed"
+
+// removed is the Handler of removedTopic.
+func (n *Node) removed(_ context.Context, id []byte) ([]byte, error) {
+	n.gossip.Load().Forget(string(id))
+	return nil, nil
 }
 
 // awaitTable calls ask repeatedly until the table satisfies so, and returns that table's epoch. It

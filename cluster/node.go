@@ -138,6 +138,7 @@ func (n *Node) Start() error {
 		return err
 	}
 	n.gossip.Store(g)
+	n.Handle(removedTopic, n.removed)
 	n.founder = newFounder(founderConfig{
 		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0},
 		Founder: n.cfg.Founder,

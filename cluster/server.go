@@ -160,7 +160,7 @@ func statusOf(err error) error {
 		code = codes.Canceled
 	case errors.Is(err, errNoMember):
 		code = codes.NotFound
-	case errors.Is(err, errLastUp), errors.Is(err, errAnswers), errors.Is(err, errNotLeaving), errors.Is(err, lead.ErrNameTaken):
+	case errors.Is(err, errLastUp), errors.Is(err, errAnswers), errors.Is(err, errLost), errors.Is(err, errNotLeaving), errors.Is(err, lead.ErrNameTaken):
 		code = codes.FailedPrecondition
 	}
 	return status.Error(code, err.Error())

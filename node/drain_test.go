@@ -3,6 +3,8 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"io"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -57,7 +60,10 @@ func partitionsOn(t *testing.T, via *nodetest.Node, id string) (owned, shadowed 
 // An operator drains every node of three in turn, the leader too, takes one drain back, and
 // removes a node that died. Counts stay, and what cannot be done is said.
 func TestDrainAndRemove(t *testing.T) {
-	c := nodetest.Start(t, 3)
+	var log lines
+	c := nodetest.Start(t, 3, func(cfg *node.Config) {
+		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(&log, t.Output()), nil))
+	})
 	c.Apply(c.Nodes[0], tenADay)
 	keys := &counted{t: t, clients: 10, admitted: map[string]int{}}
 	keys.ask(c.Running(), 2)
@@ -98,6 +104,9 @@ func TestDrainAndRemove(t *testing.T) {
 	replicated(t, c)
 	c.Kill(c.Nodes[2])
 	poll.Eventually(t, "the dead node is removed", func() error { return remove(t, c.Nodes[0], "n3") })
+	if !strings.Contains(log.String(), "removed node is not searched for") {
+		t.Error("gossip was not told of the removal")
+	}
 	settled(t, c)
 	c.Agree(poll.Patience) // the removal was answered by the leader
 	r, err := c.Nodes[0].Admin.ListMembers(t.Context(), &weirv1.ListMembersRequest{})

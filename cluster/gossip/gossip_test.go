@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -355,4 +356,31 @@ func TestGossipCloses(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	g.Close()
+}
+
+// A removed node is dialled only if it is a seed, and no failure is reported. The removal may come before
+// gossip has lost the node.
+func TestRemovedNodeIsNotSearched(t *testing.T) {
+	const seed, other = "127.0.0.1:1", "127.0.0.1:2"
+	g := startGossip(t, gossipOf(t, "a", 1, seed))
+	lose := func(id, addr string) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.loseLocked(heard{Info: nodeinfo.Info{Member: ring.Member{ID: id}}, addr: addr})
+	}
+	expect := func(fails bool, want ...string) {
+		t.Helper()
+		got, _ := g.absent()
+		if err := g.rejoin(); !slices.Equal(got, want) || (err != nil) != fails {
+			t.Errorf("dials %v with error %v, want %v and an error: %v", got, err, want, fails)
+		}
+	}
+	lose("b", seed)
+	lose("c", other)
+	g.Forget("b")
+	expect(true, seed, other)
+	g.Forget("c")
+	expect(false, seed)
+	lose("c", other)
+	expect(false, seed)
 }

@@ -25,8 +25,38 @@ const (
 
 // lastKnown is where a node was last.
 type lastKnown struct {
-	addr string
-	lost time.Time // zero while it lives
+	addr    string
+	lost    time.Time // zero while it lives
+	removed time.Time // when an operator removed it; zero if none did since it was heard last
+}
+
+// noticeTime is more than gossip needs to notice that a node is gone. A node that is lost later than
+// that after its removal has lived on.
+const noticeTime = time.Minute
+
+// Forget ends the search for a node that an operator has removed, until it is heard again. If its
+// address is a seed, that is still tried, but no failure is logged.
+func (g *Gossip) Forget(id string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if k, ok := g.known[id]; ok {
+		k.removed = time.Now()
+		g.known[id] = k
+		g.log.Info("removed node is not searched for any more", "peer", id)
+	}
+}
+
+// wasRemoved reports whether all nodes that were last seen at an address are removed, and there is one.
+func (g *Gossip) wasRemoved(addr string) (removed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, k := range g.known {
+		if k.addr == addr && k.removed.IsZero() {
+			return false
+		}
+		removed = removed || k.addr == addr
+	}
+	return removed
 }
 
 // loseLocked notes that a node is called dead. g.mu must be held.
@@ -37,7 +67,11 @@ func (g *Gossip) loseLocked(h heard) {
 		}
 	}
 	now := time.Now()
-	g.known[h.ID] = lastKnown{addr: h.addr, lost: now}
+	last := lastKnown{addr: h.addr, lost: now}
+	if removed := g.known[h.ID].removed; now.Sub(removed) < noticeTime {
+		last.removed = removed
+	}
+	g.known[h.ID] = last
 	oldest, lost := "", 0
 	for id, k := range g.known {
 		switch {
@@ -111,6 +145,9 @@ func (g *Gossip) rejoin() error {
 				return nil
 			}
 			_, err := g.list.Join([]string{addr})
+			if g.wasRemoved(addr) {
+				return nil
+			}
 			return err
 		})
 	}
@@ -127,7 +164,7 @@ func (g *Gossip) absent() ([]string, error) {
 	}
 	missing := make(map[string]bool)
 	for id, k := range g.known {
-		if !k.lost.IsZero() && time.Since(k.lost) <= forgetKnown && id != g.self.ID && !there[k.addr] {
+		if !k.lost.IsZero() && k.removed.IsZero() && time.Since(k.lost) <= forgetKnown && id != g.self.ID && !there[k.addr] {
 			missing[k.addr] = true
 		}
 	}

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/ring"
+)
+
+// A waitContext calls waits whenever its user begins to wait.
+type waitContext struct {
+	context.Context
+	waits func()
+}
+
+func (c waitContext) Done() <-chan struct{} {
+	c.waits()
+	return c.Context.Done()
+}
+
+func TestDrainOfASilentMember(t *testing.T) {
+	members := startMembers(t, 2)
+	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
+	next := tableOf(2, members, func(int) int { return 0 })
+	next.Members[1].State = ring.Silent
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, meanwhile := members[0].mark(waitContext{ctx, sync.OnceFunc(func() { members[0].TableApplied(next) })}, "n2", 0, true)
+	_, before := members[1].Drain(ctx, "n2", false)
+	for when, err := range map[string]error{"during": statusOf(meanwhile), "before": before} {
+		if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "weir cluster remove") {
+			t.Errorf("silent %s the request: %v, want a refusal with the remedy", when, err)
+		}
+	}
+}
+
+// A node whose drain runs out of time says how many rows are left.
+func TestLeaveSaysWhatIsLeft(t *testing.T) {
+	members := startMembers(t, 2)
+	table := tableOf(1, members, func(p int) int { return min(p/7, 1) })
+	table.Members[0].State = ring.Leaving
+	routeBy(t, members, table)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := members[0].Leave(ctx); err == nil || !strings.Contains(err.Error(), "7 rows are still assigned") {
+		t.Errorf("%v, want 7 rows left", err)
+	}
+}
+
+func TestDrainedLeaderHandsItsLeadOn(t *testing.T) {
+	members := startMembers(t, 2)
+	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := members[0].mark(ctx, "n1", 0, true)
+	if got := members[0].transfers.Load(); got != 1 || status.Code(err) != codes.Unavailable {
+		t.Errorf("%d transfers, %v; want one, and a retry at the next leader", got, err)
+	}
+}
