@@ -37,10 +37,14 @@ func (c *drainCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	left := uint32(0)
-	if !c.Undo && c.Wait {
-		if left, err = c.wait(ctx, s, r.GetEpoch()); err != nil {
-			return err
-		}
+	switch {
+	case !c.Undo && c.Wait:
+		left, err = c.wait(ctx, s, r.GetEpoch())
+	case s.JSON:
+		left, _, err = c.left(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	if s.JSON {
 		return s.PrintJSON(map[string]any{"node_id": c.Node, "undo": c.Undo, "epoch": r.GetEpoch(), "partitions_left": left})
@@ -56,6 +60,17 @@ func (c *drainCmd) Run(ctx context.Context, s *console.Streams) error {
 	return nil
 }
 
+// left returns how many partitions the node owns or replicates, and the epoch of the table that says so.
+func (c *drainCmd) left(ctx context.Context) (left uint32, epoch uint64, err error) {
+	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.ListMembers, &weirv1.ListMembersRequest{})
+	for _, m := range r.GetMembers() {
+		if m.GetNodeId() == c.Node {
+			left = m.GetOwned() + m.GetReplicated()
+		}
+	}
+	return left, r.GetTableEpoch(), err
+}
+
 // wait returns once no partition is on the node. epoch is of the table that says that it leaves.
 func (c *drainCmd) wait(ctx context.Context, s *console.Streams, epoch uint64) (left uint32, err error) {
 	p := console.NewProgress(s)
@@ -64,17 +79,11 @@ func (c *drainCmd) wait(ctx context.Context, s *console.Streams, epoch uint64) (
 	defer again.Stop()
 	late := time.After(c.MaxWait)
 	for {
-		r, err := nodes.Call(ctx, &c.Flags, nodes.Service.ListMembers, &weirv1.ListMembersRequest{})
-		if err != nil {
-			return left, err
+		var seen uint64
+		if left, seen, err = c.left(ctx); err != nil {
+			return 0, err
 		}
-		left = 0
-		for _, m := range r.GetMembers() {
-			if m.GetNodeId() == c.Node {
-				left = m.GetOwned() + m.GetReplicated()
-			}
-		}
-		if left == 0 && r.GetTableEpoch() >= epoch {
+		if left == 0 && seen >= epoch {
 			return 0, nil
 		}
 		p.Say("%d partitions are still on %s", left, c.Node)
