@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -131,6 +132,25 @@ func (w *World) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 			w.show("admitted for reason %d: %v", status.Degraded, k)
 		}
 	}
+	if err := cmp.Or(w.checkCeiling(k), w.checkCount(k)); err != nil {
+		w.fail("%w", err)
+	}
+}
+
+// checkCount compares a key's count at its owner with the verdicts so far: denied checks have consumed
+// nothing, no hit is counted twice, and none that an owner admitted is forgotten. Hits on rights may
+// still be on their way.
+func (w *World) checkCount(k *key) error {
+	row := &w.ledger[k.charge.Hash.Partition()]
+	if row.owner == nil || row.gone {
+		return nil
+	}
+	least := min(len(k.exact), k.limit()) - k.mayReturn - k.lost
+	most := k.admitted() - k.returned + k.supposed + k.unsure + tries*k.open
+	if count := k.countAt(row.owner); count < least || count > most {
+		return fmt.Errorf("after a verdict the owner counts %d, want %d to %d: %v", count, least, most, k)
+	}
+	return nil
 }
 
 // bury notes the hits that a killed process had admitted on rights. It may not have delivered them.

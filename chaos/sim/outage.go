@@ -84,12 +84,12 @@ func (w *World) suffer(o Outage) error {
 		return err
 	}
 	began, table := w.now, w.log.table
-	apart := w.begin(o)
+	w.outage = &outage{kind: o, began: began, before: table, apart: w.begin(o)}
 	if err := w.Run(w.between(12*time.Second, 20*time.Second)); err != nil {
 		return err
 	}
 	switch degraded, slow := time.Duration(w.load.lastDegraded-began), time.Duration(w.load.lastSlow-began); {
-	case slow > time.Second:
+	case slow > silentAfter*pingEvery:
 		return fmt.Errorf("a check waited for a missing node %v after the fault", slow)
 	case (o == Crash || o == Replaced) && degraded > 10*time.Second, o == Bridged && degraded > time.Second:
 		return fmt.Errorf("a check was degraded %v after the fault", degraded)
@@ -107,7 +107,7 @@ func (w *World) suffer(o Outage) error {
 		return err
 	}
 	for _, k := range w.load.keys {
-		if err := w.ceiling(k, o, began, table, apart); err != nil {
+		if err := w.checkCost(k); err != nil {
 			return err
 		}
 	}
@@ -117,27 +117,60 @@ func (w *World) suffer(o Outage) error {
 // lastMoment is the longest time between two flushes, and the way of one.
 const lastMoment = 500 * time.Millisecond
 
-// ceiling checks what one outage may cost a key: its limit, the rights of the members apart from the
-// quorum, and what the next owner did not know. Of a replica in sync that is the owner's last moment
-// before a crash, and at most the time of a lease after a cut.
-func (w *World) ceiling(k *key, o Outage, began int64, before *ring.Table, apart []int) error {
-	ceiling := k.limit() + max(k.lost, k.wiped)
-	for _, place := range apart {
-		if owns := int16(place) == before.Rows[k.charge.Hash.Partition()].Owner; !k.strict() && (o != Shatter || !owns) {
-			ceiling += int(ring.Right(len(before.Members), place, k.charge.Hash.Hi, int64(k.limit())))
+// An outage is an Outage that has begun.
+type outage struct {
+	kind   Outage
+	began  int64
+	before *ring.Table
+	apart  []int // places of the members whose rights come on top of a limit
+}
+
+// ceiling checks that a key was admitted no more than its limit, the rights of the members apart from
+// the quorum, and the hits that were lost.
+func (o *outage) ceiling(k *key, lost int) error {
+	ceiling := k.limit() + lost
+	for _, place := range o.apart {
+		if owns := int16(place) == o.before.Rows[k.charge.Hash.Partition()].Owner; !k.strict() && (o.kind != Shatter || !owns) {
+			ceiling += int(ring.Right(len(o.before.Members), place, k.charge.Hash.Hi, int64(k.limit())))
 		}
 	}
 	if k.admitted() > ceiling {
 		return fmt.Errorf("%d admitted, the ceiling is %d: %v", k.admitted(), ceiling, k)
 	}
-	from, to := began-int64(lastMoment), began+int64(w.cfg.Timings.Lease+deadline)
-	if o == Crash {
-		to = began + int64(deadline)
+	return nil
+}
+
+// mayLose returns how many hits of a key a replica in sync may lack: those of the owner's last moment
+// before a crash, and at most those of the time of a lease after a cut.
+func (w *World) mayLose(k *key) int {
+	o := w.outage
+	from, to := o.began-int64(lastMoment), o.began+int64(w.cfg.Timings.Lease+deadline)
+	if o.kind == Crash {
+		to = o.began + int64(deadline)
 	}
 	first, _ := slices.BinarySearch(k.exact, from)
 	end, _ := slices.BinarySearch(k.exact, to)
-	if most := end - first + k.unsure + k.open; k.supposed == 0 && k.lost > most {
+	return end - first + k.unsure + k.open
+}
+
+// checkCeiling checks a key after a verdict. What is lost is known only once its partition has a new owner.
+func (w *World) checkCeiling(k *key) error {
+	if w.outage == nil {
+		return nil
+	}
+	lost := max(k.lost, k.wiped)
+	if p := k.charge.Hash.Partition(); w.ledger[p].since <= w.outage.before.Rows[p].Since {
+		if lost = w.mayLose(k); w.outage.kind == Blackout {
+			lost = len(k.exact)
+		}
+	}
+	return w.outage.ceiling(k, lost)
+}
+
+// checkCost checks what the outage has cost a key in the end.
+func (w *World) checkCost(k *key) error {
+	if most := w.mayLose(k); k.supposed == 0 && k.lost > most {
 		return fmt.Errorf("the owner's last moment had %d hits: %v", most, k)
 	}
-	return nil
+	return w.outage.ceiling(k, max(k.lost, k.wiped))
 }

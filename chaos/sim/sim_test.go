@@ -47,7 +47,7 @@ func trials() []trial {
 			if name == string(Hangs) && cfg.Seed%2 == 1 {
 				cfg.Commit = 400 * time.Millisecond
 			}
-			if slices.Contains(Ailments, Ailment(name)) {
+			if slices.Contains(Ailments, Ailment(name)) || name == "windows" {
 				cfg.Drift = 0
 			}
 			w := New(cfg)
@@ -66,6 +66,7 @@ func trials() []trial {
 		add(string(a), func(w *World) (Verdict, error) { return Ail(w, a) })
 	}
 	add("interrupted", Interrupted)
+	add("windows", Windows)
 	for _, f := range Faults {
 		add(string(f), func(w *World) (Verdict, error) { return Faulty(w, f) })
 	}

@@ -81,6 +81,7 @@ func (w *World) restart(n *node) error {
 
 // Faulty does a fault to the world again and again, then lets it heal. It fails if a partition had two
 // owners or a right two holders, if the cluster does not recover, or if the ledger does not balance.
+// With [None] every answer must be exact.
 func Faulty(w *World, f Fault) (Verdict, error) {
 	err := w.warmUp(2 * time.Second)
 	if err == nil {
@@ -88,13 +89,32 @@ func Faulty(w *World, f Fault) (Verdict, error) {
 		// A process that was killed at the very end keeps its rows for one more wait, under a new leader.
 		err = cmp.Or(w.Run(faultsFor), w.recover(5*time.Second+w.cfg.Timings.Wait+electionMost))
 	}
-	return w.Verdict(), err
+	v := w.Verdict()
+	if err == nil && f == None && (v.Degraded != 0 || v.Over != 0 || v.Under != 0) {
+		err = fmt.Errorf("not exact: %+v", v)
+	}
+	return v, err
+}
+
+// expectTable fails the run unless a node has a leader's newest table at some time before end.
+func (w *World) expectTable(id string, end int64) {
+	switch {
+	case w.log.leader != "" && w.find(id).table == w.log.table:
+	case w.now >= end:
+		w.fail("%s has not got the newest table in time", id)
+	default:
+		w.after(tickEvery, func() { w.expectTable(id, end) })
+	}
 }
 
 // recover runs a world whose faults have ended. All that was admitted on rights must be counted within a
-// time, all nodes must become members again, and no answer may be degraded after 30 seconds.
+// time, all nodes must have the newest table within 15 seconds and become members again, and no answer
+// may be degraded after 30 seconds.
 func (w *World) recover(counted time.Duration) error {
 	healed := w.now
+	for _, n := range w.nodes {
+		w.expectTable(n.self.ID, healed+int64(15*time.Second))
+	}
 	delivered := func() bool {
 		return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.core.Heal().Unsent() > 0 })
 	}

@@ -48,8 +48,9 @@ type World struct {
 	log     log
 	load    load
 	ledger  ledger
-	shifted bool  // clocks were put apart on purpose
-	lossy   int64 // until when notes are dropped, repeated and overtaken
+	outage  *outage // nil unless the run has had exactly one
+	shifted bool    // clocks were put apart on purpose
+	lossy   int64   // until when notes are dropped, repeated and overtaken
 	trace   func(string)
 	hash    uint64
 	reached map[Point]int
