@@ -24,6 +24,9 @@ func TestPingsShowSkew(t *testing.T) {
 				}
 			}
 		}
+		if got := members[2].metric(t, "weir_clock_skew_seconds", ""); got < 3570 || got > 3630 {
+			return fmt.Errorf("the gauge of n3 is %v, want an hour", got)
+		}
 		return nil
 	})
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -98,5 +100,24 @@ func TestPassOnAndCancel(t *testing.T) {
 		if _, outcomes, _ := s.next(); outcomes[0] != wire.Decided || remaining(members[1], c) != int64(9+i) {
 			t.Errorf("%+v: outcomes %v, and %d remain at the owner, want %d", ask, outcomes, remaining(members[1], c), 9+i)
 		}
+	}
+}
+
+type clockFunc func() int64
+
+func (f clockFunc) Now() int64 { return f() }
+
+// A local check does not count as the owner's if the lease ends while it is decided.
+func TestLeaseIsReadAgain(t *testing.T) {
+	members := startMembers(t, 2)
+	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
+	owner := members[1]
+	owner.clock = clockFunc(func() int64 { // Decide reads it between its two readings of the lease
+		members[0].kill()
+		eventually(t, "the lease has ended", poll.True(func() bool { return !owner.control.Leased() }))
+		return owner.cfg.Clock.Now()
+	})
+	if got := decide(owner, time.Hour, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))}).Statuses[0]; got.Degraded == 0 {
+		t.Errorf("%+v, want it degraded", got)
 	}
 }

@@ -256,6 +256,9 @@ func TestBrokenStreams(t *testing.T) {
 		older.open()
 		wantEnd(older)
 	})
+	if got := members[0].metric(t, "weir_replication_refused_total", "stream"); got < 2 {
+		t.Errorf("%v streams are counted, want the unreadable one and that of the older process", got)
+	}
 	if got := remaining(members[0], one); got != 10 {
 		t.Errorf("%d remain, want 10", got)
 	}

@@ -10,8 +10,13 @@ import (
 // followEvery is how often a node looks at the wall clock.
 const followEvery = 500 * time.Millisecond
 
+// A follower is a clock that follows the wall clock. [clock.System] is one.
+type follower interface {
+	Follow(majority func() (clock.Majority, bool)) (set time.Duration)
+}
+
 // followClock lets the node's time follow the wall clock until ctx ends, and says when that was set.
-func (n *Node) followClock(ctx context.Context, c *clock.System) {
+func (n *Node) followClock(ctx context.Context, c follower) {
 	for {
 		select {
 		case <-clock.Beat(followEvery):

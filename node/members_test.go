@@ -302,6 +302,19 @@ func TestOneOfTwoDies(t *testing.T) {
 			}
 		}
 	}
+	if got, err := metric(left, "weir_overlay_buckets"); got != 20 {
+		t.Errorf("weir_overlay_buckets is %v, %v; want 20", got, err)
+	}
+	degraded := 0.0
+	for _, reason := range []string{"unleased", "replica", "own_right"} {
+		got, err := metric(left, `weir_degraded_total{reason="`+reason+`"}`)
+		if degraded += got; err != nil {
+			t.Error(err)
+		}
+	}
+	if degraded < 120 {
+		t.Errorf("weir_degraded_total is %v, want the 120 checks at least", degraded)
+	}
 }
 
 // A node that comes back to a cluster without a quorum answers by its right, and says that

@@ -1,0 +1,66 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/overlay"
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/ring"
+)
+
+var (
+	nodeA, nodeB, nodeC = event.Process{ID: "a", Boot: 1}, event.Process{ID: "b", Boot: 1}, event.Process{ID: "c", Boot: 1}
+	ledByB              = Leadership{Term: 1, Leader: "b", Voters: []string{"a", "b", "c"}}
+)
+
+// afterRenewal returns a time after the first renewal of the node that newOwner returns.
+func afterRenewal(d time.Duration) event.Time { return event.Time{Mono: int64(time.Second + d)} }
+
+// newOwner returns node a, which owns partition 0 with b as its replica in sync, and has sent one renewal.
+func newOwner() *Node {
+	store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
+	n := New(nodeA, event.Defaults(), store, overlay.New(store, 1<<20))
+	table := ring.Empty(1)
+	table.Members = []ring.Member{{ID: "a", Boot: 1, State: ring.Up}, {ID: "b", Boot: 1, State: ring.Up}}
+	table.Rows[0] = ring.Row{Owner: 0, Replica: 1, Target: ring.None}
+	n.Step(event.Time{}, Table{table})
+	for _, s := range n.rows.Flushes(afterRenewal(0)) {
+		n.rows.Acked(afterRenewal(0), nodeB, &rows.Ack{Session: s.Flush.Session, Number: s.Flush.Number})
+	}
+	n.Step(afterRenewal(0), ledByB)
+	return n
+}
+
+func TestEarlyDemotion(t *testing.T) {
+	for _, tt := range []struct {
+		age    time.Duration
+		alive  []event.Process
+		leased bool
+	}{
+		{999 * time.Millisecond, nil, true},
+		{time.Second, nil, false},
+		{time.Second, []event.Process{{ID: "d"}, {ID: "e"}}, false}, // they have no vote
+		{3 * time.Second, []event.Process{nodeC}, true},             // only the leader is gone
+		{4 * time.Second, []event.Process{nodeC}, false},
+	} {
+		n, now := newOwner(), afterRenewal(tt.age)
+		n.Step(afterRenewal(0), Received{nodeB, &Renewed{Number: 1}})
+		n.Step(now, Tick{Raft: ledByB, Alive: tt.alive})
+		if got := n.Published(now).Lease.Good(now, &n.t); got != tt.leased {
+			t.Errorf("%v after the renewal, hearing %v: leased %v, want %v", tt.age, tt.alive, got, tt.leased)
+		}
+	}
+}
+
+func TestLateAnswerStartsNoHandOver(t *testing.T) {
+	for age, want := range map[time.Duration]int{699 * time.Millisecond: 1, 700 * time.Millisecond: 0} {
+		n := newOwner()
+		n.Step(afterRenewal(age), Received{nodeB, &Renewed{Number: 1, HandOver: []rows.RowAt{{Partition: 0}}}})
+		if got := n.Rows().Stopped(); got != want {
+			t.Errorf("answer after %v: %d rows are stopped, want %d", age, got, want)
+		}
+	}
+}
