@@ -157,7 +157,7 @@ func TestMutantsAreCaught(t *testing.T) {
 	starts := map[Mutant]start{
 		LeaseReadOnce: {"pauses", 1}, AnswerWithoutEpoch: {"pauses", 1}, NoQuorum: {"split", 10}, NoWait: {"split", 1}, NoCompareAndSet: {"hangs", 1},
 		NewBootIsTheOld: {"kills", 1}, RightLentTwice: {"cuts", 1}, MinMerge: {"split", 1}, LastWriterMerge: {"split", 1}, ChunkCountedTwice: {"clogs", 1},
-		OverlayForgotten: {"split", 1}, AskedIsOwner: {"split", 1}, PlanOfAnOldTerm: {"pauses", 160},
+		OverlayForgotten: {"split", 1}, AskedIsOwner: {"split", 1}, PlanOfAnOldTerm: {"pauses", 961},
 		ClocksNotCompared: {"skew", 1}, RowTimeNotKept: {"skew", 1}, SlowNotReported: {"gray", 1},
 	}
 	all := trials()
