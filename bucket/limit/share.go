@@ -102,7 +102,7 @@ func (l *Limit) ReportShare(sh *Share, m *Place, now, n, right int64, base *Stat
 func (l *Limit) spend(sh *Share, m *Place, now, n, right int64, base *Status, spent State) (ok bool) {
 	owner := *l
 	if l.drains() {
-		if l.Neutral(&sh.spent, nil, now) {
+		if l.NeutralShare(sh, nil, now) {
 			sh.unsent.C = 0
 		}
 		sh.unsent.C = min(sh.unsent.C+n, maxDebt)
@@ -170,7 +170,7 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 	case l.Holds():
 		t.Cells = l.AppendCells(nil, st, a, now)
 	case l.drains():
-		if !l.Neutral(&sh.spent, a, now) {
+		if !l.NeutralShare(sh, a, now) { // a refund on a smaller right may have emptied spent alone
 			add(sh.last, st.C)
 		}
 		v, _ := l.backlog(st, now)

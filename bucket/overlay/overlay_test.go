@@ -299,3 +299,17 @@ func TestChargeDoesNotAllocate(t *testing.T) {
 		}
 	})
 }
+
+// One hit of a right of 1 fills the whole bucket, so its refund empties what hits of a larger right had filled.
+func TestRefundOnASmallerRightKeepsOtherHits(t *testing.T) {
+	o := overlay.New(bucket.NewStore(bucket.Config{Memory: 1 << 20}), 1<<20)
+	r := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.TokenBucket, Count: 20, Burst: 20, Period: time.Hour}, Version: 1}
+	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixNano()
+	var status bucket.Status
+	o.Charge(&status, now, &bucket.Charge{Rule: r, Hits: 5}, 20, true)
+	o.Charge(&status, now, &bucket.Charge{Rule: r, Hits: 1, Intent: bucket.Report}, 1, true)
+	o.Charge(&status, now, &bucket.Charge{Rule: r, Hits: 2, Intent: bucket.Return}, 1, true)
+	if got := o.Close(now, 0); len(got) != 1 || got[0].Cells[0].Val != 4 {
+		t.Errorf("the owner is told %+v, want 4 hits", got)
+	}
+}
