@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,10 +32,12 @@ func (n *Node) serveFrames(stream *peer.Stream) {
 	f := new(wire.Frame)
 	for {
 		message, err := stream.Receive()
-		if err != nil {
+		if err == nil {
+			err = f.Read(message, &s.rules)
+		} else if !errors.Is(err, peer.ErrTooLarge) {
 			return // the sender has disconnected, or will come on another stream
 		}
-		if err := f.Read(message, &s.rules); err != nil {
+		if err != nil {
 			n.control.StreamRefused()
 			n.log.Warn("stream of another node ended: a frame cannot be read", "peer", stream.Process.ID, "err", err)
 			return

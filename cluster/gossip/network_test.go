@@ -65,8 +65,8 @@ func TestSixteenStreamsAtOnce(t *testing.T) {
 		dial(t, "tcp", n)
 		last = <-n.streams
 	}
-	if free := cap(n.inbound) - len(n.inbound); free != 0 {
-		t.Fatalf("there is room for %d more streams", free)
+	if n.inbound.TryAcquire(1) {
+		t.Fatal("there is room for a 17th stream")
 	}
 	dial(t, "tcp", n)
 	select {

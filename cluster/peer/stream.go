@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -38,6 +39,9 @@ func newStream(c net.Conn, at event.Process) *Stream {
 	return &Stream{Process: at, conn: c, in: bufio.NewReaderSize(c, readBuffer)}
 }
 
+// ErrTooLarge is wrapped by the error for a message above [wire.MaxBytes]. The stream cannot go on.
+var ErrTooLarge = errors.New("the message is too large")
+
 // Receive returns the next message. It is valid until the next call.
 func (s *Stream) Receive() ([]byte, error) {
 	head, err := s.in.Peek(4)
@@ -46,7 +50,7 @@ func (s *Stream) Receive() ([]byte, error) {
 	}
 	size := int(binary.BigEndian.Uint32(head))
 	if size > wire.MaxBytes {
-		return nil, fmt.Errorf("a message of %d bytes: at most %d are allowed", size, wire.MaxBytes)
+		return nil, fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooLarge, size, wire.MaxBytes)
 	}
 	if _, err := s.in.Discard(4); err != nil {
 		return nil, err
