@@ -75,15 +75,20 @@ func saturate(n *node, batches []*weirv1.CheckBatchRequest, d time.Duration) []t
 // inTurns saturates two nodes in turns, and reports the first one's throughput and p99 as parts of the
 // second one's. The node that is not asked is paused, so that its copying takes no time from the other.
 // Its clock runs on, which makes it copy more often for its work than it would. To keep that small, the
-// turns of the first node are weight times as long.
+// first node has weight turns in a row. All turns are equally long, since each ends with calls in flight.
 func inTurns(b *testing.B, nodes [2]*node, weight int, batches []*weirv1.CheckBatchRequest) (calls int) {
 	const turn = 47 * time.Millisecond // short, so that both nodes meet the same noise
-	turns := [2]time.Duration{time.Duration(weight) * turn, turn}
+	turns := [2]int{weight, 1}
+	var took [2]time.Duration
 	var times [2][]time.Duration
 	for b.Loop() {
 		for i, n := range nodes {
 			must(b, nodes[1-i].cmd.Process.Signal(syscall.SIGSTOP))
-			times[i] = append(times[i], saturate(n, batches, turns[i])...)
+			began := time.Now()
+			for range turns[i] {
+				times[i] = append(times[i], saturate(n, batches, turn)...)
+			}
+			took[i] += time.Since(began)
 			must(b, nodes[1-i].cmd.Process.Signal(syscall.SIGCONT))
 		}
 	}
@@ -91,7 +96,8 @@ func inTurns(b *testing.B, nodes [2]*node, weight int, batches []*weirv1.CheckBa
 		slices.Sort(all)
 		return all[len(all)*99/100].Seconds()
 	}
-	b.ReportMetric(float64(len(times[0]))/float64(weight*len(times[1])), "throughput-ratio")
+	rate := func(i int) float64 { return float64(len(times[i])) / took[i].Seconds() }
+	b.ReportMetric(rate(0)/rate(1), "throughput-ratio")
 	b.ReportMetric(p99(times[0])/p99(times[1]), "p99-ratio")
 	return len(times[0])
 }
@@ -101,6 +107,10 @@ func inTurns(b *testing.B, nodes [2]*node, weight int, batches []*weirv1.CheckBa
 func BenchmarkSnapshotCost(b *testing.B) {
 	needBinary(b)
 	for _, keys := range []int{10_000, 1_000_000} {
+		b.Run(fmt.Sprint("none/", keys), func(b *testing.B) { // shows the error of the method
+			batches := batchesOf(b, keys, costBatch)
+			inTurns(b, [2]*node{loaded(b, batches), loaded(b, batches)}, costWeight, batches)
+		})
 		b.Run(fmt.Sprint("file/", keys), func(b *testing.B) { snapshotCost(b, "file:"+b.TempDir(), keys, func() {}) })
 		b.Run(fmt.Sprint("redis/", keys), func(b *testing.B) {
 			server := snapshottest.StartRedis(b)
@@ -109,14 +119,15 @@ func BenchmarkSnapshotCost(b *testing.B) {
 	}
 }
 
+const costBatch, costWeight = 1000, 3
+
 func snapshotCost(b *testing.B, place string, keys int, measured func()) {
-	const size, weight = 1000, 3
-	batches := batchesOf(b, keys, size)
+	batches := batchesOf(b, keys, costBatch)
 	with, without := loaded(b, batches, "--snapshot", place), loaded(b, batches)
 	copied(with)
 	before := with.metric("weir_snapshot_bytes_total")
-	calls := inTurns(b, [2]*node{with, without}, weight, batches)
-	b.ReportMetric(float64(calls*size*(weight+1)/weight)/b.Elapsed().Seconds(), "checks/s")
+	calls := inTurns(b, [2]*node{with, without}, costWeight, batches)
+	b.ReportMetric(float64(calls*costBatch*(costWeight+1)/costWeight)/b.Elapsed().Seconds(), "checks/s")
 	b.ReportMetric((with.metric("weir_snapshot_bytes_total")-before)/1e6/b.Elapsed().Seconds(), "MB-written/s")
 	measured()
 

@@ -2,11 +2,11 @@ package snapshottest
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"testing"
 
+	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 
@@ -19,10 +19,9 @@ func Rewrite(t testing.TB, store snapshot.Store, cluster string, partitions int,
 		must(t, err)
 		for _, name := range names {
 			data, err := store.Get(t.Context(), group, name)
-			if errors.Is(err, snapshot.ErrNotFound) {
+			if must(t, err); data == nil {
 				continue // a running node has removed it
 			}
-			must(t, err)
 			must(t, store.Put(t.Context(), []snapshot.Value{{Group: group, Name: name, Data: edit(data)}}))
 		}
 	}
