@@ -102,7 +102,7 @@ const (
 	PlanEntry_ACTION_ADD PlanEntry_Action = 1
 	// The policy changes.
 	PlanEntry_ACTION_CHANGE PlanEntry_Action = 2
-	// The policy goes.
+	// The policy is removed.
 	PlanEntry_ACTION_REMOVE PlanEntry_Action = 3
 )
 
@@ -276,7 +276,7 @@ type Document struct {
 	File string `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"`
 	// Author of its last change; unset in requests, as are the fields below.
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why.
+	// The reason that the author gave.
 	ChangeReason string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// When, nanoseconds since the Unix epoch, by the leader's clock.
 	TimeNanos     int64 `protobuf:"varint,7,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
@@ -376,7 +376,7 @@ type ApplyPoliciesRequest struct {
 	IfVersion *uint64 `protobuf:"varint,3,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history.
+	// The reason, for the history.
 	ChangeReason string `protobuf:"bytes,5,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// How the counts of limits are converted if their numbers change: additive (what was used
 	// stays used), proportional, as_is (what is left stays left) or reset. Empty: additive.
@@ -623,7 +623,7 @@ type StartRolloutRequest struct {
 	Usage string `protobuf:"bytes,7,opt,name=usage,proto3" json:"usage,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,8,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history. Required, but for a plan.
+	// The reason, for the history. Required, except for a plan.
 	ChangeReason string `protobuf:"bytes,9,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// Plan only.
 	DryRun bool `protobuf:"varint,10,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -753,7 +753,7 @@ type StartEmergencyRequest struct {
 	ForNanos int64 `protobuf:"varint,4,opt,name=for_nanos,json=forNanos,proto3" json:"for_nanos,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history; required.
+	// The reason, for the history; required.
 	ChangeReason  string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -884,7 +884,7 @@ type EndEmergencyRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history.
+	// The reason, for the history.
 	ChangeReason  string `protobuf:"bytes,3,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1085,7 +1085,7 @@ type Emergency struct {
 	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	// Author of the emergency.
 	Actor string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why.
+	// The reason that the author gave.
 	ChangeReason  string `protobuf:"bytes,7,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1434,7 +1434,7 @@ type ChangeRecordsRequest struct {
 	Changes []*RecordChange `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history.
+	// The reason, for the history.
 	ChangeReason  string `protobuf:"bytes,3,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1767,7 +1767,7 @@ type DocumentProblem struct {
 	Column uint32 `protobuf:"varint,3,opt,name=column,proto3" json:"column,omitempty"`
 	// The field, as "policies[2].limits[0].rate".
 	Path string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
-	// What is wrong, and the remedy.
+	// The problem and its remedy.
 	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1973,7 +1973,7 @@ type Quarantined struct {
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
 	// Its version.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// Why.
+	// The reason for the quarantine.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2039,7 +2039,7 @@ type Revision struct {
 	Kind ChangeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=weir.v1.ChangeKind" json:"kind,omitempty"`
 	// Author of the change.
 	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why.
+	// The reason that the author gave.
 	ChangeReason string `protobuf:"bytes,4,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// When, nanoseconds since the Unix epoch, by the leader's clock.
 	TimeNanos int64 `protobuf:"varint,5,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
@@ -2408,7 +2408,7 @@ type RollbackRequest struct {
 	IfVersion *uint64 `protobuf:"varint,4,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history. Required, but for a plan.
+	// The reason, for the history. Required, except for a plan.
 	ChangeReason string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// As in ApplyPoliciesRequest.
 	Usage         string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
@@ -2778,7 +2778,7 @@ type ExplainResponse struct {
 	At *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
 	// The verdict of a peek; only for the present time and the policies in force.
 	Verdict *CheckResponse `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// As in a verdict; ok where limits decide and have room.
+	// As in a verdict; ok if limits decide and have room.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The record that decides if no limit does, as client or list:NAME.
 	By string `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
@@ -3920,7 +3920,7 @@ type AddCountsResponse struct {
 	Buckets uint32 `protobuf:"varint,1,opt,name=buckets,proto3" json:"buckets,omitempty"`
 	// Hits that were counted, of all buckets together.
 	Hits uint64 `protobuf:"varint,2,opt,name=hits,proto3" json:"hits,omitempty"`
-	// Buckets left out, since permits are held by somebody.
+	// Buckets left out, since they count permits that clients hold.
 	Permits       uint32 `protobuf:"varint,3,opt,name=permits,proto3" json:"permits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

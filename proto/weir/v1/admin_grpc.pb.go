@@ -86,7 +86,7 @@ type AdminClient interface {
 	EndEmergency(ctx context.Context, in *EndEmergencyRequest, opts ...grpc.CallOption) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(ctx context.Context, in *ListEmergenciesRequest, opts ...grpc.CallOption) (*ListEmergenciesResponse, error)
-	// InspectKey shows the buckets a request would charge and who owns them.
+	// InspectKey shows the buckets a request would charge and their owners.
 	InspectKey(ctx context.Context, in *InspectKeyRequest, opts ...grpc.CallOption) (*InspectKeyResponse, error)
 	// Explain says what a request meets, and why.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
@@ -388,7 +388,7 @@ type AdminServer interface {
 	EndEmergency(context.Context, *EndEmergencyRequest) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(context.Context, *ListEmergenciesRequest) (*ListEmergenciesResponse, error)
-	// InspectKey shows the buckets a request would charge and who owns them.
+	// InspectKey shows the buckets a request would charge and their owners.
 	InspectKey(context.Context, *InspectKeyRequest) (*InspectKeyResponse, error)
 	// Explain says what a request meets, and why.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)

@@ -282,7 +282,7 @@ type Note_Ack struct {
 }
 
 type Note_Reach struct {
-	// Says whom the sender does not reach.
+	// Names the members that the sender does not reach.
 	Reach *Reach `protobuf:"bytes,9,opt,name=reach,proto3,oneof"`
 }
 
@@ -815,7 +815,7 @@ type Flush struct {
 	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	// Number of the flush, rising by one within its session.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// Parts of rows; none where nothing has changed.
+	// Parts of rows; none if nothing has changed.
 	Parts         []*RowPart `protobuf:"bytes,3,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

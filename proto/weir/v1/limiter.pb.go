@@ -39,7 +39,7 @@ const (
 	Reason_REASON_BLOCKED Reason = 4
 	// The policy that applies is unlimited, or a list allows the client.
 	Reason_REASON_EXEMPT Reason = 5
-	// Nobody in reach may decide, and the policy's fail_mode denies.
+	// No reachable node may decide, and the policy's fail_mode denies.
 	Reason_REASON_UNAVAILABLE Reason = 6
 )
 
@@ -460,7 +460,7 @@ type InlineLimit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name: 1 to 64 characters of A-Z a-z 0-9 _ . : -
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Whom to limit: 1 to 2,048 bytes of anything.
+	// The key to limit: 1 to 2,048 bytes of anything.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// How the limit counts.
 	Algorithm Algorithm `protobuf:"varint,3,opt,name=algorithm,proto3,enum=weir.v1.Algorithm" json:"algorithm,omitempty"`
@@ -552,7 +552,7 @@ type CheckResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the request may pass.
 	Allowed bool `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// Why.
+	// The reason for the verdict.
 	Reason Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=weir.v1.Reason" json:"reason,omitempty"`
 	// Policy of the deciding limit.
 	Policy string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
@@ -1013,7 +1013,7 @@ type ItemError struct {
 	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	// Text that says what was wrong, where, and what to do.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// The field that was wrong, as "attributes[2].value"; empty where none was.
+	// The field that was wrong, as "attributes[2].value"; empty if none was.
 	Field         string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

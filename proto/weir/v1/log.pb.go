@@ -287,9 +287,9 @@ type Origin struct {
 	ChangeId []byte `protobuf:"bytes,1,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
 	// Refused if one of the domains that change did so after this version; unset = any.
 	IfVersion *uint64 `protobuf:"varint,2,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
-	// Who.
+	// Author of the change.
 	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why.
+	// The reason that the author gave.
 	ChangeReason string `protobuf:"bytes,4,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// When, nanoseconds since the Unix epoch, by the leader's clock.
 	TimeNanos int64 `protobuf:"varint,5,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
@@ -431,7 +431,7 @@ type ChangePolicies struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One per domain.
 	Documents []*StoredDocument `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
-	// Applied only where no document was ever applied.
+	// Applied only if no document was ever applied.
 	Seed bool `protobuf:"varint,2,opt,name=seed,proto3" json:"seed,omitempty"`
 	// The version whose documents these are, 0 if they are new.
 	RollbackTo uint64 `protobuf:"varint,3,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
@@ -617,7 +617,7 @@ type StoredRollout struct {
 	Rollout *Rollout `protobuf:"bytes,1,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	// Its candidate.
 	Candidate *StoredDocument `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
-	// What the candidate changes, a line each.
+	// The candidate's changes, a line each.
 	Plan          []string `protobuf:"bytes,3,rep,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -859,9 +859,9 @@ type StoredDocument struct {
 	File string `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`
 	// Policy version that made it; unset in changes, as are the fields below.
 	Version uint64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
-	// Who.
+	// Author of the change.
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why.
+	// The reason that the author gave.
 	ChangeReason string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// When, nanoseconds since the Unix epoch, by the leader's clock.
 	TimeNanos int64 `protobuf:"varint,7,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`

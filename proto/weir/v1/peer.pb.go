@@ -327,8 +327,8 @@ func (x *NodeBoot) GetBoot() uint64 {
 	return 0
 }
 
-// The first message of every connection between nodes, behind its length in two bytes: who calls,
-// whom it means, and what both must have in common.
+// The first message of every connection between nodes, behind its length in two bytes: the
+// caller, the intended receiver, and the settings that both must have in common.
 type HelloRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller.
@@ -410,7 +410,7 @@ func (x *HelloRequest) GetReceiver() *NodeBoot {
 	return nil
 }
 
-// The answer: who was called, and whether the connection may go on.
+// The answer: the node that was called, and whether the connection may go on.
 type HelloResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The one called.
@@ -474,7 +474,7 @@ func (x *HelloResponse) GetRefused() string {
 	return ""
 }
 
-// I live.
+// A ping: it shows that the caller is alive.
 type PingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller.
@@ -538,7 +538,7 @@ func (x *PingRequest) GetWallNanos() int64 {
 	return 0
 }
 
-// So do I.
+// The answer to a ping.
 type PingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The one called.
@@ -1026,7 +1026,7 @@ type Item struct {
 	// A receiver that does not own the partition: 0 names the owner, 1 decides on the rights that it
 	// holds, 2 passes the item on to the owner.
 	Via uint32 `protobuf:"varint,3,opt,name=via,proto3" json:"via,omitempty"`
-	// The longest time it may wait at this hop, in microseconds, where that is less than
+	// The longest time it may wait at this hop, in microseconds, if that is less than
 	// the frame's; else 0.
 	HopMicros uint64 `protobuf:"varint,4,opt,name=hop_micros,json=hopMicros,proto3" json:"hop_micros,omitempty"`
 	// For cancels: the number of the earlier item's frame.
@@ -1120,7 +1120,7 @@ type ItemCharge struct {
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Its cost in hits.
 	Hits uint32 `protobuf:"varint,4,opt,name=hits,proto3" json:"hits,omitempty"`
-	// Take it only where the enforcing charges fit, and let it deny nothing.
+	// Take it only if the enforcing charges fit, and let it deny nothing.
 	Shadow bool `protobuf:"varint,5,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	// For refunds and releases: the receipt of the answer that took.
 	Receipt uint64 `protobuf:"fixed64,6,opt,name=receipt,proto3" json:"receipt,omitempty"`
@@ -1630,7 +1630,7 @@ func (x *JoinRequest) GetDurable() bool {
 	return false
 }
 
-// The log takes it in.
+// The answer to a join that was accepted.
 type JoinResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster it joined; empty while its first entry is not applied.
@@ -1750,7 +1750,7 @@ func (x *LeaveRequest) GetResign() bool {
 	return false
 }
 
-// The table says so.
+// The answer to a leave, once the table has the change.
 type LeaveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Epoch of that table.

@@ -30,8 +30,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Peer is what nodes say to each other. It is served on the peer listener only,
-// never where clients come in.
+// Peer is the service for calls between nodes. It is served on the peer listener only, never
+// on a listener for clients.
 type PeerClient interface {
 	// Ping tells that a node lives and what it has applied.
 	Ping(ctx context.Context, in *PingRequest, opts ...grpc.CallOption) (*PingResponse, error)
@@ -108,8 +108,8 @@ func (c *peerClient) Gather(ctx context.Context, in *GatherRequest, opts ...grpc
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
 //
-// Peer is what nodes say to each other. It is served on the peer listener only,
-// never where clients come in.
+// Peer is the service for calls between nodes. It is served on the peer listener only, never
+// on a listener for clients.
 type PeerServer interface {
 	// Ping tells that a node lives and what it has applied.
 	Ping(context.Context, *PingRequest) (*PingResponse, error)

@@ -380,7 +380,7 @@ func (x *RolloutTerms) GetMinCompared() uint64 {
 	return 0
 }
 
-// What the two arms of a rollout said to the same requests.
+// The verdicts of the two arms of a rollout on the same requests.
 type Comparison struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The group; empty for whole requests. A group has no errors and no p99.
@@ -507,7 +507,7 @@ type MoveRolloutRequest struct {
 	Move RolloutMove `protobuf:"varint,2,opt,name=move,proto3,enum=weir.v1.RolloutMove" json:"move,omitempty"`
 	// Author of the request, for the history.
 	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Why, for the history.
+	// The reason, for the history.
 	ChangeReason  string `protobuf:"bytes,4,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
