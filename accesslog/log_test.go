@@ -200,7 +200,7 @@ func TestGeneratorIsDeterministic(t *testing.T) {
 	}
 }
 
-// The busiest of a Zipf-like crowd stands far above the average, and the tail is long.
+// The busiest client of a Zipf-like distribution is far above the average, and the tail is long.
 func TestGeneratorIsSkewed(t *testing.T) {
 	const n = 20_000
 	recs, err := All(NewGenerator(n, 7))

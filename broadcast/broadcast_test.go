@@ -35,11 +35,11 @@ func TestNothingIsMissed(t *testing.T) {
 
 func TestNewsAreOfOneKind(t *testing.T) {
 	var b broadcast.Broadcast
-	b.Send() // nobody waits
+	b.Send() // no goroutine waits
 	first, second := b.Next(), b.Next()
 	select {
 	case <-first:
-		t.Error("old news wake who comes later")
+		t.Error("an earlier Send woke a later waiter")
 	default:
 	}
 	b.Send()
@@ -47,7 +47,7 @@ func TestNewsAreOfOneKind(t *testing.T) {
 	<-second
 	select {
 	case <-b.Next():
-		t.Error("the next news are there already")
+		t.Error("the next channel is closed before the next Send")
 	default:
 	}
 }

@@ -47,7 +47,7 @@ type pair struct {
 
 func newPair(l bucket.Limit) *pair { return &pair{store: newStore(), model: model{limit: l}} }
 
-// step asks both for n hits at now and holds every word of the one against the other.
+// step asks both for n hits at now and compares their answers field by field.
 func (p *pair) step(t fataler, now, n int64) bucket.Status {
 	t.Helper()
 	want := p.model.fits(now, n)
@@ -77,7 +77,7 @@ type fataler interface {
 	Fatalf(format string, args ...any)
 }
 
-// check holds what a bucket says of the future against the model.
+// check compares a bucket's predictions with the model.
 func (p *pair) check(t fataler, now, n int64, said bucket.Status) {
 	t.Helper()
 	m := &p.model
@@ -165,7 +165,7 @@ func FuzzAlgorithms(f *testing.F) {
 	})
 }
 
-// At the ends of int64 nothing overflows: what is said stays within what there is.
+// At the ends of int64 nothing overflows: every status stays within its limit.
 func TestEndsOfTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := limits().Draw(t, "limit")

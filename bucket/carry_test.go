@@ -29,7 +29,7 @@ func TestCarry(t *testing.T) {
 			changed.Carry = tt.how
 			want := tt.want
 			if a == bucket.Concurrency {
-				want = max(tt.most-60, 0) // permits are held by somebody
+				want = max(tt.most-60, 0) // clients still hold the permits
 			}
 			for range 2 { // once converted it stays
 				if got := take(s, now, key(1), changed, 0).Remaining; got != want {
@@ -40,7 +40,7 @@ func TestCarry(t *testing.T) {
 	}
 }
 
-// Another algorithm takes the fraction over, and as it is what is left.
+// A new algorithm takes over the used fraction, or with as_is the hits that are left.
 func TestCarryOfAnotherAlgorithm(t *testing.T) {
 	for how, want := range map[bucket.Carry]int64{bucket.Additive: 80, bucket.Proportional: 80, bucket.AsIs: 40, bucket.Afresh: 200} {
 		s := newStore()
@@ -53,7 +53,7 @@ func TestCarryOfAnotherAlgorithm(t *testing.T) {
 	}
 }
 
-// A bucket that slept over several changes is converted once, by the newest. If one of them
+// A bucket that was idle during several changes is converted once, by the newest. If one of them
 // let keys begin afresh, this one does too.
 func TestCarryOverSeveralChanges(t *testing.T) {
 	for _, tt := range []struct{ charged, afresh bucket.PolicyVersion }{{1, 0}, {1, 3}, {3, 3}, {4, 3}} {

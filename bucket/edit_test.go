@@ -18,7 +18,7 @@ func hundred(a bucket.Algorithm) bucket.Limit {
 	return bucket.Limit{Algorithm: a, Count: 100, Period: time.Hour}
 }
 
-// sized returns a limit with another most.
+// sized returns a limit with another maximum.
 func sized(l bucket.Limit, n int64) bucket.Limit {
 	if l.Burst > 0 {
 		l.Burst = n
@@ -32,7 +32,7 @@ var everyAlgorithm = []bucket.Algorithm{
 	bucket.TokenBucket, bucket.LeakyBucket, bucket.FixedWindow, bucket.SlidingWindow, bucket.SlidingLog, bucket.Concurrency,
 }
 
-// Used stays used, whatever is edited; another algorithm takes over the fraction.
+// Used hits stay used, whatever is edited; another algorithm takes over the fraction.
 func TestEditKeepsConsumption(t *testing.T) {
 	paced := func(l bucket.Limit, count int64, period time.Duration) bucket.Limit {
 		if l.Algorithm == bucket.Concurrency {
@@ -120,7 +120,7 @@ func TestLongerLogCountsNothingTwice(t *testing.T) {
 	}
 }
 
-// The newer version's numbers decide, whoever asks, and equal numbers convert nothing.
+// The newer version's numbers decide, whichever version a charge has, and equal numbers convert nothing.
 func TestNewerVersionDecides(t *testing.T) {
 	s := newStore()
 	old, newer := rule(1, tenAnHour, 1, bucket.FailLocal), rule(1, sized(tenAnHour, 3), 2, bucket.FailLocal)

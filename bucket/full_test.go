@@ -121,7 +121,7 @@ func TestReserveGetsBackWhatItGave(t *testing.T) {
 	}
 }
 
-// Of several charges none is taken, where one finds no room.
+// If one of several charges finds no room, none is taken.
 func TestFullStoreTakesAllOrNothing(t *testing.T) {
 	s := bucket.NewStore(bucket.Config{Memory: 1 << 20})
 	known := rule(2, tenAnHour, 1, bucket.FailOpen)

@@ -129,7 +129,7 @@ func (m *model) drained(now int64) *big.Rat {
 	return v
 }
 
-// late reports whether the queue is longer than anyone would wait.
+// late reports whether the queue is longer than the longest wait allowed.
 func (m *model) late(now int64) bool {
 	l := &m.limit
 	return l.Algorithm == bucket.LeakyBucket && l.MaxWait >= 0 && m.drained(now).Cmp(new(big.Rat).SetInt64(int64(l.MaxWait))) > 0

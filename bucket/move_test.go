@@ -92,7 +92,7 @@ func TestMovesLoseNothing(t *testing.T) {
 	})
 }
 
-// Every kind of state survives the way, with the largest numbers too.
+// Every kind of state survives a copy, with the largest numbers too.
 func TestEveryStateTravels(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := limits().Draw(t, "limit")
@@ -123,7 +123,7 @@ func TestEveryStateTravels(t *testing.T) {
 	})
 }
 
-// copyRow copies a partition that nobody charges.
+// copyRow copies a partition that is not being charged.
 func copyRow(t fataler, from, to *bucket.Store, now int64, row int) {
 	t.Helper()
 	to.SetState(row, bucket.Shadow)
@@ -182,7 +182,7 @@ func TestStoppedPartitions(t *testing.T) {
 	}
 }
 
-// Only a shadow may be written from outside, and what no store wrote changes nothing.
+// Only a shadow may be written from outside, and malformed bytes change nothing.
 func TestImportRefuses(t *testing.T) {
 	from, r := newStore(), rule(1, tenAnHour, 1, bucket.FailLocal)
 	row := key(1).Partition()

@@ -92,7 +92,7 @@ func TestSlotsAgainstMap(t *testing.T) {
 	})
 }
 
-// The hand frees what is neutral and nothing else.
+// The sweep frees neutral buckets and no others.
 func TestSweepFreesNeutralOnly(t *testing.T) {
 	for _, l := range []Limit{
 		{Algorithm: TokenBucket, Count: 10, Period: time.Second, Burst: 10},

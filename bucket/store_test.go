@@ -154,7 +154,7 @@ func TestNeutralBucketsAreForgotten(t *testing.T) {
 	for i := range uint64(200_000) {
 		take(s, at+int64(i)*int64(100*time.Microsecond), key(i), r, 1)
 	}
-	// 10,000 keys a second live a second each; the hand keeps the rest from piling up.
+	// 10,000 keys a second live a second each; the sweep keeps the rest from piling up.
 	if u := s.Usage(); u.Buckets > 40_000 || u.Rules != 1 {
 		t.Errorf("%d buckets and %d rules after 200,000 keys of which 10,000 count", u.Buckets, u.Rules)
 	}
@@ -192,8 +192,8 @@ func TestWarmTakeAllocatesNothing(t *testing.T) {
 	}
 }
 
-// Time that goes back gives nothing again: neither what a bucket remembers nor what the
-// hand forgot meanwhile because it was over.
+// A clock that goes back frees no hits: neither in a bucket that still exists nor in one that had expired and
+// was freed.
 func TestTimeGoingBackGivesNothing(t *testing.T) {
 	for _, a := range everyAlgorithm {
 		s, r := newStore(), rule(1, sized(hundred(a), 10), 1, bucket.FailLocal)
@@ -216,7 +216,7 @@ func TestTimeGoingBackGivesNothing(t *testing.T) {
 	}
 }
 
-// A shadow never stands in an enforcing charge's way, wherever it comes.
+// A shadow charge never blocks an enforcing one, in any order of the charges.
 func TestShadowsComeLast(t *testing.T) {
 	s, r := newStore(), rule(1, tenAnHour, 1, bucket.FailLocal)
 	charges := []bucket.Charge{{Hash: key(1), Rule: r, Hits: 6, Shadow: true}, {Hash: key(1), Rule: r, Hits: 6}}
@@ -247,8 +247,8 @@ func TestTwoChargesOfOneBucketWaitTogether(t *testing.T) {
 	}
 }
 
-// Everything at once from many goroutines: what it comes to is judged by the race
-// detector, by what stays admitted and by what is left when all is cleared.
+// Many goroutines run all operations at once. The race detector, the admitted hits and the state after
+// clearing show errors.
 func TestEverythingInParallel(t *testing.T) {
 	s := bucket.NewStore(bucket.Config{Memory: 1 << 20, Seed: 3})
 	guarded := rule(99, tenAnHour, 1, bucket.FailClosed)

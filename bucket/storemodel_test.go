@@ -134,7 +134,7 @@ func (w *world) take(t *rapid.T) {
 	}
 }
 
-// refund gives a recent take back, or one of before a reset, which must be in vain.
+// refund gives a recent take back, or one of before a reset, which must have no effect.
 func (w *world) refund(t *rapid.T) {
 	if len(w.taken) == 0 {
 		t.Skip("nothing taken")

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Callers choose paths and addresses: what is kept of them is bounded, and what finds no room
-// passes and is told.
+// Callers choose paths and addresses: the memory for them is bounded, and a request that finds no room passes
+// and is reported.
 func TestAsyncIsBounded(t *testing.T) {
-	c, err := Dial("127.0.0.1:1") // nobody listens
+	c, err := Dial("127.0.0.1:1") // nothing listens
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestAsyncIsBounded(t *testing.T) {
 		told = told || strings.Contains(err.Error(), "were not counted")
 	}
 	if !told {
-		t.Error("nobody was told that requests were not counted")
+		t.Error("uncounted requests were not reported")
 	}
 }
 

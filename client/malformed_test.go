@@ -14,8 +14,8 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// malformed are requests that cannot be sent at all, or not beside others: what they say
-// is the caller's caller's, who must not get around a limit by it.
+// malformed are requests that cannot be sent at all, or not beside others. Their content comes from end users,
+// who must not get around a limit with it.
 var malformed = map[string]struct {
 	request client.Request
 	field   string

@@ -157,12 +157,12 @@ func TestMiddlewareWithoutAnswer(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, served := get(ctx, &double{err: ctx.Err()}, client.MiddlewareOptions{}, nil); served {
-			t.Error("the handler ran for nobody")
+			t.Error("the handler ran although the client had gone")
 		}
 	})
 }
 
-// Nothing was exceeded where nobody may decide.
+// No quota was exceeded if no node may decide.
 func TestMiddlewareUnavailable(t *testing.T) {
 	d := &double{verdict: client.Verdict{Reason: client.Unavailable, LimitStatus: client.LimitStatus{Degraded: true}}}
 	resp, served := get(t.Context(), d, client.MiddlewareOptions{}, nil)

@@ -147,7 +147,7 @@ func deadAddr(t testing.TB) string {
 	return freeaddr.Free(t)
 }
 
-// silentAddr returns an address that takes connections and never says a word, as one
+// silentAddr returns an address that takes connections and never sends a byte, as one
 // behind a firewall that drops packets.
 func silentAddr(t testing.TB) string {
 	t.Helper()

@@ -18,7 +18,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Checks of many callers share frames, and everybody gets the answer to their own.
+// Checks of many callers share frames, and each caller gets the answer to its own check.
 func TestCallersShareFrames(t *testing.T) {
 	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		return &weirv1.CheckResponse{Allowed: true, Remaining: uint64(r.GetHits())}, nil
@@ -154,7 +154,7 @@ func TestNameWithSeveralAddresses(t *testing.T) {
 		case host != "weir.internal":
 			return nil, fmt.Errorf("no such host %s", host)
 		case asked.Add(1) == 1:
-			return []string{"127.0.0.3", "127.0.0.2"}, nil // nobody listens there
+			return []string{"127.0.0.3", "127.0.0.2"}, nil // nothing listens there
 		}
 		return []string{"127.0.0.3", "127.0.0.1"}, nil
 	}

@@ -153,7 +153,7 @@ func TestShadowAcrossOwners(t *testing.T) {
 			t.Errorf("%s: allowed %t, the shadow %t; want true and false", name, b.Items[0].Allowed, b.Statuses[last].Allowed)
 		}
 	}
-	// Shadows alone are taken, each where it lies.
+	// Shadow charges without enforcing ones are taken, each at its owner.
 	alone := []bucket.Charge{hit(keyAt(0, 9), shadow), hit(keyAt(1, 9), shadow)}
 	alone[0].Shadow, alone[1].Shadow = true, true
 	for round := range 2 {
@@ -184,7 +184,7 @@ func TestRedirect(t *testing.T) {
 	wantDecided(t, b)
 }
 
-// An item whose charges were one node's parts when their rows went to two.
+// An item is split if the rows of its charges have moved from one node to two.
 func TestRedirectOfScatteredCharges(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))

@@ -23,7 +23,7 @@ func processorTime(t *testing.T) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// A batch as large as batches get costs what its items cost, also where its items meet
+// A batch as large as batches get costs what its items cost, even if its items meet
 // several owners, shadows wait for verdicts and this node refuses some.
 func TestLargeBatchesCostWhatTheirItemsCost(t *testing.T) {
 	members := startMembers(t, 2)

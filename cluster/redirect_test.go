@@ -15,7 +15,7 @@ import (
 func TestLateTableIsWaitedForOnce(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
-	newer := tableOf(2, members, func(p int) int { return 2 * (p % 2) }) // even rows go to n1, who asks
+	newer := tableOf(2, members, func(p int) int { return 2 * (p % 2) }) // even rows go to n1, which asks
 	members[1].TableApplied(newer)
 	members[2].TableApplied(newer)
 	rule := window(9, 1, bucket.FailLocal)

@@ -26,8 +26,7 @@ func TestShadowThatFailsDeniesNothing(t *testing.T) {
 	}
 }
 
-// A member that has a right for what enforces decides, also where it has none for the
-// shadow beside it.
+// A member that has a right for the enforcing charge decides, even if it has none for the shadow charge.
 func TestShadowWithoutRightDeniesNothing(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))

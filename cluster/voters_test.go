@@ -41,7 +41,7 @@ func TestVoters(t *testing.T) {
 			[]string{"non-voter B, non-voter C, voter B, voter C, non-voter d", "", ""}},
 		{"two replaced", 3, true, "B C D E", []event{kill("B C")},
 			[]string{"non-voter B, non-voter C, voter B, voter C, non-voter D, non-voter E", "voter D, remove B, voter E, remove C"}},
-		{"a successor where five were wanted", 5, true, "B C D", []event{kill("C")},
+		{"a successor if five were wanted", 5, true, "B C D", []event{kill("C")},
 			[]string{"non-voter B, non-voter C, voter B, voter C, non-voter D", "voter D, remove C"}},
 		{"a non-voter is forgotten, and comes back", 1, true, "B C", []event{kill("B"), revive("B")},
 			[]string{"non-voter B, non-voter C", "remove B", "non-voter B"}},

@@ -49,7 +49,7 @@ func TestRepeatsBecomeFewLines(t *testing.T) {
 }
 
 // Records of different levels, messages or peers are told apart, and one that has stopped for a
-// minute is news again.
+// minute is logged again.
 func TestKindsAreToldApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

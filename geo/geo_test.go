@@ -96,7 +96,7 @@ func TestDatabase(t *testing.T) {
 	}
 }
 
-// Policies name where a client is, which no client can say of itself.
+// Policies can match a client's location, and a client cannot set that attribute itself.
 func TestPolicies(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "country.mmdb")
 	write(t, path, map[string]mmdbtype.Map{"192.0.2.0/24": country("DE", "EU")})

@@ -49,7 +49,7 @@ func TestFields(t *testing.T) {
 			"RateLimit-Policy: \"none\";q=0\nRateLimit: \"none\";r=0\n"},
 		{"in a moment", httpverdict.Verdict{Limits: []httpverdict.Limit{{Policy: "p", Name: "1", Algorithm: "sliding_log", Most: 1, RetryAfter: 0}}},
 			"RateLimit-Policy: \"p\";q=1\nRateLimit: \"p\";r=0;t=1\nRetry-After: 1\n"},
-		{"nobody may decide", httpverdict.Verdict{Unavailable: true, Limits: []httpverdict.Limit{day}}, "Retry-After: 1\n"},
+		{"no node may decide", httpverdict.Verdict{Unavailable: true, Limits: []httpverdict.Limit{day}}, "Retry-After: 1\n"},
 	} {
 		if got := shown(c.v, httpverdict.Options{}); got != c.want {
 			t.Errorf("%s: got\n%swant\n%s", c.name, got, c.want)

@@ -23,7 +23,7 @@ policies:
 // batches is how many checks share one reading of the clock.
 const perBatch = 64
 
-// warmKeys is how many keys there are where each core keeps to one.
+// warmKeys is how many keys there are if each core keeps to one.
 const warmKeys = 64
 
 // user writes the name of a user into text. A name is a view of the buffer it came in, as

@@ -274,7 +274,7 @@ func TestDeadline(t *testing.T) {
 	leave()
 	check(gone, func(ctx context.Context) {
 		if err := ctx.Err(); err != context.Canceled {
-			t.Errorf("Err = %v where the caller is gone", err)
+			t.Errorf("Err = %v after the caller has gone", err)
 		}
 	})
 }

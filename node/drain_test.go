@@ -61,7 +61,7 @@ func TestDrainAndRemove(t *testing.T) {
 	c.Apply(c.Nodes[0], tenADay)
 	keys := &counted{t: t, clients: 10, admitted: map[string]int{}}
 	keys.ask(c.Running(), 2)
-	refuses(t, "drain a stranger", drain(t, c.Nodes[0], "n9", false), codes.NotFound, "weir cluster members")
+	refuses(t, "drain an unknown node", drain(t, c.Nodes[0], "n9", false), codes.NotFound, "weir cluster members")
 	refuses(t, "end a drain that is none", drain(t, c.Nodes[0], "n2", true), codes.FailedPrecondition, "not being drained")
 	refuses(t, "remove a node that answers", remove(t, c.Nodes[0], "n2"), codes.FailedPrecondition, "drain it")
 	for i, n := range c.Nodes[:3] {

@@ -154,7 +154,7 @@ func TestOwnerKilled(t *testing.T) {
 	}
 }
 
-// The last node that is up has nobody to leave to: it stops at once, and finds its rows
+// The last node that is up has no peer to hand its rows to: it stops at once, and finds its rows
 // again when it comes back.
 func TestTheLastOneLeaves(t *testing.T) {
 	c := nodetest.Start(t, 1)
@@ -178,7 +178,7 @@ func TestTheLastOneLeaves(t *testing.T) {
 }
 
 // A whole cluster that is stopped at once stops soon: the last ones have no quorum to
-// leave the table by, and nobody to leave to.
+// leave the table by, and no peer to hand their rows to.
 func TestAllLeaveAtOnce(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	began := time.Now()
@@ -190,7 +190,7 @@ func TestAllLeaveAtOnce(t *testing.T) {
 	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	// And all together come back.
+	// All nodes restart together.
 	for _, n := range c.Nodes[:3] {
 		c.StartAgain(n)
 	}

@@ -88,7 +88,7 @@ var allMistakes = []mistake{
 	}, true, true, "restored from a backup"},
 }
 
-// Two clusters whose nodes have the same ids live on one network, and somebody starts nodes with
+// Two clusters whose nodes have the same ids live on one network, and an operator starts nodes with
 // the wrong directory, id, seed or address. No policy, row or vote crosses, and each mistake that
 // is one is told in one line. `make mistakes` makes 20.
 func TestMistakes(t *testing.T) {

@@ -322,7 +322,7 @@ func TestReadyWithPoliciesOnly(t *testing.T) {
 }
 
 // A node that is ready decides by its policies: before that, a check would find none and be
-// allowed. And a node that is alone waits for nobody: it starts and restarts in less time
+// allowed. A single node waits for no peer: it starts and restarts in less time
 // than an election takes at least.
 func TestReadyMeansInForce(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")

@@ -36,7 +36,7 @@ func (c composed) compose() string {
 	return string(k.compose(k.head, &choiceScratch{values: values}))
 }
 
-// split reads back what compose wrote: where that works, no two keys compose alike.
+// split reads back what compose wrote: if that works, no two keys compose alike.
 func split(b string) (c composed, ok bool) {
 	text := func() string {
 		n, used := binary.Uvarint([]byte(b))

@@ -218,7 +218,7 @@ func withoutTies(t *rapid.T, domain string, policies []string) *document.Documen
 }
 
 // TestChooseAgainstReference compares the index with the reference, and the search for
-// ties with what requests show: where Compile finds none, the reference never has two
+// ties with what requests show: if Compile finds none, the reference never has two
 // winners in a group.
 func TestChooseAgainstReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -10,7 +10,7 @@ import (
 
 var secret = policy.Secret{1, 2, 3, 4, 5, 6, 7, 8}
 
-// doc writes a document of policies in flow style, one a line; each gets a limit where it
+// doc writes a document of policies in flow style, one a line; each gets a limit if it
 // has none.
 func doc(domain string, policies ...string) string {
 	var b strings.Builder
@@ -164,7 +164,7 @@ func TestRules(t *testing.T) {
 		{"no limit: an empty document makes a domain known", []string{doc("shop")}, []ask{
 			{"shop", "", ""}, {"other", "", "unknown"},
 		}},
-		{"shadow: wins ties, and stands in nobody's way", []string{doc("shop", `name: now, group: g`, `name: next, group: g, mode: shadow`)}, []ask{
+		{"shadow: wins ties, and displaces no other policy", []string{doc("shop", `name: now, group: g`, `name: next, group: g, mode: shadow`)}, []ask{
 			{"shop", "", "now next:shadow"},
 		}},
 		{"shadow: loses to a more specific one that enforces", []string{doc("shop", `name: now, group: g, match: {a: b}`, `name: next, group: g, mode: shadow`)}, []ask{

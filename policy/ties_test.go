@@ -9,7 +9,7 @@ import (
 	"github.com/weir-io/weir/policy"
 )
 
-// Many policies are parted before they are compared, few are compared in pairs: both ways
+// Many policies are divided into sets before they are compared, few are compared in pairs: both ways
 // must find a tie or none.
 func TestTiesOfManyAreThoseOfPairs(t *testing.T) {
 	texts := rapid.SampledFrom([]string{

@@ -128,7 +128,7 @@ func TestRestartKeepsAll(t *testing.T) {
 	for _, n := range nodes {
 		n.stop()
 	}
-	// One alone has no quorum and serves what was in force last.
+	// A single node has no quorum and serves the policies that were last in force.
 	lone := c.start(nodes[0].id, nodes[0].path)
 	if lone.Fresh() || lone.dir.Boot() <= boot || lone.dir.ClusterID() != id {
 		t.Errorf("fresh %t, boot %d, cluster %q of %q", lone.Fresh(), lone.dir.Boot(), lone.dir.ClusterID(), id)

@@ -115,7 +115,7 @@ func TestLaggingNodeGetsASnapshot(t *testing.T) {
 	if delivered != 1 {
 		t.Errorf("%d tables delivered, want the snapshot's alone: it followed the log instead", delivered)
 	}
-	// And a restart begins with that snapshot.
+	// A restart begins with that snapshot.
 	late.stop()
 	n.mustApply(change(documentOf("shop", "b")))
 	late = c.start("n2", late.path)
@@ -151,7 +151,7 @@ func TestQuarantineIsByDomain(t *testing.T) {
 	}
 	n := c.lone(t.TempDir())
 	n.mustApply(change(documentOf("shop", "a"), documentOf("poison", "a")))
-	// As a leader of another version would have taken them: past the dry run.
+	// The documents skip the dry run, as if a leader of another version had accepted them.
 	past := func(docs ...Document) {
 		t.Helper()
 		if res, err := n.commit(within(t, long), entryOf(t, change(docs...))); err != nil || res.Err() != nil {
@@ -397,7 +397,7 @@ func TestLostAnswerIsNoRefusal(t *testing.T) {
 			t.Errorf("version %d, want %d", got, want)
 		}
 	}
-	// A refusal in earnest stays one, however often it was asked.
+	// A change that is really refused stays refused, however often it is retried.
 	at := nodes[1]
 	agree(t, nodes...)
 	at.cfg.Forward = lossy(c)

@@ -90,7 +90,7 @@ func TestFewRowsMove(t *testing.T) {
 		}
 	}
 	if ideal := ring.Partitions / 5; moved > ideal*13/10 || between > ring.Partitions/100 {
-		t.Errorf("%d rows moved where %d would do, %d of them between old members", moved, ideal, between)
+		t.Errorf("%d rows moved although %d would do, %d of them between old members", moved, ideal, between)
 	}
 	load := map[string]int{}
 	for _, id := range owners(five) {
@@ -125,7 +125,7 @@ func TestJoinAndLeaveMoveLittle(t *testing.T) {
 		}
 		// ids[n] joins, or read backwards, leaves: what it owns moves, hardly more.
 		if share := ring.Partitions / (n + 1); moved > share*3/2 || between > ring.Partitions/20 {
-			t.Fatalf("%d rows moved where %d would do, %d of them between others", moved, share, between)
+			t.Fatalf("%d rows moved although %d would do, %d of them between others", moved, share, between)
 		}
 		for id, rows := range load {
 			if most := ring.Partitions/(n+1)*5/4 + 1; rows > most {

@@ -107,8 +107,8 @@ func TestFullMemory(t *testing.T) {
 	}
 }
 
-// A limit that lives within a second is judged twice where the second is all that the log
-// tells: with its requests spread, and as if they had come at once.
+// A limit with a period within a second is judged twice if the log has only whole seconds: with its requests
+// spread, and as if they had come at once.
 func TestWholeSeconds(t *testing.T) {
 	policies := `
   - {name: pace, key: [client], limits: [{algorithm: token_bucket, rate: 4/s, burst: 2}]}

@@ -204,7 +204,7 @@ func TestTimePassesWhileOff(t *testing.T) {
 	}
 }
 
-// A copy that is not to be believed is refused as a whole, by why, and the partition stays
+// A copy that cannot be trusted is refused as a whole, with a reason, and the partition stays
 // as a loss leaves it: unknown keys count as half used.
 func TestRefusedCopies(t *testing.T) {
 	r, row := twenty(bucket.SlidingLog), key(1).Partition()

@@ -8,5 +8,5 @@ func (c *Copier) Round(ctx context.Context) error {
 	return err
 }
 
-// Pause is pause.
+// Pause exports pause for tests.
 var Pause = pause

@@ -61,7 +61,7 @@ func TestAdmin(t *testing.T) {
 	}
 }
 
-// A planned is policies whose plan is what a test says.
+// A planned is a fake of the policies that returns the plan that a test has set.
 type planned struct {
 	*apitest.Log
 	plan []document.PlanEntry

@@ -38,7 +38,7 @@ func TestExplain(t *testing.T) {
 			}
 		}
 		if strings.Contains(got.Text, `"verdict"`) != (tt.name == "now") {
-			t.Errorf("%s: a verdict where none belongs, or none: %s", tt.name, got.Text)
+			t.Errorf("%s: the verdict is unexpected or missing: %s", tt.name, got.Text)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func FuzzCheckRequest(f *testing.F) {
 			requests = []*weirv1.CheckRequest{&m}
 		}
 		if ours.Err != nil {
-			// The generated code may take what is in no order or of another type.
+			// The generated code may accept fields that are out of order or of another type.
 			return
 		}
 		if err != nil {

@@ -237,7 +237,7 @@ func TestHeadersAndReset(t *testing.T) {
 		t.Errorf("refused: got\n%s\nwant Retry-After: 40", got)
 	}
 	if got := headers(ask(1, "elsewhere", of("generic_key", "minute"))); got != "" {
-		t.Errorf("a domain that nobody knows: got\n%s", got)
+		t.Errorf("an unknown domain: got\n%s", got)
 	}
 }
 

@@ -35,7 +35,7 @@ policies:
 // benchKeys is how many keys the checks are of.
 const benchKeys = 10_000
 
-// messages returns encoded requests of n checks each; a CheckRequest where n is 0.
+// messages returns encoded requests of n checks each; a CheckRequest if n is 0.
 func messages(b *testing.B, n int) [][]byte {
 	b.Helper()
 	all := make([][]byte, 512)

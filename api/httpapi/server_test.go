@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Every byte of a check over HTTP: these are the words that clients read.
+// The answer to a check over HTTP is compared byte for byte, since clients depend on it.
 func TestCheck(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for i, s := range []struct{ body, want string }{

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// zones have what calendars are got wrong by: clocks that jump at midnight, over it or
+// zones have the hard cases of calendars: clocks that jump at midnight, over it or
 // back over it, by half an hour, or over a whole day.
 var zones = []string{
 	"UTC", "Europe/Berlin", "America/New_York", "America/Sao_Paulo", "America/Havana", "Asia/Beirut", "Africa/Cairo", "Asia/Tehran",

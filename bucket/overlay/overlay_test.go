@@ -233,7 +233,7 @@ func TestFullOverlayDecidesByFailMode(t *testing.T) {
 	}
 }
 
-// What tells a counted chunk moves with the partition.
+// The record of counted chunks moves with the partition.
 func TestChunkCountsOnceAtTheNextOwner(t *testing.T) {
 	each(t, func(t *testing.T, r *bucket.Rule, owner *bucket.Store, o *overlay.Overlay) {
 		onRight(o, noon, hits(r, 10), 20)

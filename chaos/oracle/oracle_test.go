@@ -193,7 +193,7 @@ func TestPermits(t *testing.T) {
 		exact   bool
 	}{
 		{30, false, true}, {30, true, false}, // held
-		{55, false, true}, {55, true, true}, // who knows
+		{55, false, true}, {55, true, true}, // either answer may be right
 		{70, false, false}, {70, true, true}, // free
 	} {
 		r := judge(t, l, []Event{held, {ID: 2, Limit: "l", Key: "k", N: 1, Send: ms(tt.at), Recv: ms(tt.at + 1), Allowed: tt.allowed}})

@@ -134,7 +134,7 @@ var mutants = map[string]func(l Limit, r *rand.Rand) limiter{
 	"reset on eviction": func(l Limit, r *rand.Rand) limiter { return &evicting{newModel(l), r} },
 }
 
-// lostUpdate forgets every fifth admission, as where two writers read the same state.
+// lostUpdate forgets every fifth admission, as if two writers had read the same state.
 type lostUpdate struct {
 	*model
 	n int
@@ -150,7 +150,7 @@ func (m *lostUpdate) take(now int64, key string, n int64, id uint64) bool {
 	return ok
 }
 
-// twoOwners believe both to own every key.
+// twoOwners are two nodes that both act as the owner of every key.
 type twoOwners struct {
 	a, b *model
 	rng  *rand.Rand
@@ -168,7 +168,7 @@ func (m *twoOwners) release(now int64, key string, id uint64) {
 	m.b.release(now, key, id)
 }
 
-// minMerge are two owners who take over each other's state where it counts less.
+// minMerge are two owners that take over each other's state if it counts less.
 type minMerge struct {
 	twoOwners
 	n int

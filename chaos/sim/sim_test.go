@@ -133,7 +133,7 @@ func summary(all []Verdict) string {
 // enough is how many seeds of each kind come to every point.
 const enough = 20
 
-// Runs come to everything that is rare. The test comes behind those whose runs it judges.
+// The runs reach every rare code path. This test must follow the tests whose runs it judges.
 func TestRunsComeToEveryPoint(t *testing.T) {
 	if *seeds < enough || *oneSeed != 0 {
 		t.Skipf("%d seeds of each kind: -seeds %d or more come to every point", *seeds, enough)

@@ -8,7 +8,7 @@ import (
 func TestBreaker(t *testing.T) {
 	type step struct {
 		after            time.Duration // the step before
-		answered, missed int           // noted, where one is not 0
+		answered, missed int           // recorded if either is not 0
 		pass             bool          // asked after it
 	}
 	tests := []struct {

@@ -198,9 +198,9 @@ func TestWhatANodeWaitsFor(t *testing.T) {
 		{"alone", nil, nil, "no address of --join answers: 1 of 3 expected nodes seen"},
 		{"alone, joins", func(cfg *Config, _ *nodeinfo.Info, _ *node) { cfg.Expect = 0 }, nil, "no address of --join answers: give the gossip address of a member"},
 		{"two", nil, new(seen(func(*nodeinfo.Info) {})), "2 of 3 expected nodes seen"},
-		{"nobody founds", func(cfg *Config, _ *nodeinfo.Info, _ *node) { cfg.Expect = 0 }, new(seen(func(*nodeinfo.Info) {})), "no node that answers has a cluster: give --bootstrap-expect to found one"},
+		{"no node founds", func(cfg *Config, _ *nodeinfo.Info, _ *node) { cfg.Expect = 0 }, new(seen(func(*nodeinfo.Info) {})), "no node that answers has a cluster: give --bootstrap-expect to found one"},
 		{"another number", nil, new(seen(func(n *nodeinfo.Info) { n.Expect = 5 })), "1 of 3 expected nodes seen; b expects 5: give all the same --bootstrap-expect"},
-		{"nobody votes", func(cfg *Config, self *nodeinfo.Info, _ *node) { cfg.Expect, self.Durable = 2, false }, new(seen(func(n *nodeinfo.Info) { n.Expect, n.Durable = 2, false })), "none of the 2 expected nodes can vote: give --data-dir"},
+		{"no node votes", func(cfg *Config, self *nodeinfo.Info, _ *node) { cfg.Expect, self.Durable = 2, false }, new(seen(func(n *nodeinfo.Info) { n.Expect, n.Durable = 2, false })), "none of the 2 expected nodes can vote: give --data-dir"},
 		{"agreement", func(cfg *Config, _ *nodeinfo.Info, _ *node) { cfg.Expect = 2 }, new(seen(func(n *nodeinfo.Info) { n.Expect = 2 })), "all 2 expected nodes seen, agreement awaited from b"},
 		{"not its turn", func(cfg *Config, _ *nodeinfo.Info, _ *node) { cfg.Expect = 1 }, new(seen(func(n *nodeinfo.Info) { n.ID, n.Expect = "0", 1 })), "it looks for a cluster before it founds one"},
 		{"refused", func(_ *Config, _ *nodeinfo.Info, n *node) { n.refused = errors.New("no") }, new(seen(func(n *nodeinfo.Info) { n.ClusterID = "x" })), "asked b to join: no"},
@@ -311,7 +311,7 @@ func TestPromiseIsKept(t *testing.T) {
 // joins another. Once all nodes see each other, all are in that cluster.
 func TestNeverTwoClusters(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		// Drawn evenly: what goes wrong takes many steps, and rapid prefers few.
+		// Steps are drawn evenly: failures take many steps, and rapid prefers few.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		w := newNetwork(t)
 		expect := 3 + r.IntN(4)/3
@@ -324,7 +324,7 @@ func TestNeverTwoClusters(t *testing.T) {
 			w.add("x", func(_ *Config, _ *nodeinfo.Info, n *node) { n.fresh, n.cluster = false, "old" })
 		}
 		all := slices.Sorted(maps.Keys(w.nodes))
-		deaf := map[string]int{} // who does not hear of whom for a while: 1 keeps what it saw, 2 calls it dead
+		deaf := map[string]int{} // pairs in which one node does not hear of the other for a while: 1 keeps what it saw, 2 calls it dead
 		for range r.IntN(300) {
 			n := w.nodes[ids[r.IntN(len(ids))]]
 			if r.IntN(12) == 0 {

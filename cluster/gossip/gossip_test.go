@@ -150,7 +150,7 @@ func TestSeedThatComesLater(t *testing.T) {
 func TestLastKnownIsFoundAgain(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	first := gossipOf(t, "b", 1, a.Addr())
-	first.Bind = freeaddr.Free(t) // a port that the system gives to nobody while b is away
+	first.Bind = freeaddr.Free(t) // a port that the system does not reuse while b is away
 	b := startGossip(t, first)
 	a.sees(t, "a#1 b#1")
 	b.Close()

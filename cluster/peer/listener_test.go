@@ -223,7 +223,7 @@ func TestMembersComeBeforeUnknownHosts(t *testing.T) {
 	}
 }
 
-// Nodes that do not belong together part before anything else is said, and say why.
+// Nodes that do not belong together disconnect after the greeting, and report why.
 func TestGreeting(t *testing.T) {
 	tr := listen(t) // n1 of c1
 	tr.self.Refuse = func(c Caller) error {

@@ -67,7 +67,7 @@ func TestCheckPrintsVerdicts(t *testing.T) {
 	}
 }
 
-// deadAddr returns an address at which nobody listens.
+// deadAddr returns an address at which nothing listens.
 func deadAddr(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -130,7 +130,7 @@ func TestHealthcheck(t *testing.T) {
 	}
 }
 
-// A plan is printed, agreed to and applied only where nothing came between.
+// A plan is printed, agreed to and applied only if no other change came between.
 func TestPolicyApplyAsks(t *testing.T) {
 	doc := file(t, "shop.yaml", "domain: shop\npolicies: []\n")
 	plan := []*weirv1.PlanEntry{
@@ -149,7 +149,7 @@ func TestPolicyApplyAsks(t *testing.T) {
 		{"agreed", plan, nil, "y\n", exitOK, true, []string{"~ shop/pace", "1/s -> 2/s", "keys start fresh: the key changes", "- shop/old", "1 to change, 1 to remove", "Apply?", "policy version 8"}},
 		{"refused", plan, nil, "n\n", exitDenied, false, []string{"nothing applied"}},
 		{"just enter", plan, nil, "\n", exitDenied, false, []string{"nothing applied"}},
-		{"nobody there", plan, nil, "", exitUsage, false, []string{"--yes"}},
+		{"no terminal", plan, nil, "", exitUsage, false, []string{"--yes"}},
 		{"not asked", plan, []string{"--yes"}, "", exitOK, true, []string{"~ shop/pace", "policy version 8"}},
 		{"dry run", plan, []string{"--dry-run"}, "", exitOK, false, []string{"~ shop/pace"}},
 		{"no change", nil, nil, "", exitOK, false, []string{"nothing changes"}},

@@ -33,6 +33,6 @@ func TestCheckSaysWhyNoPolicyApplied(t *testing.T) {
 		t.Errorf("%+v", r.Explain)
 	}
 	if plain := weir(t, "check", "shop-api", "client=a", "-o", "json", "--addr", f.addr); strings.Contains(plain.out, "explain") {
-		t.Errorf("an explanation that nobody asked for: %s", plain.out)
+		t.Errorf("an explanation that was not asked for: %s", plain.out)
 	}
 }

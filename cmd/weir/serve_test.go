@@ -47,7 +47,7 @@ type servedNode struct {
 	code               chan int
 }
 
-// free makes serve listen wherever there is room.
+// free makes serve listen on free ports.
 var free = []string{"--grpc-addr", "127.0.0.1:0", "--peer-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}
 
 // serve runs `weir serve` until the test ends, and waits until it listens.
@@ -186,10 +186,10 @@ func TestPoliciesFromFileToCluster(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, text)
 	}
 	if got := weir(t, "policy", "get", "shop").err; !strings.Contains(got, "shop: version 1, 20") || !strings.Contains(got, "by "+input.Actor()+": two will do") {
-		t.Errorf("who, when and why: %q", got)
+		t.Errorf("author, time and reason: %q", got)
 	}
 	if d := decode[body.Policies](t, weir(t, "policy", "get", "-o", "json").want(t, exitOK)).Documents[0]; d.Actor != input.Actor() || d.ChangeReason != "two will do" || time.Since(d.Time) > time.Minute {
-		t.Errorf("who, when and why: %+v", d)
+		t.Errorf("author, time and reason: %+v", d)
 	}
 	weir(t, "policy", "apply", "--yes", "--if-version", "99", doc).want(t, exitError, "99")
 	weir(t, "check", "shop", "client=a", "--hits", "2").want(t, exitOK)

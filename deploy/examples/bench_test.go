@@ -20,7 +20,7 @@ import (
 	weirproxy "github.com/weir-io/weir/proxy"
 )
 
-// unlimited has a limit that nobody reaches, so that each request is counted and served.
+// unlimited has a limit that is never reached, so that each request is counted and served.
 const unlimited = `domain: site
 policies:
   - name: all

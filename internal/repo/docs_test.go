@@ -201,7 +201,7 @@ func TestCommandLinesParse(t *testing.T) {
 	}
 }
 
-// words parts a command line at its spaces, quoted ones left alone.
+// words splits a command line at its spaces, quoted ones left alone.
 func words(line string) []string {
 	var all []string
 	for _, w := range regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`).FindAllString(line, -1) {
@@ -238,8 +238,7 @@ func TestSettingsTable(t *testing.T) {
 	}
 }
 
-// Every link to a file of this repository leads there, and to a heading of it where it
-// names one.
+// Every link to a file of this repository leads there, and to a heading of it if it names one.
 func TestLinksLead(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	for _, page := range pages(t) {

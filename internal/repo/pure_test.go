@@ -23,7 +23,7 @@ var timeCalls = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc",
 // that its caller seeded. All else draws from the global one.
 var randTypes = []string{"Rand", "Source", "Source64", "PCG", "ChaCha8", "Zipf", "New", "NewSource", "NewPCG", "NewChaCha8", "NewZipf"}
 
-// TestPure holds pure packages to their word where imports cannot: they start no
+// TestPure checks the rules for pure packages that imports do not show: they start no
 // goroutine, read no clock and draw no randomness that they were not handed, and
 // bucket counts in whole numbers.
 func TestPure(t *testing.T) {

@@ -113,7 +113,7 @@ func TestApplyAllocatesNothing(t *testing.T) {
 	}
 }
 
-// FuzzApply compares each step with the standard library's word for it.
+// FuzzApply compares each step with the standard library's equivalent.
 func FuzzApply(f *testing.F) {
 	f.Add(" Ann ", uint8(0))
 	f.Add("ȺÉ\xff e\u0301", uint8(1))

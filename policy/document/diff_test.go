@@ -80,7 +80,7 @@ func TestDiffOfTemplates(t *testing.T) {
 	}
 }
 
-// A plan costs what its documents are long, also where every policy has a new name.
+// The cost of a plan is linear in the length of its documents, even if every policy has a new name.
 func TestDiffOfManyIsLinear(t *testing.T) {
 	named := func(prefix string, n int) *document.Document {
 		var all []string

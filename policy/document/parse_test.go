@@ -236,7 +236,7 @@ func TestProblems(t *testing.T) {
 		{"geography unknown", in("match: {geo.city: Berlin}"), `"geo.city" is not an attribute: there are geo.country, geo.continent and geo.asn`},
 		{"list of nothing", in("match: {client_ip: {}}"), "want a value, a list of values, or {list: NAME}"},
 		{"list by another word", in("match: {client_ip: {lst: offices}}"), `unknown field "lst": did you mean "list"?`},
-		{"cost that nobody sends", limit("algorithm: fixed_window, rate: 3/day, cost: {attribute: client.tier}"), `a request cannot send "client.tier"`},
+		{"cost that no request can send", limit("algorithm: fixed_window, rate: 3/day, cost: {attribute: client.tier}"), `a request cannot send "client.tier"`},
 		{"key missing", "domain: shop\npolicies:\n  - name: a\n    limits: unlimited\n", "x.yaml:3:5: policies[0].key: missing"},
 		{"key no list", "domain: shop\npolicies:\n  - name: a\n    key: client\n    limits: unlimited\n", "write [client]"},
 		{"key repeated", "domain: shop\npolicies:\n  - name: a\n    key: [a, a]\n    limits: unlimited\n", `policies[0].key[1]: repeated: "a"`},

@@ -140,7 +140,7 @@ func TestParseRefuses(t *testing.T) {
 }
 
 // FuzzOn compares schedules with a model that spells the clock of each minute as a text,
-// and never claims of two schedules that they do not meet where both are on.
+// and never claims of two schedules that they do not meet if both are on.
 func FuzzOn(f *testing.F) {
 	f.Add(uint8(0b0111110), 1320, 360, 0, 0, uint8(3), 100, 60, 4, int64(1_774_000_000), uint8(0))
 	f.Add(uint8(0), 150, 240, 357, 3, uint8(65), 0, 1440, 0, int64(1_792_880_000), uint8(1))

@@ -85,7 +85,7 @@ func TestDirRefusals(t *testing.T) {
 		{"identity is a folder", func(t *testing.T, path string) { folder(t, filepath.Join(path, metaFile)) }, []string{metaFile, "--data-dir"}},
 		{"identity is damaged", func(t *testing.T, path string) { folder(t, path); write(t, filepath.Join(path, metaFile), "{") }, []string{metaFile, "damaged", "--data-dir"}},
 		{"raft is a file", func(t *testing.T, path string) { folder(t, path); write(t, filepath.Join(path, raftFolder), "") }, []string{"not a directory", "--data-dir"}},
-		{"a log of nobody", func(t *testing.T, path string) {
+		{"a log without a node id", func(t *testing.T, path string) {
 			folder(t, filepath.Join(path, raftFolder))
 			write(t, filepath.Join(path, raftFolder, logFile), "")
 		}, []string{"its node is not known", "--data-dir"}},

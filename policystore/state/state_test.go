@@ -360,7 +360,7 @@ func TestTableThroughProto(t *testing.T) {
 			}
 		}
 		if owned != ring.Partitions {
-			t.Fatalf("members own and nobody owns %d rows, want %d", owned, ring.Partitions)
+			t.Fatalf("owned and unowned rows add up to %d, want %d", owned, ring.Partitions)
 		}
 	})
 }
