@@ -55,7 +55,7 @@ func TestScenariosAreComplete(t *testing.T) {
 			}
 		}
 		for i, step := range s.Steps {
-			if alone := slices.Contains([]Action{Settle, Mend, Lossy, Write, NoWrite}, step.Do); alone != (step.To == Nobody) || (step.Do == CutTo) != (step.And != Nobody) {
+			if alone := slices.Contains([]Action{Settle, Mend, Lossy, Write, NoWrite}, step.Do); alone != (step.To == NoRole) || (step.Do == CutTo) != (step.And != NoRole) {
 				t.Errorf("scenario %d, step %d: %+v names too few nodes, or too many", s.Number, i, step)
 			}
 		}
@@ -66,7 +66,7 @@ func at(seconds float64) int64 { return int64(seconds * 1e9) }
 
 // cutRun returns a run with a cut from 12 s to 22 s.
 func cutRun() *run {
-	return &run{s: &Scenario{}, o: options{rate: 1}, values: values{}, marks: []mark{{at: at(12), did: Part}, {at: at(22), did: Mend}, {at: at(30)}}}
+	return &run{s: &Scenario{}, o: options{rate: 1}, values: values{}, marks: []mark{{at: at(12), did: CutOff}, {at: at(22), did: Mend}, {at: at(30)}}}
 }
 
 func expect(t *testing.T, got, want values) {

@@ -27,7 +27,7 @@ const (
 	Minority Role = "minority" // Voter and Other
 	Joiners  Role = "new"      // they do not found the cluster
 	Each     Role = "all"
-	Nobody   Role = ""
+	NoRole   Role = ""
 )
 
 // cast finds out which node is what.
@@ -84,7 +84,7 @@ func (r *run) playing(ctx context.Context, role Role) ([]*rig.Node, error) {
 			nodes = []*rig.Node{n}
 		}
 	}
-	if len(nodes) == 0 && role != Nobody {
+	if len(nodes) == 0 && role != NoRole {
 		return nil, fmt.Errorf("no node has the role %q", role)
 	}
 	return nodes, nil
@@ -149,7 +149,7 @@ func (r *run) foresee(ctx context.Context, k key) error {
 		return err
 	case !r.struck(holders[0]):
 		r.fates[k] = spared
-	case r.struck(holders[1]) && (first == Kill || first == Part):
+	case r.struck(holders[1]) && (first == Kill || first == CutOff):
 		r.fates[k] = cold
 	default:
 		r.fates[k] = orphaned

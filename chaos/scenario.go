@@ -60,7 +60,7 @@ var scenarios = []Scenario{
 	},
 	{
 		Number: 4, Title: "two nodes of five are cut off for 30 s", Clients: []Role{Leader, Voter, Other},
-		Steps: []Step{{Do: Part, To: Minority}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
+		Steps: []Step{{Do: CutOff, To: Minority}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
 		Bounds: Bounds{
 			BalancedFirst: 1.4, BalancedDuring: 1.4, BalancedAfter: 1.4, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1,
 			P99During: 100, Counted: 5, FalseDenialsAfter: 0.1,
@@ -68,7 +68,7 @@ var scenarios = []Scenario{
 	},
 	{
 		Number: 5, Title: "the cluster is cut into 2, 2 and 1 nodes for 30 s, with one voter each", Clients: []Role{Leader, Voter, Other2},
-		Steps:  []Step{{Do: Part, To: Minority}, {Do: Part, To: Leader}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
+		Steps:  []Step{{Do: CutOff, To: Minority}, {Do: CutOff, To: Leader}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
 		Bounds: Bounds{BalancedFirst: 1.8, BalancedDuring: 1, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1, Tables: 0, Counted: 5},
 	},
 	{

@@ -56,7 +56,7 @@ const (
 // The actions on the network and on the whole cluster.
 const (
 	CutTo   Action = "cut the links from" // one direction
-	Part    Action = "cut off"            // from all other nodes
+	CutOff  Action = "cut off"            // from all other nodes
 	Lossy   Action = "lose packets"
 	Mend    Action = "mend the network"
 	Settle  Action = "wait until no partition moves"
@@ -83,7 +83,7 @@ func (r *run) do(ctx context.Context, step Step) error {
 		return err
 	}
 	text := string(step.Do) + names(nodes, step.To)
-	if step.And != Nobody {
+	if step.And != NoRole {
 		text += " to" + names(r.roles[step.And], step.And)
 	}
 	if step.Do == SetClock || step.Do == Drift {
@@ -93,7 +93,7 @@ func (r *run) do(ctx context.Context, step Step) error {
 	switch step.Do {
 	case CutTo:
 		return r.cluster.Driver.Cut(ctx, links(nodes, r.roles[step.And]))
-	case Part:
+	case CutOff:
 		others := slices.DeleteFunc(r.cluster.Running(), func(n *rig.Node) bool { return slices.Contains(nodes, n) })
 		return r.cluster.Driver.Cut(ctx, append(links(nodes, others), links(others, nodes)...))
 	case Lossy:

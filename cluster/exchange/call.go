@@ -37,7 +37,7 @@ type Call struct {
 type Item struct {
 	wire.Ask
 	First, End int32 // its charges are Call.Charges[First:End]
-	Part       int32 // the caller's number for the item
+	Ref        int32 // the caller's number for the item
 
 	Outcome  wire.Outcome // 0 = no answer yet
 	Lost     bool         // the outcome is Silent because this node gave the item up
@@ -53,9 +53,9 @@ func (c *Call) Reset() {
 }
 
 // Add appends an item without charges.
-func (c *Call) Add(ask wire.Ask, part int32) {
+func (c *Call) Add(ask wire.Ask, ref int32) {
 	n := int32(len(c.Charges))
-	c.Items = append(c.Items, Item{Ask: ask, First: n, End: n, Part: part})
+	c.Items = append(c.Items, Item{Ask: ask, First: n, End: n, Ref: ref})
 }
 
 // Charge appends a charge to the newest item, with its receipt; 0 is none.

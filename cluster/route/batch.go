@@ -16,54 +16,54 @@ import (
 type Batch struct {
 	cfg         *Config
 	m           Moment  // of the step at hand
-	unconfirmed bool    // this node has decided a part since m was read
+	unconfirmed bool    // this node has decided a portion since m was read
 	phases      []phase // that follow
-	routed      *View   // by which the parts were made
+	routed      *View   // by which the portions were made
 	out         *charge.Batch
 	unsure      int // see Unsure
 
-	charges []bucket.Charge // of the whole batch
-	parts   []part
+	charges  []bucket.Charge // of the whole batch
+	portions []portion
 
-	// The charges of the parts, part after part: their places in charges, and what is known of
+	// The charges of the portions, portion after portion: their places in charges, and what is known of
 	// each of them.
 	order    []int32
 	receipts []bucket.Receipt
 	statuses []bucket.Status
 
-	patience time.Duration // until when parts wait for partitions that are handed over; 0 = not yet
-	catchUp  time.Duration // until when parts wait for a table that another node has; 0 = not yet
+	patience time.Duration // until when portions wait for partitions that are handed over; 0 = not yet
+	catchUp  time.Duration // until when portions wait for a table that another node has; 0 = not yet
 
 	calls calls
 }
 
-// A phase prepares parts for the next rounds of calls, once all others have come to an end.
+// A phase prepares portions for the next rounds of calls, once all others have come to an end.
 type phase func(*Batch)
 
 // takePhases decide the items of a batch, as package charge says it.
 var takePhases = []phase{(*Batch).decideShadows, (*Batch).merge, (*Batch).finish}
 
-// A partState is how far a part has come.
-type partState uint8
+// A portionState is how far a portion has come.
+type portionState uint8
 
 const (
-	undecided   partState = iota
-	deferred              // a shadow's: waits for the verdict
-	stopped               // this node owns it and may not decide now: its partition is being handed over
-	behind                // another node named its owner by a table that this one does not have yet
-	decided               // by its owner, on rights, or by a fail mode
-	unanswered            // the node that was tried did not decide: see fallBack
-	undecidable           // no node decided, and it is no take or peek
-	failed                // err says why
+	undecided   portionState = iota
+	deferred                 // a shadow's: waits for the verdict
+	stopped                  // this node owns it and may not decide now: its partition is being handed over
+	behind                   // another node named its owner by a table that this one does not have yet
+	decided                  // by its owner, on rights, or by a fail mode
+	unanswered               // the node that was tried did not decide: see fallBack
+	undecidable              // no node decided, and it is no take or peek
+	failed                   // err says why
 )
 
-// A part is the charges of one item at one owner: decided together, there.
-type part struct {
+// A portion is the charges of one item at one owner: decided together, there.
+type portion struct {
 	item       int32
 	first, end int32 // its charges are those at order[first:end]
 	kind       wire.Kind
 	owner      int16 // place in the view it was split by; none once it was turned
-	state      partState
+	state      portionState
 	shadow     bool // charges that deny nothing, apart from those that do
 	via        wire.Via
 	step       step // how far it has fallen back
@@ -110,7 +110,7 @@ func (b *Batch) Each(cfg *Config, m Moment, kind wire.Kind, charges []bucket.Cha
 	for i := range charges {
 		at := int32(i)
 		b.order = append(b.order, at)
-		b.parts = append(b.parts, part{item: at, kind: kind, owner: m.View.ownerOf(&charges[i]), first: at, end: at + 1})
+		b.portions = append(b.portions, portion{item: at, kind: kind, owner: m.View.ownerOf(&charges[i]), first: at, end: at + 1})
 	}
 	b.ready()
 	copy(b.receipts, receipts)
@@ -119,7 +119,7 @@ func (b *Batch) Each(cfg *Config, m Moment, kind wire.Kind, charges []bucket.Cha
 
 func (b *Batch) begin(cfg *Config, m Moment, charges []bucket.Charge, phases []phase) {
 	*b = Batch{
-		cfg: cfg, m: m, phases: phases, routed: m.View, charges: charges, parts: b.parts[:0],
+		cfg: cfg, m: m, phases: phases, routed: m.View, charges: charges, portions: b.portions[:0],
 		order: b.order[:0], receipts: b.receipts[:0], statuses: b.statuses[:0], calls: b.calls,
 	}
 }
@@ -169,8 +169,8 @@ func (b *Batch) Unsure() int { return b.unsure }
 
 // Released returns how many permits were released, and the first error there was.
 func (b *Batch) Released() (n uint64, err error) {
-	for i := range b.parts {
-		p := &b.parts[i]
+	for i := range b.portions {
+		p := &b.portions[i]
 		switch {
 		case p.state == decided:
 			n += p.released
@@ -186,13 +186,13 @@ func (b *Batch) Released() (n uint64, err error) {
 	return n, err
 }
 
-// some reports whether a part is in a state.
-func (b *Batch) some(state partState) bool {
-	return slices.ContainsFunc(b.parts, func(p part) bool { return p.state == state })
+// some reports whether a portion is in a state.
+func (b *Batch) some(state portionState) bool {
+	return slices.ContainsFunc(b.portions, func(p portion) bool { return p.state == state })
 }
 
-// chargesOf returns the charges of a part.
-func (b *Batch) chargesOf(p *part) []bucket.Charge {
+// chargesOf returns the charges of a portion.
+func (b *Batch) chargesOf(p *portion) []bucket.Charge {
 	places := b.order[p.first:p.end]
 	if first, last := places[0], places[len(places)-1]; int(last-first) == len(places)-1 {
 		return b.charges[first : last+1]
@@ -204,11 +204,11 @@ func (b *Batch) chargesOf(p *part) []bucket.Charge {
 	return charges
 }
 
-// statusesOf returns where the statuses of a part's charges are.
-func (b *Batch) statusesOf(p *part) []bucket.Status { return b.statuses[p.first:p.end] }
+// statusesOf returns where the statuses of a portion's charges are.
+func (b *Batch) statusesOf(p *portion) []bucket.Status { return b.statuses[p.first:p.end] }
 
-// decideHere has this node decide a part. The part may have to wait, or be another node's by now.
-func (b *Batch) decideHere(p *part) {
+// decideHere has this node decide a portion. The portion may have to wait, or be another node's by now.
+func (b *Batch) decideHere(p *portion) {
 	d := b.cfg.decide(&b.m, request{
 		kind: p.kind, via: p.via, failing: p.step == byFailMode,
 		charges: b.chargesOf(p), receipts: b.receipts[p.first:p.end], statuses: b.statusesOf(p),
@@ -232,8 +232,8 @@ func (b *Batch) confirm() {
 		return
 	}
 	b.unconfirmed = false
-	for i := range b.parts {
-		p := &b.parts[i]
+	for i := range b.portions {
+		p := &b.portions[i]
 		if p.basis != (basis{}) && !p.basis.holds(&b.m, b.chargesOf(p)) {
 			p.here, p.state = false, unanswered
 			b.doubt(p)
@@ -242,12 +242,12 @@ func (b *Batch) confirm() {
 	}
 }
 
-// doubt notes that a part may have been applied without an answer that counts.
-func (b *Batch) doubt(p *part) {
+// doubt notes that a portion may have been applied without an answer that counts.
+func (b *Batch) doubt(p *portion) {
 	if p.doubtful = true; p.kind == wire.Take {
 		b.unsure++
 	}
 }
 
-// none is the owner of a part that turn has rerouted.
+// none is the owner of a portion that turn has rerouted.
 const none = ring.None

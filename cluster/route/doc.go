@@ -3,7 +3,7 @@
 // A [Batch] is the asking node's side. It gives each charge to the owner of its partition, and follows
 // redirects and newer tables. If the owner does not decide, it tries in this order: a member that passes
 // the item on to the owner, the replica on the rights that it holds, and the limit's fail mode. It makes
-// one answer of the parts of an item: if one is refused, the others give back what they took. A
+// one answer of the portions of an item: if one is refused, the others give back what they took. A
 // [Receiver] is the asked node's side: it answers the items of one frame.
 //
 // Both are machines: they do no I/O, start no goroutine, wait for nothing and read no clock. The

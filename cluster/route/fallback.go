@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// A step is the last way in which a part was tried. Each is tried once, in this order.
+// A step is the last way in which a portion was tried. Each is tried once, in this order.
 type step uint8
 
 const (
@@ -20,10 +20,10 @@ const (
 	exhausted
 )
 
-// fallBack moves the i-th part, which is unanswered, to the next step. The part stays unanswered if
+// fallBack moves the i-th portion, which is unanswered, to the next step. The portion stays unanswered if
 // that step does not apply to it.
 func (b *Batch) fallBack(i int) {
-	p, v := &b.parts[i], b.m.View
+	p, v := &b.portions[i], b.m.View
 	checks := p.kind == wire.Take || p.kind == wire.Peek
 	switch {
 	case p.refunding || !checks && p.step >= byReplica:
@@ -48,12 +48,12 @@ func (b *Batch) fallBack(i int) {
 		}
 		if member != ring.None { // by its table the partitions may have several owners
 			b.divide(i, func(c *bucket.Charge) int16 { return int16(c.Hash.Partition()) })
-			p = &b.parts[i]
+			p = &b.portions[i]
 		}
 	case byReplica:
 		if (checks || p.kind == wire.Release) && !slices.ContainsFunc(charges, strict) {
 			member, _ = b.divide(i, v.replicaOf) // gather comes to the rest later
-			p = &b.parts[i]
+			p = &b.portions[i]
 		}
 	case byFailMode:
 		p = b.separate(i, failsOpen) // those stay here if the others need a member's right
@@ -76,20 +76,20 @@ func strict(c bucket.Charge) bool { return c.Rule.PartitionMode == bucket.Partit
 func returns(c *bucket.Charge) bool   { return c.Intent == bucket.Return }
 func failsOpen(c *bucket.Charge) bool { return c.Rule.FailMode == bucket.FailOpen && !c.Shadow }
 
-// separate divides the i-th part into the charges that have a property and those that have not, and
-// returns what is the i-th part then.
-func (b *Batch) separate(i int, has func(*bucket.Charge) bool) *part {
+// separate divides the i-th portion into the charges that have a property and those that have not, and
+// returns what is the i-th portion then.
+func (b *Batch) separate(i int, has func(*bucket.Charge) bool) *portion {
 	b.divide(i, func(c *bucket.Charge) int16 {
 		if has(c) {
 			return 1
 		}
 		return 0
 	})
-	return &b.parts[i]
+	return &b.portions[i]
 }
 
-// ownerID returns the id of the node that owns a part, by the newest that this node has heard.
-func (b *Batch) ownerID(p *part) string {
+// ownerID returns the id of the node that owns a portion, by the newest that this node has heard.
+func (b *Batch) ownerID(p *portion) string {
 	t := b.m.View.Table
 	if owner := t.Owner(b.charges[b.order[p.first]].Hash.Partition()); owner != nil && t.Epoch >= p.toldEpoch {
 		return owner.ID
@@ -97,9 +97,9 @@ func (b *Batch) ownerID(p *part) string {
 	return p.told
 }
 
-// bridge returns a member that reaches the owner of a part, ring.None if there is none. The replica
+// bridge returns a member that reaches the owner of a portion, ring.None if there is none. The replica
 // comes first, since it may be the owner by now.
-func (b *Batch) bridge(p *part, c *bucket.Charge) int16 {
+func (b *Batch) bridge(p *portion, c *bucket.Charge) int16 {
 	v, owner := b.m.View, b.ownerID(p)
 	members := v.Table.Members
 	if v.Named != ring.None && members[v.Named].ID == owner && !b.m.replaced() {

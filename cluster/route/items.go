@@ -7,8 +7,8 @@ import (
 	"github.com/weir-io/weir/cluster/wire"
 )
 
-// split makes the parts of an item: one for each owner of its charges. If several owners decide
-// together, shadow charges are parts of their own that wait for the verdict: if they were taken
+// split makes the portions of an item: one for each owner of its charges. If several owners decide
+// together, shadow charges are portions of their own that wait for the verdict: if they were taken
 // first and given back, they would deny others meanwhile.
 func (b *Batch) split(item int32, it *charge.Item) {
 	kind := wire.Take
@@ -27,12 +27,12 @@ func (b *Batch) split(item int32, it *charge.Item) {
 	}
 	wait := first != none && !it.Peek
 	apart := func(c int32) bool { return b.charges[c].Shadow && (several || owner(c) != first) }
-	from := len(b.parts)
+	from := len(b.portions)
 	for c := it.First; c < it.End; c++ {
-		if slices.ContainsFunc(b.parts[from:], func(p part) bool { return p.owner == owner(c) && p.shadow == apart(c) }) {
+		if slices.ContainsFunc(b.portions[from:], func(p portion) bool { return p.owner == owner(c) && p.shadow == apart(c) }) {
 			continue
 		}
-		p := part{item: item, kind: kind, owner: owner(c), shadow: apart(c), first: int32(len(b.order))}
+		p := portion{item: item, kind: kind, owner: owner(c), shadow: apart(c), first: int32(len(b.order))}
 		if p.shadow && wait {
 			p.state = deferred
 		}
@@ -42,15 +42,15 @@ func (b *Batch) split(item int32, it *charge.Item) {
 			}
 		}
 		p.end = int32(len(b.order))
-		b.parts = append(b.parts, p)
+		b.portions = append(b.portions, p)
 	}
 }
 
-// decideOwn decides the parts that this node owns. If it refuses one, that item's others become peeks.
+// decideOwn decides the portions that this node owns. If it refuses one, that item's others become peeks.
 func (b *Batch) decideOwn() {
 	var refused map[int32]bool // items, here
-	for i := range b.parts {
-		p := &b.parts[i]
+	for i := range b.portions {
+		p := &b.portions[i]
 		if p.state != undecided || p.owner == none || p.owner != b.routed.Self {
 			continue
 		}
@@ -62,8 +62,8 @@ func (b *Batch) decideOwn() {
 			refused[p.item] = true
 		}
 	}
-	for i := range b.parts {
-		if p := &b.parts[i]; p.state == undecided && p.kind == wire.Take && refused[p.item] {
+	for i := range b.portions {
+		if p := &b.portions[i]; p.state == undecided && p.kind == wire.Take && refused[p.item] {
 			p.kind = wire.Peek
 		}
 	}
@@ -76,13 +76,13 @@ func (b *Batch) decideShadows() {
 		return
 	}
 	refused := map[int32]bool{} // items that are not allowed
-	for i := range b.parts {
-		if p := &b.parts[i]; !p.shadow && (p.state != decided || !p.allowed) {
+	for i := range b.portions {
+		if p := &b.portions[i]; !p.shadow && (p.state != decided || !p.allowed) {
 			refused[p.item] = true
 		}
 	}
-	for i := range b.parts {
-		p := &b.parts[i]
+	for i := range b.portions {
+		p := &b.portions[i]
 		if p.state != deferred {
 			continue
 		}
@@ -92,15 +92,15 @@ func (b *Batch) decideShadows() {
 	}
 }
 
-// merge makes the parts of each item its verdict. If one refused or failed, those that took give
+// merge makes the portions of each item its verdict. If one refused or failed, those that took give
 // back, so that a refusal consumes nothing.
 func (b *Batch) merge() {
-	slices.SortStableFunc(b.parts, func(a, b part) int { return int(a.item) - int(b.item) })
-	for first, end := 0, 0; first < len(b.parts); first = end {
-		it := &b.out.Items[b.parts[first].item]
+	slices.SortStableFunc(b.portions, func(a, b portion) int { return int(a.item) - int(b.item) })
+	for first, end := 0, 0; first < len(b.portions); first = end {
+		it := &b.out.Items[b.portions[first].item]
 		it.Allowed = true
-		for end = first; end < len(b.parts) && b.parts[end].item == b.parts[first].item; end++ {
-			p := &b.parts[end]
+		for end = first; end < len(b.portions) && b.portions[end].item == b.portions[first].item; end++ {
+			p := &b.portions[end]
 			if p.state == failed && p.shadow { // it denies nothing
 				p.state = decided
 				refuse(b.chargesOf(p), b.statusesOf(p))
@@ -114,17 +114,17 @@ func (b *Batch) merge() {
 			continue
 		}
 		for i := first; i < end; i++ {
-			if p := &b.parts[i]; p.kind == wire.Take && p.state == decided && p.allowed {
+			if p := &b.portions[i]; p.kind == wire.Take && p.state == decided && p.allowed {
 				b.refund(p)
 			}
 		}
 	}
 }
 
-// refund has a part give back what it took. The caller waits one hop's time for that, so that a
+// refund has a portion give back what it took. The caller waits one hop's time for that, so that a
 // client that was refused finds nothing consumed when it asks again. A refund that takes longer
 // goes on without the caller.
-func (b *Batch) refund(p *part) {
+func (b *Batch) refund(p *portion) {
 	kind := wire.Undo(b.statusesOf(p), b.receipts[p.first:p.end])
 	if kind == 0 {
 		return
@@ -140,8 +140,8 @@ func (b *Batch) refund(p *part) {
 
 // finish writes down the statuses, and counts the refunds that were not confirmed.
 func (b *Batch) finish() {
-	for i := range b.parts {
-		p := &b.parts[i]
+	for i := range b.portions {
+		p := &b.portions[i]
 		if p.refunding && p.state != decided {
 			b.unsure++
 		}

@@ -22,11 +22,11 @@ const (
 	catchUpShare = 0.4                    // of its hop's time, at most, at a node that it was sent to
 )
 
-// retry turns parts that waited to their owners by the newest table, and gives up those that
+// retry turns portions that waited to their owners by the newest table, and gives up those that
 // have waited long enough.
 func (b *Batch) retry() {
-	for i := 0; i < len(b.parts); i++ { // follow may append parts
-		switch p := &b.parts[i]; {
+	for i := 0; i < len(b.portions); i++ { // follow may append portions
+		switch p := &b.portions[i]; {
 		case p.state == stopped && (b.m.Ended != nil || b.patience != 0 && b.m.Since >= b.patience):
 			p.state = unanswered
 		case p.state == stopped:
@@ -39,7 +39,7 @@ func (b *Batch) retry() {
 	}
 }
 
-// waits returns until when parts wait for news, 0 if none does.
+// waits returns until when portions wait for news, 0 if none does.
 func (b *Batch) waits() (until time.Duration) {
 	if b.some(stopped) {
 		if b.patience == 0 {
@@ -53,20 +53,20 @@ func (b *Batch) waits() (until time.Duration) {
 	return until
 }
 
-// gather makes calls of the undecided parts, for each peer as many as it takes. Parts whose owner
+// gather makes calls of the undecided portions, for each peer as many as it takes. Portions whose owner
 // is out of reach fall back.
 func (b *Batch) gather() {
 	hop := b.m.hop(b.cfg.Hop)
-	for i := 0; i < len(b.parts); i++ { // destination may append parts
+	for i := 0; i < len(b.portions); i++ { // destination may append portions
 		to := b.destination(i)
-		for to == nil && b.parts[i].state == unanswered {
+		for to == nil && b.portions[i].state == unanswered {
 			b.fallBack(i)
 			to = b.destination(i)
 		}
 		if to == nil {
 			continue
 		}
-		p := &b.parts[i]
+		p := &b.portions[i]
 		if p.end-p.first > wire.MaxLimits {
 			p.state, p.err = failed, fmt.Errorf("%w: at most %d", charge.ErrTooMany, wire.MaxLimits)
 			continue
@@ -83,10 +83,10 @@ func (b *Batch) gather() {
 	}
 }
 
-// destination returns the peer to ask for the i-th part now. It returns nil if no peer can be
-// asked, or if this node owns the part, which is then decided here.
+// destination returns the peer to ask for the i-th portion now. It returns nil if no peer can be
+// asked, or if this node owns the portion, which is then decided here.
 func (b *Batch) destination(i int) Peer {
-	p := &b.parts[i]
+	p := &b.portions[i]
 	if p.state != undecided {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (b *Batch) destination(i int) Peer {
 	if b.m.View.Table.Epoch > b.routed.Table.Epoch && p.mayTurn() {
 		was := p.peer
 		b.follow(i)
-		if p = &b.parts[i]; p.state == undecided && p.peer != was && p.peer != nil && p.peer.Reachable() {
+		if p = &b.portions[i]; p.state == undecided && p.peer != was && p.peer != nil && p.peer.Reachable() {
 			return p.peer
 		}
 		if p.state != undecided {
@@ -115,29 +115,29 @@ func (b *Batch) destination(i int) Peer {
 	return nil
 }
 
-// mayTurn reports whether a part may go to another owner than it was sent to.
-func (p *part) mayTurn() bool {
+// mayTurn reports whether a portion may go to another owner than it was sent to.
+func (p *portion) mayTurn() bool {
 	return p.via == wire.Direct && p.kind != wire.Withdraw && p.kind != wire.Refund && p.redirects < maxRedirects
 }
 
-// follow reroutes the i-th part by the newest table. If its charges have several owners, the part
-// keeps those with the same owner as its first charge, and new parts take the others.
+// follow reroutes the i-th portion by the newest table. If its charges have several owners, the portion
+// keeps those with the same owner as its first charge, and new portions take the others.
 func (b *Batch) follow(i int) {
 	v := b.m.View
 	owner, rest := b.divide(i, v.ownerOf)
 	if rest {
-		b.follow(len(b.parts) - 1)
+		b.follow(len(b.portions) - 1)
 	}
-	p := &b.parts[i]
+	p := &b.portions[i]
 	p.redirects++
 	p.epoch, p.reached = max(p.epoch, v.Table.Epoch), false
 	b.turn(p, owner, wire.Direct)
 }
 
-// divide leaves the i-th part those of its charges that go to the same member as its first one, and
-// returns that member. rest reports whether it appended a part with the other charges.
+// divide leaves the i-th portion those of its charges that go to the same member as its first one, and
+// returns that member. rest reports whether it appended a portion with the other charges.
 func (b *Batch) divide(i int, memberOf func(*bucket.Charge) int16) (member int16, rest bool) {
-	p := &b.parts[i]
+	p := &b.portions[i]
 	member = memberOf(&b.charges[b.order[p.first]])
 	stay := p.first // the charges before it are this member's
 	for j := p.first; j < p.end; j++ {
@@ -156,12 +156,12 @@ func (b *Batch) divide(i int, memberOf func(*bucket.Charge) int16) (member int16
 	}
 	others := *p
 	others.first, p.end = stay, stay
-	b.parts = append(b.parts, others)
+	b.portions = append(b.portions, others)
 	return member, true
 }
 
-// turn has a member of the newest table decide a part next: another one, this node, or ring.None.
-func (b *Batch) turn(p *part, member int16, via wire.Via) {
+// turn has a member of the newest table decide a portion next: another one, this node, or ring.None.
+func (b *Batch) turn(p *portion, member int16, via wire.Via) {
 	p.state, p.via, p.owner, p.peer = undecided, via, none, b.m.View.peerAt(member)
 	if member != ring.None && member == b.m.View.Self {
 		b.decideHere(p)
@@ -173,13 +173,13 @@ func (b *Batch) collect() {
 	for _, c := range b.calls.open {
 		if c.End == Left {
 			for i := range c.Items {
-				b.parts[c.Items[i].Part].state = unanswered
+				b.portions[c.Items[i].Ref].state = unanswered
 			}
 			continue
 		}
 		for i := range c.Items {
 			it := &c.Items[i]
-			p := &b.parts[it.Part]
+			p := &b.portions[it.Ref]
 			switch {
 			case c.End == Abandoned && !c.Queued():
 				p.state, p.err = failed, charge.ErrShed // there was no room for it, however long it waited
@@ -187,16 +187,16 @@ func (b *Batch) collect() {
 				p.state, p.err = failed, b.m.Ended
 				b.doubt(p)
 			default:
-				b.recordOutcome(int(it.Part), c, it)
+				b.recordOutcome(int(it.Ref), c, it)
 			}
 		}
 	}
 	b.calls.end()
 }
 
-// recordOutcome processes the outcome of the i-th part's item.
+// recordOutcome processes the outcome of the i-th portion's item.
 func (b *Batch) recordOutcome(i int, c *Call, it *exchange.Item) {
-	p := &b.parts[i]
+	p := &b.portions[i]
 	switch it.Outcome {
 	case wire.Decided:
 		p.state, p.allowed, p.released = decided, it.Allowed, it.Released
@@ -221,11 +221,11 @@ func (b *Batch) recordOutcome(i int, c *Call, it *exchange.Item) {
 	}
 }
 
-// redirect turns the i-th part to the owner that an answer named. If this node cannot dial that
-// one, or is said to be the owner itself, or if the part's charges may have parted, the part waits
+// redirect turns the i-th portion to the owner that an answer named. If this node cannot dial that
+// one, or is said to be the owner itself, or if the portion's charges may have several owners, the portion waits
 // for the answerer's table.
 func (b *Batch) redirect(i int) {
-	p, v := &b.parts[i], b.m.View
+	p, v := &b.portions[i], b.m.View
 	to := v.peerAt(v.Find(p.told)) // nil for this node itself
 	if v.Table.Epoch < p.toldEpoch && (to == nil || b.scattered(p)) {
 		if b.catchUp == 0 {
@@ -240,7 +240,7 @@ func (b *Batch) redirect(i int) {
 	if v.Table.Epoch >= p.toldEpoch {
 		was, end := p.peer, p.end
 		b.follow(i)
-		if p = &b.parts[i]; p.state == undecided && p.peer == was && p.end == end && v.Table.Epoch == p.toldEpoch {
+		if p = &b.portions[i]; p.state == undecided && p.peer == was && p.end == end && v.Table.Epoch == p.toldEpoch {
 			p.state = unanswered // it said that it does not own these charges, and its table is this node's
 		}
 		return
@@ -254,8 +254,8 @@ func (b *Batch) redirect(i int) {
 	p.peer = to
 }
 
-// scattered reports whether the charges of a part lie in several partitions.
-func (b *Batch) scattered(p *part) bool {
+// scattered reports whether the charges of a portion lie in several partitions.
+func (b *Batch) scattered(p *portion) bool {
 	first := b.charges[b.order[p.first]].Hash.Partition()
 	for _, c := range b.order[p.first+1 : p.end] {
 		if b.charges[c].Hash.Partition() != first {

@@ -161,30 +161,30 @@ func (r *Receiver) passBack() {
 		for i := range c.Items {
 			it := &c.Items[i]
 			if c.End == Left {
-				r.outcome(uint32(it.Part), wire.Silent)
+				r.outcome(uint32(it.Ref), wire.Silent)
 				continue
 			}
 			switch it.Outcome {
 			case wire.Decided:
-				if it.Kind == wire.Take && it.Allowed && r.undo(uint32(it.Part), c.Statuses[it.First:it.End]) {
+				if it.Kind == wire.Take && it.Allowed && r.undo(uint32(it.Ref), c.Statuses[it.First:it.End]) {
 					break
 				}
 				a := wire.Answer{Outcome: wire.Decided, Allowed: it.Allowed, Released: it.Released}
 				if it.Kind.HasStatuses() {
 					a.Statuses = c.Statuses[it.First:it.End]
 				}
-				r.answer(uint32(it.Part), &a, basis{})
+				r.answer(uint32(it.Ref), &a, basis{})
 			case wire.NotOwner:
 				if it.Epoch <= c.Epoch {
-					r.outcome(uint32(it.Part), wire.NoRight)
+					r.outcome(uint32(it.Ref), wire.NoRight)
 					break
 				}
 				// The item waits for that newer table, and then goes to the owner that it names.
-				r.frame.Epoch, r.open = max(r.frame.Epoch, it.Epoch), append(r.open, uint32(it.Part))
+				r.frame.Epoch, r.open = max(r.frame.Epoch, it.Epoch), append(r.open, uint32(it.Ref))
 			case 0, wire.Stale:
-				r.outcome(uint32(it.Part), wire.Silent)
+				r.outcome(uint32(it.Ref), wire.Silent)
 			default:
-				r.outcome(uint32(it.Part), it.Outcome)
+				r.outcome(uint32(it.Ref), it.Outcome)
 			}
 		}
 	}

@@ -41,7 +41,7 @@ func (s *Stores) TakeOwn(v *View, leased bool, now int64, b *charge.Batch, rest 
 	return rest
 }
 
-// A request is an item, or a part of one, that this node is to decide.
+// A request is an item, or a portion of one, that this node is to decide.
 type request struct {
 	kind     wire.Kind
 	via      wire.Via
