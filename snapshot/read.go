@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/snapshot/chunk"
@@ -126,14 +127,13 @@ const readers = 16
 
 // inParallel calls f with each number below n, readers at a time, and waits for all calls.
 func inParallel(n int, f func(i int)) {
-	var done sync.WaitGroup
-	free := make(chan struct{}, readers)
+	var calls errgroup.Group
+	calls.SetLimit(readers)
 	for i := range n {
-		free <- struct{}{}
-		done.Go(func() {
-			defer func() { <-free }()
+		calls.Go(func() error {
 			f(i)
+			return nil
 		})
 	}
-	done.Wait()
+	_ = calls.Wait() // no call returns an error
 }

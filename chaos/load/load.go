@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -58,8 +59,8 @@ type Load struct {
 	origin time.Time
 	conns  []*grpc.ClientConn
 	stop   context.CancelFunc
-	wg     sync.WaitGroup // clients, and their calls
-	open   chan struct{}  // has room for one more call
+	wg     sync.WaitGroup      // clients, and their calls
+	open   *semaphore.Weighted // bounds the calls that wait for an answer
 
 	mu     sync.Mutex
 	events []oracle.Event // guarded by mu
@@ -69,7 +70,7 @@ type Load struct {
 
 // New returns a Load that asks nothing yet.
 func New(cfg Config) (*Load, error) {
-	l := &Load{cfg: cfg, origin: time.Now(), open: make(chan struct{}, maxOpen)}
+	l := &Load{cfg: cfg, origin: time.Now(), open: semaphore.NewWeighted(maxOpen)}
 	l.cfg.Streams = slices.Clone(cfg.Streams)
 	for i := range l.cfg.Streams {
 		l.cfg.Streams[i].prepare()
@@ -140,13 +141,12 @@ func (l *Load) client(ctx context.Context, home int, r *rand.Rand) {
 			}
 		}
 		key := s.pick(r)
-		select {
-		case l.open <- struct{}{}:
+		if l.open.TryAcquire(1) {
 			l.wg.Go(func() {
 				l.call(home, s, key, due)
-				<-l.open
+				l.open.Release(1)
 			})
-		default:
+		} else {
 			at := l.at(due)
 			l.add(Call{Stream: s.Name, Key: key, Home: home, Due: at, Sent: at, Done: at, Error: "too many calls wait for an answer"})
 		}
