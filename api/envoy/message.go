@@ -1,3 +1,5 @@
+// Requests are read by hand: generated code fails a call that is not UTF-8, and Envoy then lets it pass.
+
 package envoy
 
 import (

@@ -1,3 +1,5 @@
+// Commands are read by hand: the library redcon bounds neither their size nor their arguments.
+
 package resp
 
 import (

@@ -228,6 +228,7 @@ const partBits = 62
 
 // Part returns a limit that admits right of what l admits: windows, logs and permits count to
 // right, a token or leaky bucket has burst right and fills up in the time that l's takes.
+// The result is not cached: it costs two divisions, allocates nothing and needs no lock.
 func (l *Limit) Part(right int64) Limit {
 	part := *l
 	if !l.drains() {
