@@ -196,7 +196,7 @@ func TestGeneratorIsDeterministic(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(read, made) {
-		t.Error("what was written and what was generated differ")
+		t.Error("the written and the generated records differ")
 	}
 }
 
@@ -221,7 +221,7 @@ func TestGeneratorIsSkewed(t *testing.T) {
 		t.Errorf("%d clients, the busiest with %d of %d requests: not skewed", len(clients), busiest, n)
 	}
 	if !disordered {
-		t.Error("all lines stand in order of time, as those of no server do")
+		t.Error("all lines are in order of time, unlike those of a real server")
 	}
 }
 

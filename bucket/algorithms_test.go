@@ -92,7 +92,7 @@ func (p *pair) check(t fataler, now, n int64, said bucket.Status) {
 		t.Fatalf("allowed, but retry after %v", said.RetryAfter)
 	case !said.Allowed && said.RetryAfter == bucket.Never:
 		if n <= most && most > 0 {
-			t.Fatalf("never, but %d of %d would fit some day", n, most)
+			t.Fatalf("retry_after is never, but %d of %d would fit later", n, most)
 		}
 	case !said.Allowed:
 		if said.RetryAfter <= 0 || !m.fits(now+int64(said.RetryAfter), n) {

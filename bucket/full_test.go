@@ -68,7 +68,7 @@ func TestFullStore(t *testing.T) {
 			}
 		}
 		if status := take(s, at, key(1<<40), r, 11); status.Degraded != 0 || status.RetryAfter != bucket.Never {
-			t.Errorf("what can never fit needs no room to be denied: %+v", status)
+			t.Errorf("a charge that can never fit needs no room to be denied: %+v", status)
 		}
 		if take(s, at+int64(time.Hour), key(1<<40), r, 1).Degraded != 0 {
 			t.Error("neutral buckets make no room for new keys")

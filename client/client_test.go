@@ -321,7 +321,7 @@ func TestLargeAnswer(t *testing.T) {
 
 func TestDial(t *testing.T) {
 	if _, err := client.Dial(); err == nil {
-		t.Error("Dial of nothing succeeded")
+		t.Error("Dial without an address succeeded")
 	}
 	if _, err := client.New([]string{"127.0.0.1:1"}, client.WithTimeout(0)); err == nil {
 		t.Error("New with a timeout of 0 succeeded")

@@ -220,7 +220,7 @@ func TestReceiverIsBehind(t *testing.T) {
 		t.Errorf("while the owner is behind: %+v %+v, want own right", b.Items[0], b.Statuses[0])
 	}
 	if took := time.Since(began); took < 2*route.CatchUpTime*9/10 {
-		t.Errorf("it took %v: the owner is asked twice, and waits %v each time", took, route.CatchUpTime)
+		t.Errorf("the check took %v: the owner is asked twice, and waits %v each time", took, route.CatchUpTime)
 	}
 	done := make(chan *charge.Batch)
 	go func() { done <- decide(members[0], aWhile, false, []bucket.Charge{hit(keyAt(3, 1), rule)}) }()

@@ -325,7 +325,7 @@ func TestDeadNodeIsGivenUp(t *testing.T) {
 		w.change(func() { w.leading = true })
 		pass(9 * time.Minute)
 		if gone(w) {
-			t.Error("given up by the silence of an earlier lead")
+			t.Error("the node was given up for its silence during an earlier term")
 		}
 		pass(time.Minute + 2*time.Second)
 		if !gone(w) {

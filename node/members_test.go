@@ -166,7 +166,7 @@ func TestTheLastOneLeaves(t *testing.T) {
 	began := time.Now()
 	c.Leave(first)
 	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("it took %v to stop", took)
+		t.Errorf("stopping took %v", took)
 	}
 	again := c.Restart(first)
 	nodetest.Eventually(t, "it owns all rows again", func() error {
@@ -331,7 +331,7 @@ func TestBackWithoutAQuorum(t *testing.T) {
 		t.Errorf("%d admitted, want its right: 1 of 3 a day, as one of three", admitted)
 	}
 	if err := n.Ready(); err == nil {
-		t.Error("it is ready without a leader to give it its rows")
+		t.Error("the node is ready without a leader to give it its rows")
 	}
 	c.StartAgain(c.Nodes[0])
 	c.StartAgain(c.Nodes[2])

@@ -252,7 +252,7 @@ func TestVoterWithoutItsLogDoesNotVote(t *testing.T) {
 			}
 			agree(t, leader, forgetful, behind)
 			if forgetful.mayVote() {
-				t.Error("it votes before a table names it")
+				t.Error("the node votes before a table names it")
 			}
 			list := []ring.Member{{ID: forgetful.id, Boot: ring.Boot(forgetful.dir.Boot()), State: ring.Up, PeerAddr: forgetful.addr}}
 			if _, err := leader.ChangeTable(within(t, long), leader.Table().Next(list, ring.Place(list), ring.Avoid{}).Change); err != nil {

@@ -56,7 +56,7 @@ func TestAdjustments(t *testing.T) {
 		t.Errorf("report and refund at once: %v", err)
 	}
 	if _, err := d.Client.Settle(t.Context(), &weirv1.SettleRequest{Reservation: []byte("x")}); status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "reservation") {
-		t.Errorf("a reservation that is none: %v", err)
+		t.Errorf("a malformed reservation: %v", err)
 	}
 }
 

@@ -263,7 +263,7 @@ func TestDeadline(t *testing.T) {
 		t.Errorf("%v, want DEADLINE_EXCEEDED", err)
 	}
 	if took := time.Since(began); took > apitest.Patience/2 {
-		t.Errorf("it took %v: the check timeout is 500ms", took)
+		t.Errorf("the check took %v: the check timeout is 500ms", took)
 	}
 }
 

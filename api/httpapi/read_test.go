@@ -46,7 +46,7 @@ func FuzzCheckJSON(f *testing.F) {
 		err := d.Decode(&theirs)
 		if refused != nil {
 			if refused.Message == "" {
-				t.Error("refused without a word")
+				t.Error("refused without a reason")
 			}
 			return // stricter about what is there twice, null, and names in another case
 		}

@@ -109,7 +109,7 @@ func TestGossipReportsMembers(t *testing.T) {
 		t.Errorf("b tells itself %+v, want %+v", got, want)
 	}
 	if _, ok := a.Find("d"); ok {
-		t.Error("a finds a node that never was")
+		t.Error("a finds a node that never existed")
 	}
 
 	if err := b.Leave(longest); err != nil {

@@ -71,14 +71,14 @@ func TestBookAsksTheVoters(t *testing.T) {
 	b.Arrived(lease.Renewal{From: n4, Number: 1})
 	round, ask := b.Confirm(at(0))
 	if !ask || len(b.Answers(at(0))) != 0 {
-		t.Fatal("it answers by itself")
+		t.Fatal("the leader answers without asking another voter")
 	}
 	b.Arrived(lease.Renewal{From: n4, Number: 2}) // too late for this round
 	b.Confirmed("n4", round, 5)                   // no voter
 	b.Confirmed("n2", round, 6)                   // knows a newer leader
 	b.Confirmed("n2", round-1, 5)                 // of an earlier round
 	if len(b.Answers(at(0))) != 0 {
-		t.Fatal("it answers without the word of a majority")
+		t.Fatal("the leader answers without confirmation by a majority")
 	}
 	b.Confirmed("n3", round, 5)
 	answers := b.Answers(at(0))
@@ -131,7 +131,7 @@ func TestBookLosesNodes(t *testing.T) {
 	stalled := began + timings.Wait + 2*time.Second
 	b.Tick(at(stalled))
 	if b.Lost(at(stalled+1), n2) {
-		t.Error("lost by the silence of a leader that did not run")
+		t.Error("the node counts as lost for the time in which the leader was paused")
 	}
 }
 

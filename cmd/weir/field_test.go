@@ -46,7 +46,7 @@ func TestFieldLogs(t *testing.T) {
 		for line := range strings.Lines(text) {
 			line = strings.TrimSuffix(line, "\n")
 			if strings.ContainsFunc(line, func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Cf, r) }) {
-				t.Errorf("%v prints what a terminal obeys: %q", args[1:], line)
+				t.Errorf("%v prints terminal control characters: %q", args[1:], line)
 			}
 			if strings.Contains(line, "%") && utf8.RuneCountInString(line) > console.Width {
 				t.Errorf("%v prints a row of more than %d characters: %s", args[1:], console.Width, line)

@@ -54,7 +54,7 @@ func TestStopWithAStalledClient(t *testing.T) {
 		t.Errorf("serve ended with %d: %s", code, s.err)
 	}
 	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("it took %v to stop, want at most 30 s", took)
+		t.Errorf("stopping took %v, want at most 30 s", took)
 	}
 	<-ended
 }
