@@ -212,7 +212,7 @@ func (n *network) receive() {
 			}
 			continue
 		}
-		if size == 0 {
+		if !plainDatagram(buf[:size]) {
 			continue
 		}
 		select {
