@@ -47,7 +47,7 @@ func trials() []trial {
 			if name == string(Hangs) && cfg.Seed%2 == 1 {
 				cfg.Commit = 400 * time.Millisecond
 			}
-			if slices.Contains(Ailments, Ailment(name)) {
+			if slices.Contains(Ailments, Ailment(name)) || name == "windows" {
 				cfg.Drift = 0
 			}
 			w := New(cfg)
@@ -66,6 +66,7 @@ func trials() []trial {
 		add(string(a), func(w *World) (Verdict, error) { return Ail(w, a) })
 	}
 	add("interrupted", Interrupted)
+	add("windows", Windows)
 	for _, f := range Faults {
 		add(string(f), func(w *World) (Verdict, error) { return Faulty(w, f) })
 	}
@@ -156,7 +157,7 @@ func TestMutantsAreCaught(t *testing.T) {
 	starts := map[Mutant]start{
 		LeaseReadOnce: {"pauses", 1}, AnswerWithoutEpoch: {"pauses", 1}, NoQuorum: {"split", 10}, NoWait: {"split", 1}, NoCompareAndSet: {"hangs", 1},
 		NewBootIsTheOld: {"kills", 1}, RightLentTwice: {"cuts", 1}, MinMerge: {"split", 1}, LastWriterMerge: {"split", 1}, ChunkCountedTwice: {"clogs", 1},
-		OverlayForgotten: {"split", 1}, AskedIsOwner: {"split", 1}, PlanOfAnOldTerm: {"pauses", 160},
+		OverlayForgotten: {"split", 1}, AskedIsOwner: {"split", 1}, PlanOfAnOldTerm: {"pauses", 961},
 		ClocksNotCompared: {"skew", 1}, RowTimeNotKept: {"skew", 1}, SlowNotReported: {"gray", 1},
 	}
 	all := trials()
