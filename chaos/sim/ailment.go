@@ -10,49 +10,49 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// An Ailment makes a node a bad owner, although it runs and renews its lease.
-type Ailment string
+// An ailment makes a node a bad owner, although it runs and renews its lease.
+type ailment string
 
 // The ailments.
 const (
-	Skewed Ailment = "skew"  // its clocks are 3 s ahead of the others, or behind
-	Gray   Ailment = "gray"  // it answers pings, and checks only when they have timed out
-	Stuck  Ailment = "stuck" // it is gray, and hands no row over
+	skewed ailment = "skew"  // its clocks are 3 s ahead of the others, or behind
+	gray   ailment = "gray"  // it answers pings, and checks only when they have timed out
+	stuck  ailment = "stuck" // it is gray, and hands no row over
 )
 
-// Ailments lists every Ailment.
-var Ailments = []Ailment{Skewed, Gray, Stuck}
+// ailments lists every ailment.
+var ailments = []ailment{skewed, gray, stuck}
 
 const (
 	skewBy  = 3 * time.Second
 	maxJump = 10 * time.Millisecond // of a row's time when the row moves
 )
 
-// Ail gives one node an ailment. It fails unless the node loses its rows in time, by force only if it is
+// runAilment gives one node an ailment. It fails unless the node loses its rows in time, by force only if it is
 // stuck, and gets rows again after it has recovered. A wrong clock must change no answer. The world's
 // clocks must not drift.
-func Ail(w *World, a Ailment) (Verdict, error) {
+func runAilment(w *world, a ailment) (runResult, error) {
 	err := w.ail(a)
 	v := w.Verdict()
-	if err == nil && a == Skewed && (v.Degraded != 0 || v.Over != 0 || v.Under != 0) {
+	if err == nil && a == skewed && (v.Degraded != 0 || v.Over != 0 || v.Under != 0) {
 		err = fmt.Errorf("not exact: %+v", v)
 	}
 	return v, err
 }
 
-func (w *World) ail(a Ailment) error {
+func (w *world) ail(a ailment) error {
 	if err := w.warmUp(3 * time.Second); err != nil {
 		return err
 	}
 	n, ahead := w.pick(), w.cfg.Seed%2 == 0
-	for a == Stuck && n.self.ID == w.log.leader { // the simulator cannot touch what a leader tells itself
+	for a == stuck && n.self.ID == w.log.leader { // the simulator cannot touch what a leader tells itself
 		n = w.pick()
 	}
 	w.note("%v ails: %s", n.self, a)
 	n.ails = a
 	// Breakers take a moment to open and to be reported. A stuck node loses its rows 20 s after that.
-	within := map[Ailment]time.Duration{Skewed: 5 * time.Second, Gray: 15 * time.Second, Stuck: 25 * time.Second}[a]
-	if a == Skewed {
+	within := map[ailment]time.Duration{skewed: 5 * time.Second, gray: 15 * time.Second, stuck: 25 * time.Second}[a]
+	if a == skewed {
 		w.shift(n, ahead)
 	}
 	owns := func() bool { return w.log.table.Owned(n.self.ID) > 0 }
@@ -63,20 +63,20 @@ func (w *World) ail(a Ailment) error {
 		i := t.Find(n.self.ID)
 		return i >= 0 && t.Members[i].State == ring.Silent
 	}
-	if forced := slices.ContainsFunc(w.log.tables, silent); forced != (a == Stuck) {
+	if forced := slices.ContainsFunc(w.log.tables, silent); forced != (a == stuck) {
 		return fmt.Errorf("rows were moved by force: %v", forced)
 	}
 	if err := w.until("no row moves", patience, w.Joined); err != nil {
 		return err
 	}
-	if n.ails = ""; a == Skewed {
+	if n.ails = ""; a == skewed {
 		w.shift(n, !ahead)
 	}
 	return cmp.Or(w.until("the node owns rows again", patience, owns), w.recover(5*time.Second))
 }
 
 // shift puts the clocks of a node ahead of the others, or behind. No clock goes back.
-func (w *World) shift(n *node, ahead bool) {
+func (w *world) shift(n *node, ahead bool) {
 	w.shifted = true
 	for _, o := range w.nodes {
 		if (o == n) == ahead {
@@ -86,10 +86,10 @@ func (w *World) shift(n *node, ahead bool) {
 }
 
 // slow reports whether the node answers checks too late.
-func (n *node) slow() bool { return n.ails == Gray || n.ails == Stuck }
+func (n *node) slow() bool { return n.ails == gray || n.ails == stuck }
 
 // checkTime fails if the time of a row jumps as it is handed over between shifted clocks.
-func (w *World) checkTime(from, to *node, partition int) {
+func (w *world) checkTime(from, to *node, partition int) {
 	if !w.shifted {
 		return
 	}
@@ -101,19 +101,19 @@ func (w *World) checkTime(from, to *node, partition int) {
 		w.fail("the time of partition %d jumps by %v from %v to %v", partition, jump, from.self, to.self)
 	}
 	if to.store.Offset(to.clock().Now, partition) < -time.Second {
-		w.reach(RowTimeBehind)
+		w.reach(rowTimeBehind)
 	}
 }
 
-// Interrupted drains a node and kills one in the middle of that. By the seed the victim has just stopped
-// rows for a hand-over, is being filled, or is the neighbour of such a node. It fails as [Faulty] does, and
+// runInterrupted drains a node and kills one in the middle of that. By the seed the victim has just stopped
+// rows for a hand-over, is being filled, or is the neighbour of such a node. It fails as runFaulty does, and
 // if the drain of a node that lives does not end.
-func Interrupted(w *World) (Verdict, error) {
+func runInterrupted(w *world) (runResult, error) {
 	err := w.interrupted()
 	return w.Verdict(), err
 }
 
-func (w *World) interrupted() error {
+func (w *world) interrupted() error {
 	if err := w.warmUp(3 * time.Second); err != nil {
 		return err
 	}

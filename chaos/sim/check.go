@@ -42,8 +42,8 @@ func (n *node) moment() route.Moment {
 func (n *node) momentAfter(before *route.Moment, charges []bucket.Charge) route.Moment {
 	w, m := n.w, n.moment()
 	if before.Leased && !m.Leased {
-		w.reach(LeaseBroke)
-		m.Leased = w.cfg.Broken == LeaseReadOnce
+		w.reach(leaseBroke)
+		m.Leased = w.cfg.Broken == leaseReadOnce
 	}
 	for i := 0; i < len(charges) && before.Leased && m.Leased; i++ {
 		p := charges[i].Hash.Partition()
@@ -122,7 +122,7 @@ func (n *node) do(todo route.Todo, c *caller, next func()) {
 		p.pump()
 	}
 	if todo.Wait > 0 {
-		n.w.reach(ItemParked)
+		n.w.reach(itemParked)
 		n.parked = append(n.parked, wake)
 	}
 	if c.wake = wake; c.ended != nil {
@@ -140,7 +140,7 @@ func (n *node) end(call *route.Call, c *caller) {
 			return
 		}
 		if p.out.Abandon(&call.Call, n.since()); !p.linked() {
-			w.reach(CancelLost)
+			w.reach(cancelLost)
 		}
 		p.pump()
 	}
@@ -150,11 +150,11 @@ func (n *node) end(call *route.Call, c *caller) {
 		it := &call.Items[i]
 		switch {
 		case it.Outcome == wire.NotOwner:
-			w.reach(ItemRedirected)
+			w.reach(itemRedirected)
 		case it.Outcome == wire.Behind:
-			w.reach(ReceiverBehind)
+			w.reach(receiverBehind)
 		case it.Outcome == wire.Decided && it.Kind == wire.Take && it.Via == wire.PassOn:
-			w.reach(PassedOn)
+			w.reach(passedOn)
 		}
 		if w.trace != nil && (it.Outcome != wire.Decided || it.Via != wire.Direct) {
 			w.show("%v to %v, partition %d: %+v has outcome %d", n.self, p.to.self, call.Charges[it.First].Hash.Partition(), it.Ask, it.Outcome)

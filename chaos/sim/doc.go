@@ -3,8 +3,8 @@
 // buckets. The network, the clocks, the replicated log and the faults are simulated, and a seed decides
 // them. Equal seeds give equal runs.
 //
-// A [World] steps one event after the other. After each it checks that no partition has two owners that
+// A world steps one event after the other. After each it checks that no partition has two owners that
 // decide, and that no right has two holders. A ledger accounts for every hit: what clients were admitted
-// must be what the last owner counts, less what was lost within its bound. The trials are [Planned],
-// [Suffer], [Ail], [Interrupted] and [Faulty]. The package starts no goroutine and reads no clock.
+// must be what the last owner counts, less what was lost within its bound. The trials are runPlanned,
+// runOutage, runAilment, runInterrupted and runFaulty. The package starts no goroutine and reads no clock.
 package sim

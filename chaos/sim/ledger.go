@@ -102,12 +102,12 @@ func (l *ledger) takeOver(n *node, partition int) {
 
 // enter notes the verdict of one check of a key. Full owners never admit more than the limit and what
 // they have lost, and only full owners admit a strict key.
-func (w *World) enter(k *key, it *charge.Item, status *bucket.Status, unsure int) {
+func (w *world) enter(k *key, it *charge.Item, status *bucket.Status, unsure int) {
 	k.open--
 	k.unsure += unsure
 	w.hash = w.hash*31 + uint64(status.Remaining) + uint64(w.now)
 	if status.Degraded == bucket.Memory {
-		w.reach(OverlayFull)
+		w.reach(overlayFull)
 	}
 	switch {
 	case it.Err != nil:
@@ -126,7 +126,7 @@ func (w *World) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 			k.unhealed++
 		}
 		if status.Degraded != bucket.OwnRight && w.log.leader == "" {
-			w.reach(ActedWithoutQuorum)
+			w.reach(actedWithoutQuorum)
 		}
 		if w.trace != nil {
 			w.show("admitted for reason %d: %v", status.Degraded, k)
@@ -140,7 +140,7 @@ func (w *World) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 // checkCount compares a key's count at its owner with the verdicts so far: denied checks have consumed
 // nothing, no hit is counted twice, and none that an owner admitted is forgotten. Hits on rights may
 // still be on their way.
-func (w *World) checkCount(k *key) error {
+func (w *world) checkCount(k *key) error {
 	row := &w.ledger[k.charge.Hash.Partition()]
 	if row.owner == nil || row.gone {
 		return nil
@@ -154,7 +154,7 @@ func (w *World) checkCount(k *key) error {
 }
 
 // bury notes the hits that a killed process had admitted on rights. It may not have delivered them.
-func (w *World) bury(n *node) {
+func (w *world) bury(n *node) {
 	if n.core.Heal().Unsent() == 0 {
 		return
 	}
@@ -165,7 +165,7 @@ func (w *World) bury(n *node) {
 
 // balance compares the count of each key at its owner with what clients were admitted, once all is
 // healed. With exactly set they must be equal, although callers have left and streams have broken.
-func (w *World) balance(exactly bool) error {
+func (w *world) balance(exactly bool) error {
 	for _, k := range w.load.keys {
 		count := k.countAt(w.ledger[k.charge.Hash.Partition()].owner)
 		least, most := min(k.admitted(), k.limit())-k.mayReturn, k.admitted()-k.returned
@@ -182,8 +182,8 @@ func (w *World) balance(exactly bool) error {
 	return nil
 }
 
-// Verdict is what the clients of a run saw.
-type Verdict struct {
+// A runResult is what the clients of a run saw.
+type runResult struct {
 	Answered, Degraded int
 	Over, Under        int // hits admitted above the limit, and denied by owners below it, of all keys
 	Full               int // keys that reached their limit
@@ -193,7 +193,7 @@ type Verdict struct {
 }
 
 // Verdict returns what the clients saw so far.
-func (w *World) Verdict() Verdict {
+func (w *world) Verdict() runResult {
 	v := w.load.verdict
 	for _, k := range w.load.keys {
 		v.Over += max(0, k.admitted()-k.limit())

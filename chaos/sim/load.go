@@ -23,13 +23,13 @@ type load struct {
 	adjusted [5]*key      // roomy ones of each algorithm but permits, to which hits are reported and given back
 	passing  *bucket.Rule // of keys that are forgotten at once, and keep the stores' clock hands moving
 	stopped  bool
-	verdict  Verdict
+	verdict  runResult
 
 	lastDegraded, lastSlow int64 // when the latest check with such an answer was asked
 }
 
 // newKey returns an unused key. Every fifth is strict.
-func (w *World) newKey(limit int64) *key {
+func (w *world) newKey(limit int64) *key {
 	l := &w.load
 	number := len(l.keys)
 	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Algorithm(1 + number%6), Count: limit, Period: wholeRun}, Version: 1, FailMode: bucket.FailLocal}
@@ -52,7 +52,7 @@ func (w *World) newKey(limit int64) *key {
 }
 
 // startLoad has clients begin to ask.
-func (w *World) startLoad() {
+func (w *world) startLoad() {
 	l := &w.load
 	l.passing = &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.TokenBucket, Count: 1000, Period: time.Second, Burst: 10}, Version: 1, FailMode: bucket.FailLocal}
 	for i := range l.roomy {
@@ -65,7 +65,7 @@ func (w *World) startLoad() {
 }
 
 // tightKey returns one of the tight keys that clients ask for now. Some are busier than others.
-func (w *World) tightKey() *key {
+func (w *world) tightKey() *key {
 	k := &w.load.tight[min(w.rand.IntN(len(w.load.tight)), w.rand.IntN(len(w.load.tight)))]
 	if *k == nil || (*k).offered >= 2*tightLimit {
 		*k = w.newKey(tightLimit)
@@ -74,7 +74,7 @@ func (w *World) tightKey() *key {
 }
 
 // ask sends the next client's check to a node that is ready.
-func (w *World) ask() {
+func (w *world) ask() {
 	l := &w.load
 	if l.stopped {
 		return

@@ -30,7 +30,7 @@ type log struct {
 }
 
 // elect makes the voter that has applied most, and reaches a majority, the leader.
-func (l *log) elect(w *World) {
+func (l *log) elect(w *world) {
 	var best *node
 	for _, id := range l.voters {
 		n := w.find(id)
@@ -60,7 +60,7 @@ func (l *log) elect(w *World) {
 }
 
 // quorum reports whether a voter talks to a majority.
-func (l *log) quorum(w *World, id string) bool {
+func (l *log) quorum(w *world, id string) bool {
 	heard := 0
 	for _, v := range l.voters {
 		if n := w.find(v); n != nil && !n.dead && !n.paused && w.connected(id, v) && w.connected(v, id) {
@@ -71,7 +71,7 @@ func (l *log) quorum(w *World, id string) bool {
 }
 
 // gone begins an election if the node that has gone was the leader.
-func (l *log) gone(w *World, id string) {
+func (l *log) gone(w *world, id string) {
 	if l.leader != id {
 		return
 	}
@@ -84,7 +84,7 @@ func (l *log) gone(w *World, id string) {
 }
 
 // watch ends the lead of a leader that has talked to no majority for a while.
-func (l *log) watch(w *World) {
+func (l *log) watch(w *world) {
 	w.after(watchEvery, func() { l.watch(w) })
 	if l.leader == "" || l.quorum(w, l.leader) {
 		l.lone = 0
@@ -113,7 +113,7 @@ func (l *log) leadership(n *node) core.Leadership {
 }
 
 // candidates returns the processes that follow the log.
-func (l *log) candidates(w *World) []ring.Member {
+func (l *log) candidates(w *world) []ring.Member {
 	var list []ring.Member
 	for _, n := range w.nodes {
 		if !n.dead {
@@ -127,7 +127,7 @@ func (l *log) candidates(w *World) []ring.Member {
 // propose commits a change after a delay, if the proposing node still leads with a quorum then.
 func (l *log) propose(n *node, p core.Propose) {
 	w, term := n.w, l.term
-	if p.Change.Term != 0 && w.cfg.Broken != PlanOfAnOldTerm {
+	if p.Change.Term != 0 && w.cfg.Broken != planOfAnOldTerm {
 		term = p.Change.Term
 	}
 	late := w.between(2*time.Millisecond, max(w.cfg.Commit, 12*time.Millisecond))
@@ -146,14 +146,14 @@ func (l *log) propose(n *node, p core.Propose) {
 }
 
 // commit puts a change into the log and has the nodes apply it, the leader first.
-func (l *log) commit(w *World, c *ring.Change) (epoch ring.Epoch) {
-	if w.cfg.Broken == NoCompareAndSet {
+func (l *log) commit(w *world, c *ring.Change) (epoch ring.Epoch) {
+	if w.cfg.Broken == noCompareAndSet {
 		c = l.forced(c)
 	}
 	next, changed, err := l.table.Apply(l.index+1, c)
 	l.index++
 	if err != nil || changed < len(c.Rows) {
-		w.reach(ChangeRefused)
+		w.reach(changeRefused)
 	}
 	if err != nil {
 		w.note("entry %d refused: %v", l.index, err)

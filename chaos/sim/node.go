@@ -21,7 +21,7 @@ const tickEvery = 50 * time.Millisecond
 
 // A node is one process in a world.
 type node struct {
-	w         *World
+	w         *world
 	self      event.Process
 	core      *core.Node
 	store     *store
@@ -42,7 +42,7 @@ type node struct {
 	offset   int64   // of its wall clock when it began
 	stepped  int64   // by how much that was moved since
 	dead     bool
-	ails     Ailment // empty = none
+	ails     ailment // empty = none
 	closing  bool    // it is about to stop, and takes no checks
 	stopping bool    // it is paused in the middle of its next decision
 	paused   bool
@@ -54,13 +54,13 @@ type node struct {
 }
 
 // start begins a process of a node, the first or the next one.
-func (w *World) start(id string) *node {
+func (w *world) start(id string) *node {
 	n := &node{
 		w: w, self: event.Process{ID: id, Boot: ring.Boot((w.now-origin)/1000) + 1}, table: ring.Empty(0), began: w.now,
 		rate: 1 + w.cfg.Drift*(w.rand.Float64()-0.5), offset: w.rand.Int64N(int64(20 * time.Millisecond)),
 		store: &store{Store: bucket.NewStore(bucket.Config{Memory: 1 << 30, Seed: w.rand.Uint64()})},
 	}
-	if w.cfg.Broken == NewBootIsTheOld {
+	if w.cfg.Broken == newBootIsTheOld {
 		n.self.Boot = 1
 	}
 	n.store.node, n.rules.Intern = n, n.store.Intern
@@ -161,7 +161,7 @@ func (n *node) tick() {
 		if !p.silent() && p.clocks.Of == o.self {
 			tick.Observed.Clocks = append(tick.Observed.Clocks, p.clocks)
 		}
-		if p.breaker.Failing(n.since(), p.silent()) && n.w.cfg.Broken != SlowNotReported {
+		if p.breaker.Failing(n.since(), p.silent()) && n.w.cfg.Broken != slowNotReported {
 			tick.Observed.Slow = append(tick.Observed.Slow, o.self)
 		}
 	}
@@ -207,7 +207,7 @@ func (n *node) step(ev core.Event) {
 // chunks, which need no order, also come once more, late.
 func (n *node) sendNote(s core.Send) {
 	w := n.w
-	if r, ok := s.Message.(*core.Renewed); ok && w.find(s.To.ID).ails == Stuck {
+	if r, ok := s.Message.(*core.Renewed); ok && w.find(s.To.ID).ails == stuck {
 		r.HandOver = nil
 	}
 	send := func() {
@@ -243,7 +243,7 @@ func (n *node) catchUp() {
 			return // a tick comes back to it
 		}
 		if n.applied < len(l.tables) && n.w.now-l.times[n.applied] > int64(n.w.cfg.Timings.Wait) {
-			n.w.reach(NodeBehind)
+			n.w.reach(nodeBehind)
 		}
 		for n.applied < len(l.tables) {
 			before := n.table
@@ -258,7 +258,7 @@ func (n *node) catchUp() {
 }
 
 // Kill ends the process of a node as a crash would.
-func (w *World) Kill(id string) {
+func (w *world) Kill(id string) {
 	w.note("%s is killed", id)
 	w.find(id).dead = true
 	w.bury(w.find(id))
@@ -266,11 +266,11 @@ func (w *World) Kill(id string) {
 }
 
 // Restart begins a new process of a node.
-func (w *World) Restart(id string) { w.start(id) }
+func (w *world) Restart(id string) { w.start(id) }
 
 // Pause stops a process until a virtual time, in the middle of a decision if it makes one soon. If it
 // is suspended, its monotonic clock stands still too.
-func (w *World) Pause(id string, until int64, suspended bool) {
+func (w *world) Pause(id string, until int64, suspended bool) {
 	w.note("%s is paused, suspended: %v", id, suspended)
 	n, began := w.find(id), w.now+int64(100*time.Millisecond)
 	n.stopping = true
@@ -290,7 +290,7 @@ func (n *node) resume() {
 	n.paused, n.woke = false, w.now
 	w.changed = n
 	if n.led != 0 && n.led == n.term && n.led != w.log.term {
-		w.reach(LateLeader)
+		w.reach(lateLeader)
 	}
 	backlog := n.backlog
 	n.backlog = nil
@@ -301,7 +301,7 @@ func (n *node) resume() {
 
 // Drain takes a member's rows away, or gives it some again. Like an operator it asks every
 // leader until the table says so.
-func (w *World) Drain(id string, leaving bool) {
+func (w *world) Drain(id string, leaving bool) {
 	w.note("%s drained: %v", id, leaving)
 	w.marks[id] = leaving
 	w.mark(id, leaving)
@@ -311,7 +311,7 @@ func (w *World) Drain(id string, leaving bool) {
 	}
 }
 
-func (w *World) mark(id string, leaving bool) {
+func (w *world) mark(id string, leaving bool) {
 	i := w.log.table.Find(id)
 	n := w.find(id)
 	if now, wanted := w.marks[id]; !wanted || now != leaving || n.dead || i >= 0 && (w.log.table.Members[i].State == ring.Leaving) == leaving {
@@ -324,7 +324,7 @@ func (w *World) mark(id string, leaving bool) {
 }
 
 // Drained reports whether no row names a node any more, and every node knows that.
-func (w *World) Drained(id string) bool {
+func (w *world) Drained(id string) bool {
 	t := w.log.table
 	if slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.dead && n.applied < len(w.log.tables) }) {
 		return false
@@ -335,7 +335,7 @@ func (w *World) Drained(id string) bool {
 
 // Joined reports whether the present process of every node is a member that is up, and every
 // row is where it belongs.
-func (w *World) Joined() bool {
+func (w *world) Joined() bool {
 	for _, n := range w.nodes {
 		i := w.log.table.Find(n.self.ID)
 		if i < 0 || w.log.table.Members[i].Boot != n.self.Boot || w.log.table.Members[i].State != ring.Up {

@@ -8,39 +8,39 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// An Outage is one fault that outlasts every lease and loan. Its cost has a stated bound.
-type Outage string
+// An outageKind is one fault that outlasts every lease and loan. Its cost has a stated bound.
+type outageKind string
 
 // The outages.
 const (
-	Crash    Outage = "crash"     // one process dies
-	Split    Outage = "split"     // some nodes are cut off from a majority of the voters
-	Shatter  Outage = "no-quorum" // every voter is on a side of its own
-	Bridged  Outage = "bridge"    // two nodes, neither the leader, lose the link between them
-	Replaced Outage = "replaced"  // a node loses its link to the leader, and so its partitions
-	Blackout Outage = "blackout"  // all processes die
+	crash    outageKind = "crash"     // one process dies
+	split    outageKind = "split"     // some nodes are cut off from a majority of the voters
+	shatter  outageKind = "no-quorum" // every voter is on a side of its own
+	bridged  outageKind = "bridge"    // two nodes, neither the leader, lose the link between them
+	replaced outageKind = "replaced"  // a node loses its link to the leader, and so its partitions
+	blackout outageKind = "blackout"  // all processes die
 )
 
-// Outages lists every Outage.
-var Outages = []Outage{Crash, Split, Shatter, Bridged, Replaced, Blackout}
+// outages lists every outageKind.
+var outages = []outageKind{crash, split, shatter, bridged, replaced, blackout}
 
 // begin starts an outage, and returns the places of the members whose rights come on top of a limit.
-func (w *World) begin(o Outage) (apart []int) {
+func (w *world) begin(o outageKind) (apart []int) {
 	order := slices.Clone(w.nodes)
 	w.rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	side := map[*node]int{}
 	switch o {
-	case Crash:
+	case crash:
 		w.Kill(order[0].self.ID)
-	case Blackout:
+	case blackout:
 		for _, n := range order {
 			w.Kill(n.self.ID)
 		}
-	case Bridged:
+	case bridged:
 		order = slices.DeleteFunc(order, func(n *node) bool { return n.self.ID == w.log.leader })
 		w.Cut(order[0].self.ID, order[1].self.ID, true)
 		w.Cut(order[1].self.ID, order[0].self.ID, true)
-	case Replaced:
+	case replaced:
 		lone := order[slices.IndexFunc(order, func(n *node) bool { return n.self.ID != w.log.leader })].self.ID
 		w.Cut(lone, w.log.leader, true)
 		w.Cut(w.log.leader, lone, true)
@@ -49,12 +49,12 @@ func (w *World) begin(o Outage) (apart []int) {
 				apart = append(apart, place)
 			}
 		}
-	case Split:
+	case split:
 		side[order[0]] = 1
 		if last := w.nodes[len(w.nodes)-1]; len(w.nodes) > w.cfg.Voters+1 {
 			side[last] = 1
 		}
-	case Shatter:
+	case shatter:
 		for i, n := range w.nodes {
 			side[n] = 1 + i%w.cfg.Voters
 		}
@@ -72,14 +72,14 @@ func (w *World) begin(o Outage) (apart []int) {
 	return apart
 }
 
-// Suffer has one outage of 12 to 20 seconds, and lets the world heal. Besides what [Faulty] checks, it
+// runOutage has one outage of 12 to 20 seconds, and lets the world heal. Besides what runFaulty checks, it
 // fails if a key is admitted more than its ceiling, or if checks are degraded or slow for too long.
-func Suffer(w *World, o Outage) (Verdict, error) {
+func runOutage(w *world, o outageKind) (runResult, error) {
 	err := w.suffer(o)
 	return w.Verdict(), err
 }
 
-func (w *World) suffer(o Outage) error {
+func (w *world) suffer(o outageKind) error {
 	if err := w.warmUp(w.between(2*time.Second, 4*time.Second)); err != nil {
 		return err
 	}
@@ -91,9 +91,9 @@ func (w *World) suffer(o Outage) error {
 	switch degraded, slow := time.Duration(w.load.lastDegraded-began), time.Duration(w.load.lastSlow-began); {
 	case slow > silentAfter*pingEvery:
 		return fmt.Errorf("a check waited for a missing node %v after the fault", slow)
-	case (o == Crash || o == Replaced) && degraded > 10*time.Second, o == Bridged && degraded > time.Second:
+	case (o == crash || o == replaced) && degraded > 10*time.Second, o == bridged && degraded > time.Second:
 		return fmt.Errorf("a check was degraded %v after the fault", degraded)
-	case o == Shatter && w.log.table != table:
+	case o == shatter && w.log.table != table:
 		return fmt.Errorf("the table changed without a quorum, to epoch %d", w.log.table.Epoch)
 	}
 	w.note("the outage ends")
@@ -117,9 +117,9 @@ func (w *World) suffer(o Outage) error {
 // lastMoment is the longest time between two flushes, and the way of one.
 const lastMoment = 500 * time.Millisecond
 
-// An outage is an Outage that has begun.
+// An outage is an outageKind that has begun.
 type outage struct {
-	kind   Outage
+	kind   outageKind
 	began  int64
 	before *ring.Table
 	apart  []int // places of the members whose rights come on top of a limit
@@ -130,7 +130,7 @@ type outage struct {
 func (o *outage) ceiling(k *key, lost int) error {
 	ceiling := k.limit() + lost
 	for _, place := range o.apart {
-		if owns := int16(place) == o.before.Rows[k.charge.Hash.Partition()].Owner; !k.strict() && (o.kind != Shatter || !owns) {
+		if owns := int16(place) == o.before.Rows[k.charge.Hash.Partition()].Owner; !k.strict() && (o.kind != shatter || !owns) {
 			ceiling += int(ring.Right(len(o.before.Members), place, k.charge.Hash.Hi, int64(k.limit())))
 		}
 	}
@@ -142,10 +142,10 @@ func (o *outage) ceiling(k *key, lost int) error {
 
 // mayLose returns how many hits of a key a replica in sync may lack: those of the owner's last moment
 // before a crash, and at most those of the time of a lease after a cut.
-func (w *World) mayLose(k *key) int {
+func (w *world) mayLose(k *key) int {
 	o := w.outage
 	from, to := o.began-int64(lastMoment), o.began+int64(w.cfg.Timings.Lease+deadline)
-	if o.kind == Crash {
+	if o.kind == crash {
 		to = o.began + int64(deadline)
 	}
 	first, _ := slices.BinarySearch(k.exact, from)
@@ -154,13 +154,13 @@ func (w *World) mayLose(k *key) int {
 }
 
 // checkCeiling checks a key after a verdict. What is lost is known only once its partition has a new owner.
-func (w *World) checkCeiling(k *key) error {
+func (w *world) checkCeiling(k *key) error {
 	if w.outage == nil {
 		return nil
 	}
 	lost := max(k.lost, k.wiped)
 	if p := k.charge.Hash.Partition(); w.ledger[p].since <= w.outage.before.Rows[p].Since {
-		if lost = w.mayLose(k); w.outage.kind == Blackout {
+		if lost = w.mayLose(k); w.outage.kind == blackout {
 			lost = len(k.exact)
 		}
 	}
@@ -168,7 +168,7 @@ func (w *World) checkCeiling(k *key) error {
 }
 
 // checkCost checks what the outage has cost a key in the end.
-func (w *World) checkCost(k *key) error {
+func (w *world) checkCost(k *key) error {
 	if most := w.mayLose(k); k.supposed == 0 && k.lost > most {
 		return fmt.Errorf("the owner's last moment had %d hits: %v", most, k)
 	}

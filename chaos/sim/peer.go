@@ -63,7 +63,7 @@ func (p *peer) ping() {
 		p.missed = silentAfter
 	default:
 		p.missed = 0
-		if cfg := &p.from.w.cfg; cfg.Drift == 0 && cfg.Broken != ClocksNotCompared {
+		if cfg := &p.from.w.cfg; cfg.Drift == 0 && cfg.Broken != clocksNotCompared {
 			here, there := p.from.clock(), p.to.clock()
 			p.clocks = skew.Sample{Of: p.to.self, Sent: here, Received: here, Wall: there.Wall, Now: there.Now}
 		}
@@ -137,8 +137,8 @@ func (p *peer) serve(message []byte, stream int) {
 	case fate == exchange.Stale:
 		p.answer(f.AnswerAll(n.table.Epoch, wire.Stale), stream)
 		return
-	case fate == exchange.Known && w.cfg.Broken != NoMemoryOfAnswers:
-		w.reach(AnsweredFromMemory)
+	case fate == exchange.Known && w.cfg.Broken != noMemoryOfAnswers:
+		w.reach(answeredFromMemory)
 		received.Stream = p.stream
 		for _, part := range parts {
 			p.answer(part, p.stream)
@@ -155,9 +155,9 @@ func (p *peer) serve(message []byte, stream int) {
 // round is one round of a receiver.
 func (p *peer) round(r *route.Receiver, f *wire.Frame, received *exchange.Received) {
 	n, w := p.to, p.to.w
-	if before := takes(f); f.Cancels > 0 || w.cfg.Broken != CancelNotRemembered {
+	if before := takes(f); f.Cancels > 0 || w.cfg.Broken != cancelNotRemembered {
 		if p.in.Cancel(f, n.since()); takes(f) < before {
-			w.reach(CancelBeforeTake)
+			w.reach(cancelBeforeTake)
 		}
 	}
 	m := n.moment()

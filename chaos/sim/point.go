@@ -8,48 +8,48 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// A Point is a rare situation that some runs must reach. Otherwise the rules for it are not tested.
-type Point string
+// A point is a rare situation that some runs must reach. Otherwise the rules for it are not tested.
+type point string
 
 // The points.
 const (
-	ItemParked         Point = "a check waited for a hand-over"
-	CutTakenBack       Point = "a hand-over was taken back"
-	RowSentAnew        Point = "a partition was sent anew to its replica"
-	TakenWarm          Point = "a replica took a dead owner's partition over, with its counts"
-	TakenCold          Point = "a partition was taken over without its counts"
-	LeaseBroke         Point = "a lease ended between decision and answer"
-	NodeBehind         Point = "a node applied a table late, after its rows could have moved"
-	ChangeRefused      Point = "a change came late and was refused, because its row had changed"
-	LateLeader         Point = "a leader that stood still went on after another one was elected"
-	WallClockBack      Point = "a wall clock was moved back"
-	ItemRedirected     Point = "a check was redirected"
-	ReceiverBehind     Point = "a receiver's table did not catch up in time"
-	AnsweredFromMemory Point = "a frame that was sent again was answered from memory"
-	CancelLost         Point = "a cancel was lost"
-	CancelBeforeTake   Point = "a cancel came before its take was decided"
-	LoanRefused        Point = "a right was not lent, because another process held it"
-	BorrowerSilent     Point = "a borrower fell silent while its loan ran"
-	ActedWithoutQuorum Point = "an owner or a replica admitted on rights without a leader"
-	PassedOn           Point = "a member passed a check on to an owner"
-	ChunkResent        Point = "a chunk was sent again"
-	HealedBothSides    Point = "a chunk was added to a key that its owner had counted too"
-	OverlayFull        Point = "an overlay was full"
-	RowTimeBehind      Point = "a partition kept a time behind the clock of its new owner"
-	AskedTwice         Point = "an owner asked for the same hand-over again"
-	FillTakenBack      Point = "a target lost its place before it was filled"
-	TakenOutOfSync     Point = "a replica that was out of sync took a partition over"
-	FlushPaced         Point = "a flush cost so much that the next one came later"
+	itemParked         point = "a check waited for a hand-over"
+	cutTakenBack       point = "a hand-over was taken back"
+	rowSentAnew        point = "a partition was sent anew to its replica"
+	takenWarm          point = "a replica took a dead owner's partition over, with its counts"
+	takenCold          point = "a partition was taken over without its counts"
+	leaseBroke         point = "a lease ended between decision and answer"
+	nodeBehind         point = "a node applied a table late, after its rows could have moved"
+	changeRefused      point = "a change came late and was refused, because its row had changed"
+	lateLeader         point = "a leader that stood still went on after another one was elected"
+	wallClockBack      point = "a wall clock was moved back"
+	itemRedirected     point = "a check was redirected"
+	receiverBehind     point = "a receiver's table did not catch up in time"
+	answeredFromMemory point = "a frame that was sent again was answered from memory"
+	cancelLost         point = "a cancel was lost"
+	cancelBeforeTake   point = "a cancel came before its take was decided"
+	loanRefused        point = "a right was not lent, because another process held it"
+	borrowerSilent     point = "a borrower fell silent while its loan ran"
+	actedWithoutQuorum point = "an owner or a replica admitted on rights without a leader"
+	passedOn           point = "a member passed a check on to an owner"
+	chunkResent        point = "a chunk was sent again"
+	healedBothSides    point = "a chunk was added to a key that its owner had counted too"
+	overlayFull        point = "an overlay was full"
+	rowTimeBehind      point = "a partition kept a time behind the clock of its new owner"
+	askedTwice         point = "an owner asked for the same hand-over again"
+	fillTakenBack      point = "a target lost its place before it was filled"
+	takenOutOfSync     point = "a replica that was out of sync took a partition over"
+	flushPaced         point = "a flush cost so much that the next one came later"
 )
 
-// Points lists every Point.
-var Points = []Point{
-	ItemParked, CutTakenBack, RowSentAnew, TakenWarm, TakenCold, LeaseBroke, NodeBehind, ChangeRefused, LateLeader, WallClockBack,
-	ItemRedirected, ReceiverBehind, AnsweredFromMemory, CancelLost, CancelBeforeTake, LoanRefused, BorrowerSilent, ActedWithoutQuorum,
-	PassedOn, ChunkResent, HealedBothSides, OverlayFull, RowTimeBehind, AskedTwice, FillTakenBack, TakenOutOfSync, FlushPaced,
+// points lists every point.
+var points = []point{
+	itemParked, cutTakenBack, rowSentAnew, takenWarm, takenCold, leaseBroke, nodeBehind, changeRefused, lateLeader, wallClockBack,
+	itemRedirected, receiverBehind, answeredFromMemory, cancelLost, cancelBeforeTake, loanRefused, borrowerSilent, actedWithoutQuorum,
+	passedOn, chunkResent, healedBothSides, overlayFull, rowTimeBehind, askedTwice, fillTakenBack, takenOutOfSync, flushPaced,
 }
 
-func (w *World) reach(p Point) { w.reached[p]++ }
+func (w *world) reach(p point) { w.reached[p]++ }
 
 // watch notes the points that a message of the node shows.
 func (n *node) watch(m core.Message) {
@@ -57,7 +57,7 @@ func (n *node) watch(m core.Message) {
 	case *core.Moves:
 		if move := m.Moves[0]; move.Owner != n.self {
 			if move == n.asked {
-				n.w.reach(AskedTwice)
+				n.w.reach(askedTwice)
 			}
 			n.asked = move
 		}
@@ -67,7 +67,7 @@ func (n *node) watch(m core.Message) {
 			bytes += len(m.Frames[i].Entries)
 		}
 		if 8*t.ByteCost*time.Duration(bytes) > t.Flush {
-			n.w.reach(FlushPaced)
+			n.w.reach(flushPaced)
 		}
 	}
 }
@@ -78,10 +78,10 @@ func (n *node) compare(before *ring.Table) {
 	for p := 0; p < ring.Partitions && was != ring.None; p++ {
 		switch old, row := &before.Rows[p], &n.table.Rows[p]; {
 		case old.Target == was && row.Target != is && row.Replica != is && row.Owner != is:
-			n.w.reach(FillTakenBack)
+			n.w.reach(fillTakenBack)
 		case old.Replica == was && row.Owner == is:
 			if h := n.store.Header(n.clock().Now, p); h.ColdSince == h.Time {
-				n.w.reach(TakenOutOfSync)
+				n.w.reach(takenOutOfSync)
 			}
 		}
 	}
@@ -90,17 +90,17 @@ func (n *node) compare(before *ring.Table) {
 // count adds what the node's machines have counted.
 func (n *node) count() {
 	s, reached := n.core.Rows().Stats(), n.w.reached
-	reached[CutTakenBack] += int(s.CutsTakenBack)
-	reached[RowSentAnew] += int(s.FillsRefused)
-	reached[TakenCold] += int(s.Cold)
-	reached[TakenWarm] += int(s.Warm)
-	reached[LoanRefused] += int(n.core.Rights().Stats().Refused)
-	reached[BorrowerSilent] += int(n.core.Rights().Stats().Silent)
-	reached[ChunkResent] += int(n.core.Heal().Stats().Resent)
+	reached[cutTakenBack] += int(s.CutsTakenBack)
+	reached[rowSentAnew] += int(s.FillsRefused)
+	reached[takenCold] += int(s.Cold)
+	reached[takenWarm] += int(s.Warm)
+	reached[loanRefused] += int(n.core.Rights().Stats().Refused)
+	reached[borrowerSilent] += int(n.core.Rights().Stats().Silent)
+	reached[chunkResent] += int(n.core.Heal().Stats().Resent)
 }
 
 // Reached returns how often a run came to each point.
-func (w *World) Reached() map[Point]int {
+func (w *world) Reached() map[point]int {
 	for _, n := range w.nodes {
 		n.count()
 	}

@@ -19,7 +19,7 @@ var (
 )
 
 // config returns what a seed's runs are like. Timings vary, so that no rule holds at its default alone.
-func config(seed uint64) Config {
+func config(seed uint64) worldConfig {
 	t := event.Defaults()
 	t.Flush = time.Duration(2+seed%4) * 20 * time.Millisecond
 	t.Renew = time.Duration(3+seed%5/2) * 100 * time.Millisecond
@@ -28,29 +28,29 @@ func config(seed uint64) Config {
 		t.ByteCost *= 1000
 	}
 	t.Lend = t.Loan * 5 / 4
-	return Config{Seed: seed, Nodes: 3 + int(seed%3), Voters: 3, Timings: t, Drift: 0.1, Every: 5 * time.Millisecond}
+	return worldConfig{Seed: seed, Nodes: 3 + int(seed%3), Voters: 3, Timings: t, Drift: 0.1, Every: 5 * time.Millisecond}
 }
 
 // A trial is one kind of run.
 type trial struct {
 	name string
-	run  func(Config) (*World, error)
+	run  func(worldConfig) (*world, error)
 }
 
 func trials() []trial {
 	var all []trial
-	add := func(name string, run func(*World) (Verdict, error)) {
-		all = append(all, trial{name, func(cfg Config) (*World, error) {
-			if name == string(Cuts) && cfg.Seed%4 == 0 {
+	add := func(name string, run func(*world) (runResult, error)) {
+		all = append(all, trial{name, func(cfg worldConfig) (*world, error) {
+			if name == string(cutFaults) && cfg.Seed%4 == 0 {
 				cfg.Overlay = 2 << 10
 			}
-			if name == string(Hangs) && cfg.Seed%2 == 1 {
+			if name == string(hangFaults) && cfg.Seed%2 == 1 {
 				cfg.Commit = 400 * time.Millisecond
 			}
-			if slices.Contains(Ailments, Ailment(name)) || name == "windows" {
+			if slices.Contains(ailments, ailment(name)) || name == "windows" {
 				cfg.Drift = 0
 			}
-			w := New(cfg)
+			w := newWorld(cfg)
 			if *oneSeed != 0 {
 				w.Trace(func(line string) { fmt.Println(line) })
 			}
@@ -58,23 +58,23 @@ func trials() []trial {
 			return w, err
 		}})
 	}
-	add("planned", Planned)
-	for _, o := range Outages {
-		add(string(o), func(w *World) (Verdict, error) { return Suffer(w, o) })
+	add("planned", runPlanned)
+	for _, o := range outages {
+		add(string(o), func(w *world) (runResult, error) { return runOutage(w, o) })
 	}
-	for _, a := range Ailments {
-		add(string(a), func(w *World) (Verdict, error) { return Ail(w, a) })
+	for _, a := range ailments {
+		add(string(a), func(w *world) (runResult, error) { return runAilment(w, a) })
 	}
-	add("interrupted", Interrupted)
-	add("windows", Windows)
-	for _, f := range Faults {
-		add(string(f), func(w *World) (Verdict, error) { return Faulty(w, f) })
+	add("interrupted", runInterrupted)
+	add("windows", runWindows)
+	for _, f := range faults {
+		add(string(f), func(w *world) (runResult, error) { return runFaulty(w, f) })
 	}
 	return all
 }
 
 // reached is how often runs came to each point.
-var reached = map[Point]int{}
+var reached = map[point]int{}
 
 // TestSim runs every trial for each seed, and prints the range of what clients saw.
 func TestSim(t *testing.T) {
@@ -84,7 +84,7 @@ func TestSim(t *testing.T) {
 	}
 	for _, trial := range trials() {
 		var mu sync.Mutex
-		var all []Verdict // guarded by mu, as is reached
+		var all []runResult // guarded by mu, as is reached
 		t.Run(trial.name, func(t *testing.T) {
 			var group sync.WaitGroup
 			running := make(chan struct{}, runtime.GOMAXPROCS(0))
@@ -121,8 +121,8 @@ func TestSeedsThatFailed(t *testing.T) {
 	}
 }
 
-func summary(all []Verdict) string {
-	sum, least := Verdict{}, all[0].Worst
+func summary(all []runResult) string {
+	sum, least := runResult{}, all[0].Worst
 	for _, v := range all {
 		sum.Answered, sum.Degraded, sum.Over, sum.Full = sum.Answered+v.Answered, sum.Degraded+v.Degraded, sum.Over+v.Over, sum.Full+v.Full
 		least, sum.Worst, sum.WorstStrict = min(least, v.Worst), max(sum.Worst, v.Worst), max(sum.WorstStrict, v.WorstStrict)
@@ -139,7 +139,7 @@ func TestRunsComeToEveryPoint(t *testing.T) {
 	if *seeds < enough || *oneSeed != 0 {
 		t.Skipf("%d seeds of each kind: -seeds %d or more come to every point", *seeds, enough)
 	}
-	for _, p := range Points {
+	for _, p := range points {
 		t.Logf("%7d times %s", reached[p], p)
 		if reached[p] == 0 {
 			t.Errorf("never: %s", p)
@@ -154,21 +154,21 @@ func TestMutantsAreCaught(t *testing.T) {
 		trial string
 		seed  uint64
 	}
-	starts := map[Mutant]start{
-		LeaseReadOnce: {"pauses", 1}, AnswerWithoutEpoch: {"pauses", 1}, NoQuorum: {"split", 10}, NoWait: {"split", 1}, NoCompareAndSet: {"hangs", 1},
-		NewBootIsTheOld: {"kills", 1}, RightLentTwice: {"cuts", 1}, MinMerge: {"split", 1}, LastWriterMerge: {"split", 1}, ChunkCountedTwice: {"clogs", 1},
-		OverlayForgotten: {"split", 1}, AskedIsOwner: {"split", 1}, PlanOfAnOldTerm: {"pauses", 961},
-		ClocksNotCompared: {"skew", 1}, RowTimeNotKept: {"skew", 1}, SlowNotReported: {"gray", 1},
+	starts := map[mutant]start{
+		leaseReadOnce: {"pauses", 1}, answerWithoutEpoch: {"pauses", 1}, noQuorum: {"split", 10}, noWait: {"split", 1}, noCompareAndSet: {"hangs", 1},
+		newBootIsTheOld: {"kills", 1}, rightLentTwice: {"cuts", 1}, minMerge: {"split", 1}, lastWriterMerge: {"split", 1}, chunkCountedTwice: {"clogs", 1},
+		overlayForgotten: {"split", 1}, askedIsOwner: {"split", 1}, planOfAnOldTerm: {"pauses", 961},
+		clocksNotCompared: {"skew", 1}, rowTimeNotKept: {"skew", 1}, slowNotReported: {"gray", 1},
 	}
 	all := trials()
-	for _, m := range Mutants {
+	for _, m := range mutants {
 		t.Run(string(m), func(t *testing.T) {
 			t.Parallel()
 			s := cmp.Or(starts[m], start{"planned", 1})
 			trial := all[slices.IndexFunc(all, func(tr trial) bool { return tr.name == s.trial })]
 			for seed := s.seed; seed < s.seed+40; seed++ {
 				cfg := config(seed)
-				if cfg.Broken = m; m == NoWait {
+				if cfg.Broken = m; m == noWait {
 					cfg.Timings.Wait = cfg.Timings.Lease / 8
 				}
 				_, err := trial.run(cfg)
@@ -191,8 +191,8 @@ func TestMutantsAreCaught(t *testing.T) {
 // The same seed gives the same run, to the last event.
 func TestSeedsRepeat(t *testing.T) {
 	hash := func() uint64 {
-		w := New(config(7))
-		w.Disturb(Anyhow)
+		w := newWorld(config(7))
+		w.Disturb(mixedFaults)
 		if err := w.Run(30 * time.Second); err != nil {
 			t.Fatal(err)
 		}

@@ -16,15 +16,15 @@ type store struct {
 	chunks  int64 // calls of Heal
 }
 
-func (s *store) broken() Mutant { return s.node.w.cfg.Broken }
+func (s *store) broken() mutant { return s.node.w.cfg.Broken }
 
 // SetState implements rows.Store.
 func (s *store) SetState(p int, to bucket.PartitionState) {
 	n := s.node
-	if s.broken() == NoCut && to == bucket.Cut {
+	if s.broken() == noCut && to == bucket.Cut {
 		return
 	}
-	for s.broken() == OverlayForgotten && n.routing.Overlay.Close(n.clock().Now, p) != nil {
+	for s.broken() == overlayForgotten && n.routing.Overlay.Close(n.clock().Now, p) != nil {
 		continue
 	}
 	s.Store.SetState(p, to)
@@ -40,7 +40,7 @@ func (s *store) SetState(p int, to bucket.PartitionState) {
 // Heal implements heal.Store.
 func (s *store) Heal(now int64, sender string, sent int64, c *bucket.Chunk) (dropped int, err error) {
 	chunk := *c
-	if s.chunks++; s.broken() == ChunkCountedTwice {
+	if s.chunks++; s.broken() == chunkCountedTwice {
 		chunk.Number += s.chunks
 	}
 	for _, t := range c.Tallies {
@@ -48,13 +48,13 @@ func (s *store) Heal(now int64, sender string, sent int64, c *bucket.Chunk) (dro
 		charge := bucket.Charge{Hash: t.Hash, Rule: t.Rule, Intent: bucket.Return}
 		s.Base(&status[0], now, &charge, 0)
 		if charge.Hits = status[0].Limit - status[0].Remaining; charge.Hits > 0 {
-			s.node.w.reach(HealedBothSides)
+			s.node.w.reach(healedBothSides)
 		}
 		// The wrong merges give back first what the sum has too much.
-		if s.broken() == MinMerge {
+		if s.broken() == minMerge {
 			charge.Hits = min(charge.Hits, t.Rule.Limit.Hits(&t.Cells[0]))
 		}
-		if s.broken() == MinMerge || s.broken() == LastWriterMerge {
+		if s.broken() == minMerge || s.broken() == lastWriterMerge {
 			s.Take(now, []bucket.Charge{charge}, status[:])
 		}
 	}
@@ -64,7 +64,7 @@ func (s *store) Heal(now int64, sender string, sent int64, c *bucket.Chunk) (dro
 // Capture implements rows.Store.
 func (s *store) Capture(p, receiver int, on bool) {
 	s.Store.Capture(p, receiver, on)
-	for more := on && s.broken() == IdleKeysNotFilled; more; {
+	for more := on && s.broken() == idleKeysNotFilled; more; {
 		_, more = s.Store.Changes(0, p, receiver, nil, 1<<20)
 	}
 }
@@ -73,7 +73,7 @@ func (s *store) Capture(p, receiver int, on bool) {
 func (s *store) Changes(now int64, p, receiver int, dst []byte, most int) (out []byte, more bool) {
 	out, more = s.Store.Changes(now, p, receiver, dst, most)
 	if len(out) > len(dst) {
-		if s.changes++; s.broken() == LostUpdate && s.changes%20 == 0 {
+		if s.changes++; s.broken() == lostUpdate && s.changes%20 == 0 {
 			return dst, more
 		}
 	}
@@ -82,7 +82,7 @@ func (s *store) Changes(now int64, p, receiver int, dst []byte, most int) (out [
 
 // Digest implements rows.Store.
 func (s *store) Digest(p int, rowTime int64) (buckets int, sum uint64) {
-	if s.broken() == LostUpdate || s.broken() == IdleKeysNotFilled || s.broken() == NoCut {
+	if s.broken() == lostUpdate || s.broken() == idleKeysNotFilled || s.broken() == noCut {
 		return 0, 0 // else the digest would catch these before a client does
 	}
 	return s.Store.Digest(p, rowTime)
@@ -90,7 +90,7 @@ func (s *store) Digest(p int, rowTime int64) (buckets int, sum uint64) {
 
 // SetOffset implements rows.Store.
 func (s *store) SetOffset(now int64, p int, offset time.Duration) {
-	if s.node.w.cfg.Broken != RowTimeNotKept {
+	if s.node.w.cfg.Broken != rowTimeNotKept {
 		s.Store.SetOffset(now, p, offset)
 	}
 }

@@ -11,7 +11,7 @@ import (
 const patience = 60 * time.Second
 
 // until runs the world until so returns true. It fails if that takes longer than within.
-func (w *World) until(what string, within time.Duration, so func() bool) error {
+func (w *world) until(what string, within time.Duration, so func() bool) error {
 	const look = 100 * time.Millisecond
 	for took := look; ; took += look {
 		if err := w.Run(look); err != nil || so() {
@@ -24,7 +24,7 @@ func (w *World) until(what string, within time.Duration, so func() bool) error {
 }
 
 // warmUp runs the world until all nodes have joined, and some time longer.
-func (w *World) warmUp(longer time.Duration) error {
+func (w *world) warmUp(longer time.Duration) error {
 	w.breakStreams()
 	if err := w.until("all have joined", patience, w.Joined); err != nil {
 		return err
@@ -32,9 +32,9 @@ func (w *World) warmUp(longer time.Duration) error {
 	return w.Run(longer)
 }
 
-// Planned has a node join, then drains and restarts every node, while clients use keys up. It fails
+// runPlanned has a node join, then drains and restarts every node, while clients use keys up. It fails
 // unless an owner decided every check, what was admitted is the limit, and owners count exactly that.
-func Planned(w *World) (Verdict, error) {
+func runPlanned(w *world) (runResult, error) {
 	err := w.planned()
 	v := w.Verdict()
 	if err == nil && (v.Degraded != 0 || v.Over != 0 || v.Under != 0 || v.Full == 0) {
@@ -43,7 +43,7 @@ func Planned(w *World) (Verdict, error) {
 	return v, err
 }
 
-func (w *World) planned() error {
+func (w *world) planned() error {
 	if err := w.warmUp(2 * time.Second); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (w *World) planned() error {
 }
 
 // restart stops a node as SIGTERM does, and starts it again.
-func (w *World) restart(n *node) error {
+func (w *world) restart(n *node) error {
 	id := n.self.ID
 	w.Drain(id, true)
 	if err := w.until(id+" is drained", patience, func() bool { return w.Drained(id) }); err != nil {
@@ -79,10 +79,10 @@ func (w *World) restart(n *node) error {
 	return w.until(id+" is back", patience, w.Joined)
 }
 
-// Faulty does a fault to the world again and again, then lets it heal. It fails if a partition had two
+// runFaulty does a fault to the world again and again, then lets it heal. It fails if a partition had two
 // owners or a right two holders, if the cluster does not recover, or if the ledger does not balance.
-// With [None] every answer must be exact.
-func Faulty(w *World, f Fault) (Verdict, error) {
+// With noFaults every answer must be exact.
+func runFaulty(w *world, f fault) (runResult, error) {
 	err := w.warmUp(2 * time.Second)
 	if err == nil {
 		w.Disturb(f)
@@ -90,14 +90,14 @@ func Faulty(w *World, f Fault) (Verdict, error) {
 		err = cmp.Or(w.Run(faultsFor), w.recover(5*time.Second+w.cfg.Timings.Wait+electionMost))
 	}
 	v := w.Verdict()
-	if err == nil && f == None && (v.Degraded != 0 || v.Over != 0 || v.Under != 0) {
+	if err == nil && f == noFaults && (v.Degraded != 0 || v.Over != 0 || v.Under != 0) {
 		err = fmt.Errorf("not exact: %+v", v)
 	}
 	return v, err
 }
 
 // expectTable fails the run unless a node has a leader's newest table at some time before end.
-func (w *World) expectTable(id string, end int64) {
+func (w *world) expectTable(id string, end int64) {
 	switch {
 	case w.log.leader != "" && w.find(id).table == w.log.table:
 	case w.now >= end:
@@ -110,7 +110,7 @@ func (w *World) expectTable(id string, end int64) {
 // recover runs a world whose faults have ended. All that was admitted on rights must be counted within a
 // time, all nodes must have the newest table within 15 seconds and become members again, and no answer
 // may be degraded after 30 seconds.
-func (w *World) recover(counted time.Duration) error {
+func (w *world) recover(counted time.Duration) error {
 	healed := w.now
 	for _, n := range w.nodes {
 		w.expectTable(n.self.ID, healed+int64(15*time.Second))

@@ -20,22 +20,22 @@ type windowed struct {
 	newest   int64         // window in which a full owner has admitted a hit
 }
 
-// windows is the state of [Windows].
+// windows is the state of runWindows.
 type windows struct {
 	keys        [4]windowed
 	cut, healed int64 // virtual times at which the quorum was lost and came back; 0 = not yet
 	onRights    int   // hits that were admitted on rights in windows that must keep the limit
 }
 
-// Windows uses keys with short windows up while a node restarts, and while the quorum is lost. It fails if
+// runWindows uses keys with short windows up while a node restarts, and while the quorum is lost. It fails if
 // the window of a key goes back, or if a window admits more than the limit. Only windows in which owners
 // lose or regain their leases may add rights to that. The world's clocks must not drift.
-func Windows(w *World) (Verdict, error) {
+func runWindows(w *world) (runResult, error) {
 	err := new(windows).run(w)
 	return w.Verdict(), err
 }
 
-func (s *windows) run(w *World) error {
+func (s *windows) run(w *world) error {
 	if err := w.warmUp(2 * time.Second); err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (s *windows) run(w *World) error {
 		return err
 	}
 	s.cut = w.now
-	w.begin(Shatter)
+	w.begin(shatter)
 	if err := w.Run(6 * windowLength); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *windows) changing(id int64) bool {
 }
 
 // ask sends the next check, and judges its verdict.
-func (s *windows) ask(w *World) {
+func (s *windows) ask(w *world) {
 	if w.load.stopped {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// Config says what a run is like.
-type Config struct {
+// worldConfig says what a run is like.
+type worldConfig struct {
 	Seed  uint64
 	Nodes int // that begin together
 	// Voters is how many of them vote: the first ones.
@@ -30,12 +30,12 @@ type Config struct {
 	// Every is the mean time between two checks of all clients together; 0 = no clients.
 	Every time.Duration
 	// Broken is a rule of the protocol that this run breaks on purpose; empty = none.
-	Broken Mutant
+	Broken mutant
 }
 
-// A World is a cluster in virtual time.
-type World struct {
-	cfg   Config
+// A world is a cluster in virtual time.
+type world struct {
+	cfg   worldConfig
 	rand  *rand.Rand
 	now   int64 // virtual time in nanoseconds
 	queue minheap.Heap[action]
@@ -53,7 +53,7 @@ type World struct {
 	lossy   int64   // until when notes are dropped, repeated and overtaken
 	trace   func(string)
 	hash    uint64
-	reached map[Point]int
+	reached map[point]int
 	changed *node // the node whose lease or partitions may have changed since the last check; nil = none
 	problem error
 }
@@ -61,12 +61,12 @@ type World struct {
 // origin is the virtual time at which a world begins: in 2026, two hours into a window of the keys.
 const origin = int64(69*wholeRun + 2*time.Hour)
 
-// New returns a world whose nodes have just started.
-func New(cfg Config) *World {
-	w := &World{
+// newWorld returns a world whose nodes have just started.
+func newWorld(cfg worldConfig) *world {
+	w := &world{
 		cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, 0x73696d)), now: origin,
 		marks: map[string]bool{}, cuts: map[[2]string]bool{}, last: map[link]int64{}, hash: cfg.Seed,
-		reached: map[Point]int{}, queue: minheap.Heap[action]{Less: (*action).before},
+		reached: map[point]int{}, queue: minheap.Heap[action]{Less: (*action).before},
 	}
 	w.log.table = ring.Empty(0)
 	for i := range cfg.Nodes {
@@ -85,27 +85,27 @@ func New(cfg Config) *World {
 }
 
 // Trace has f called with a line for everything that happens.
-func (w *World) Trace(f func(string)) { w.trace = f }
+func (w *world) Trace(f func(string)) { w.trace = f }
 
 // note makes a line part of the run's hash, and shows it.
-func (w *World) note(format string, args ...any) {
+func (w *world) note(format string, args ...any) {
 	h := fnv.New64a()
 	_, _ = h.Write(fmt.Appendf(nil, format, args...)) // it never fails
 	w.hash = w.hash*31 + h.Sum64() + uint64(w.now)
 	w.show(format, args...)
 }
 
-func (w *World) show(format string, args ...any) {
+func (w *world) show(format string, args ...any) {
 	if w.trace != nil {
 		w.trace(fmt.Sprintf("%9.3fms ", float64(w.now-origin)/1e6) + fmt.Sprintf(format, args...))
 	}
 }
 
 // Hash returns a hash of all that has happened.
-func (w *World) Hash() uint64 { return w.hash }
+func (w *world) Hash() uint64 { return w.hash }
 
 // fail notes the first broken invariant.
-func (w *World) fail(format string, args ...any) {
+func (w *world) fail(format string, args ...any) {
 	if w.problem == nil {
 		w.problem = fmt.Errorf(format, args...)
 		w.note("BROKEN: %v", w.problem)
@@ -123,15 +123,15 @@ func (a *action) before(b *action) bool {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.order, b.order)) < 0
 }
 
-func (w *World) after(d time.Duration, do func()) { w.at(w.now+int64(d), do) }
+func (w *world) after(d time.Duration, do func()) { w.at(w.now+int64(d), do) }
 
-func (w *World) at(t int64, do func()) {
+func (w *world) at(t int64, do func()) {
 	w.order++
 	w.queue.Push(action{t, w.order, do})
 }
 
 // Run goes on for a while and returns the first invariant that broke.
-func (w *World) Run(d time.Duration) error {
+func (w *world) Run(d time.Duration) error {
 	end := w.now + int64(d)
 	for w.queue.Len() > 0 && w.queue.Min().at <= end && w.problem == nil {
 		a := w.queue.Pop()
@@ -144,13 +144,13 @@ func (w *World) Run(d time.Duration) error {
 }
 
 // between returns a random time from a to b.
-func (w *World) between(a, b time.Duration) time.Duration {
+func (w *world) between(a, b time.Duration) time.Duration {
 	return a + time.Duration(w.rand.Int64N(int64(b-a)+1))
 }
 
 // check fails if two processes decide for one partition. A process begins to decide in a step of its
 // own only, so it is compared with the others after each.
-func (w *World) check() {
+func (w *world) check() {
 	a := w.changed
 	if w.changed = nil; a == nil || !a.decides() {
 		return
@@ -164,7 +164,7 @@ func (w *World) check() {
 
 // checkRights fails if the rights that all processes hold for a key exceed its limit. A right changes its
 // size with the number of members, so only processes that agree on that are added up.
-func (w *World) checkRights(members int) {
+func (w *world) checkRights(members int) {
 	for _, k := range w.load.roomy {
 		held := int64(0)
 		for _, n := range w.nodes {
@@ -179,7 +179,7 @@ func (w *World) checkRights(members int) {
 }
 
 // find returns a node by id.
-func (w *World) find(id string) *node {
+func (w *world) find(id string) *node {
 	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.self.ID == id })
 	if i < 0 {
 		return nil
@@ -188,10 +188,10 @@ func (w *World) find(id string) *node {
 }
 
 // connected reports whether messages of one node reach another.
-func (w *World) connected(from, to string) bool { return from == to || !w.cuts[[2]string{from, to}] }
+func (w *world) connected(from, to string) bool { return from == to || !w.cuts[[2]string{from, to}] }
 
 // Cut keeps messages of one node from another; it says nothing about the other direction.
-func (w *World) Cut(from, to string, cut bool) {
+func (w *world) Cut(from, to string, cut bool) {
 	w.note("link %s to %s cut: %v", from, to, cut)
 	w.cuts[[2]string{from, to}] = cut
 }
@@ -213,7 +213,7 @@ type link struct {
 
 // send delivers a message after a while, behind those sent before on the same link. Boot 0 is whichever
 // process the node has.
-func (w *World) send(from *node, to event.Process, on lane, deliver func(n *node)) {
+func (w *world) send(from *node, to event.Process, on lane, deliver func(n *node)) {
 	l := link{from.self.ID, to.ID, on}
 	at := w.now + int64(w.between(100*time.Microsecond, 2*time.Millisecond))
 	if w.rand.IntN(200) == 0 {
@@ -232,10 +232,10 @@ func (w *World) send(from *node, to event.Process, on lane, deliver func(n *node
 }
 
 // Table returns the newest table of the log.
-func (w *World) Table() *ring.Table { return w.log.table }
+func (w *world) Table() *ring.Table { return w.log.table }
 
 // Settled reports whether every row is where it belongs, with a replica.
-func (w *World) Settled() bool {
+func (w *world) Settled() bool {
 	l := w.find(w.log.leader)
 	return l != nil && l.core.Moving() == 0 && len(w.log.table.Members) > 0 && !slices.ContainsFunc(w.log.table.Rows[:], func(r ring.Row) bool { return r.Target != ring.None })
 }
