@@ -68,7 +68,7 @@ func TestFullStore(t *testing.T) {
 			}
 		}
 		if status := take(s, at, key(1<<40), r, 11); status.Degraded != 0 || status.RetryAfter != bucket.Never {
-			t.Errorf("what can never fit needs no room to be denied: %+v", status)
+			t.Errorf("a charge that can never fit needs no room to be denied: %+v", status)
 		}
 		if take(s, at+int64(time.Hour), key(1<<40), r, 1).Degraded != 0 {
 			t.Error("neutral buckets make no room for new keys")
@@ -121,7 +121,7 @@ func TestReserveGetsBackWhatItGave(t *testing.T) {
 	}
 }
 
-// Of several charges none is taken, where one finds no room.
+// If one of several charges finds no room, none is taken.
 func TestFullStoreTakesAllOrNothing(t *testing.T) {
 	s := bucket.NewStore(bucket.Config{Memory: 1 << 20})
 	known := rule(2, tenAnHour, 1, bucket.FailOpen)

@@ -153,7 +153,7 @@ func TestShadowAcrossOwners(t *testing.T) {
 			t.Errorf("%s: allowed %t, the shadow %t; want true and false", name, b.Items[0].Allowed, b.Statuses[last].Allowed)
 		}
 	}
-	// Shadows alone are taken, each where it lies.
+	// Shadow charges without enforcing ones are taken, each at its owner.
 	alone := []bucket.Charge{hit(keyAt(0, 9), shadow), hit(keyAt(1, 9), shadow)}
 	alone[0].Shadow, alone[1].Shadow = true, true
 	for round := range 2 {
@@ -184,7 +184,7 @@ func TestRedirect(t *testing.T) {
 	wantDecided(t, b)
 }
 
-// An item whose charges were one node's parts when their rows went to two.
+// An item is split if the rows of its charges have moved from one node to two.
 func TestRedirectOfScatteredCharges(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
@@ -220,7 +220,7 @@ func TestReceiverIsBehind(t *testing.T) {
 		t.Errorf("while the owner is behind: %+v %+v, want own right", b.Items[0], b.Statuses[0])
 	}
 	if took := time.Since(began); took < 2*route.CatchUpTime*9/10 {
-		t.Errorf("it took %v: the owner is asked twice, and waits %v each time", took, route.CatchUpTime)
+		t.Errorf("the check took %v: the owner is asked twice, and waits %v each time", took, route.CatchUpTime)
 	}
 	done := make(chan *charge.Batch)
 	go func() { done <- decide(members[0], aWhile, false, []bucket.Charge{hit(keyAt(3, 1), rule)}) }()

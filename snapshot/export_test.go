@@ -8,7 +8,7 @@ func (c *Copier) Round(ctx context.Context) error {
 	return err
 }
 
-// Pause is pause.
+// Pause exports pause for tests.
 var Pause = pause
 
 // Waiting returns the bytes of the values that are not stored yet.

@@ -110,7 +110,7 @@ func TestGossipReportsMembers(t *testing.T) {
 		t.Errorf("b tells itself %+v, want %+v", got, want)
 	}
 	if _, ok := a.Find("d"); ok {
-		t.Error("a finds a node that never was")
+		t.Error("a finds a node that never existed")
 	}
 
 	if err := b.Leave(longest); err != nil {
@@ -151,7 +151,7 @@ func TestSeedThatComesLater(t *testing.T) {
 func TestLastKnownIsFoundAgain(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	first := gossipOf(t, "b", 1, a.Addr())
-	first.Bind = freeaddr.Free(t) // a port that the system gives to nobody while b is away
+	first.Bind = freeaddr.Free(t) // a port that the system does not reuse while b is away
 	b := startGossip(t, first)
 	a.sees(t, "a#1 b#1")
 	b.Close()
