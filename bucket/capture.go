@@ -30,10 +30,16 @@ type capture struct {
 	heavy [Receivers + 1]int64 // when the next long log may be read
 }
 
-// mark notes that a slot changed, for all receivers.
+// mark notes that a slot changed, for all receivers. It writes only bits that are not set yet: a write takes
+// the cache line from all other processors, which cost a tenth of the throughput among a million keys.
 func (c *capture) mark(slot int) {
-	c.marks[slot/perWord] |= everyReceiver << (slot % perWord * markBits)
-	c.left = everyReceiver
+	word, all := &c.marks[slot/perWord], uint64(everyReceiver)<<(slot%perWord*markBits)
+	if *word&all != all {
+		*word |= all
+	}
+	if c.left != everyReceiver {
+		c.left = everyReceiver
+	}
 }
 
 // at returns the marks of a slot.
