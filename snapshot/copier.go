@@ -43,7 +43,7 @@ type Row struct {
 // How the Copier spends its time.
 const (
 	costShare   = 32                     // a round takes at most one part in so many of the time
-	maxPause    = 10 * time.Second       // between two rounds, however long they take
+	maxPause    = 15 * time.Second       // between two rounds, however long they take
 	retryPause  = 5 * time.Second        // after a round that failed, at most
 	lookEvery   = 250 * time.Millisecond // between two looks for cold partitions and changed policies
 	callTimeout = 5 * time.Second        // of one call to the store

@@ -224,7 +224,7 @@ func TestPause(t *testing.T) {
 	for _, s := range []struct{ interval, took, want time.Duration }{
 		{time.Second, 10 * time.Millisecond, 990 * time.Millisecond},
 		{time.Second, 100 * time.Millisecond, 3100 * time.Millisecond},
-		{time.Second, 5 * time.Second, 10 * time.Second},
+		{time.Second, 5 * time.Second, 15 * time.Second},
 		{time.Minute, time.Second, 59 * time.Second},
 	} {
 		if got := snapshot.Pause(s.interval, s.took); got != s.want {
