@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -183,11 +184,11 @@ func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store sn
 	if err != nil {
 		return err
 	}
-	plan := fmt.Sprintf("%s hits are added to %s buckets; %s buckets of permits are left out", console.Grouped(sum.Hits), console.Grouped(sum.Buckets), console.Grouped(sum.Permits))
+	plan := []string{fmt.Sprintf("%s hits are added to %s buckets; %s buckets of permits are left out", console.Grouped(sum.Hits), console.Grouped(sum.Buckets), console.Grouped(sum.Permits))}
 	for _, why := range slices.Sorted(maps.Keys(sum.Refused)) {
-		plan += fmt.Sprintf("\n%d partitions are left out: %s", sum.Refused[why], why)
+		plan = append(plan, fmt.Sprintf("%d partitions are left out: %s", sum.Refused[why], why))
 	}
-	write, err := c.agree(ctx, s, plan)
+	write, err := c.agree(ctx, s, strings.Join(plan, "\n"))
 	if err != nil {
 		return err
 	}
