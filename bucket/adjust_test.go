@@ -71,7 +71,12 @@ func TestReturn(t *testing.T) {
 // Reports and returns among takes agree with the model in all that the bucket says.
 func TestAdjustAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := limits().Filter(func(l bucket.Limit) bool { return l.Algorithm != bucket.Concurrency }).Draw(t, "limit")
+		l := limits().Filter(func(l bucket.Limit) bool {
+			if l.Algorithm == bucket.TokenBucket || l.Algorithm == bucket.LeakyBucket {
+				return l.Window(at) < bucket.MaxFull/(25*3) // the model knows no end of debt: see TestReportsAreBounded
+			}
+			return l.Algorithm != bucket.Concurrency
+		}).Draw(t, "limit")
 		p := newPair(l)
 		now := at + rapid.Int64Range(0, length(l)).Draw(t, "start")
 		for range rapid.IntRange(1, 25).Draw(t, "steps") {
