@@ -104,6 +104,7 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	snapshot := l.policies()
 	b.begin(snapshot.Version, began)
 	b.facts, b.choice.Stopwatch = l.facts(began), l.now
+	b.choice.SetFacts(b.facts)
 	if b.Together {
 		b.chooseTogether(l, snapshot)
 	} else {
@@ -131,7 +132,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	if v.Err == nil && r.Inline != nil {
 		v.Err = b.inline(l, snapshot, r)
 	} else if v.Err == nil {
-		snapshot.Choose(b.facts, r.Domain, r.Attributes, &b.choice)
+		snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
 		if b.choice.Failed > 0 {
 			l.metrics.unevaluated(snapshot, r.Domain, b.choice.Failed)
 		}
@@ -187,7 +188,8 @@ func (b *Batch) charge(r *Request, peek, join bool) *Error {
 	}
 	b.decision.Items = extended(b.decision.Items)
 	item := &b.decision.Items[len(b.decision.Items)-1]
-	*item = charge.Item{First: int32(first), End: int32(len(b.limits)), Peek: peek}
+	*item = charge.Item{}
+	item.First, item.End, item.Peek = int32(first), int32(len(b.limits)), peek
 	return nil
 }
 

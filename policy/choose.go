@@ -46,11 +46,15 @@ type memo struct {
 // Choose finds the policies that apply to a request and fills in c. It does not
 // allocate once c is warm.
 func (s *Snapshot) Choose(f Facts, domain string, attributes []Attribute, c *Choice) {
-	c.scratch.facts = f // Choose is inlined, so f is copied once and not passed on the stack
-	s.choose(domain, attributes, c)
+	c.SetFacts(f)
+	s.ChooseNext(domain, attributes, c)
 }
 
-func (s *Snapshot) choose(domain string, attributes []Attribute, c *Choice) {
+// SetFacts sets the facts for the following calls of [Snapshot.ChooseNext].
+func (c *Choice) SetFacts(f Facts) { c.scratch.facts = f }
+
+// ChooseNext is Choose by the facts that c was given last. It spares a batch a copy for each request.
+func (s *Snapshot) ChooseNext(domain string, attributes []Attribute, c *Choice) {
 	c.Winners, c.Exempt, c.Known = c.Winners[:0], false, s.global != nil
 	c.Unlimited, c.Trials = c.Unlimited[:0], c.Trials[:0]
 	sc := &c.scratch
@@ -101,7 +105,9 @@ func (d *domainPolicies) choose(c *Choice, m *memo) {
 	if len(x.entries) > fewEntries {
 		x.lookUp(sc)
 	}
-	if len(sc.matched) > 0 {
+	if len(sc.matched) == 1 {
+		d.win(c, &d.entries[sc.matched[0]])
+	} else if len(sc.matched) > 1 {
 		d.decide(c)
 	}
 	sc.forget()
@@ -117,10 +123,8 @@ func (sc *choiceScratch) forget() {
 
 // load brings a request's attributes into the order of their numbers.
 func (sc *choiceScratch) load(x *index, m *memo) {
-	if n := len(x.names); cap(sc.values) < n {
+	if n := len(x.names); len(sc.values) < n {
 		sc.values, sc.ips = make([]string, n), make([]pattern.Address, n)
-	} else {
-		sc.values, sc.ips = sc.values[:n], sc.ips[:n]
 	}
 	if m.index != x {
 		m.index, m.names, m.numbers = x, m.names[:0], m.numbers[:0]
@@ -239,9 +243,7 @@ func (e *entry) fits(sc *choiceScratch) bool {
 func (d *domainPolicies) decide(c *Choice) {
 	sc := &c.scratch
 	entries := d.entries
-	if len(sc.matched) > 1 {
-		slices.Sort(sc.matched)
-	}
+	slices.Sort(sc.matched)
 	sc.order = sc.order[:0]
 	for i := 0; i < len(sc.matched); {
 		first := &entries[sc.matched[i]]
@@ -258,20 +260,24 @@ func (d *domainPolicies) decide(c *Choice) {
 		slices.Sort(sc.order)
 	}
 	for _, w := range sc.order {
-		e := &entries[uint32(w)]
-		p := &d.policies[e.doc]
-		if p.Unlimited {
-			if !e.shadow {
-				c.Exempt = true
-				c.Unlimited = append(c.Unlimited, p)
-			}
-			continue
-		}
-		// The fields are set in place: to copy a Winner that was just written stalls the processor.
-		c.Winners = append(c.Winners, Winner{})
-		won := &c.Winners[len(c.Winners)-1]
-		won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client), e.keyer.hash(sc), e.shadow
+		d.win(c, &entries[uint32(w)])
 	}
+}
+
+// win adds the policy of an entry to a choice.
+func (d *domainPolicies) win(c *Choice, e *entry) {
+	p, sc := &d.policies[e.doc], &c.scratch
+	if p.Unlimited {
+		if !e.shadow {
+			c.Exempt = true
+			c.Unlimited = append(c.Unlimited, p)
+		}
+		return
+	}
+	// The fields are set in place: to copy a Winner that was just written stalls the processor.
+	c.Winners = append(c.Winners, Winner{})
+	won := &c.Winners[len(c.Winners)-1]
+	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client), e.keyer.hash(sc), e.shadow
 }
 
 // winner packs an entry so that winners sort by their place in the document.

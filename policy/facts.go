@@ -115,7 +115,7 @@ func (sc *choiceScratch) begin(domain string, attributes []Attribute) {
 
 // answered drops what belongs to the request's caller.
 func (sc *choiceScratch) answered() {
-	sc.facts, sc.client, sc.domain, sc.attributes = Facts{}, nil, "", nil
+	sc.client, sc.domain, sc.attributes = nil, "", nil
 }
 
 // derive returns the value of a derived attribute, "" if it is absent.
