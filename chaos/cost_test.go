@@ -38,9 +38,10 @@ func BenchmarkProtocol(b *testing.B) {
 	for _, nodes := range []string{"1", "3"} {
 		for _, c := range []struct{ batch, keys, duration string }{
 			{"1", "10000", "700ms"}, {"100", "10000", "700ms"}, {"1000", "10000", "700ms"},
-			{"1", "1000000", "700ms"}, {"100", "1000000", "1500ms"}, {"1000", "1000000", "1500ms"},
+			{"1", "1000000", "700ms"}, {"100", "1000000", "2500ms"}, {"1000", "1000000", "2500ms"},
 		} {
-			args := []string{"bench", "-o", "json", "--duration", c.duration, "--nodes", nodes, "--keys", c.keys}
+			// One turn: the flush that follows a turn of checks would fall into a turn of empty calls.
+			args := []string{"bench", "-o", "json", "--turns", "1", "--duration", c.duration, "--nodes", nodes, "--keys", c.keys}
 			if c.batch != "1" {
 				args = append(args, "--mode", "batch", "--batch", c.batch)
 			}

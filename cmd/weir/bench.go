@@ -23,6 +23,7 @@ type benchCmd struct {
 	Concurrency int           `default:"0" placeholder:"N" help:"Calls under way at a time; 0: 64 unary, 8 otherwise."`
 	Connections int           `default:"2" placeholder:"N" help:"Connections to each node (default ${default})."`
 	Duration    time.Duration `default:"5s" placeholder:"TIME" help:"How long to measure checks, and as long empty calls."`
+	Turns       int           `default:"0" placeholder:"N" help:"How often checks and empty calls alternate; 0: every second, five times at least. Few turns count more of the work that follows checks, such as replication."`
 	Keys        int           `default:"10000" placeholder:"N" help:"Different keys, asked at random (default ${default})."`
 	Rate        int           `default:"0" placeholder:"N" help:"Calls a second, sent when they are due whether or not the last ones were answered; 0: as fast as answers come."`
 	Domain      string        `default:"bench" help:"Domain to ask in."`
@@ -33,7 +34,7 @@ type benchCmd struct {
 func (benchCmd) Help() string {
 	return `Measures checks beside empty calls (gRPC health checks) of the same servers over the same connections, in turns, so that the ratio holds on any machine. Without --rate it is a closed loop and shows throughput; with --rate, calls are due at fixed times and latency counts from then, so that a stall is not hidden.
 
-Without --addr a node is started in this process, with a burst of 300 million hits a key in domain "bench". With --nodes 3 it is a cluster of three, of which one is asked: first for keys of its own, then for keys of the others, which it forwards. More than 100,000 keys are not told apart.
+Without --addr a node is started in this process, with a limit of a billion hits a key and day in domain "bench". With --nodes 3 it is a cluster of three, of which one is asked: first for keys of its own, then for keys of the others, which it forwards. More than 100,000 keys are not told apart.
 
 Examples:
 
@@ -43,14 +44,14 @@ Examples:
   weir bench --addr 10.0.0.1:7070,10.0.0.2:7070 --domain shop-api --key-attribute client --rate 2000`
 }
 
-// benchPolicies is what the node in this process limits by. A hit counts for a second, so buckets stay in
+// benchPolicies is what the node in this process limits by. A hit counts for a day, so buckets stay in
 // memory and are replicated.
 const benchPolicies = `domain: bench
 policies:
   - name: per-key
     key: [key]
     limits:
-      - {name: pace, algorithm: token_bucket, rate: 1/s, burst: 300_000_000}
+      - {name: pace, algorithm: fixed_window, rate: 1_000_000_000/d}
 `
 
 // maxNodes is how many nodes are started in this process, at most.
@@ -66,7 +67,7 @@ const probeTimeout = 5 * time.Second
 func (c *benchCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	cfg := bench.Config{
 		Mode: c.Mode, Batch: c.Batch, Concurrency: c.Concurrency, Duration: c.Duration, Keys: c.Keys, Rate: c.Rate,
-		Domain: c.Domain, Attribute: c.Attribute,
+		Turns: c.Turns, Domain: c.Domain, Attribute: c.Attribute,
 	}
 	if c.Nodes < 1 || c.Nodes > maxNodes || c.Nodes > 1 && len(c.Addr) > 0 {
 		return console.Usage("--nodes: %d is not in 1 to %d, or --addr is given: that names the nodes", c.Nodes, maxNodes)

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -19,6 +20,7 @@ type Config struct {
 	Batch       int    // checks in a batch
 	Concurrency int    // calls under way at a time; 0: 64 unary, 8 otherwise
 	Duration    time.Duration
+	Turns       int    // into which Duration is divided; 0 = one a second, and five at least
 	Keys        int    // different ones, asked at random
 	Rate        int    // calls a second; 0 = as fast as answers come
 	Domain      string // to ask in
@@ -42,8 +44,8 @@ func (c *Config) Validate() error {
 	if c.Keys > maxKeys {
 		return console.Usage("--keys: %d are too many: the checks of at most %d are kept in memory", c.Keys, maxKeys)
 	}
-	if c.Concurrency < 1 || c.Duration <= 0 || c.Keys < 1 || c.Rate < 0 {
-		return console.Usage("--concurrency, --duration and --keys must be positive, --rate 0 or more")
+	if c.Concurrency < 1 || c.Duration <= 0 || c.Keys < 1 || c.Rate < 0 || c.Turns < 0 {
+		return console.Usage("--concurrency, --duration and --keys must be positive, --rate and --turns 0 or more")
 	}
 	return nil
 }
@@ -69,15 +71,13 @@ func (c *Config) Measure(ctx context.Context, s *console.Streams, conns []*grpc.
 	calls := make([]dialler, len(kinds))
 	p := console.NewProgress(s)
 	defer p.Done()
-	// A first round warms up: connections, pools, the buckets of the keys.
-	warmup := min(c.Duration/10, time.Second)
 	for i, k := range kinds {
 		k.measured, calls[i] = newMeasured(), c.check(c.encode(k.Keys))
-		if err := c.run(ctx, conns, warmup, newMeasured(), calls[i]); err != nil {
+		if err := c.warmUp(ctx, conns, len(k.Keys), calls[i]); err != nil {
 			return nil, fmt.Errorf("warm up: %w", err)
 		}
 	}
-	all := max(turns, int((c.Duration+turn-1)/turn))
+	all := cmp.Or(c.Turns, max(turns, int((c.Duration+turn-1)/turn)))
 	each := c.Duration / time.Duration(all)
 	measure := func() error {
 		if err := c.run(ctx, conns, each, empty, emptyCall); err != nil {
@@ -99,4 +99,16 @@ func (c *Config) Measure(ctx context.Context, s *console.Streams, conns []*grpc.
 		}
 	}
 	return c.report(kinds, empty), nil
+}
+
+// warmUp fills connections, pools and the buckets of the keys. Without a rate it goes on until every key was
+// asked, for at most twice the duration.
+func (c *Config) warmUp(ctx context.Context, conns []*grpc.ClientConn, keys int, open dialler) error {
+	m := newMeasured()
+	for {
+		err := c.run(ctx, conns, min(c.Duration/10, time.Second), m, open)
+		if err != nil || c.Rate > 0 || int(m.calls)*c.Batch >= keys || m.took >= 2*c.Duration {
+			return err
+		}
+	}
 }

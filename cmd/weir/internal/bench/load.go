@@ -122,7 +122,12 @@ func emptyCall(ctx context.Context, conn *grpc.ClientConn, _ *measured) (caller,
 // check returns a dialler of callers that check.
 func (c *Config) check(messages [][]byte) dialler {
 	var sent atomic.Uint64 // by all workers in all turns
-	message := func() []byte { return messages[sent.Add(1)%uint64(len(messages))] }
+	message := func() []byte {
+		if n := sent.Add(1); n <= uint64(len(messages)) { // first every key once
+			return messages[n-1]
+		}
+		return messages[rand.IntN(len(messages))]
+	}
 	return func(ctx context.Context, conn *grpc.ClientConn, m *measured) (caller, error) {
 		var answer []byte
 		if c.Mode != "stream" {
