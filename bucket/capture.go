@@ -1,6 +1,9 @@
 package bucket
 
-import "math/bits"
+import (
+	"math/bits"
+	"sync/atomic"
+)
 
 // Receivers is how many nodes a partition can be copied to at a time: a replica, and the
 // target that is being filled to replace it.
@@ -24,9 +27,9 @@ const (
 // what there is. The marks take 0.8 % of the slots' memory and are not counted in the
 // budget. The zero capture is off. It is guarded by its partition's lock.
 type capture struct {
-	on    uint8 // receivers that capture, a bit each
-	left  uint8 // receivers that may have marks; set with each mark
-	marks []uint64
+	on    uint8                // receivers that capture, a bit each
+	left  uint8                // receivers that may have marks; set with each mark
+	marks []atomic.Uint64      // atomic only because touch reads them without the lock
 	heavy [Receivers + 1]int64 // when the next long log may be read
 }
 
@@ -34,8 +37,8 @@ type capture struct {
 // the cache line from all other processors, which cost a tenth of the throughput among a million keys.
 func (c *capture) mark(slot int) {
 	word, all := &c.marks[slot/perWord], uint64(everyReceiver)<<(slot%perWord*markBits)
-	if *word&all != all {
-		*word |= all
+	if word.Load()&all != all {
+		word.Or(all)
 	}
 	if c.left != everyReceiver {
 		c.left = everyReceiver
@@ -47,7 +50,7 @@ func (c *capture) at(slot int) uint64 {
 	if c.on == 0 {
 		return 0
 	}
-	return c.marks[slot/perWord] >> (slot % perWord * markBits) & everyReceiver
+	return c.marks[slot/perWord].Load() >> (slot % perWord * markBits) & everyReceiver
 }
 
 // set replaces the marks of a slot, as when another bucket moves there.
@@ -57,7 +60,7 @@ func (c *capture) set(slot int, marks uint64) {
 	}
 	shift := slot % perWord * markBits
 	word := &c.marks[slot/perWord]
-	*word = *word&^(everyReceiver<<shift) | marks<<shift
+	word.Store(word.Load()&^(everyReceiver<<shift) | marks<<shift)
 	if marks != 0 {
 		c.left = everyReceiver // it may have moved to where a receiver has read already
 	}
@@ -77,8 +80,8 @@ func (c *capture) resize(slots int) capture {
 
 // newMarks returns marks for a number of slots. There is a power of two of words, so that
 // every odd stride reaches all of them.
-func newMarks(slots int) []uint64 {
-	return make([]uint64, 1<<bits.Len(uint((slots-1)/perWord)))
+func newMarks(slots int) []atomic.Uint64 {
+	return make([]atomic.Uint64, 1<<bits.Len(uint((slots-1)/perWord)))
 }
 
 // stride is how many words lie between two that are read after each other. Slots are in
@@ -96,7 +99,7 @@ func (c *capture) next(receiver, from int) (slot, at int, ok bool) {
 	for word := from / perWord; word < len(c.marks); word++ {
 		place := word * stride & (len(c.marks) - 1)
 		skip := max(from-word*perWord, 0)
-		if left := c.marks[place] & (eachSlot << receiver) >> (skip * markBits); left != 0 {
+		if left := c.marks[place].Load() & (eachSlot << receiver) >> (skip * markBits); left != 0 {
 			skip += bits.TrailingZeros64(left) / markBits
 			return place*perWord + skip, word*perWord + skip, true
 		}
@@ -110,6 +113,7 @@ func (s *Store) Capture(partition, receiver int, on bool) {
 	p := &s.partitions[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer p.publish()
 	c := &p.capture
 	if !on {
 		if c.on &^= 1 << receiver; c.on == 0 {
@@ -122,7 +126,7 @@ func (s *Store) Capture(partition, receiver int, on bool) {
 		c.marks = newMarks(len(p.slots))
 	}
 	for i := range c.marks {
-		c.marks[i] |= eachSlot << receiver
+		c.marks[i].Or(eachSlot << receiver)
 	}
 	c.on |= 1 << receiver
 	c.left |= 1 << receiver
@@ -131,5 +135,5 @@ func (s *Store) Capture(partition, receiver int, on bool) {
 
 // unmark notes that a receiver has read a slot.
 func (c *capture) unmark(slot, receiver int) {
-	c.marks[slot/perWord] &^= 1 << (slot%perWord*markBits + receiver)
+	c.marks[slot/perWord].And(^uint64(1 << (slot%perWord*markBits + receiver)))
 }

@@ -26,21 +26,21 @@ const (
 	ruleMost  = 200
 )
 
-// copyOut returns the entry of a slot as of a time, with its cells appended to cells.
-func (p *partition) copyOut(s *slot, at int64, cells []limit.Cell) (entry, []limit.Cell) {
-	e := entry{bucket: s.bucket}
+// copyOut makes a zero entry that of a slot as of a time, and appends its cells to cells.
+func (p *partition) copyOut(e *entry, s *slot, at int64, cells []limit.Cell) []limit.Cell {
+	e.bucket = s.bucket
 	if p.forgettable(s, at) {
-		return e, cells
+		return cells
 	}
 	e.rule, e.gen, e.last, e.until, e.state = p.rules.get(s.rule).rule, s.gen, s.last, s.until, s.state
 	l := &e.rule.Limit
 	if !l.Holds() {
-		return e, cells
+		return cells
 	}
 	e.first = int32(len(cells))
 	cells = l.AppendCells(cells, &s.state, &p.heap.Arena, at)
 	e.end, e.state = int32(len(cells)), limit.State{}
-	return e, cells
+	return cells
 }
 
 // append appends what an entry says besides its bucket and rule. Times are written as ages

@@ -3,6 +3,7 @@ package bucket
 import (
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -125,6 +126,7 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 	if c.on&bit == 0 {
 		return allRead // switched off meanwhile
 	}
+	p.touchChanged(receiver, x.at)
 	var rule uint32 // of the bucket before
 	for {
 		if x.at == 0 { // from here on, left tells whether another pass is needed
@@ -159,14 +161,27 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 			return sectionFull
 		}
 		first, rule, room = false, s.rule, room-need
-		var e entry
-		e, x.cells = p.copyOut(s, at, x.cells)
-		x.entries = append(x.entries, e)
+		x.entries = append(x.entries, entry{})
+		x.cells = p.copyOut(&x.entries[len(x.entries)-1], s, at, x.cells)
 		c.unmark(i, receiver)
 		x.heavy = x.heavy || cells > heavyCells
 		if len(x.entries) == batchEntries || len(x.cells) >= batchCells {
 			return batchDone
 		}
+	}
+}
+
+// touchChanged brings the next batch of slots that a receiver has yet to read into the cache, so that the
+// misses overlap.
+func (p *partition) touchChanged(receiver, from int) {
+	places := make([]int, 0, batchEntries)
+	for i, at, ok := p.capture.next(receiver, from); ok && len(places) < batchEntries; i, at, ok = p.capture.next(receiver, at+1) {
+		if i < len(p.slots) {
+			places = append(places, i)
+		}
+	}
+	for _, i := range places { // a loop of its own, which has no branch to mispredict
+		atomic.LoadUint32(&p.slots[i].rule) // the compiler would drop a plain load
 	}
 }
 
@@ -225,7 +240,7 @@ func (s *Store) Digest(partition int, at int64) (buckets int, sum uint64) {
 				continue
 			}
 			var e entry
-			if e, cells = p.copyOut(sl, at, cells[:0]); e.rule == nil {
+			if cells = p.copyOut(&e, sl, at, cells[:0]); e.rule == nil {
 				continue
 			}
 			ruleHash, ok := rules[sl.rule]

@@ -60,7 +60,8 @@ func (m *importer) read(section []byte) (at int64, err error) {
 	}
 	d := decoder{b: section[sectionHead:]}
 	for len(d.b) > 0 {
-		var e entry
+		m.entries = append(m.entries, entry{}) // filled in place: to copy it would cost as much as to read it
+		e := &m.entries[len(m.entries)-1]
 		named := d.uvarint()
 		switch {
 		case named == ruleNone:
@@ -83,7 +84,6 @@ func (m *importer) read(section []byte) (at int64, err error) {
 				return 0, err
 			}
 		}
-		m.entries = append(m.entries, e)
 	}
 	return at, nil
 }
@@ -105,6 +105,9 @@ func (m *importer) applyBatch(p *partition, entries []entry, at int64) error {
 		return fmt.Errorf("it is %v, not a shadow", p.state)
 	}
 	for i := range entries {
+		p.touch(entries[i].bucket) // so that the cache misses overlap
+	}
+	for i := range entries {
 		if !p.replace(&entries[i], m.cells, at) {
 			return ErrNoRoom
 		}
@@ -122,6 +125,7 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 	if e.rule == nil {
 		return true
 	}
+	next := slot{bucket: e.bucket, state: e.state, last: e.last, gen: e.gen, until: e.until}
 	if i < 0 {
 		p.sweep(at, looks)
 		if !p.room(at) {
@@ -131,10 +135,17 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 		p.live++
 	} else {
 		s := &p.slots[i]
-		p.rules.get(s.rule).rule.Limit.Clear(&s.state, &p.heap.Arena)
-		p.rules.release(s.rule)
+		was := p.rules.get(s.rule)
+		was.rule.Limit.Clear(&s.state, &p.heap.Arena)
+		if e.rule.known.Load() == was {
+			next.rule = s.rule // all partitions share the count of its slots, which is slow to change
+		} else {
+			p.rules.release(s.rule)
+		}
 	}
-	next := slot{bucket: e.bucket, state: e.state, last: e.last, rule: p.rules.acquire(e.rule), gen: e.gen, until: e.until}
+	if next.rule == 0 {
+		next.rule = p.rules.acquire(e.rule)
+	}
 	held := cells[e.first:e.end]
 	room := len(held) == 0 || e.rule.Limit.Hold(&next.state, held, &p.heap)
 	p.slots[i].put(&next)

@@ -46,7 +46,7 @@ func (s *Store) Replay(now int64, partition int, from *Store) (buckets int, err 
 				continue
 			}
 			var e entry
-			if e, cells = source.copyOut(&source.slots[next], now, cells); e.rule != nil {
+			if cells = source.copyOut(&e, &source.slots[next], now, cells); e.rule != nil {
 				e.rule = s.Intern(e.rule)
 				entries = append(entries, e)
 			}

@@ -44,7 +44,7 @@ const resetHold = int64(10e9)
 type partition struct {
 	mu      sync.Mutex
 	slots   []slot
-	seen    atomic.Pointer[[]slot] // slots, for touch; stored under mu
+	seen    atomic.Pointer[touchable] // stored under mu; nil without slots
 	rules   *rules
 	live    int32          // slots in use
 	hand    int32          // the next slot that sweep looks at
@@ -70,12 +70,28 @@ func homeOf(b Hash, n int) int {
 	return int(hi)
 }
 
-// touch reads the slot where the probe for a bucket begins, to have it in the cache. It
+// A touchable is the memory of a partition that touch reads.
+type touchable struct {
+	slots []slot
+	marks []atomic.Uint64 // nil unless changes are captured
+}
+
+// publish shows touch the present slots and marks.
+func (p *partition) publish() {
+	if len(p.slots) > 0 {
+		p.seen.Store(&touchable{p.slots, p.capture.marks})
+	}
+}
+
+// touch reads the slot where the probe for a bucket begins, and its marks, to have them in the cache. It
 // needs no lock: what it reads it does not use.
 func (p *partition) touch(b Hash) {
 	if seen := p.seen.Load(); seen != nil {
-		slots := *seen
-		atomic.LoadUint32(&slots[homeOf(b, len(slots))].rule)
+		home := homeOf(b, len(seen.slots))
+		atomic.LoadUint32(&seen.slots[home].rule)
+		if word := home / perWord; word < len(seen.marks) {
+			seen.marks[word].Load()
+		}
 	}
 }
 
@@ -134,7 +150,7 @@ func (p *partition) resize(size int) {
 			p.capture.set(place, before.at(i))
 		}
 	}
-	p.seen.Store(&grown)
+	p.publish()
 }
 
 // vacant returns the first empty slot of a bucket's probe.

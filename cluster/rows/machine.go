@@ -31,15 +31,16 @@ type Store interface {
 
 // A Machine is one node's part in replicating and moving rows.
 type Machine struct {
-	self  event.Process
-	t     *event.Timings
-	store Store
-	table *ring.Table
-	rows  [ring.Partitions]row
-	links []*link    // to nodes that replicate rows of this one, by process
-	from  []*inbound // from owners of rows that this node replicates, by process
-	cuts  uint64     // number of the newest hand-over of a row
-	stats Stats
+	self    event.Process
+	t       *event.Timings
+	store   Store
+	table   *ring.Table
+	rows    [ring.Partitions]row
+	links   []*link    // to nodes that replicate rows of this one, by process
+	from    []*inbound // from owners of rows that this node replicates, by process
+	cuts    uint64     // number of the newest hand-over of a row
+	stats   Stats
+	changes []byte // memory in which the entries of a frame grow
 }
 
 // A role is a node's function for a row.

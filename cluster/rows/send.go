@@ -37,10 +37,14 @@ const maxPace = 400 * time.Millisecond
 
 // due reports whether the next pass may begin. It may do so a little early: ticks come about every
 // [event.Timings.Flush], and a pass that just misses one would wait twice as long.
-func (p *pass) due(now event.Time, t *event.Timings) bool {
-	pace := max(t.Flush, min(8*t.ByteCost*time.Duration(p.bytes), maxPace))
+func (p *pass) due(now event.Time, t *event.Timings, links int) bool {
+	pace := max(t.Flush, min(costShare*t.ByteCost*time.Duration(links*p.bytes), maxPace))
 	return now.Mono-p.began >= int64(pace-t.Flush/10)
 }
+
+// costShare paces passes: those of all links together take one part in so many of the time, until maxPace
+// is reached. Rarer passes send a busy key less often, and find changed slots closer together.
+const costShare = 32
 
 // A sent is a flush without an acknowledgement. Times are monotonic.
 type sent struct {
@@ -135,7 +139,7 @@ func (m *Machine) Flushes(now event.Time) []Send {
 		if len(l.open) > 0 && now.Mono-l.heard > int64(m.t.Lost) && now.Mono-l.open[0].at > int64(m.t.Lost) {
 			m.restart(now, l)
 		}
-		for len(l.open) < maxOpen && (l.pass.left > 0 || l.pass.due(now, m.t)) {
+		for len(l.open) < maxOpen && (l.pass.left > 0 || l.pass.due(now, m.t, len(m.links))) {
 			if l.pass.left == 0 {
 				l.pass = pass{began: now.Mono, left: ring.Partitions}
 			}
@@ -207,7 +211,8 @@ func (m *Machine) frame(now event.Time, p, i, most int) (f Frame, more bool) {
 		f.Begin, f.Keep, f.Header, f.Offset = true, c.keep, m.store.Header(now.Now, p), m.store.Offset(now.Now, p)
 		c.phase, c.keep = filling, false
 	}
-	f.Entries, more = m.store.Changes(now.Now, p, i, nil, most)
+	m.changes, more = m.store.Changes(now.Now, p, i, m.changes[:0], most)
+	f.Entries = append(f.Entries, m.changes...)
 	if c.phase == filling && !more {
 		c.phase, c.number, f.Filled = filled, c.link.number+1, true
 	}

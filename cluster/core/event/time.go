@@ -47,7 +47,7 @@ type Timings struct {
 	// Flush is the time between two flushes of changes to a replica. Default 50ms.
 	Flush time.Duration
 	// ByteCost is the processor time to read a byte of changes, send it and import it. Flushes are
-	// further apart than Flush if they cost more than an eighth of that. Default 10ns.
+	// further apart than Flush if they cost more than 3 % of that. Default 10ns.
 	ByteCost time.Duration
 	// Mark is after how long without changes a flush is sent all the same. Default 250ms.
 	Mark time.Duration
