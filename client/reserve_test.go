@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/api/apitest"
@@ -347,5 +350,35 @@ func TestInlineLimit(t *testing.T) {
 		if err != nil || v.Allowed != (step.retry == 0) || v.RetryAfter != step.retry || v.Policy != "_inline" || v.LimitName != "n" {
 			t.Errorf("step %d: %+v, %v; want limit _inline/n and a retry after %v", i, v, err, step.retry)
 		}
+	}
+}
+
+// A leavingNode ends each stream after its first batch, as a node does that stops.
+type leavingNode struct {
+	weirv1.UnimplementedLimiterServer
+}
+
+func (leavingNode) CheckStream(stream grpc.BidiStreamingServer[weirv1.CheckStreamRequest, weirv1.CheckStreamResponse]) error {
+	if _, err := stream.Recv(); err != nil {
+		return err
+	}
+	stream.SetTrailer(metadata.Pairs(weirv1.UndecidedTrailer, "true"))
+	return status.Error(codes.Unavailable, "the node is leaving")
+}
+
+func TestUndecidedReserveFailsOver(t *testing.T) {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := grpc.NewServer()
+	weirv1.RegisterLimiterServer(server, leavingNode{})
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer server.Stop()
+	serving.Go(func() { _ = server.Serve(l) }) // ends with Stop
+	c := dialPatiently(t, l.Addr().String(), startServer(t, allow).addr)
+	if _, err := c.Reserve(t.Context(), ask("ann", "/")); err != nil {
+		t.Error(err)
 	}
 }

@@ -45,6 +45,8 @@ type stream struct {
 	last    uint64                  // id of the newest frame; guarded by mu
 	passed  uint64                  // the newest id that was answered; guarded by mu
 	heard   time.Time               // when the last answer came; guarded by mu
+
+	undecided bool // the node ended the stream, and decided no frame without an answer; run reads it after receive
 }
 
 // A question is a check that waits for its answer.
@@ -145,13 +147,14 @@ func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
 	defer s.mu.Unlock()
 	for _, questions := range s.frames {
 		for _, q := range questions {
+			q.sent.Store(!s.undecided)
 			q.answer <- answer{err: err}
 		}
 	}
 	for _, q := range s.waiting {
 		q.answer <- answer{err: err}
 	}
-	s.stop, s.frames, s.waiting = nil, nil, nil
+	s.stop, s.frames, s.waiting, s.undecided = nil, nil, nil, false
 }
 
 // send sends frames, and returns why no more can be sent after the receiver has ended.
@@ -235,6 +238,7 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 	for {
 		r, err := calls.Recv()
 		if err != nil {
+			s.undecided = len(calls.Trailer().Get(weirv1.UndecidedTrailer)) > 0
 			return err
 		}
 		s.mu.Lock()

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/limiter"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // maxInFlight is how many batches of one stream are decided or wait to be sent at a time. The
@@ -54,9 +56,11 @@ func handleStream(srv any, stream grpc.ServerStream) error {
 	end := make(chan error, 1)
 	server.wg.Go(func() { end <- s.read() }) // ends with the call: RecvMsg returns after the handler
 	var err error
+	leaving := false
 	select {
 	case err = <-end:
 	case <-server.draining:
+		leaving = true
 		err = problem.Status(&limiter.Error{Code: limiter.Shed, Message: "the node is leaving: go on at another; what has no answer yet was not decided"})
 	case <-s.stalled: // handled below
 	}
@@ -69,6 +73,9 @@ func handleStream(srv any, stream grpc.ServerStream) error {
 	case <-answered:
 	case <-s.stalled: // the answers in flight fail once the handler has returned
 		return problem.Status(&limiter.Error{Code: limiter.Shed, Message: "an answer was not read within " + admission.AnswerTimeout.String() + ": read answers while sending"})
+	}
+	if leaving && s.err == nil {
+		stream.SetTrailer(metadata.Pairs(weirv1.UndecidedTrailer, "true"))
 	}
 	if err == nil {
 		err = s.err
