@@ -102,7 +102,7 @@ func (n *Node) await(ctx context.Context, c *route.Call) {
 	}
 	answered, missed := c.Score(&n.routing, ctx.Err() != nil)
 	if missed > 0 {
-		n.log.Debug("peer did not answer in time", "peer", p.Process().ID, "missed", missed, "of", len(c.Items), "waited", c.Hop+n.sinceBegan(time.Now())-c.Until)
+		n.log.Debug("peer did not answer in time", "peer", p.Process().ID, "missed", missed, "of", len(c.Items), "waited", c.Hop+n.sinceBegan(time.Now())-c.Patience)
 	}
 	p.Note(answered, missed)
 }

@@ -58,7 +58,7 @@ func (b *Inbox) Cancel(f *wire.Frame, now time.Duration) {
 			continue
 		}
 		for place := range f.Items {
-			if c.places[uint32(place)] {
+			if c.places[uint32(place)] && f.Items[place].Cancels == (wire.Ref{}) { // else it is its own refund by now
 				f.Items[place].Kind = wire.Cancel
 			}
 		}

@@ -78,6 +78,10 @@ func TestTakeAfterItsCancelIsRefused(t *testing.T) {
 	if _, got := arrive(t, &in, take); got != wire.Cancel {
 		t.Errorf("the take has kind %d, want it cancelled", got)
 	}
+	take.Items[0].Kind, take.Items[0].Cancels = wire.Refund, wire.Ref{Frame: take.Number}
+	if in.Cancel(take, 0); take.Items[0].Kind != wire.Refund {
+		t.Error("the refund that a cancelled take became is cancelled too")
+	}
 }
 
 func TestCancelsAreBounded(t *testing.T) {

@@ -60,7 +60,7 @@ type flight struct {
 	number wire.Number
 	refs   []ref         // by place in the frame
 	left   int           // items without an answer
-	until  time.Duration // callers wait for an answer until then, and Grace longer at most
+	until  time.Duration // an answer is expected until then, and Grace longer at most
 	holds  time.Duration // the next frame waits for the answer until then
 	bytes  []byte        // the frame as it was sent, to be sent again on another stream
 	resent bool

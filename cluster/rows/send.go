@@ -31,8 +31,7 @@ type pass struct {
 	skipped bool  // a row was left out, because it waits or is stopped
 }
 
-// Passes are paced by their cost, so that replication takes about an eighth of a core at most, and a key
-// that changes all the time is sent less often under load.
+// maxPace is the longest time between the beginnings of two passes, whatever they cost.
 const maxPace = 400 * time.Millisecond
 
 // due reports whether the next pass may begin. It may do so a little early: ticks come about every
