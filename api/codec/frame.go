@@ -135,7 +135,7 @@ func (f *Frame) fitted() *Frame {
 // be used any more.
 func (f *Frame) Release() {
 	f.hold.Release()
-	cost := f.cost
+	cost, refused := f.cost, f.Err != nil
 	f.Batch.Reset()
 	if f.attributes = f.attributes[:0]; cap(f.attributes) > maxAttributesKept {
 		f.attributes = nil
@@ -143,7 +143,7 @@ func (f *Frame) Release() {
 	f.cost, f.id, f.Err, f.client = 0, 0, nil, nil
 	if pool := poolOf(cost); pool != nil {
 		pool.Put(f)
-	} else {
+	} else if !refused {
 		spare.Store(&spareFrame{weak.Make(f), cost})
 	}
 }
