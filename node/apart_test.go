@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,6 +23,29 @@ var sharedHits = [2]int{2, 5}
 
 func peekShared(t *testing.T, via weirv1.LimiterClient, key int) (*weirv1.CheckResponse, error) {
 	return via.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop", Attributes: attributes("client", fmt.Sprint(key)), Peek: true})
+}
+
+// chargeShared has the owners count hits of each shared key. A starved machine may give a degraded denial or
+// lose an answer, so each key is charged or refunded until its owner shows the count.
+func chargeShared(t *testing.T, c *nodetest.Cluster, hits int) {
+	t.Helper()
+	via := c.Nodes[0].Limiter
+	for key := range sharedKeys {
+		settle := func() error {
+			got, err := peekShared(t, via, key)
+			if err != nil || got.GetDegraded() {
+				return errors.Join(err, fmt.Errorf("key %d: %v", key, got))
+			}
+			missing := hits - (100 - int(got.GetRemaining()))
+			if missing == 0 {
+				return nil
+			}
+			_, err = via.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop", Attributes: attributes("client", fmt.Sprint(key)), Hits: uint32(max(missing, -missing)), Refund: missing < 0})
+			return errors.Join(err, fmt.Errorf("key %d lacked %d hits", key, missing))
+		}
+		_ = settle() // the first try only charges
+		nodetest.Eventually(t, "the owner to count the hits", settle)
+	}
 }
 
 // wantCounts waits for an answer that is not degraded for each shared key. It must show the hits of

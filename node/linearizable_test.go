@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"fmt"
-	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -58,10 +57,7 @@ func TestOneKeyIsLinearizable(t *testing.T) {
 					hits, call := uint32(1+i%3), order.Add(1)
 					r, err := c.Nodes[client%3].Limiter.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop", Attributes: attributes("client", strconv.Itoa(keys)), Hits: hits})
 					op := porcupine.Operation{ClientId: client, Input: hits, Call: call, Output: r, Return: order.Add(1)}
-					if err != nil {
-						op.Return = math.MaxInt64
-					}
-					if history[client*each+i] = op; r.GetDegraded() {
+					if history[client*each+i] = op; err != nil || r.GetDegraded() {
 						degraded.Add(1)
 					}
 				}

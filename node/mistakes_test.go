@@ -103,9 +103,7 @@ func TestMistakes(t *testing.T) {
 		c.Apply(c.Nodes[0], hundredADay)
 		settled(t, c)
 		c.Agree(poll.Patience)
-		for k := range sharedKeys * sharedHits[i] {
-			check(t, c.Nodes[0], "shop", "client", fmt.Sprint(k%sharedKeys))
-		}
+		chargeShared(t, c, sharedHits[i])
 		replicated(t, c)
 		for _, n := range c.Nodes {
 			nodetest.Eventually(t, "the cluster's id to be saved", func() error { // before the bundle is

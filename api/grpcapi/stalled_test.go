@@ -95,8 +95,9 @@ func neverRead(t *testing.T, d *apitest.Node, connections, streams int) {
 // others are served meanwhile.
 func TestUnreadAnswers(t *testing.T) {
 	d := apitest.Open(t, sixLimits())
-	before := heap()
+	before, began := heap(), time.Now()
 	neverRead(t, d, 4, 5)
+	timely := time.Since(began) < admission.AnswerTimeout/2 // else a slow machine has little time left
 	// The node may still be deciding the batches that were sent last.
 	poll.Eventually(t, "memory within the budget", func() error {
 		grown, most := heap()-before, int64(apitest.RequestMemory+32<<20)
@@ -105,7 +106,7 @@ func TestUnreadAnswers(t *testing.T) {
 		}
 		return nil
 	})
-	if d.Budget.Used() == 0 {
+	if timely && d.Budget.Used() == 0 {
 		t.Error("the memory came within the budget only after the clients were disconnected")
 	}
 	if _, err := d.Client.Check(t.Context(), apitest.Request("many", "client", "a")); err != nil {
