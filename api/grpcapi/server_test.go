@@ -423,6 +423,9 @@ func TestStreamOvertakesAndEnds(t *testing.T) {
 	if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
 		t.Errorf("the stream ends with %v, want UNAVAILABLE: go on at another", err)
 	}
+	if got := stream.Trailer(); len(got.Get(weirv1.UndecidedTrailer)) == 0 {
+		t.Errorf("trailer %v, want %s", got, weirv1.UndecidedTrailer)
+	}
 	if err := <-stopped; err != nil {
 		t.Errorf("Shutdown: %v", err)
 	}
