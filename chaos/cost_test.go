@@ -15,7 +15,7 @@ import (
 	"github.com/weir-io/weir/chaos/rig"
 )
 
-var built = flag.String("weir", "", "`binary` for the benchmarks, built with -tags faultinject; default: built now")
+var built = flag.String("weir", "", "`binary` for the benchmarks; BenchmarkProtocol needs one built with -tags faultinject; default: built now")
 
 func binary(b *testing.B) string {
 	b.Helper()

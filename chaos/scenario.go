@@ -61,8 +61,9 @@ var scenarios = []Scenario{
 	{
 		Number: 4, Title: "two nodes of five are cut off for 30 s", Clients: []Role{Leader, Voter, Other},
 		Steps: []Step{{Do: CutOff, To: Minority}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
+		// At the repair the two rights of the minority change hands, and may be spent once more.
 		Bounds: Bounds{
-			BalancedFirst: 1.4, BalancedDuring: 1.4, BalancedAfter: 1.4, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1,
+			BalancedFirst: 1.4, BalancedDuring: 1.4, BalancedAfter: 1.8, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1,
 			P99During: 100, Counted: 5, FalseDenialsAfter: 0.1,
 		},
 	},
@@ -77,7 +78,7 @@ var scenarios = []Scenario{
 			{Do: CutTo, To: Other, And: Leader}, {Wait: 10 * second, Do: Mend}, {Do: Settle},
 			{Do: CutTo, To: Leader, And: Other}, {Wait: 10 * second, Do: Mend}, {Do: Settle},
 		},
-		Bounds: Bounds{Forced: 2},
+		Bounds: Bounds{Forced: 2, Moved: 88}, // no flapping: a fifth of the partitions leaves and returns twice, and a tenth more
 	},
 	{
 		Number: 7, Title: "the link between two followers is cut for 15 s", Clients: []Role{Leader, Voter, Other},

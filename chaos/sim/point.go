@@ -66,7 +66,7 @@ func (n *node) watch(m core.Message) {
 		for i := range m.Frames {
 			bytes += len(m.Frames[i].Entries)
 		}
-		if 8*t.ByteCost*time.Duration(bytes) > t.Flush {
+		if 32*t.ByteCost*time.Duration(bytes) > t.Flush {
 			n.w.reach(flushPaced)
 		}
 	}
