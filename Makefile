@@ -107,13 +107,14 @@ cover: ## test coverage by function, and coverage.out for `go tool cover -html`
 	$(GO) tool cover -func=coverage.out
 
 .PHONY: bench-protocol
-bench-protocol: ## what replication and leases cost, on against off, and what an idle node costs
-	$(GO) test ./chaos -run='^$$' -bench=. -benchtime=5x -timeout=30m
+bench-protocol: build ## what replication and leases cost, on against off, and what an idle node costs
+	$(GO) test ./chaos -run='^$$' -bench=Protocol -benchtime=5x -timeout=30m
+	$(GO) test ./chaos -run='^$$' -bench=Idle -benchtime=7x -args -weir='$(CURDIR)/bin/weir'
 
 .PHONY: bench-proxies
 bench-proxies: ## what limits cost before a service, beside nginx (see deploy/examples/fetch.sh)
 	$(GO) test ./deploy/examples -run='^$$' -bench=Proxies/.*/many -benchtime=20000x
-	$(GO) test ./deploy/examples -run='^$$' -bench=Proxies/.*/paced -benchtime=4000x
+	$(GO) test ./deploy/examples -run='^$$' -bench=Proxies/.*/paced -benchtime=8000x
 
 .PHONY: bench-cluster
 bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
