@@ -27,18 +27,23 @@ const perReading = 64
 func BenchmarkWarm(b *testing.B) {
 	for _, l := range oneOfEach {
 		b.Run(l.Algorithm.String(), func(b *testing.B) {
-			s, r := newStore(), rule(1, l, 1, bucket.FailLocal)
-			charges, status := []bucket.Charge{{Hash: key(1), Rule: r, Hits: 1}}, make([]bucket.Status, 1)
-			var now int64
-			i := 0
-			b.ReportAllocs()
-			for b.Loop() {
-				if i++; i%perReading == 1 {
-					now = time.Now().UnixNano()
-				}
-				s.Take(now, charges, status)
-			}
+			takeWarm(b, newStore(), l)
 		})
+	}
+}
+
+// takeWarm is the loop of BenchmarkWarm, on key 1.
+func takeWarm(b *testing.B, s *bucket.Store, l bucket.Limit) {
+	r := rule(1, l, 1, bucket.FailLocal)
+	charges, status := []bucket.Charge{{Hash: key(1), Rule: r, Hits: 1}}, make([]bucket.Status, 1)
+	var now int64
+	i := 0
+	b.ReportAllocs()
+	for b.Loop() {
+		if i++; i%perReading == 1 {
+			now = time.Now().UnixNano()
+		}
+		s.Take(now, charges, status)
 	}
 }
 

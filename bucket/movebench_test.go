@@ -12,18 +12,9 @@ import (
 func BenchmarkCapture(b *testing.B) {
 	for _, on := range []bool{false, true} {
 		b.Run(fmt.Sprint("warm/capture=", on), func(b *testing.B) {
-			s, r := newStore(), rule(1, oneOfEach[0], 1, bucket.FailLocal)
+			s := newStore()
 			s.Capture(key(1).Partition(), 0, on)
-			charges, status := []bucket.Charge{{Hash: key(1), Rule: r, Hits: 1}}, make([]bucket.Status, 1)
-			var now int64
-			i := 0
-			b.ReportAllocs()
-			for b.Loop() {
-				if i++; i%perReading == 1 {
-					now = time.Now().UnixNano()
-				}
-				s.Take(now, charges, status)
-			}
+			takeWarm(b, s, oneOfEach[0])
 		})
 	}
 	b.Run("million keys", func(b *testing.B) {
