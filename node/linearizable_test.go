@@ -13,28 +13,19 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// counter is the model of a key whose hits never expire. Its state is what remains. A check that timed
-// out has a nil response, and may have been applied.
+// counter is the model of a key whose hits never expire. Its state is what remains.
 func counter(limit uint64) porcupine.Model {
-	m := porcupine.NondeterministicModel{
-		Init: func() []any { return []any{limit} },
-		Step: func(state, input, output any) []any {
+	return porcupine.Model{
+		Init: func() any { return limit },
+		Step: func(state, input, output any) (bool, any) {
 			left, hits, r := state.(uint64), uint64(input.(uint32)), output.(*weirv1.CheckResponse)
 			fits := hits <= left
 			if fits {
 				left -= hits
 			}
-			switch {
-			case r == nil:
-				return []any{state, left}
-			case r.GetAllowed() == fits && r.GetRemaining() == left:
-				return []any{left}
-			}
-			return nil
+			return r.GetAllowed() == fits && r.GetRemaining() == left, left
 		},
-		Equal: func(a, b any) bool { return a == b },
 	}
-	return m.ToModel()
 }
 
 // Concurrent checks of one key at three nodes get the answers of one counter.
