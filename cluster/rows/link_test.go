@@ -92,7 +92,7 @@ func TestRowKeepsItsTime(t *testing.T) {
 }
 
 func TestFlushesArePacedByTheirCost(t *testing.T) {
-	for keys, want := range map[uint64]time.Duration{100: 50 * time.Millisecond, 250_000: 400 * time.Millisecond} {
+	for keys, want := range map[uint64]time.Duration{100: 50 * time.Millisecond, 70_000: 400 * time.Millisecond} {
 		l := newLink(0, 1<<30)
 		l.run(1, true)
 		l.charge(partition, keys)
