@@ -17,6 +17,9 @@ type Generation uint32
 
 func (s *slot) generation() Generation { return Generation(s.gen&^startedCold) + 1 }
 
+// Stamp turns the receipt of hits that were taken on rights, and healed since, into one of their bucket.
+func (g Generation) Stamp(receipt Receipt) Receipt { return stamp(receipt, uint32(max(g, 1)-1)) }
+
 // Base says what the bucket of c would answer to n hits, whatever the state of its partition: a
 // node that decides on rights begins with what its copy knows. Base changes no bucket, and does not
 // round durations.

@@ -90,8 +90,12 @@ func (n *Node) do(ctx context.Context, todo route.Todo, news <-chan struct{}) <-
 // circuit breaker how many came.
 func (n *Node) await(ctx context.Context, c *route.Call) {
 	p := c.To.(*peer.Peer)
+	finished := p.Wait(ctx, &c.Call, c.Patience)
+	if !finished && c.Extend(p.Due(&c.Call)) {
+		finished = p.Wait(ctx, &c.Call, c.Patience)
+	}
 	switch {
-	case p.Wait(ctx, &c.Call, c.Patience) || !c.Goes && n.stoodStill(ctx, p, c):
+	case finished || !c.Goes && n.stoodStill(ctx, p, c):
 		c.End = route.Answered
 	case c.Goes:
 		c.End = route.Left

@@ -133,19 +133,22 @@ func (l *Limit) GiveBackShare(sh *Share, m *Place, now, n int64) {
 	l.GiveBack(&sh.unsent, m, now, n)
 }
 
-// RefundShare is [Limit.Refund] on rights. It reports false if the hits were closed already: the
-// owner counts them then.
+// RefundShare is [Limit.Refund] on rights. It reports false, and changes nothing, if the hits were closed
+// already: the owner counts them then.
 func (l *Limit) RefundShare(sh *Share, m *Place, now, n int64, receipt Receipt) bool {
 	now = max(now, sh.last)
-	if !l.drains() {
-		l.Refund(nil, &sh.spent, &m.Arena, now, sh.last, n, receipt)
-		return l.Refund(nil, &sh.unsent, &m.Arena, now, sh.last, n, receipt)
+	part := *l
+	if l.drains() {
+		if sh.unsent.C < n {
+			return false
+		}
+		l.GiveBack(&sh.unsent, m, now, n)
+		part, sh.unsent.C = l.Part(sh.burst), sh.unsent.C-n
+	} else if !l.Refund(nil, &sh.unsent, &m.Arena, now, sh.last, n, receipt) {
+		return false
 	}
-	part, unsent := l.Part(sh.burst), sh.unsent.C >= n
 	part.Refund(nil, &sh.spent, &m.Arena, now, sh.last, n, receipt)
-	l.GiveBack(&sh.unsent, m, now, n)
-	sh.unsent.C = max(sh.unsent.C-n, 0)
-	return unsent
+	return true
 }
 
 // ReleaseShare frees the permits of a receipt, and returns how many of them were not closed yet.

@@ -48,7 +48,7 @@ func (o *Overlay) Charge(status *bucket.Status, now int64, c *bucket.Charge, rig
 	p.mu.Lock()
 	e, ok := p.charge(status, o.base, c.Bucket(), &q)
 	if e != nil && !e.unsent {
-		e.unsent, p.unsent = true, append(p.unsent, e)
+		e.unsent, e.opened, e.hold, p.unsent = true, q.now, 0, append(p.unsent, e)
 		o.unsent[place/64].Or(1 << (place % 64))
 	}
 	p.mu.Unlock()
@@ -83,14 +83,48 @@ func (o *Overlay) full(status *bucket.Status, q *question) {
 	status.Degraded, status.Receipt = bucket.Memory, 0
 }
 
+// Hits that another node asked for stay open for holdTime, so that its cancel finds them: TCP needs 1.4 s for
+// a packet that it loses three times. Further hits extend that to maxHold at most.
+const (
+	holdTime = 1500 * time.Millisecond
+	maxHold  = 2 * holdTime
+)
+
+// Hold says that the hits which Charge has just taken may be cancelled. See [Overlay.CloseDue].
+func (o *Overlay) Hold(now int64, c *bucket.Charge) {
+	p := &o.partitions[c.Hash.Partition()]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if e := p.byName[c.Bucket()]; e != nil {
+		e.hold = min(time.Duration(limit.Clamp(now)-e.opened)+holdTime, maxHold)
+	}
+}
+
 // Refund gives back what Charge took, named by its receipt. It reports false if the hits were closed
-// meanwhile: the owner counts them then.
+// meanwhile: the owner counts them then, and they stay spent of the node's rights.
 func (o *Overlay) Refund(now int64, c *bucket.Charge, receipt bucket.Receipt) bool {
 	p := &o.partitions[c.Hash.Partition()]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	e := p.byName[c.Bucket()]
 	return e != nil && e.rule.Limit.RefundShare(&e.share, &limit.Place{Heap: &p.heap}, limit.Clamp(now), c.Hits, receipt)
+}
+
+// RefundCounted is Refund for hits that were closed, at a node that is their full owner by now. It takes
+// them out of the store, and reports whether that had them.
+func (o *Overlay) RefundCounted(now int64, c *bucket.Charge, receipt bucket.Receipt) bool {
+	p := &o.partitions[c.Hash.Partition()]
+	p.mu.Lock()
+	e := p.byName[c.Bucket()]
+	if e != nil && e.rule.Limit.Algorithm != bucket.Concurrency {
+		receipt = e.generation.Stamp(receipt)
+	}
+	p.mu.Unlock()
+	if e == nil {
+		return false
+	}
+	back, _ := o.base.Refund(now, c, receipt)
+	return back
 }
 
 // Release frees permits that Charge gave, and returns how many. It returns 0 for permits that were
@@ -127,18 +161,35 @@ const (
 
 // Close returns hits of a partition that no earlier call has returned; nil if there are none. The
 // hits still count against the node's rights.
-func (o *Overlay) Close(now int64, partition int) (tallies []bucket.Tally) {
+func (o *Overlay) Close(now int64, partition int) []bucket.Tally {
+	return o.close(limit.Clamp(now), partition, false)
+}
+
+// CloseDue is Close without the buckets that are on [Overlay.Hold].
+func (o *Overlay) CloseDue(now int64, partition int) []bucket.Tally {
+	return o.close(limit.Clamp(now), partition, true)
+}
+
+func (o *Overlay) close(now int64, partition int, onlyDue bool) (tallies []bucket.Tally) {
 	p := &o.partitions[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for cells := 0; len(p.unsent) > 0 && len(tallies) < MaxTallies && cells < closeCells; p.unsent = p.unsent[1:] {
-		e := p.unsent[0]
+	seen, kept := 0, 0
+	for cells := 0; seen < len(p.unsent) && len(tallies) < MaxTallies && cells < closeCells; seen++ {
+		e := p.unsent[seen]
+		if onlyDue && time.Duration(max(now-e.opened, 0)) < e.hold {
+			p.unsent[kept] = e
+			kept++
+			continue
+		}
 		e.unsent = false
-		if t := e.rule.Limit.Close(&e.share, &p.heap.Arena, limit.Clamp(now)); len(t.Cells) > 0 {
+		if t := e.rule.Limit.Close(&e.share, &p.heap.Arena, now); len(t.Cells) > 0 {
 			tallies = append(tallies, bucket.Tally{Hash: e.name.Xor(e.rule.Hash), Rule: e.rule, Base: e.generation, Tally: t})
 			cells += len(t.Cells)
 		}
 	}
+	copy(p.unsent[seen-kept:], p.unsent[:kept])
+	p.unsent = p.unsent[seen-kept:]
 	if len(p.unsent) == 0 {
 		p.unsent = nil
 		o.unsent[partition/64].And(^uint64(1 << (partition % 64)))

@@ -313,3 +313,19 @@ func TestRefundOnASmallerRightKeepsOtherHits(t *testing.T) {
 		t.Errorf("the owner is told %+v, want 4 hits", got)
 	}
 }
+
+func TestCountedHitsAreRefundedInTheStore(t *testing.T) {
+	each(t, func(t *testing.T, r *bucket.Rule, owner *bucket.Store, _ *overlay.Overlay) {
+		take(owner, noon, hits(r, 1))
+		owner.Reset(noon, hits(r, 1)) // receipts of the store name the generation
+		take(owner, noon, hits(r, 10))
+		o, c := overlay.New(owner, 1<<20), hits(r, 5)
+		receipt := onRight(o, noon, c, 20).Receipt
+		deliver(t, o, owner, noon)
+		if o.Refund(noon, c, receipt) || !o.RefundCounted(noon, c, receipt) {
+			t.Error("the hits are not given back by the store alone")
+		}
+		wantRemaining(t, "at the owner", take(owner, noon, hits(r, 0)), 90)
+		wantRemaining(t, "of the right", onRight(o, noon, hits(r, 0), 20), 13)
+	})
+}

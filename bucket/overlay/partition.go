@@ -3,6 +3,7 @@ package overlay
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
@@ -14,12 +15,14 @@ type entry struct {
 	rule       *bucket.Rule // the newest that charged it
 	share      limit.Share
 	asked      int64             // time of the latest charge
+	opened     int64             // time of the first hit that is not closed
+	hold       time.Duration     // for how long from then on the hits may be cancelled
 	generation bucket.Generation // of its base
 	unsent     bool              // it is in its partition's list
 }
 
 // entryBytes is what an entry takes, with its places in the map and the two lists.
-const entryBytes = 192
+const entryBytes = 208
 
 // A partition is the entries of one slice of the key space. mu guards all of it.
 type partition struct {

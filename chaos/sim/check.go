@@ -128,7 +128,18 @@ func (n *node) do(todo route.Todo, c *caller, next func()) {
 	if c.wake = wake; c.ended != nil {
 		until = 0
 	}
-	n.after(max(until-n.since(), 0), wake)
+	n.after(max(until-n.since(), 0), func() {
+		for _, call := range todo.Calls {
+			if !over && c.ended == nil && call.End != route.Answered && call.Extend(call.To.(*peer).out.Due(&call.Call)) {
+				until = max(until, call.Patience)
+			}
+		}
+		if left := until - n.since(); left > 0 {
+			n.after(left, wake)
+		} else {
+			wake()
+		}
+	})
 }
 
 // end ends the waiting for a call.

@@ -35,6 +35,7 @@ var _ route.Peer = (*peer)(nil)
 func (p *peer) Process() event.Process { return p.to.self }
 func (p *peer) Reachable() bool        { return !p.silent() && p.breaker.Pass(p.from.since()) }
 func (p *peer) MayReach() bool         { return !p.silent() && p.breaker.MayPass(p.from.since()) }
+func (p *peer) Steady() bool           { return p.breaker.Steady(p.from.since()) }
 func (p *peer) silent() bool           { return p.missed >= silentAfter }
 
 // peer returns how the node talks to a process.

@@ -16,6 +16,7 @@ type Breaker struct {
 	open     bool
 	probe    time.Duration // while open: when the next item may try
 	failing  time.Duration // until when the peer counts as failing
+	shaky    time.Duration // until when the peer does not count as steady
 	row      int           // items without an answer since the last answer
 	began    time.Duration // start of the window
 	answered int           // in the window
@@ -46,7 +47,9 @@ func (b *Breaker) Note(now time.Duration, answered, missed int) {
 	if answered > 0 {
 		b.row, b.open = 0, false
 	}
-	b.row += missed
+	if b.row += missed; missed > 0 {
+		b.shaky = now + steadyTime
+	}
 	all := b.answered + b.missed
 	if missed > 0 && (b.row >= BreakerRow || all >= breakerLeast && 2*b.missed >= all) && !b.open {
 		b.open, b.probe = true, now+retryEvery
@@ -62,6 +65,12 @@ func (b *Breaker) Note(now time.Duration, answered, missed int) {
 func (b *Breaker) Failing(now time.Duration, silent bool) bool {
 	return now < b.failing || b.open && (silent || now < b.failing+2*breakerWindow)
 }
+
+// steadyTime is for how long a peer must have missed no item to count as steady.
+const steadyTime = 2 * time.Second
+
+// Steady reports whether the peer has lately answered every item in time.
+func (b *Breaker) Steady(now time.Duration) bool { return now >= b.shaky }
 
 // Open reports whether the breaker is open.
 func (b *Breaker) Open() bool { return b.open }

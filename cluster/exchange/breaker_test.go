@@ -48,3 +48,13 @@ func TestFailingOutlastsGapsOfTraffic(t *testing.T) {
 		t.Errorf("without further items: failing after 2 s %t, after 4 s %t", soon, later)
 	}
 }
+
+func TestOneMissedItemEndsSteadiness(t *testing.T) {
+	var b Breaker
+	if b.Note(0, 5, 0); !b.Steady(0) {
+		t.Error("a peer that answers is not steady")
+	}
+	if b.Note(0, 100, 1); b.Steady(steadyTime-1) || !b.Steady(steadyTime) {
+		t.Errorf("a peer that missed an item is not unsteady for %v", steadyTime)
+	}
+}

@@ -20,6 +20,7 @@ type Call struct {
 	Epoch    ring.Epoch       // of the newest table by which an item was routed
 	Hop      time.Duration    // how long the caller waits
 	Until    time.Duration    // until when the items may be applied; later than Hop if they outlast their caller
+	Latest   time.Duration    // bounds [Outbox.Due]; 0 = the time in the queue counts as part of Hop
 
 	// Statuses has one for each charge. Those of an item are set if it was decided.
 	Statuses []bucket.Status
@@ -27,7 +28,8 @@ type Call struct {
 	// Waiter is how the outbox's user wakes the caller. The outbox does not look at it.
 	Waiter any
 
-	left    int // items without an outcome
+	left    int           // items without an outcome
+	due     time.Duration // see Outbox.Due
 	queued  bool
 	cancels wire.Number // of a call that the outbox made: the oldest frame whose items it cancels
 	over    bool        // finished or abandoned: no answer changes the call any more

@@ -12,6 +12,10 @@ import (
 // needs 1.4 s for a packet that it loses three times.
 const UndoTime = 3 * time.Second
 
+// Due returns until when the answers to a call are worth waiting for, 0 if it was not sent: a whole hop from
+// its sending. A take that left late and is cancelled early denies other requests until its cancel arrives.
+func (o *Outbox) Due(c *Call) time.Duration { return c.due }
+
 // cancel queues a cancel for each take of a call that was sent and has no answer. Cancels that find
 // no room are lost, which admits too little and never too much.
 func (o *Outbox) cancel(of *Call, now time.Duration) {
@@ -37,6 +41,25 @@ func (o *Outbox) cancel(of *Call, now time.Duration) {
 		c.Until = now + UndoTime
 		o.enqueue(c)
 	}
+}
+
+// stuckTime is for how long only cancels follow a frame whose answer is overdue. Answers arrive in order, so
+// further takes would be counted, and their answers held up too.
+const stuckTime = time.Second
+
+// cancelsFirst moves the calls that cancel to the head of the queue, and returns how many they are.
+func (o *Outbox) cancelsFirst() (n int) {
+	var others []queued
+	for _, q := range o.queue {
+		if q.call.cancels == 0 {
+			others = append(others, q)
+			continue
+		}
+		o.queue[n] = q
+		n++
+	}
+	copy(o.queue[n:], others)
+	return n
 }
 
 // A cancelled is the items of one frame that were cancelled, whether the frame has come or not.

@@ -115,6 +115,7 @@ func TestCancelOutlastsItsCallerAndHoldsNoFrameBack(t *testing.T) {
 	if cancel := nextFrame(t, o, time.Millisecond); cancel.Items[0].Hop != UndoTime {
 		t.Errorf("the cancel may take %v, want %v", cancel.Items[0].Hop, UndoTime)
 	}
+	answer(t, o, answerTo(take, 0, 1))
 	c := new(Call)
 	c.Add(wire.Ask{Kind: wire.Peek}, 0)
 	c.Charge(take.Charges[0], 0)
@@ -122,5 +123,40 @@ func TestCancelOutlastsItsCallerAndHoldsNoFrameBack(t *testing.T) {
 	o.Put(c)
 	if f := nextFrame(t, o, 2*time.Millisecond); f.Done >= take.Number {
 		t.Errorf("frames up to %d are done while the cancel of frame %d has no answer", f.Done, take.Number)
+	}
+}
+
+func TestOnlyCancelsFollowAnOverdueFrame(t *testing.T) {
+	const now = 2 * time.Millisecond
+	for name, free := range map[string]func(*Outbox, *wire.Frame) time.Duration{
+		"until an answer":    func(o *Outbox, f *wire.Frame) time.Duration { answer(t, o, answerTo(f, 0, 1)); return now },
+		"until a new stream": func(o *Outbox, _ *wire.Frame) time.Duration { o.Resend(now); return now },
+		"for a second":       func(*Outbox, *wire.Frame) time.Duration { return now + stuckTime },
+	} {
+		o, first := NewOutbox(0), newCall(0, time.Millisecond, 1, 1)
+		o.Put(first)
+		overdue := nextFrame(t, o, 0)
+		o.Put(newCall(0, time.Minute, 1, 1))
+		o.Abandon(first, time.Millisecond)
+		if f := nextFrame(t, o, time.Millisecond); f.Items[0].Kind != wire.Cancel || next(t, o, now) != nil {
+			t.Errorf("%s: a take follows the overdue frame", name)
+		}
+		if next(t, o, free(o, overdue)) == nil {
+			t.Errorf("%s: the take still waits", name)
+		}
+	}
+}
+
+func TestHopCountsFromTheSending(t *testing.T) {
+	const ms = time.Millisecond
+	for sent, want := range map[time.Duration]time.Duration{0: 250 * ms, 150 * ms: 400 * ms, 240 * ms: 425 * ms} {
+		o, c := NewOutbox(0), newCall(0, 250*ms, 1, 1)
+		c.Latest = 425 * ms
+		o.Put(c)
+		f := next(t, o, sent)
+		next(t, o, want-1) // forgets frames that no caller waits for
+		if got := o.Due(c); got != want || len(answer(t, o, answerTo(f, 0, 1))) != 1 {
+			t.Errorf("sent at %v: due at %v, want its answer taken until %v", sent, got, want)
+		}
 	}
 }

@@ -30,11 +30,12 @@ const (
 // by this very call of the method. Their callers must be woken. The slice is valid until the
 // next call of a method.
 type Outbox struct {
-	free    int       // charges that may still queue
-	waiting []*Call   // without room, in the order of Put
-	queue   []queued  // in the order in which they found room
-	flights []*flight // by number
-	busy    *flight   // the newest, until the first part of its answer is here
+	free    int           // charges that may still queue
+	waiting []*Call       // without room, in the order of Put
+	queue   []queued      // in the order in which they found room
+	flights []*flight     // by number
+	busy    *flight       // the newest, until the first part of its answer is here
+	stuck   time.Duration // until when only cancels leave, because a frame is overdue; 0 = none is
 	number  wire.Number
 	closed  bool
 
@@ -178,6 +179,9 @@ func (o *Outbox) Mark(now time.Duration) []byte {
 // wait is when to ask again even if no call and no answer comes; 0 = never. The frame must have been
 // sent when Next is called again: its memory is used for a later one.
 func (o *Outbox) Next(now time.Duration) (frame []byte, items int, wait time.Duration) {
+	if o.busy != nil && now >= o.busy.holds && o.busy.oldest == o.busy.number { // cancels do not prolong the wait
+		o.stuck = o.busy.holds + stuckTime
+	}
 	o.expire(now)
 	o.dropAbandoned(now)
 	switch {
@@ -188,12 +192,18 @@ func (o *Outbox) Next(now time.Duration) (frame []byte, items int, wait time.Dur
 	case len(o.flights) >= MaxFlights:
 		return nil, 0, time.Millisecond
 	}
+	due := len(o.queue)
+	if now < o.stuck {
+		if due = o.cancelsFirst(); due == 0 {
+			return nil, 0, o.stuck - now
+		}
+	}
 	f := o.newFlight()
 	f.oldest = o.number + 1
 	h := wire.Header{Hop: o.longestHop(now), Sent: now}
 	o.enc.Begin()
 	packed := 0 // calls of which all items are in the frame
-	for packed < len(o.queue) && o.pack(f, &h, now, &o.queue[packed]) {
+	for packed < due && o.pack(f, &h, now, &o.queue[packed]) {
 		packed++
 	}
 	o.queue = slices.Delete(o.queue, 0, packed)
@@ -222,8 +232,9 @@ func (o *Outbox) newFlight() *flight {
 // pack moves items of a queued call into a frame and reports whether all of them had room there.
 func (o *Outbox) pack(f *flight, h *wire.Header, now time.Duration, q *queued) bool {
 	c := q.call
-	h.Epoch, f.until = max(h.Epoch, c.Epoch), max(f.until, c.Until)
-	f.holds = max(f.holds, min(c.Until, now+c.Hop))
+	c.due = min(now+c.Hop, c.Latest)
+	h.Epoch, f.until = max(h.Epoch, c.Epoch), max(f.until, c.Until, c.due)
+	f.holds = max(f.holds, min(c.Until, now+c.Hop), c.due)
 	if c.cancels != 0 {
 		f.oldest = min(f.oldest, c.cancels)
 	}
@@ -333,6 +344,7 @@ func (o *Outbox) Answer(b []byte) (finished []*Call, err error) {
 	if err != nil {
 		return nil, err
 	}
+	o.stuck = 0
 	i := slices.IndexFunc(o.flights, func(f *flight) bool { return f.number == part.Number })
 	if i < 0 {
 		return nil, nil
@@ -365,6 +377,7 @@ func (o *Outbox) Answer(b []byte) (finished []*Call, err error) {
 // carried them broke. A frame is sent twice at most; those that were are given up.
 func (o *Outbox) Resend(now time.Duration) (frames [][]byte, finished []*Call) {
 	o.finished = o.finished[:0]
+	o.stuck = 0
 	o.expire(now)
 	for _, f := range slices.Clone(o.flights) {
 		if f.resent {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/ring"
@@ -64,13 +65,14 @@ type Stats struct {
 
 // A Machine is one node's part in healing.
 type Machine struct {
-	store   Store
-	overlay *overlay.Overlay
-	number  int64     // of the newest chunk
-	open    []*closed // by partition
-	budget  int       // tallies that this step may still close
-	hand    int       // the next partition to sweep
-	stats   Stats
+	store    Store
+	overlay  *overlay.Overlay
+	number   int64     // of the newest chunk
+	open     []*closed // by partition
+	budget   int       // tallies that this step may still close
+	hand     int       // the next partition to sweep
+	stats    Stats
+	quickest []arrival // one for each recent sender
 }
 
 // A closed is a chunk that no owner has acknowledged.
@@ -108,12 +110,17 @@ func (m *Machine) find(partition int) (place int, found bool) {
 	return slices.BinarySearchFunc(m.open, partition, func(c *closed, p int) int { return cmp.Compare(c.chunk.Partition, p) })
 }
 
-// close returns the next chunk of a partition, nil if there is none or this step has closed enough.
-func (m *Machine) close(now event.Time, partition int) *bucket.Chunk {
+// close returns the next chunk of a partition, nil if there is none or this step has closed enough. Hits that
+// may yet be cancelled wait, unless this node is the owner: it would admit them a second time.
+func (m *Machine) close(now event.Time, partition int, own bool) *bucket.Chunk {
 	if m.budget <= 0 {
 		return nil
 	}
-	tallies := m.overlay.Close(now.Now, partition)
+	take := m.overlay.CloseDue
+	if own {
+		take = m.overlay.Close
+	}
+	tallies := take(now.Now, partition)
 	if tallies == nil {
 		return nil
 	}
@@ -127,11 +134,12 @@ func (m *Machine) close(now event.Time, partition int) *bucket.Chunk {
 func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string) bool) (sends []Send) {
 	m.budget = stepTallies
 	for p := range m.overlay.Unsent() {
-		if _, ok := receiver(s, leased, p, ""); !ok {
+		to, ok := receiver(s, leased, p, "")
+		if !ok {
 			continue
 		}
 		if i, found := m.find(p); !found {
-			if c := m.close(now, p); c != nil {
+			if c := m.close(now, p, to == s.Self); c != nil {
 				m.open = slices.Insert(m.open, i, &closed{chunk: c})
 			}
 		}
@@ -193,7 +201,7 @@ func receiver(s *event.Situation, leased func(id string) bool, partition int, to
 func (m *Machine) countOwn(now event.Time, s *event.Situation, c *closed) {
 	for c.chunk != nil && m.count(now, s.Self, now.Now, c.chunk) {
 		m.stats.Delivered++
-		c.chunk = m.close(now, c.chunk.Partition)
+		c.chunk = m.close(now, c.chunk.Partition, true)
 	}
 }
 
@@ -209,6 +217,35 @@ func (m *Machine) count(now event.Time, from event.Process, sent int64, c *bucke
 	return err == nil
 }
 
+// An arrival is how far this node's time was ahead of the time that a delivery named.
+type arrival struct {
+	from  event.Process
+	ahead int64 // nanoseconds
+	at    int64 // monotonic time
+}
+
+// arrivalTime is for how long an arrival is compared with later ones. Clocks may be set.
+const arrivalTime = 5 * time.Second
+
+// delay returns how much longer a delivery took than the quickest recent one of its sender, in nanoseconds.
+// Its hits have aged by that. Otherwise a log would deny for as much longer as the network was slow.
+func (m *Machine) delay(now event.Time, from event.Process, d *Delivery) int64 {
+	if d.Sent != limit.Clamp(d.Sent) {
+		return 0 // the store refuses it
+	}
+	m.quickest = slices.DeleteFunc(m.quickest, func(a arrival) bool { return now.Mono-a.at > int64(arrivalTime) })
+	this := arrival{from, now.Now - d.Sent, now.Mono}
+	switch i := slices.IndexFunc(m.quickest, func(a arrival) bool { return a.from == from }); {
+	case i < 0:
+		m.quickest = append(m.quickest, this)
+	case this.ahead <= m.quickest[i].ahead:
+		m.quickest[i] = this
+	default:
+		return min(this.ahead-m.quickest[i].ahead, now.Mono-m.quickest[i].at)
+	}
+	return 0
+}
+
 // Received counts the chunks of another node and returns the answer, nil if there is nothing to say.
 // The caller has checked that their partitions exist.
 func (m *Machine) Received(now event.Time, s *event.Situation, from event.Process, d *Delivery) *Delivered {
@@ -216,12 +253,13 @@ func (m *Machine) Received(now event.Time, s *event.Situation, from event.Proces
 		return nil
 	}
 	var results []Result
+	sent := d.Sent + m.delay(now, from, d)
 	for _, c := range d.Chunks {
 		switch owner := s.Table.Owner(c.Partition); {
 		case owner == nil:
 		case !s.Self.Is(owner):
 			results = append(results, Result{Partition: c.Partition, Number: c.Number, Owner: owner.ID})
-		case m.count(now, from, d.Sent, c):
+		case m.count(now, from, sent, c):
 			results = append(results, Result{Partition: c.Partition, Number: c.Number})
 		}
 	}

@@ -168,3 +168,37 @@ func BenchmarkHeal(b *testing.B) {
 	}
 	b.ReportMetric(float64(steps), "steps")
 }
+
+func TestHitsWaitForTheirCancel(t *testing.T) {
+	for name, c := range map[string]struct{ last, due int64 }{"one hit": {0, 1500}, "a later one": {1000, 2500}, "a busy key": {2900, 3000}} {
+		t.Run(name, func(t *testing.T) {
+			owner, n, beside := newNode(0, 0), newNode(1, 0), key(1+ring.Partitions)
+			n.admit(key(1))
+			n.admit(beside)
+			n.overlay.Hold(at(c.last).Now, key(1))
+			n.Acknowledged(owner.Self, n.deliver(t, c.due-1, owner))
+			owner.wantCount(t, key(1), 0)
+			owner.wantCount(t, beside, 1)
+			n.deliver(t, c.due, owner)
+			owner.wantCount(t, key(1), 1)
+		})
+	}
+	owner := newNode(0, 0)
+	owner.admit(key(1))
+	owner.overlay.Hold(at(0).Now, key(1))
+	owner.step(0)
+	owner.wantCount(t, key(1), 1)
+}
+
+func TestHitsAgeWhileTheirDeliveryIsHeldUp(t *testing.T) {
+	owner, n, c := newNode(0, 0), newNode(1, 0), key(2)
+	c.Rule = &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.SlidingLog, Count: 100, Period: time.Second}, Version: 1}
+	n.admit(key(1))
+	n.Acknowledged(owner.Self, n.deliver(t, 0, owner))
+	n.admit(c)
+	owner.Received(at(700), &owner.Situation, n.Self, n.step(100)[0].Delivery)
+	var status bucket.Status
+	if owner.store.Base(&status, at(700).Now, c, 0); status.Reset != 300*time.Millisecond {
+		t.Errorf("a hit of 700 ms ago leaves a log of 1 s in %v, want 300ms", status.Reset)
+	}
+}

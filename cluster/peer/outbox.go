@@ -162,6 +162,12 @@ func (o *outbox) abandon(c *exchange.Call) (left int) {
 	return left
 }
 
+func (o *outbox) due(c *exchange.Call) time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.box.Due(c)
+}
+
 func (o *outbox) size() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -144,6 +144,9 @@ func (p *Peer) Wait(ctx context.Context, c *exchange.Call, until time.Duration) 
 	return false
 }
 
+// Due returns until when the answers to a call are worth waiting for. See [exchange.Outbox.Due].
+func (p *Peer) Due(c *exchange.Call) time.Duration { return p.out.due(c) }
+
 // Abandon ends a call whose answers are not awaited any more, and returns how many of its items
 // have none. The call is the caller's again.
 func (p *Peer) Abandon(c *exchange.Call) (left int) { return p.out.abandon(c) }
@@ -208,6 +211,13 @@ func (p *Peer) Clocks() (s skew.Sample, ok bool) {
 		return *newest, true
 	}
 	return skew.Sample{}, false
+}
+
+// Steady reports whether the peer has lately answered every item in time.
+func (p *Peer) Steady() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.breaker.Steady(p.out.now())
 }
 
 // BreakerOpen reports whether the circuit breaker is open.

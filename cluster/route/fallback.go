@@ -98,7 +98,8 @@ func (b *Batch) ownerID(p *portion) string {
 }
 
 // bridge returns a member that reaches the owner of a portion, ring.None if there is none. The replica
-// comes first, since it may be the owner by now.
+// comes first, since it may be the owner by now. A member that is not steady is passed over: across two bad
+// links most takes would be counted, and their answers come too late.
 func (b *Batch) bridge(p *portion, c *bucket.Charge) int16 {
 	v, owner := b.m.View, b.ownerID(p)
 	members := v.Table.Members
@@ -107,7 +108,7 @@ func (b *Batch) bridge(p *portion, c *bucket.Charge) int16 {
 	}
 	for i := range members {
 		place := int16((int(max(v.replicaOf(c), 0)) + i) % len(members))
-		if id := members[place].ID; id != owner && b.m.Reach.Reaches(id, owner) && v.mayReach(place) {
+		if id := members[place].ID; id != owner && b.m.Reach.Reaches(id, owner) && v.mayReach(place) && v.Peers[place].Steady() {
 			return place
 		}
 	}

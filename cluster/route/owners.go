@@ -14,6 +14,10 @@ import (
 // maxRedirects is how often an item follows NOT_OWNER.
 const maxRedirects = 2
 
+// queuedHops is how many times its hop an item waits at most, in the queue and for its answer. A hop is
+// at most half of the caller's time, so some is left to decide without an answer.
+const queuedHops = 1.7
+
 // How long an item waits at one node.
 const (
 	stoppedTime  = 200 * time.Millisecond // for a partition that is being handed over
@@ -80,6 +84,7 @@ func (b *Batch) gather() {
 	}
 	for _, c := range b.calls.open {
 		c.start(b.m.Since, hop)
+		c.Latest = b.m.Since + time.Duration(queuedHops*float64(hop))
 	}
 }
 

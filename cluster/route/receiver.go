@@ -80,11 +80,14 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	}
 	charges := f.Charges[it.First:it.End]
 	r.statuses = slices.Grow(r.statuses[:0], len(charges))[:len(charges)]
-	d := r.cfg.decide(m, request{kind: it.Kind, via: it.Via, charges: charges, receipts: f.Receipts[it.First:it.End], statuses: r.statuses})
+	d := r.cfg.decide(m, request{kind: it.Kind, via: it.Via, remote: true, charges: charges, receipts: f.Receipts[it.First:it.End], statuses: r.statuses})
 	switch {
 	case d.wait && d.Outcome == wire.Silent:
 		// Hits were given back. If the item waited, it could end as Late or Behind and be sent again.
 		r.outcome(place, wire.Silent)
+	case it.Kind == wire.Refund && d.Outcome == wire.NoRight:
+		// The links that made a cancel necessary also interrupt leases, mostly for less than a second.
+		r.wait(m, place, time.Duration(stoppedShare*float64(it.Hop)), wire.NoRight)
 	case d.wait:
 		r.park(m, place, charges[0].Hash.Partition())
 	case d.Outcome != wire.NotOwner:

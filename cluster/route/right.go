@@ -83,9 +83,13 @@ func (s *Stores) takeRights(m *Moment, r *request) (allowed bool) {
 }
 
 // withdraw gives back what the i-th charge took on rights, and renews its status. It reports false
-// if the hits are on their way to the owner already.
+// if the hits are on their way to another node already.
 func (s *Stores) withdraw(m *Moment, r *request, i int, receipt bucket.Receipt) bool {
-	back := receipt == 0 || s.Overlay.Refund(m.Now, &r.charges[i], receipt)
+	c := &r.charges[i]
+	back := receipt == 0 || s.Overlay.Refund(m.Now, c, receipt)
+	if !back && m.Leased && m.View.ownsPartition(c.Hash.Partition()) {
+		back = s.Overlay.RefundCounted(m.Now, c, receipt)
+	}
 	s.chargeRights(m, r, i, false)
 	return back
 }
@@ -104,6 +108,9 @@ func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right in
 		s.Overlay.Charge(status, m.Now, c, right, take)
 		if status.Degraded == 0 || status.Receipt != 0 { // by this wire.Undo tells where a receipt is from
 			status.Degraded = m.View.role(c)
+		}
+		if r.remote && status.Receipt != 0 {
+			s.Overlay.Hold(m.Now, c)
 		}
 		lacks = status.Degraded == bucket.Closed
 	}

@@ -90,6 +90,16 @@ func (c *Call) start(now, hop time.Duration) {
 	}
 }
 
+// Extend moves Patience to the time at which the outbox expects the answers, and reports whether that is later.
+// The caller asks when Patience has come.
+func (c *Call) Extend(due time.Duration) bool {
+	if c.Goes || due <= c.Patience {
+		return false
+	}
+	c.Patience = due
+	return true
+}
+
 // Score returns what a call that was not left tells the peer's circuit breaker: how many items were
 // answered, and how many were not in time. A caller that has gone, or that gave the peer less than a
 // quarter of the configured hop, says nothing against it.

@@ -46,6 +46,7 @@ type request struct {
 	kind     wire.Kind
 	via      wire.Via
 	failing  bool // no other node decided it: the fail modes apply
+	remote   bool // another node asked, and may cancel it
 	charges  []bucket.Charge
 	receipts []bucket.Receipt
 	statuses []bucket.Status

@@ -31,6 +31,7 @@ import (
 //	silent ID…, back ID…           whether nodes can be reached
 //	cut ID…                        nodes that only the asked one cannot reach
 //	mute ID                        a node that is sent items, and answers none
+//	shaky ID                       a node that has lately missed an item
 //	lend ID                        all that are reached lend their rights to a node
 //	stuck ID…                      nodes that decide takes, and answer nothing else
 //	lease on, lease off            whether the asked node may decide for what it owns
@@ -75,6 +76,8 @@ func TestTranscripts(t *testing.T) {
 				}
 			case "mute":
 				w.nodes[words[0]].mute = true
+			case "shaky":
+				w.nodes[words[0]].shaky = true
 			case "replica":
 				w.replica = words[0]
 			case "lend":
@@ -121,6 +124,7 @@ type member struct {
 	id     string
 	silent bool
 	mute   bool
+	shaky  bool
 	stuck  bool
 	view   *View
 	cut    bool
@@ -133,6 +137,7 @@ var _ Peer = (*member)(nil)
 
 func (m *member) Process() event.Process { return event.Process{ID: m.id, Boot: 1} }
 func (m *member) Reachable() bool        { return m.MayReach() }
+func (m *member) Steady() bool           { return !m.shaky }
 func (m *member) MayReach() bool         { return !m.silent && (!m.cut || m.w.at.id != m.w.ids[0]) }
 
 func (w *world) start(ids []string) {

@@ -14,6 +14,8 @@ type Peer interface {
 	Reachable() bool
 	// MayReach reports what Reachable would, and leaves the breaker's try to another item.
 	MayReach() bool
+	// Steady reports whether the peer has lately answered every item in time.
+	Steady() bool
 }
 
 // Both packages cut the keys into the same partitions.
