@@ -55,17 +55,37 @@ func (s *Store) admit(version bucket.PolicyVersion) error {
 	}
 }
 
+// movesOver is for how long no partition must have moved before the table is saved for its rows alone.
+// A hand-over stops its partitions until raft has written to the same disk.
+const movesOver = time.Second
+
 // deliver hands on every table, in the order of the log. Tables have a goroutine of
 // their own: to compile many policies takes seconds, and no row may wait for that.
 func (s *Store) deliver() {
-	for t := range s.tables {
-		if stale(t, s.Table()) {
-			continue
+	var save <-chan time.Time
+	for {
+		select {
+		case <-save:
+			save = nil
+			broadcast.Notify(s.unsaved)
+		case t, open := <-s.tables:
+			if !open {
+				if save != nil {
+					broadcast.Notify(s.unsaved)
+				}
+				return
+			}
+			if stale(t, s.Table()) {
+				continue
+			}
+			s.cfg.OnTable(t)
+			if was := s.table.Swap(t); was.MembersEpoch == t.MembersEpoch {
+				save = time.After(movesOver)
+			} else {
+				broadcast.Notify(s.unsaved)
+			}
+			s.news.Send()
 		}
-		s.cfg.OnTable(t)
-		s.table.Store(t)
-		broadcast.Notify(s.unsaved)
-		s.news.Send()
 	}
 }
 
