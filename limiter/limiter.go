@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -109,6 +110,9 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		b.chooseTogether(l, snapshot)
 	} else {
 		for i := range b.Requests {
+			if i == sample {
+				b.reserve()
+			}
 			b.choose(l, snapshot, i, false)
 		}
 	}
@@ -121,6 +125,17 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	}
 	l.metrics.add(snapshot, b)
 	l.metrics.observe(time.Duration(l.clock.Now()-began), forwarded)
+}
+
+// sample is the number of requests by which the charges of a whole batch are estimated.
+const sample = 64
+
+// reserve makes room for the charges of all requests, if the others are like the sample. Growing step by step
+// would touch twice the memory.
+func (b *Batch) reserve() {
+	if more := min(len(b.limits)*len(b.Requests)/sample, maxKept) - len(b.limits); more > 0 {
+		b.limits, b.decision.Charges = slices.Grow(b.limits, more), slices.Grow(b.decision.Charges, more)
+	}
 }
 
 // choose sets the verdict of the i-th request as far as it is known before any bucket was

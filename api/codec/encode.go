@@ -29,8 +29,9 @@ func (f *Frame) appendAnswer(b []byte) []byte {
 		}
 	}
 	for i := 0; i < len(f.Batch.Verdicts) && len(b) <= bounds.MaxAnswer; i++ { // stop early if the answer is too large
-		if len(b) > smallAnswer && cap(b)-len(b) < smallAnswer {
-			b = append(make([]byte, 0, 2*len(b)), b...) // leaves less garbage than append's growth by quarters
+		if i > 0 && len(b) > smallAnswer && cap(b)-len(b) < smallAnswer {
+			whole := min(len(b)/i*len(f.Batch.Verdicts), bounds.MaxAnswer) // if the other verdicts are alike
+			b = append(make([]byte, 0, max(whole+whole/8, 2*len(b))), b...)
 		}
 		var at int
 		b, at = open(b, responses)
