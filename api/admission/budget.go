@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/broadcast"
@@ -26,15 +27,18 @@ func BatchCost(size int64) int64 { return min(80*size, 2*size+bounds.MaxItems*20
 // and several that read no answers leave room for the others (dynamic thresholds, Choudhury and
 // Hahne 1998). A Budget is safe for concurrent use.
 type Budget struct {
-	limit int64
-	trial *semaphore.Weighted // see [Client.awaitTrial]
+	limit  int64
+	trial  *semaphore.Weighted // see [Hold.AwaitTrial]
+	intake *rate.Limiter       // bytes; see [conn.Read]
 
 	mu   sync.Mutex
 	used int64 // guarded by mu: what all clients hold
 }
 
 // NewBudget returns a Budget of limit bytes.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit, trial: semaphore.NewWeighted(1)} }
+func NewBudget(limit int64) *Budget {
+	return &Budget{limit: limit, trial: semaphore.NewWeighted(1), intake: rate.NewLimiter(intakeRate, intakeBurst)}
+}
 
 // Used returns the bytes that are held now.
 func (b *Budget) Used() int64 {
@@ -52,6 +56,7 @@ type Client struct {
 	first   *semaphore.Weighted // held by the stream that is first in line for memory
 	unread  atomic.Int64        // bytes of answers that wait for the client
 	taken   atomic.Int64        // bytes of answers that have left
+	waiting atomic.Int32        // streams that wait for memory
 
 	used    int64 // guarded by budget.mu
 	refused bool  // guarded by budget.mu: the last batch of a stream found no memory
@@ -101,9 +106,6 @@ func (c *Client) Await(ctx context.Context, n int64) (Hold, *limiter.Error) {
 	if wait {
 		h = c.wait(ctx, n)
 	}
-	if h.client != nil && n >= largeCost && c.taken.Load() < proof {
-		c.awaitTrial(ctx, &h)
-	}
 	if h.client == nil {
 		return Hold{}, errNoMemory
 	}
@@ -113,16 +115,20 @@ func (c *Client) Await(ctx context.Context, n int64) (Hold, *limiter.Error) {
 // trialTime is the longest time for which one trial holds up the next.
 const trialTime = 100 * time.Millisecond
 
-// awaitTrial lets the large batches of connections that are not known to read pass one at a time, each until
+// AwaitTrial lets the large batches of connections that are not known to read pass one at a time, each until
 // its answer is read or trialTime is over. Together they would occupy every processor. The budget bounds how
-// many wait. If ctx ends, h is released.
-func (c *Client) awaitTrial(ctx context.Context, h *Hold) {
-	if c.budget.trial.Acquire(ctx, 1) != nil {
-		h.Release()
-		return
+// many wait. The caller has received the message and not decoded it yet. The error is that of ctx.
+func (h *Hold) AwaitTrial(ctx context.Context) error {
+	c := h.client
+	if c == nil || h.n < largeCost || c.taken.Load() >= proof {
+		return nil
+	}
+	if err := c.budget.trial.Acquire(ctx, 1); err != nil {
+		return err
 	}
 	h.endTrial = sync.OnceFunc(func() { c.budget.trial.Release(1) })
 	time.AfterFunc(trialTime, h.endTrial)
+	return nil
 }
 
 // try takes n bytes for Await. If there are none it returns the zero Hold, and whether to wait.
@@ -158,6 +164,8 @@ func (c *Client) unproven(n int64) bool {
 // wait returns a Hold of n bytes, or the zero Hold if there are none in time. Only the first in line of
 // a connection's streams looks for memory; the others sleep.
 func (c *Client) wait(ctx context.Context, n int64) Hold {
+	c.waiting.Add(1)
+	defer c.waiting.Add(-1)
 	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
 	defer cancel()
 	if c.first.Acquire(ctx, 1) != nil {

@@ -82,7 +82,10 @@ func TestFirstLargeBatchesTakeTurns(t *testing.T) {
 			t.Helper()
 			began := time.Now()
 			h, err := c.Await(t.Context(), n)
-			if got := time.Since(began); err != nil || got != want {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err, got := h.AwaitTrial(t.Context()), time.Since(began); err != nil || got != want {
 				t.Fatalf("a batch of cost %d waited %v, want %v: %v", n, got, want, err)
 			}
 			return h

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"runtime"
 	"time"
 
 	"google.golang.org/grpc/peer"
@@ -33,17 +34,44 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{c, l.budget.Client(func() { _ = c.Close() })}, nil // gRPC notices and reports it
+	ctx, end := context.WithCancel(context.Background())
+	return &conn{c, l.budget.Client(func() { _ = c.Close() }), ctx, end}, nil // gRPC notices and reports it
 }
 
 // A conn is a connection that returns what its client holds when it is closed.
 type conn struct {
 	net.Conn
 	client *Client
+	open   context.Context // ends with Close
+	end    context.CancelFunc
+}
+
+// All connections that send ahead are together read at intakeRate, in bytes a second.
+const (
+	intakeRate  = 8 << 20
+	intakeBurst = 32 << 10
+)
+
+// Read reads from the connection, slowly if the client sends ahead: its streams wait for memory, and it
+// has yet to read an answer. gRPC buffers 64 KiB for each stream whether it waits or not, and to fill
+// those of a thousand streams at once keeps every processor from other clients.
+func (c *conn) Read(b []byte) (int, error) {
+	if c.client.taken.Load() >= proof {
+		return c.Conn.Read(b)
+	}
+	n, err := c.Conn.Read(b[:min(len(b), intakeBurst)])
+	if n == intakeBurst {
+		runtime.Gosched() // more is coming: the streams that were opened so far ask for memory first
+	}
+	if c.client.waiting.Load() > 0 {
+		_ = c.client.budget.intake.WaitN(c.open, n) // if the connection was closed, the next call says so
+	}
+	return n, err
 }
 
 // Close closes the connection.
 func (c *conn) Close() error {
+	c.end()
 	c.client.Close()
 	return c.Conn.Close()
 }

@@ -54,8 +54,21 @@ func Receive(ctx context.Context, kind Kind, client *admission.Client, recv func
 	if f.admit(ctx, size); f.Err != nil {
 		return f, unfinished(f.skip(t, size))
 	}
-	f = f.fitted()
-	return f, unfinished(f.receiveBody(t, size))
+	f.hold.Arriving()
+	data, err := t.Read(size)
+	f.hold.Arrived()
+	if err != nil {
+		return f, unfinished(err)
+	}
+	defer data.Free()
+	if kind == Stream {
+		if err := f.hold.AwaitTrial(ctx); err != nil {
+			return f, status.FromContextError(err).Err()
+		}
+	}
+	f = f.fitted() // only now, so that batches on trial use one frame in turn
+	f.read(data)
+	return f, nil
 }
 
 // nextSize reads the header of the next message, and returns the bytes of its body.
@@ -79,19 +92,6 @@ func unfinished(err error) error {
 		return status.Error(codes.Internal, "the call ended before its message did")
 	}
 	return err
-}
-
-// receiveBody reads a message of size bytes.
-func (f *Frame) receiveBody(t transport, size int) error {
-	f.hold.Arriving()
-	data, err := t.Read(size)
-	f.hold.Arrived()
-	if err != nil {
-		return err
-	}
-	f.read(data)
-	data.Free()
-	return nil
 }
 
 // admit takes the memory for a message of n bytes, or sets f.Err.

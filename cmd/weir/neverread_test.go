@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -102,13 +103,13 @@ func besideNeverRead(b *testing.B, keyBytes int) {
 	for range b.N {
 		before := latencies(b, other, one, 10*time.Second)
 		stop := neverRead(b, at.GRPC, keyBytes)
-		onset := latencies(b, other, one, 2*time.Second)
-		stalled := latencies(b, other, one, 28*time.Second) // until the node disconnects them
+		onset := latencies(b, other, one, 10*time.Second)   // the streams open and fill their buffers
+		stalled := latencies(b, other, one, 20*time.Second) // until the node disconnects them
 		peak := peakMemory(b, serve.Process.Pid)
 		stop()
 		b.ReportMetric(p99(before), "ms-p99-before")
-		b.ReportMetric(p99(onset), "ms-p99-first-2s")
-		b.ReportMetric(p99(stalled), "ms-p99-next-28s")
+		b.ReportMetric(p99(onset), "ms-p99-first-10s")
+		b.ReportMetric(p99(stalled), "ms-p99-next-20s")
 		b.ReportMetric(p99(slices.Concat(onset, stalled)), "ms-p99-all-30s")
 		b.ReportMetric(float64(peak)/(1<<20), "MiB-peak")
 		if peak > (64+512)<<20 {
@@ -177,20 +178,28 @@ func BenchmarkFlood(b *testing.B) {
 	wg.Wait()
 }
 
-// latencies makes 200 checks a second, and returns how long after its turn each was answered.
+// latencies makes 200 checks a second, and returns how long after its turn each was answered. No check
+// waits for another one, as those of different users do not.
 func latencies(b *testing.B, c weirv1.LimiterClient, r *weirv1.CheckRequest, d time.Duration) []time.Duration {
 	b.Helper()
-	var all []time.Duration
-	failed := 0
-	for turn, end := time.Now(), time.Now().Add(d); turn.Before(end); turn = turn.Add(5 * time.Millisecond) {
-		time.Sleep(time.Until(turn)) // a ticker would drop the turns that a slow answer overruns
-		if _, err := c.Check(b.Context(), r); err != nil {
-			failed++
-		}
-		all = append(all, time.Since(turn))
+	const every = 5 * time.Millisecond
+	all := make([]time.Duration, d/every)
+	var failed atomic.Int32
+	var wg sync.WaitGroup
+	began := time.Now()
+	for i := range all {
+		turn := began.Add(time.Duration(i) * every)
+		time.Sleep(time.Until(turn)) // a ticker would drop the turns for which this process is late
+		wg.Go(func() {
+			if _, err := c.Check(b.Context(), r); err != nil {
+				failed.Add(1)
+			}
+			all[i] = time.Since(turn)
+		})
 	}
-	if failed > 0 {
-		b.Errorf("%d of %d checks failed", failed, len(all))
+	wg.Wait()
+	if n := failed.Load(); n > 0 {
+		b.Errorf("%d of %d checks failed", n, len(all))
 	}
 	return all
 }
