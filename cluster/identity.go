@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/ring"
 )
 
 // Refuse returns why a process of another node may not connect to this one, nil if it may. It is
@@ -31,6 +33,25 @@ func (n *Node) Refuse(c peer.Caller) error {
 		}
 	}
 	return errors.New("this node has no cluster yet, and gossip does not know the one that calls")
+}
+
+// candidates returns the processes that this node, as the leader, may list in the table.
+func (n *Node) candidates() core.Candidates {
+	if n.misplaced() {
+		return core.Candidates{}
+	}
+	return *n.keeper.candidates.Load()
+}
+
+// misplaced reports whether this process may run on a data directory of another cluster: the directory was last
+// used at another address, and the seeds are foreign or not tried yet. The only voter of a cluster would lead
+// it wherever it is started, so nothing else keeps it from serving that cluster's policies.
+func (n *Node) misplaced() bool {
+	v, g := n.view.Load(), n.gossip.Load()
+	if len(n.cfg.Join) == 0 || v.Self != ring.None || v.Named == ring.None || v.Table.Members[v.Named].PeerAddr == n.cfg.Self.PeerAddr {
+		return false
+	}
+	return !g.Searched() || g.Stranded() != nil
 }
 
 // IsMember reports whether a node that gossip knows has an address. It is the rule of

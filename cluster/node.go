@@ -17,7 +17,6 @@ import (
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/control"
-	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/founding"
 	"github.com/weir-io/weir/cluster/gossip"
@@ -113,7 +112,7 @@ func New(cfg Config) (*Node, error) {
 	})
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
-		Raft: n.leadership, Alive: n.answering, Candidates: func() core.Candidates { return *n.keeper.candidates.Load() }, Propose: cfg.Log.ChangeTable,
+		Raft: n.leadership, Alive: n.answering, Candidates: n.candidates, Propose: cfg.Log.ChangeTable,
 		Observed: n.observed, Served: n.tables.Send, Logger: cfg.Logger,
 	})
 	if err != nil {

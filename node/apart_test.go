@@ -8,6 +8,10 @@ import (
 	"regexp"
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -107,6 +111,7 @@ func TestAllSeedsAreForeign(t *testing.T) {
 	own.Kill(own.Nodes[0])
 	cfg := nodetest.Config(t, "n1")
 	cfg.DataDir, cfg.Join = own.Nodes[0].Config.DataDir, []string{other.Nodes[0].Addresses().Gossip}
+	cfg.PeerAddr = own.Nodes[0].Addresses().Peer
 	n := makeMistake(t, &cfg, true, "another cluster")
 	nodetest.Eventually(t, "/readyz to name the seeds", func() error {
 		r, err := http.Get("http://" + n.Addresses().HTTP + "/readyz")
@@ -121,4 +126,25 @@ func TestAllSeedsAreForeign(t *testing.T) {
 		return err
 	})
 	wantCold(t, &nodetest.Node{Node: n}, 1024) // it owns all partitions, and has no snapshot
+}
+
+// The data directory of a cluster's only voter is started at another address, among the nodes of another cluster.
+// The node leads, and yet serves nothing, at a second start too.
+func TestDirectoryOfAnOnlyVoterIsRefused(t *testing.T) {
+	own, other := nodetest.Start(t, 1), nodetest.Start(t, 1)
+	own.Apply(own.Nodes[0], hundredADay)
+	own.Kill(own.Nodes[0])
+	for range 2 {
+		cfg := nodetest.Config(t, "n1")
+		cfg.DataDir, cfg.Join = own.Nodes[0].Config.DataDir, []string{other.Nodes[0].Addresses().Gossip}
+		n := makeMistake(t, &cfg, false, "the nodes that it meets to cluster")
+		nodetest.Eventually(t, "the lease with which a leader lists itself", poll.True(func() bool {
+			left, _ := metric(&nodetest.Node{Node: n}, "weir_lease_seconds")
+			return left > 0 && left < 3.8 // it has had it for some steps
+		}))
+		if got, err := peekShared(t, weirv1.NewLimiterClient(nodetest.Dial(t, n.Addresses().GRPC)), 0); status.Code(err) != codes.Unavailable {
+			t.Errorf("the node answers %v, %v; want UNAVAILABLE", got, err)
+		}
+		n.Kill()
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -67,6 +68,8 @@ type Gossip struct {
 	publish chan struct{}  // self has changed; room for one
 	suspect chan struct{}  // several processes may have one id; room for one
 	alone   chan struct{}  // a node was lost, maybe the last; room for one
+
+	searched atomic.Bool // see Searched
 
 	turn   sync.Mutex // held while leaving or closing: memberlist panics if both happen at once
 	closed bool       // guarded by turn

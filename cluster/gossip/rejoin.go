@@ -113,9 +113,13 @@ func (g *Gossip) rejoinAll() {
 			}
 			g.log.Warn("no other node answers: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err)
 		}
+		g.searched.Store(true)
 		next.Reset(g.pace())
 	}
 }
+
+// Searched reports whether every seed has been tried once.
+func (g *Gossip) Searched() bool { return g.searched.Load() }
 
 func (g *Gossip) pace() time.Duration {
 	if g.isAlone() {
