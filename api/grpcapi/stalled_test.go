@@ -254,7 +254,7 @@ func TestMessagesWaitForMemory(t *testing.T) {
 				}
 			})
 		}
-		synctest.Wait()
+		time.Sleep(time.Second) // the connection is read slowly while its streams wait
 		if received.Load() != 1 {
 			t.Errorf("the node has read %d messages without memory, want the one that it refuses", received.Load())
 		}
