@@ -28,6 +28,7 @@ type leader struct {
 	listing    bool // and it changes the list of members: moves made before would be refused
 	waiting    []asked
 	retry      int64      // monotonic time before which none is made, after one that failed
+	planned    int64      // monotonic time of the newest plan
 	epoch      ring.Epoch // the next plan is made of this table or a newer one
 	first      int64      // monotonic time at which candidates for a first table were seen
 	want       *ring.Table
@@ -51,6 +52,10 @@ func (l *leader) mark(m Mark) {
 
 // retryPlan is the time between two tries to commit a plan.
 const retryPlan = 100 * time.Millisecond
+
+// planEvery is the least time between two plans that change rows alone. Every move that ends makes room for
+// another one, and an entry for each would keep the log busy while hand-overs wait for it.
+const planEvery = 100 * time.Millisecond
 
 // committed notes what became of a plan.
 func (l *leader) committed(now event.Time, c Committed) {
@@ -164,6 +169,10 @@ func (n *Node) plan(now event.Time) {
 		l.steady = n.table
 		return
 	}
+	if plan.Change.Members == nil && now.Mono < l.planned+int64(planEvery) {
+		return
+	}
+	l.planned = now.Mono
 	l.book.Bar(append(l.fitness.fenced(), n.taken(members)...))
 	plan.Change.Term = l.book.Term()
 	l.committing, l.listing = true, plan.Change.Members != nil

@@ -22,7 +22,7 @@ const handOverAge = 700 * time.Millisecond
 // The time between two renewals while rows are being handed over, and while the node has no
 // lease.
 const (
-	renewSoon  = 20 * time.Millisecond
+	renewSoon  = 100 * time.Millisecond
 	renewFirst = 100 * time.Millisecond
 )
 
