@@ -38,8 +38,8 @@ type Format struct {
 	Fields map[string]string
 }
 
-// Parse reads one line, without its line end.
-func (f *Format) Parse(line string) (Record, error) {
+// parseLine reads one line, without its line end.
+func (f *Format) parseLine(line string) (Record, error) {
 	r := Record{Text: line}
 	var err error
 	switch start := strings.IndexByte(line, '{'); {

@@ -30,8 +30,8 @@ func TestReaderSkipsWhatIsMalformed(t *testing.T) {
 	if len(recs) != 2 || recs[0].Line != 1 || recs[1].Line != 5 {
 		t.Errorf("records %+v, want those of lines 1 and 5", recs)
 	}
-	if r.Lines() != 7 || r.Malformed() != 4 {
-		t.Errorf("%d lines, %d malformed; want 7 and 4", r.Lines(), r.Malformed())
+	if r.line != 7 || r.Malformed() != 4 {
+		t.Errorf("%d lines, %d malformed; want 7 and 4", r.line, r.Malformed())
 	}
 	var got []string
 	for _, p := range r.Problems() {
@@ -257,8 +257,8 @@ func TestRealLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if late, _ := m.Late(); len(recs) != 10_000 || r.Lines() != 10_000 || r.Malformed() != 0 || r.Flawed() != 1 || late != 0 {
-		t.Errorf("%d records of %d lines, %d malformed, %d flawed, %d late; want 10000 of 10000, 0, 1, 0", len(recs), r.Lines(), r.Malformed(), r.Flawed(), late)
+	if late, _ := m.Late(); len(recs) != 10_000 || r.line != 10_000 || r.Malformed() != 0 || r.Flawed() != 1 || late != 0 {
+		t.Errorf("%d records of %d lines, %d malformed, %d flawed, %d late; want 10000 of 10000, 0, 1, 0", len(recs), r.line, r.Malformed(), r.Flawed(), late)
 	}
 	if got := fmt.Sprint(r.Problems()[0]); got != "line 8899: user agent: no quote that closes it: the line was cut off" {
 		t.Errorf("problem %q", got)

@@ -62,7 +62,7 @@ func TestParseCommon(t *testing.T) {
 		{"cut off in the user agent", `::1 - - ` + stamp + ` "GET / HTTP/1.1" 200 1 "-" "ua\"`, "client_ip=::1 method=GET path=/ status=200", "user agent: no quote that closes it: the line was cut off"},
 		{"cut off after the path", `::1 - - ` + stamp + ` "GET /x HTTP/1.`, "client_ip=::1 method=GET path=/x", "status: the line was cut off"},
 	} {
-		got, err := new(Format).Parse(c.line)
+		got, err := new(Format).parseLine(c.line)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -95,7 +95,7 @@ func TestClientSource(t *testing.T) {
 		{"192.0.2.1", Format{Client: ClientForwarded}, "203.0.113.7", true, false},
 		{"10.0.0.5", Format{Proxies: cdn}, "10.0.0.5", false, true},
 	} {
-		r, err := c.format.Parse(c.peer + line)
+		r, err := c.format.parseLine(c.peer + line)
 		if err != nil || r.Request.Client.String() != c.client || r.Behind != c.behind || r.Doubted != c.doubted {
 			t.Errorf("%s, %+v: client %v, behind %v, doubted %v, error %v; want %s, %v, %v",
 				c.peer, c.format, r.Request.Client, r.Behind, r.Doubted, err, c.client, c.behind, c.doubted)
@@ -130,7 +130,7 @@ func TestParseOtherFormats(t *testing.T) {
 		{"ISO 8601", Format{}, `203.0.113.7 - - [2026-03-04T11:00:04+01:00] "GET /a HTTP/1.1" 200 1`, "client_ip=203.0.113.7 method=GET path=/a status=200", 0, true},
 		{"nginx $msec", Format{}, `203.0.113.7 - - [1772618404.250] "GET /a HTTP/1.1" 200 1`, "client_ip=203.0.113.7 method=GET path=/a status=200", 250 * time.Millisecond, false},
 	} {
-		got, err := c.format.Parse(c.line)
+		got, err := c.format.parseLine(c.line)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -160,7 +160,7 @@ func TestParseMalformed(t *testing.T) {
 		{`{"ts":1772618404,`, "json: "},
 		{`h2 2026-03-04T10:00:06Z app/site/0 203.0.113.7:1 -`, "request: the line has 5 fields"},
 	} {
-		_, err := new(Format).Parse(c.line)
+		_, err := new(Format).parseLine(c.line)
 		if err == nil || !strings.HasPrefix(err.Error(), c.reason) {
 			t.Errorf("%s\nerror %v, want one that begins with %q", c.line, err, c.reason)
 		}
@@ -174,7 +174,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(`{"ts":1772618404.1,"request":{"client_ip":"::1","method":"GET","uri":"/a\u0000","headers":{"Referer":["a",1]}},"status":200}`)
 	f.Add(`h2 2026-03-04T10:00:06Z a ::1 - - - - 200 - - - "GET https://a:1/ HTTP/2.0" "x"`)
 	f.Fuzz(func(t *testing.T, line string) {
-		rec, err := new(Format).Parse(line)
+		rec, err := new(Format).parseLine(line)
 		if err != nil {
 			return
 		}
@@ -186,7 +186,7 @@ func FuzzParse(f *testing.F) {
 		if rec.Request.Method == "" || strings.TrimSpace(rec.Request.Target) != rec.Request.Target || rec.Time.Year() > 9999 || rec.Time.Year() < 0 {
 			return // the combined format has no place for it
 		}
-		again, err := new(Format).Parse(rec.combinedLine())
+		again, err := new(Format).parseLine(rec.combinedLine())
 		if err != nil {
 			t.Fatalf("%q was written as %q: %v", line, rec.combinedLine(), err)
 		}

@@ -53,7 +53,7 @@ func (r *Reader) Next() (Record, error) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
-		rec, err := r.format.Parse(string(line))
+		rec, err := r.format.parseLine(string(line))
 		if bytes.IndexByte(line, '\r') >= 0 { // servers escape it in what clients wrote
 			err = errors.New("line ends are carriage returns alone: replace each by a line feed, as tr '\\r' '\\n' does")
 		}
@@ -70,9 +70,6 @@ func (r *Reader) Next() (Record, error) {
 		return rec, nil
 	}
 }
-
-// Lines returns how many lines were read so far, of any kind.
-func (r *Reader) Lines() int { return r.line }
 
 // Malformed returns how many lines could not be read so far.
 func (r *Reader) Malformed() int { return r.malformed }

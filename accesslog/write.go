@@ -2,7 +2,7 @@ package accesslog
 
 import "strings"
 
-// combinedLine returns r as a line of the combined format, without line end. [Format.Parse]
+// combinedLine returns r as a line of the combined format, without line end. parseLine
 // reads it back, all but what that format has no field for: a fraction of a second, the
 // host, and More. Ident, user and size are blank.
 func (r *Record) combinedLine() string {

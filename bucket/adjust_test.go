@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/limit"
 )
 
 // adjust reports or returns hits of key(1) and says what the bucket answers.
@@ -73,7 +74,7 @@ func TestAdjustAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := limits().Filter(func(l bucket.Limit) bool {
 			if l.Algorithm == bucket.TokenBucket || l.Algorithm == bucket.LeakyBucket {
-				return l.Window(at) < bucket.MaxFull/(25*3) // the model knows no end of debt: see TestReportsAreBounded
+				return l.Window(at) < limit.MaxFull/(25*3) // the model knows no end of debt: see TestReportsAreBounded
 			}
 			return l.Algorithm != bucket.Concurrency
 		}).Draw(t, "limit")
@@ -113,11 +114,11 @@ func TestReportsAreBounded(t *testing.T) {
 		}
 		s, r := newStore(), rule(1, sized(hundred(a), 10), 1, bucket.FailLocal)
 		for range 5 {
-			if got := adjust(s, at, r, math.MaxInt64, bucket.Report); !got.Allowed || got.Remaining != 0 || got.Reset <= 0 || got.Reset > bucket.MaxFull {
+			if got := adjust(s, at, r, math.MaxInt64, bucket.Report); !got.Allowed || got.Remaining != 0 || got.Reset <= 0 || got.Reset > limit.MaxFull {
 				t.Errorf("%v: %+v", a, got)
 			}
 		}
-		if got := take(s, at+int64(bucket.MaxFull), key(1), r, 10); !got.Allowed {
+		if got := take(s, at+int64(limit.MaxFull), key(1), r, 10); !got.Allowed {
 			t.Errorf("%v, ten years later: %+v", a, got)
 		}
 	}

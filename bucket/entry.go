@@ -123,7 +123,7 @@ func (d *decoder) bytes(n uint64) []byte {
 // time reads an age at a time and returns when that was.
 func (d *decoder) time(at int64) int64 {
 	t := at - d.varint()
-	if t < 0 || t > limit.Clamp(math.MaxInt64)+2*int64(MaxFull) {
+	if t < 0 || t > limit.Clamp(math.MaxInt64)+2*int64(limit.MaxFull) {
 		d.skip(0)
 		return 0
 	}

@@ -67,5 +67,4 @@ const (
 	MaxHeld   = limit.MaxHeld
 	MinPeriod = limit.MinPeriod
 	MaxPeriod = limit.MaxPeriod
-	MaxFull   = limit.MaxFull
 )

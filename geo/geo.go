@@ -89,13 +89,13 @@ func (d *Database) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			d.Refresh()
+			d.refresh()
 		}
 	}
 }
 
-// Refresh reads the files again that were replaced.
-func (d *Database) Refresh() {
+// refresh reads the files again that were replaced.
+func (d *Database) refresh() {
 	for _, f := range d.files {
 		info, err := os.Stat(f.path)
 		if err == nil && os.SameFile(info, f.state) && info.ModTime().Equal(f.state.ModTime()) && info.Size() == f.state.Size() {

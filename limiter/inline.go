@@ -15,8 +15,8 @@ import (
 	"github.com/weir-io/weir/policy/document"
 )
 
-// MaxInline is how many different inline limits a node knows at a time.
-const MaxInline = 100_000
+// maxInline is how many different inline limits a node knows at a time.
+const maxInline = 100_000
 
 // InlinePolicy is the policy's name in verdicts and metrics of inline limits.
 const InlinePolicy = "_inline"
@@ -111,7 +111,7 @@ func (t *inlineLimits) add(id inlineID, own bucket.Hash) *inlineLimit {
 	if t.known == nil {
 		t.known = map[inlineID]*inlineLimit{}
 	}
-	if len(t.known) >= MaxInline && !t.sweep() {
+	if len(t.known) >= maxInline && !t.sweep() {
 		return nil
 	}
 	id.domain, id.name = strings.Clone(id.domain), strings.Clone(id.name) // a front end may reuse them
@@ -131,7 +131,7 @@ func (t *inlineLimits) sweep() bool {
 			delete(t.known, id)
 		}
 	}
-	return len(t.known) < MaxInline
+	return len(t.known) < maxInline
 }
 
 // inline makes the limit that a request brings along the only one of b.choice.
@@ -142,7 +142,7 @@ func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error
 			return err
 		}
 		if limit = l.inline.of(r.Domain, in, snapshot); limit == nil {
-			return &Error{Code: Shed, Field: "limit", Message: fmt.Sprintf("this node knows %d different inline limits already: use fewer names and numbers, or a policy", MaxInline)}
+			return &Error{Code: Shed, Field: "limit", Message: fmt.Sprintf("this node knows %d different inline limits already: use fewer names and numbers, or a policy", maxInline)}
 		}
 		b.lastInline = limit
 	}

@@ -27,8 +27,8 @@ type Rollout struct {
 	Candidate *document.Document
 }
 
-// Arm returns the arm of a key's row. A row that is the candidate's stays so when Percent grows.
-func (r *Rollout) Arm(key bucket.Hash) Arm {
+// arm returns the arm of a key's row. A row that is the candidate's stays so when Percent grows.
+func (r *Rollout) arm(key bucket.Hash) Arm {
 	const stride = 633 // odd and near Partitions/φ, so that successive rollouts begin with other rows
 	place := (uint64(key.Partition()) + uint64(r.Version)*stride) % bucket.Partitions
 	if place*100 < uint64(r.Percent)*bucket.Partitions {
@@ -126,7 +126,7 @@ func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPoli
 // Another policy's row may have chosen the arm of the group, and a bucket must not meet both.
 // f may be nil.
 func (f *fork) byOwnRow(w Winner, client *Client) Winner {
-	if f == nil || f.Arm(w.Hash) == w.Policy.Arm {
+	if f == nil || f.arm(w.Hash) == w.Policy.Arm {
 		return w
 	}
 	if twin := f.twins[w.Policy]; twin != nil {
@@ -158,7 +158,7 @@ func (t *Trial) groupArm(group string) Arm {
 	for _, shadow := range [...]bool{false, true} {
 		for i := range t.Winners {
 			if w := &t.Winners[i]; w.Shadow == shadow && w.Policy.spec.Group == group {
-				return t.Arm(w.Hash)
+				return t.arm(w.Hash)
 			}
 		}
 	}

@@ -202,8 +202,8 @@ func (d *domainPolicies) at(first int) *domainPolicies {
 	return &moved
 }
 
-// ErrUnknown is returned by ByName if a domain has no policy of that name.
-var ErrUnknown = errors.New("no such policy")
+// errUnknown is returned by ByName if a domain has no policy of that name.
+var errUnknown = errors.New("no such policy")
 
 // ByName fills in c with one policy's key for the attributes, whether or not it matches.
 // A policy that the domain lacks is looked for in domain "*". The error wraps ErrUnknown
@@ -239,5 +239,5 @@ func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute
 		c.Winners = append(c.Winners, s.forks[d.name].byOwnRow(w, sc.client))
 		return nil
 	}
-	return fmt.Errorf("domain %q, policy %q: %w", domain, policy, ErrUnknown)
+	return fmt.Errorf("domain %q, policy %q: %w", domain, policy, errUnknown)
 }

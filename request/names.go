@@ -25,8 +25,8 @@ func sameNames(a, b []policy.Attribute) bool {
 // checkNames reports what is wrong with the names of attributes, and the place of
 // client_ip.
 func checkNames(attributes []policy.Attribute) (ip int, bad *Problem) {
-	if len(attributes) > MaxAttributes {
-		return 0, &Problem{Field: "attributes", Message: fmt.Sprintf("%d attributes are too many: send at most %d, those that policies name", len(attributes), MaxAttributes)}
+	if len(attributes) > bounds.MaxAttributes {
+		return 0, &Problem{Field: "attributes", Message: fmt.Sprintf("%d attributes are too many: send at most %d, those that policies name", len(attributes), bounds.MaxAttributes)}
 	}
 	ip = -1
 	for i := range attributes {
@@ -52,7 +52,7 @@ func checkName(field, name, what string) *Problem {
 	if name == "" {
 		return &Problem{Field: field, Message: "is empty: name " + what + " in " + bounds.NameRule}
 	}
-	if len(name) > MaxName {
+	if len(name) > bounds.MaxName {
 		return &Problem{Field: field, Message: fmt.Sprintf("has %d characters: a name is %s", len(name), bounds.NameRule)}
 	}
 	if !bounds.IsName(name) {
@@ -66,9 +66,9 @@ func badValue(i int, a policy.Attribute) *Problem {
 	e := &Problem{Field: fmt.Sprintf("attributes[%d].value", i)}
 	switch {
 	case a.Value == "":
-		e.Message = fmt.Sprintf("%s is empty: give 1 to %d bytes, or leave the attribute out", a.Key, MaxValue)
-	case len(a.Value) > MaxValue:
-		e.Message = fmt.Sprintf("%s has %d bytes: give at most %d, or a hash of the value", a.Key, len(a.Value), MaxValue)
+		e.Message = fmt.Sprintf("%s is empty: give 1 to %d bytes, or leave the attribute out", a.Key, bounds.MaxValue)
+	case len(a.Value) > bounds.MaxValue:
+		e.Message = fmt.Sprintf("%s has %d bytes: give at most %d, or a hash of the value", a.Key, len(a.Value), bounds.MaxValue)
 	default:
 		e.Message = a.Key + " is not valid UTF-8: encode it, as base64 or hex"
 	}

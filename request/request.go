@@ -14,13 +14,6 @@ import (
 	"github.com/weir-io/weir/policy/pattern"
 )
 
-// Bounds of a request.
-const (
-	MaxAttributes = bounds.MaxAttributes
-	MaxName       = bounds.MaxName  // characters of a domain or an attribute's name
-	MaxValue      = bounds.MaxValue // bytes of an attribute's value
-)
-
 // A Problem says what is wrong with a request: where, and what to do.
 type Problem struct {
 	Field   string // as "attributes[2].value"
@@ -60,7 +53,7 @@ func (c *Checker) Check(domain string, attributes []policy.Attribute) *Problem {
 	}
 	for i := range attributes {
 		v := attributes[i].Value
-		if len(v) == 0 || len(v) > MaxValue || !ascii(v) && !utf8.ValidString(v) {
+		if len(v) == 0 || len(v) > bounds.MaxValue || !ascii(v) && !utf8.ValidString(v) {
 			return badValue(i, attributes[i])
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/request"
 )
@@ -16,7 +17,7 @@ func attributes(pairs ...string) (all []policy.Attribute) {
 }
 
 func TestCheck(t *testing.T) {
-	many := make([]policy.Attribute, request.MaxAttributes+1)
+	many := make([]policy.Attribute, bounds.MaxAttributes+1)
 	for _, c := range []struct {
 		domain     string
 		attributes []policy.Attribute

@@ -26,8 +26,8 @@ import (
 	"github.com/weir-io/weir/policy"
 )
 
-// ServiceName is the name of the service in gRPC.
-const ServiceName = "envoy.service.ratelimit.v3.RateLimitService"
+// serviceName is the name of the service in gRPC.
+const serviceName = "envoy.service.ratelimit.v3.RateLimitService"
 
 // Config is what a Service is made of.
 type Config struct {
@@ -54,7 +54,7 @@ func New(cfg Config) *Service { return &Service{cfg: cfg, metrics: newMetrics(cf
 // Register adds the service to a server that uses the codec of package grpccodec.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	r.RegisterService(&grpc.ServiceDesc{
-		ServiceName: ServiceName, HandlerType: (*any)(nil),
+		ServiceName: serviceName, HandlerType: (*any)(nil),
 		Methods:  []grpc.MethodDesc{{MethodName: "ShouldRateLimit", Handler: handle}},
 		Metadata: "envoy/service/ratelimit/v3/rls.proto",
 	}, s)

@@ -59,7 +59,7 @@ type LimitReport struct {
 
 // Exact reports whether nothing was found wrong.
 func (l *LimitReport) Exact() bool {
-	return l.All.FalseAllows == 0 && l.All.FalseDenies == 0 && l.Excess == 0 && l.Under == 0 && l.Reachable.Holds(l.Admitted)
+	return l.All.FalseAllows == 0 && l.All.FalseDenies == 0 && l.Excess == 0 && l.Under == 0 && l.Reachable.holds(l.Admitted)
 }
 
 // Difference returns how far the admitted hits lie outside what was reachable: negative
@@ -97,8 +97,8 @@ func (t *Tally) add(allowed bool, v verdict) {
 // An Interval is all whole numbers from Lo to Hi.
 type Interval struct{ Lo, Hi int64 }
 
-// Holds reports whether n is in the interval.
-func (i Interval) Holds(n int64) bool { return i.Lo <= n && n <= i.Hi }
+// holds reports whether n is in the interval.
+func (i Interval) holds(n int64) bool { return i.Lo <= n && n <= i.Hi }
 
 // String returns "7" or "7–9".
 func (i Interval) String() string {

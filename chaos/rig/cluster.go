@@ -74,7 +74,7 @@ func (c *Cluster) newNode(i int) *Node {
 	}
 	n.Args = []string{
 		"serve", "--node-id", n.ID, "--data-dir", n.path(""), "--bucket-memory", "64MiB", "--log-level", "debug",
-		"--grpc-addr", n.Addr(), "--http-addr", at(n.Clients, HTTPPort), "--peer-addr", at(n.Peers, PeerPort), "--gossip-addr", at(n.Peers, GossipPort),
+		"--grpc-addr", n.Addr(), "--http-addr", at(n.Clients, httpPort), "--peer-addr", at(n.Peers, PeerPort), "--gossip-addr", at(n.Peers, GossipPort),
 		"--advertise", n.Advertised.String(), "--join", strings.Join(join, ","),
 	}
 	if !n.Later {

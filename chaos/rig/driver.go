@@ -18,9 +18,9 @@ import (
 
 // The ports of every node. Nodes differ by their addresses.
 const (
-	GRPCPort   = 7070
+	grpcPort   = 7070
 	PeerPort   = 7071
-	HTTPPort   = 7072
+	httpPort   = 7072
 	GossipPort = 7946
 )
 

@@ -36,7 +36,7 @@ type Node struct {
 }
 
 // Addr returns where clients reach the node by gRPC.
-func (n *Node) Addr() string { return at(n.Clients, GRPCPort) }
+func (n *Node) Addr() string { return at(n.Clients, grpcPort) }
 
 // path returns the name of the node's data directory with a suffix.
 func (n *Node) path(suffix string) string { return filepath.Join(n.cluster.cfg.Dir, n.ID+suffix) }
@@ -226,7 +226,7 @@ func (n *Node) Metrics(ctx context.Context) (map[string]float64, error) {
 var direct = &http.Client{Transport: &http.Transport{DisableCompression: true}, Timeout: 5 * time.Second}
 
 func (n *Node) get(ctx context.Context, path string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at(n.Clients, HTTPPort)+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at(n.Clients, httpPort)+path, nil)
 	if err != nil {
 		return "", err
 	}

@@ -77,9 +77,9 @@ func (o Overlap) String() string {
 	return fmt.Sprintf("partition %d: %s until %d, %s from %d on: %v too long", o.Partition, o.A.Process, o.A.Till, o.B.Process, o.B.From, time.Duration(o.A.Till-o.B.From))
 }
 
-// Turns returns the turns of all processes for a partition, in order of time. Each turn is as short
+// turnsOf returns the turns of all processes for a partition, in order of time. Each turn is as short
 // as the trace allows.
-func Turns(processes map[string][]Record, partition int) []Turn {
+func turnsOf(processes map[string][]Record, partition int) []Turn {
 	var all []Turn
 	for _, name := range slices.Sorted(maps.Keys(processes)) {
 		records := processes[name]
@@ -124,7 +124,7 @@ func (g Gap) Length() time.Duration { return time.Duration(g.Till - g.From) }
 func Check(processes map[string][]Record, partitions int) (overlaps []Overlap, gaps []Gap) {
 	for p := range partitions {
 		var last Turn
-		for _, t := range Turns(processes, p) {
+		for _, t := range turnsOf(processes, p) {
 			if last.Process != "" && last.Process != t.Process {
 				if t.From < last.Till {
 					overlaps = append(overlaps, Overlap{p, last, t})

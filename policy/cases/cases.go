@@ -103,9 +103,9 @@ func (c *Case) check() error {
 	return nil
 }
 
-// Request returns the attributes of the request, sorted, and the records that it meets: those
+// request returns the attributes of the request, sorted, and the records that it meets: those
 // given, with that of its client. A request with a record and no id gets one.
-func (c *Case) Request(s *policy.Snapshot, known *records.Table) ([]policy.Attribute, *records.Table, error) {
+func (c *Case) request(s *policy.Snapshot, known *records.Table) ([]policy.Attribute, *records.Table, error) {
 	attributes := maps.Clone(c.Attributes)
 	if attributes == nil {
 		attributes = map[string]string{}
@@ -140,7 +140,7 @@ func (c *Case) Request(s *policy.Snapshot, known *records.Table) ([]policy.Attri
 // Run compares a case with the policies and returns what differs, nothing if all is as
 // wanted. now is the time of a case without one. The error says that the case itself is wrong.
 func (c *Case) Run(s *policy.Snapshot, known *records.Table, now int64) (differs []string, err error) {
-	attributes, known, err := c.Request(s, known)
+	attributes, known, err := c.request(s, known)
 	if err != nil {
 		return nil, err
 	}

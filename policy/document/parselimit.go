@@ -175,7 +175,7 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 	if !ok {
 		return
 	}
-	rate, err := ParseRate(s)
+	rate, err := parseRate(s)
 	if err != nil {
 		r.Report(f.Value.GetToken(), f.Path, "%v", err)
 		return

@@ -58,8 +58,8 @@ type Rate struct {
 	Calendar bucket.Calendar // set where the period was a word of the calendar
 }
 
-// ParseRate reads COUNT/PERIOD: "100/s", "1/10s", "10_000/day".
-func ParseRate(s string) (Rate, error) {
+// parseRate reads COUNT/PERIOD: "100/s", "1/10s", "10_000/day".
+func parseRate(s string) (Rate, error) {
 	count, period, ok := strings.Cut(s, "/")
 	if !ok {
 		return Rate{}, fmt.Errorf("%q is not a rate: write COUNT/PERIOD, as 100/s", s)

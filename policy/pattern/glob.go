@@ -120,8 +120,8 @@ func (g *Glob) SuffixSuffices() bool {
 	return len(g.tokens) == 2 && g.tokens[0].wild == 2 && g.tokens[1].wild == 0
 }
 
-// Matches reports whether the whole of s fits.
-func (g *Glob) Matches(s string) bool {
+// matches reports whether the whole of s fits.
+func (g *Glob) matches(s string) bool {
 	if g.Bare != "" && s == g.Bare {
 		return true
 	}

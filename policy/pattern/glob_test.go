@@ -39,12 +39,12 @@ func TestGlob(t *testing.T) {
 			continue
 		}
 		for _, s := range tt.fits {
-			if !g.Matches(s) {
+			if !g.matches(s) {
 				t.Errorf("%s does not fit %s", s, tt.glob)
 			}
 		}
 		for _, s := range tt.not {
-			if g.Matches(s) {
+			if g.matches(s) {
 				t.Errorf("%s fits %s", s, tt.glob)
 			}
 		}
@@ -101,7 +101,7 @@ func TestGlobAgainstExpression(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, want := g.Matches(text), expression(pattern).MatchString(text)
+		got, want := g.matches(text), expression(pattern).MatchString(text)
 		if got != want {
 			t.Fatalf("%q fits %q: %v, want %v", text, pattern, got, want)
 		}
@@ -125,7 +125,7 @@ func TestGlobOfHostileValues(t *testing.T) {
 				s := "/" + strings.Repeat("a", n) + "/"
 				began := time.Now()
 				for range 1 << 14 / n {
-					if g.Matches(s) {
+					if g.matches(s) {
 						t.Fatalf("%q fits %q", s, pattern)
 					}
 				}
@@ -158,17 +158,17 @@ func TestOverlap(t *testing.T) {
 		h, _ := parseGlob(b)
 		want := false
 		for _, s := range texts {
-			want = want || g.Matches(s) && h.Matches(s)
+			want = want || g.matches(s) && h.matches(s)
 		}
 		steps := 1 << 20
-		got, ok := g.Overlaps(h, &steps)
+		got, ok := g.overlaps(h, &steps)
 		if !ok || got != want {
 			t.Fatalf("%q and %q: %v %v, want %v", a, b, got, ok, want)
 		}
 	})
 	g, _ := parseGlob("a**b")
 	if steps := 3; true {
-		if _, ok := g.Overlaps(g, &steps); ok {
+		if _, ok := g.overlaps(g, &steps); ok {
 			t.Error("an answer without steps")
 		}
 	}
@@ -186,11 +186,11 @@ func FuzzGlob(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if g.Matches(text) && (!strings.HasPrefix(text, g.Prefix) || !strings.HasSuffix(text, g.Suffix)) {
+		if g.matches(text) && (!strings.HasPrefix(text, g.Prefix) || !strings.HasSuffix(text, g.Suffix)) {
 			t.Fatalf("%q fits %q without its prefix %q and suffix %q", text, pattern, g.Prefix, g.Suffix)
 		}
 		steps := 1 << 30
-		if both, ok := g.Overlaps(g, &steps); ok && !both {
+		if both, ok := g.overlaps(g, &steps); ok && !both {
 			t.Fatalf("%q does not overlap itself", pattern)
 		}
 	})

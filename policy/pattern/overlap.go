@@ -25,7 +25,7 @@ func (s *Set) Overlaps(o *Set, steps *int) bool {
 	}
 	for _, g := range s.Globs {
 		for _, h := range o.Globs {
-			if both, ok := g.Overlaps(h, steps); both || !ok {
+			if both, ok := g.overlaps(h, steps); both || !ok {
 				return both
 			}
 		}
@@ -39,9 +39,9 @@ func (s *Set) Overlaps(o *Set, steps *int) bool {
 	})
 }
 
-// Overlaps reports whether some value fits both globs. The work is subtracted from steps;
+// overlaps reports whether some value fits both globs. The work is subtracted from steps;
 // ok is false if there are none left.
-func (g *Glob) Overlaps(o *Glob, steps *int) (both, ok bool) {
+func (g *Glob) overlaps(o *Glob, steps *int) (both, ok bool) {
 	if n := min(len(g.Prefix), len(o.Prefix)); g.Prefix[:n] != o.Prefix[:n] {
 		return false, true
 	}

@@ -197,7 +197,7 @@ func (s *Set) Matches(value string, ip *Address) bool {
 	case Value:
 		return value == s.Plain[0]
 	case Wild:
-		return s.Globs[0].Matches(value)
+		return s.Globs[0].matches(value)
 	}
 	if s.lookup != nil {
 		if _, ok := s.lookup[value]; ok {
@@ -207,7 +207,7 @@ func (s *Set) Matches(value string, ip *Address) bool {
 		return true
 	}
 	for _, g := range s.Globs {
-		if g.Matches(value) {
+		if g.matches(value) {
 			return true
 		}
 	}

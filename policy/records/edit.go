@@ -128,24 +128,24 @@ func (e *Edit) ChangeEntries(domain, list string, add []Entry, remove []string, 
 	if s == nil {
 		return noList(domain, list)
 	}
-	if s.values.size+len(add) > MaxEntries {
+	if s.values.size+len(add) > maxEntries {
 		e.PutList(s.whole().At(at.UnixNano()))
 		s = e.lists.get(name{domain, list})
 	}
 	next, spec := *s, *s.list
 	spec.Version, spec.Updated, next.list = version, at, &spec
 	e.lists.put(name{domain, list}, &next)
-	e.RemoveEntries(domain, list, remove)
-	return e.AddEntries(domain, list, add)
+	e.removeEntries(domain, list, remove)
+	return e.addEntries(domain, list, add)
 }
 
 func noList(domain, list string) error {
 	return fmt.Errorf("%w: domain %s has no list %q", ErrNoRecord, domain, list)
 }
 
-// AddEntries adds values to a list; one that is there is replaced. The error says which entry
+// addEntries adds values to a list; one that is there is replaced. The error says which entry
 // is wrong, or that there is no such list; then nothing was added.
-func (e *Edit) AddEntries(domain, list string, entries []Entry) error {
+func (e *Edit) addEntries(domain, list string, entries []Entry) error {
 	s := e.lists.get(name{domain, list})
 	if s == nil {
 		return noList(domain, list)
@@ -170,15 +170,15 @@ func (e *Edit) AddEntries(domain, list string, entries []Entry) error {
 		}
 		next.nets = next.nets.InsertPersist(net, one)
 	}
-	if next.values = values.done(); next.values.size > MaxEntries {
-		return fmt.Errorf("list %q would have %d entries: a list has at most %d", list, next.values.size, MaxEntries)
+	if next.values = values.done(); next.values.size > maxEntries {
+		return fmt.Errorf("list %q would have %d entries: a list has at most %d", list, next.values.size, maxEntries)
 	}
 	e.lists.put(name{domain, list}, &next)
 	return nil
 }
 
-// RemoveEntries removes values from a list and returns how many were there.
-func (e *Edit) RemoveEntries(domain, list string, removed []string) int {
+// removeEntries removes values from a list and returns how many were there.
+func (e *Edit) removeEntries(domain, list string, removed []string) int {
 	s := e.lists.get(name{domain, list})
 	if s == nil {
 		return 0

@@ -31,7 +31,7 @@ import (
 const (
 	maxID      = 256     // bytes of a client's id
 	maxNote    = 1024    // bytes
-	MaxEntries = 100_000 // of one list
+	maxEntries = 100_000 // of one list
 	maxLabels  = 16
 	maxLabel   = 256 // bytes of a label's value
 )
@@ -105,7 +105,7 @@ func ParseList(text []byte) (*List, error) {
 	return l, nil
 }
 
-// ParseEntry reads an entry for [Edit.AddEntries], which checks its value.
+// ParseEntry reads an entry. The [Edit] that adds it checks its value.
 func ParseEntry(text []byte) (e Entry, err error) {
 	err = decode(text, &e)
 	return e, err
@@ -222,8 +222,8 @@ func (l *List) check() error {
 		return fmt.Errorf("name: %.64q is not a name: %s", l.Name, bounds.NameRule)
 	case !bounds.IsName(l.Attribute):
 		return fmt.Errorf("attribute: %.64q is not the name of an attribute: %s", l.Attribute, bounds.NameRule)
-	case len(l.Entries) > MaxEntries:
-		return fmt.Errorf("entries: there are %d: a list has at most %d", len(l.Entries), MaxEntries)
+	case len(l.Entries) > maxEntries:
+		return fmt.Errorf("entries: there are %d: a list has at most %d", len(l.Entries), maxEntries)
 	}
 	if _, err := parseAccess("action", l.Action); err != nil {
 		return err

@@ -102,8 +102,8 @@ func (st *State) Hash() string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// Changed returns the version of the newest change of a domain, 0 if there was none.
-func (st *State) Changed(domain string) bucket.PolicyVersion {
+// changed returns the version of the newest change of a domain, 0 if there was none.
+func (st *State) changed(domain string) bucket.PolicyVersion {
 	if d := st.Domain(domain); d != nil {
 		return d.Newest().Version
 	}

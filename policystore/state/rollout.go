@@ -86,7 +86,7 @@ func (st *State) startRollout(o Origin, c *weirv1.StartRollout) Result {
 		d.LimitHistory = document.PinHistory(d.GetLimitHistory(), st.Version)
 		own := slices.DeleteFunc(slices.Clone(plan), func(line string) bool { return !strings.Contains(line, " "+d.GetDomain()+"/") })
 		st.putRollout(&weirv1.StoredRollout{Candidate: d, Plan: own, Rollout: &weirv1.Rollout{
-			Domain: d.GetDomain(), Version: d.GetVersion(), BaseVersion: uint64(cmp.Or(st.Changed(d.GetDomain()), before)), Terms: c.GetTerms(),
+			Domain: d.GetDomain(), Version: d.GetVersion(), BaseVersion: uint64(cmp.Or(st.changed(d.GetDomain()), before)), Terms: c.GetTerms(),
 			State: weirv1.Rollout_STATE_RUNNING, Stage: stageName(stages[0]), Percent: stages[0], SinceNanos: o.Time, Why: o.Reason,
 		}})
 	}

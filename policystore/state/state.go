@@ -213,7 +213,7 @@ func (st *State) stale(ifVersion *bucket.PolicyVersion, domains []string) Result
 	}
 	var changed []string
 	for _, d := range domains {
-		if v := st.Changed(d); v > *ifVersion {
+		if v := st.changed(d); v > *ifVersion {
 			changed = append(changed, fmt.Sprintf("%s at version %d", d, v))
 		}
 	}

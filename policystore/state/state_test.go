@@ -290,7 +290,7 @@ func TestUnknownEntriesAreKept(t *testing.T) {
 	// An older version kept this change.
 	st.Unknown[0].Raw = changeEntry(t, change(text("c", "2")))
 	back, err = Decode(must(t)(st.Encode()))
-	if err != nil || len(back.Unknown) != 0 || back.Version != 3 || back.Changed("c") != 2 || back.Changed("b") != 3 || len(back.History) != 3 || back.History[1].Version != 2 {
+	if err != nil || len(back.Unknown) != 0 || back.Version != 3 || back.changed("c") != 2 || back.changed("b") != 3 || len(back.History) != 3 || back.History[1].Version != 2 {
 		t.Errorf("after the upgrade: %+v, %v; want domain c at version 2", back, err)
 	}
 }

@@ -1,0 +1,3 @@
+package envoy
+
+const ServiceName = serviceName

@@ -1,0 +1,3 @@
+package limiter
+
+const MaxInline = maxInline
