@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -61,6 +62,30 @@ func TestLateAnswerStartsNoHandOver(t *testing.T) {
 		n.Step(afterRenewal(age), Received{nodeB, &Renewed{Number: 1, HandOver: []rows.RowAt{{Partition: 0}}}})
 		if got := n.Rows().Stopped(); got != want {
 			t.Errorf("answer after %v: %d rows are stopped, want %d", age, got, want)
+		}
+	}
+}
+
+func TestPlansOfRowsArePaced(t *testing.T) {
+	plans := func(effects []Effect) bool {
+		return slices.ContainsFunc(effects, func(e Effect) bool { p, ok := e.(Propose); return ok && p.Plan })
+	}
+	for _, tt := range []struct {
+		after time.Duration
+		event Event
+		want  bool
+	}{
+		{planEvery - 1, Mark{ID: "b"}, false},
+		{planEvery, Mark{ID: "b"}, true},
+		{0, Mark{ID: "b", Leaving: true}, true}, // the list of members does not wait
+	} {
+		n := newOwner()
+		if !plans(n.Step(afterRenewal(0), Leadership{Term: 2, Leader: "a", Leading: true, Voters: []string{"a"}})) {
+			t.Fatal("the leader has no plan for rows without an owner")
+		}
+		n.Step(afterRenewal(0), Committed{Epoch: 1})
+		if got := plans(n.Step(afterRenewal(tt.after), tt.event)); got != tt.want {
+			t.Errorf("%+v, %v after a plan: another plan %t, want %t", tt.event, tt.after, got, tt.want)
 		}
 	}
 }
