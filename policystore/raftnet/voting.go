@@ -90,7 +90,7 @@ func (v *Voting) pass() {
 		select {
 		case rpc := <-v.NetworkTransport.Consumer():
 			if _, follows := rpc.Command.(*raft.AppendEntriesRequest); follows {
-				v.appends.CloseStreams() // idle ones, from the time when this node led
+				v.appends.CloseStreams() // idle ones, from the time when this node led or asked for votes
 			}
 			if v.refuse(rpc) {
 				continue
@@ -140,7 +140,7 @@ func (v *Voting) RequestVote(id raft.ServerID, target raft.ServerAddress, args *
 	if !v.supports(logEnd{args.LastLogTerm, args.LastLogIndex}) {
 		return errNoVote
 	}
-	return v.NetworkTransport.RequestVote(id, target, args, resp)
+	return v.appends.RequestVote(id, target, args, resp)
 }
 
 // RequestPreVote asks another server whether it would vote for this one.
@@ -148,7 +148,7 @@ func (v *Voting) RequestPreVote(id raft.ServerID, target raft.ServerAddress, arg
 	if v.trust() == Emptied {
 		return errNoVote
 	}
-	err := v.NetworkTransport.RequestPreVote(id, target, args, resp)
+	err := v.appends.RequestPreVote(id, target, args, resp)
 	resp.Granted = resp.Granted && v.supports(logEnd{args.LastLogTerm, args.LastLogIndex})
 	return err
 }
