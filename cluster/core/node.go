@@ -129,7 +129,9 @@ func (n *Node) tick(now event.Time, t Tick) {
 	}
 	n.seen = t.Observed
 	for i := range n.seen.Clocks {
-		n.rows.Compared(n.seen.Clocks[i].Of, n.seen.Clocks[i].Ahead(now))
+		s := &n.seen.Clocks[i]
+		n.rows.Compared(s.Of, s.Ahead(now))
+		n.heal.Heard(s.Received, s.Of, s.Now)
 	}
 	if t.Raft.Leading {
 		n.lead.clocks = skew.Measure(now, n.self, n.seen.Clocks)

@@ -217,31 +217,37 @@ func (m *Machine) count(now event.Time, from event.Process, sent int64, c *bucke
 	return err == nil
 }
 
-// An arrival is how far this node's time was ahead of the time that a delivery named.
+// An arrival is a message that named its sender's time.
 type arrival struct {
-	from  event.Process
-	ahead int64 // nanoseconds
-	at    int64 // monotonic time
+	from event.Process
+	sent int64 // by the sender's decision time
+	at   int64 // by this node's monotonic time
 }
+
+// after returns how much longer a message was on its way than another one of its sender, in nanoseconds.
+func (a arrival) after(o arrival) int64 { return (a.at - o.at) - (a.sent - o.sent) }
 
 // arrivalTime is for how long an arrival is compared with later ones. Clocks may be set.
 const arrivalTime = 5 * time.Second
 
-// delay returns how much longer a delivery took than the quickest recent one of its sender, in nanoseconds.
-// Its hits have aged by that. Otherwise a log would deny for as much longer as the network was slow.
-func (m *Machine) delay(now event.Time, from event.Process, d *Delivery) int64 {
-	if d.Sent != limit.Clamp(d.Sent) {
-		return 0 // the store refuses it
+// Heard notes a message that a process sent at a decision time of its own, and that arrived at a moment.
+// It returns how much longer that took than the quickest recent message of the process.
+//
+// The hits of a delivery have aged by that time. Otherwise a log would deny for as much longer as the network
+// was slow. The caller passes the answers to pings, since all deliveries over a bad link may be slow.
+func (m *Machine) Heard(at event.Time, from event.Process, sent int64) time.Duration {
+	if sent != limit.Clamp(sent) {
+		return 0
 	}
-	m.quickest = slices.DeleteFunc(m.quickest, func(a arrival) bool { return now.Mono-a.at > int64(arrivalTime) })
-	this := arrival{from, now.Now - d.Sent, now.Mono}
+	m.quickest = slices.DeleteFunc(m.quickest, func(a arrival) bool { return at.Mono-a.at > int64(arrivalTime) })
+	this := arrival{from, sent, at.Mono}
 	switch i := slices.IndexFunc(m.quickest, func(a arrival) bool { return a.from == from }); {
 	case i < 0:
 		m.quickest = append(m.quickest, this)
-	case this.ahead <= m.quickest[i].ahead:
+	case this.after(m.quickest[i]) <= 0:
 		m.quickest[i] = this
 	default:
-		return min(this.ahead-m.quickest[i].ahead, now.Mono-m.quickest[i].at)
+		return min(time.Duration(this.after(m.quickest[i])), arrivalTime)
 	}
 	return 0
 }
@@ -253,7 +259,7 @@ func (m *Machine) Received(now event.Time, s *event.Situation, from event.Proces
 		return nil
 	}
 	var results []Result
-	sent := d.Sent + m.delay(now, from, d)
+	sent := d.Sent + int64(m.Heard(now, from, d.Sent))
 	for _, c := range d.Chunks {
 		switch owner := s.Table.Owner(c.Partition); {
 		case owner == nil:

@@ -191,14 +191,21 @@ func TestHitsWaitForTheirCancel(t *testing.T) {
 }
 
 func TestHitsAgeWhileTheirDeliveryIsHeldUp(t *testing.T) {
-	owner, n, c := newNode(0, 0), newNode(1, 0), key(2)
-	c.Rule = &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.SlidingLog, Count: 100, Period: time.Second}, Version: 1}
-	n.admit(key(1))
-	n.Acknowledged(owner.Self, n.deliver(t, 0, owner))
-	n.admit(c)
-	owner.Received(at(700), &owner.Situation, n.Self, n.step(100)[0].Delivery)
-	var status bucket.Status
-	if owner.store.Base(&status, at(700).Now, c, 0); status.Reset != 300*time.Millisecond {
-		t.Errorf("a hit of 700 ms ago leaves a log of 1 s in %v, want 300ms", status.Reset)
+	for name, quick := range map[string]func(owner, n *node){
+		"an earlier delivery": func(owner, n *node) {
+			n.admit(key(1))
+			n.Acknowledged(owner.Self, n.deliver(t, 0, owner))
+		},
+		"a ping that overtakes it": func(owner, n *node) { owner.Heard(at(650), n.Self, at(650).Now) },
+	} {
+		owner, n, c := newNode(0, 0), newNode(1, 0), key(2)
+		c.Rule = &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.SlidingLog, Count: 100, Period: time.Second}, Version: 1}
+		quick(owner, n)
+		n.admit(c)
+		owner.Received(at(700), &owner.Situation, n.Self, n.step(100)[0].Delivery)
+		var status bucket.Status
+		if owner.store.Base(&status, at(700).Now, c, 0); status.Reset != 300*time.Millisecond {
+			t.Errorf("by %s, a hit of 700 ms ago leaves a log of 1 s in %v, want 300ms", name, status.Reset)
+		}
 	}
 }
