@@ -116,11 +116,12 @@ func (o *Overlay) RefundCounted(now int64, c *bucket.Charge, receipt bucket.Rece
 	p := &o.partitions[c.Hash.Partition()]
 	p.mu.Lock()
 	e := p.byName[c.Bucket()]
-	if e != nil && e.rule.Limit.Algorithm != bucket.Concurrency {
+	known := e != nil && !e.wasReset
+	if known && e.rule.Limit.Algorithm != bucket.Concurrency {
 		receipt = e.generation.Stamp(receipt)
 	}
 	p.mu.Unlock()
-	if e == nil {
+	if !known {
 		return false
 	}
 	back, _ := o.base.Refund(now, c, receipt)

@@ -329,3 +329,17 @@ func TestCountedHitsAreRefundedInTheStore(t *testing.T) {
 		wantRemaining(t, "of the right", onRight(o, noon, hits(r, 0), 20), 13)
 	})
 }
+
+func TestCountedHitsAreNotRefundedAfterAReset(t *testing.T) {
+	each(t, func(t *testing.T, r *bucket.Rule, owner *bucket.Store, _ *overlay.Overlay) {
+		take(owner, noon, hits(r, 1))
+		o, c := overlay.New(owner, 1<<20), hits(r, 5)
+		receipt := onRight(o, noon, c, 20).Receipt
+		deliver(t, o, owner, noon)
+		owner.Reset(noon, hits(r, 1))
+		take(owner, noon, hits(r, 5))
+		onRight(o, noon, hits(r, 0), 20) // the entry learns of the reset
+		o.RefundCounted(noon, c, receipt)
+		wantRemaining(t, "at the owner", take(owner, noon, hits(r, 0)), 95)
+	})
+}

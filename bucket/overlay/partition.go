@@ -19,6 +19,7 @@ type entry struct {
 	hold       time.Duration     // for how long from then on the hits may be cancelled
 	generation bucket.Generation // of its base
 	unsent     bool              // it is in its partition's list
+	wasReset   bool              // its receipts may be of several generations
 }
 
 // entryBytes is what an entry takes, with its places in the map and the two lists.
@@ -58,7 +59,9 @@ func (p *partition) charge(status *bucket.Status, store *bucket.Store, name buck
 		if e = p.add(name, q.Rule); e == nil {
 			return nil, false
 		}
+		e.generation = q.generation
 	}
+	e.wasReset = e.wasReset || max(e.generation, 1) != max(q.generation, 1)
 	if e.generation != 0 && e.generation < q.generation { // the key was reset
 		e.rule.Limit.ClearShare(&e.share, &p.heap.Arena)
 	}
