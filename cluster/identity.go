@@ -47,11 +47,11 @@ func (n *Node) candidates() core.Candidates {
 // used at another address, and the seeds are foreign or not tried yet. The only voter of a cluster would lead
 // it wherever it is started, so nothing else keeps it from serving that cluster's policies.
 func (n *Node) misplaced() bool {
-	v, g := n.view.Load(), n.gossip.Load()
+	v := n.view.Load()
 	if len(n.cfg.Join) == 0 || v.Self != ring.None || v.Named == ring.None || v.Table.Members[v.Named].PeerAddr == n.cfg.Self.PeerAddr {
 		return false
 	}
-	return !g.Searched() || g.Stranded() != nil
+	return n.gossip.Load().SeedsMayBeForeign()
 }
 
 // IsMember reports whether a node that gossip knows has an address. It is the rule of

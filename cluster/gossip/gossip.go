@@ -69,7 +69,8 @@ type Gossip struct {
 	suspect chan struct{}  // several processes may have one id; room for one
 	alone   chan struct{}  // a node was lost, maybe the last; room for one
 
-	searched atomic.Bool // see Searched
+	searched atomic.Bool // every seed was tried once
+	misled   atomic.Bool // a seed of the newest round belongs to another cluster
 
 	turn   sync.Mutex // held while leaving or closing: memberlist panics if both happen at once
 	closed bool       // guarded by turn

@@ -236,6 +236,23 @@ func TestClustersDoNotMix(t *testing.T) {
 	b2.sees(t, "n1#2 n2#2 n4#3")
 }
 
+// A node whose address another cluster calls has met foreign nodes, but has no foreign seeds.
+func TestForeignCallerIsNoForeignSeed(t *testing.T) {
+	start := func(cluster string, join ...string) *testGossip {
+		cfg := gossipOf(t, "n1", 1, join...)
+		cfg.Self.ClusterID, cfg.Self.Fresh = cluster, false
+		return startGossip(t, cfg)
+	}
+	called := start("A")
+	caller := start("B", called.Addr())
+	await(t, "both to have met", func() bool {
+		return called.searched.Load() && caller.searched.Load() && called.Stranded() != nil && caller.misled.Load()
+	})
+	if a, b := called.SeedsMayBeForeign(), caller.SeedsMayBeForeign(); a || !b {
+		t.Errorf("seeds may be foreign: %t at the called node and %t at the caller, want false and true", a, b)
+	}
+}
+
 // A few bytes that promise a long list do not make the node reserve memory for it.
 func TestStreamsAreBounded(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -118,8 +120,11 @@ func (g *Gossip) rejoinAll() {
 	}
 }
 
-// Searched reports whether every seed has been tried once.
-func (g *Gossip) Searched() bool { return g.searched.Load() }
+// SeedsMayBeForeign reports whether the seeds are yet to be tried, or led to another cluster and to no node
+// of this one. Nodes of another cluster that call here by themselves do not count.
+func (g *Gossip) SeedsMayBeForeign() bool {
+	return !g.searched.Load() || g.misled.Load() && g.Stranded() != nil
+}
 
 func (g *Gossip) pace() time.Duration {
 	if g.isAlone() {
@@ -141,6 +146,8 @@ func (g *Gossip) rejoin() error {
 		return nil
 	}
 	addrs, err := g.absent()
+	var misled atomic.Bool
+	defer func() { g.misled.Store(misled.Load()) }()
 	var joins errgroup.Group
 	joins.SetLimit(rejoinAtOnce)
 	for _, addr := range addrs {
@@ -149,6 +156,9 @@ func (g *Gossip) rejoin() error {
 				return nil
 			}
 			_, err := g.list.Join([]string{addr})
+			if err != nil && strings.Contains(err.Error(), errForeign.Error()) { // memberlist keeps only the text
+				misled.Store(true)
+			}
 			if g.wasRemoved(addr) {
 				return nil
 			}
