@@ -87,7 +87,7 @@ func newCountedRule() *Rule {
 const countedHash = math.MaxUint64
 
 // Heal adds a chunk to its partition, unless it was counted before. sender names a process, and
-// sent is the time of that process when it sent the chunk.
+// sent is the time of that process when the chunk arrived, as well as the caller knows it.
 //
 // After an error nothing has changed; it wraps ErrMalformed, ErrNotServing or ErrNoRoom. dropped is
 // how many tallies of a chunk that was counted had no room in memory.

@@ -221,11 +221,14 @@ func (m *Machine) count(now event.Time, from event.Process, sent int64, c *bucke
 type arrival struct {
 	from event.Process
 	sent int64 // by the sender's decision time
-	at   int64 // by this node's monotonic time
+	at   event.Time
 }
 
 // after returns how much longer a message was on its way than another one of its sender, in nanoseconds.
-func (a arrival) after(o arrival) int64 { return (a.at - o.at) - (a.sent - o.sent) }
+// Decision time may jump ahead at this node, or pass at half speed at both: neither is a delay.
+func (a arrival) after(o arrival) int64 {
+	return min(a.at.Mono-o.at.Mono, a.at.Now-o.at.Now) - (a.sent - o.sent)
+}
 
 // arrivalTime is for how long an arrival is compared with later ones. Clocks may be set.
 const arrivalTime = 5 * time.Second
@@ -239,8 +242,8 @@ func (m *Machine) Heard(at event.Time, from event.Process, sent int64) time.Dura
 	if sent != limit.Clamp(sent) {
 		return 0
 	}
-	m.quickest = slices.DeleteFunc(m.quickest, func(a arrival) bool { return at.Mono-a.at > int64(arrivalTime) })
-	this := arrival{from, sent, at.Mono}
+	m.quickest = slices.DeleteFunc(m.quickest, func(a arrival) bool { return at.Mono-a.at.Mono > int64(arrivalTime) })
+	this := arrival{from, sent, at}
 	switch i := slices.IndexFunc(m.quickest, func(a arrival) bool { return a.from == from }); {
 	case i < 0:
 		m.quickest = append(m.quickest, this)

@@ -209,3 +209,13 @@ func TestHitsAgeWhileTheirDeliveryIsHeldUp(t *testing.T) {
 		}
 	}
 }
+
+func TestClocksThatWereSetShowNoDelay(t *testing.T) {
+	for name, c := range map[string]struct{ here, there int64 }{"both at half speed": {1000, 1000}, "a step forward here": {60_000, 2000}} {
+		n := newNode(0, 0)
+		n.Heard(at(0), processes[1], at(0).Now)
+		if got := n.Heard(event.Time{Mono: at(2000).Mono, Now: at(c.here).Now}, processes[1], at(c.there).Now); got != 0 {
+			t.Errorf("%s: a delay of %v, want none", name, got)
+		}
+	}
+}
