@@ -34,6 +34,7 @@ type leader struct {
 	want       *ring.Table
 	avoid      ring.Avoid
 	steady     *ring.Table // needs no change as long as its members, want and avoid stay
+	held       bool        // but for one that waits for planEvery to pass
 	handOver   []int       // partitions whose owner is to hand them over
 	moving     int         // rows that are not where they belong
 }
@@ -160,16 +161,14 @@ func (n *Node) plan(now event.Time) {
 	if l.want == nil || !slices.Equal(l.want.Members, placed) {
 		l.want, l.steady = ring.Place(placed), nil
 	}
-	if l.steady == n.table && avoid.Equal(l.avoid) && slices.Equal(members, n.table.Members) {
+	early := now.Mono < l.planned+int64(planEvery)
+	if l.steady == n.table && (early || !l.held) && avoid.Equal(l.avoid) && slices.Equal(members, n.table.Members) {
 		return
 	}
 	plan := n.table.Next(members, l.want, avoid)
 	l.handOver, l.moving, l.avoid, l.steady = plan.HandOver, plan.Moving, avoid, nil
-	if plan.Change == nil {
+	if l.held = early && plan.Change != nil && plan.Change.Members == nil; l.held || plan.Change == nil {
 		l.steady = n.table
-		return
-	}
-	if plan.Change.Members == nil && now.Mono < l.planned+int64(planEvery) {
 		return
 	}
 	l.planned = now.Mono
