@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
 )
@@ -68,8 +67,10 @@ func (n *Node) do(ctx context.Context, todo route.Todo, news <-chan struct{}) <-
 	for _, c := range todo.Calls {
 		c.To.(*peer.Peer).Send(&c.Call)
 	}
+	awaited := time.Duration(0)
 	for _, c := range todo.Calls {
-		n.await(ctx, c)
+		n.await(ctx, c, awaited)
+		awaited = max(awaited, c.Patience)
 	}
 	if todo.Wait == 0 {
 		return news
@@ -87,15 +88,15 @@ func (n *Node) do(ctx context.Context, todo route.Todo, news <-chan struct{}) <-
 }
 
 // await waits for the answers to a call, not longer than the caller does, and tells the peer's
-// circuit breaker how many came.
-func (n *Node) await(ctx context.Context, c *route.Call) {
+// circuit breaker how many came. Earlier calls of the step may have kept the caller until awaited.
+func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) {
 	p := c.To.(*peer.Peer)
 	finished := p.Wait(ctx, &c.Call, c.Patience)
 	if !finished && c.Extend(p.Due(&c.Call)) {
 		finished = p.Wait(ctx, &c.Call, c.Patience)
 	}
 	switch {
-	case finished || !c.Goes && n.stoodStill(ctx, p, c):
+	case finished || !c.Goes && n.stoodStill(ctx, p, c, awaited):
 		c.End = route.Answered
 	case c.Goes:
 		c.End = route.Left
@@ -114,10 +115,8 @@ func (n *Node) await(ctx context.Context, c *route.Call) {
 // stoodStill reports whether a call was answered after all although its time is over. If the
 // timer rang late, this process did not run for some time, and answers may have come that it only
 // has to read.
-func (n *Node) stoodStill(ctx context.Context, p *peer.Peer, c *route.Call) bool {
-	late := n.sinceBegan(time.Now()) - c.Patience
-	if ctx.Err() != nil || late < exchange.Stall {
-		return false
-	}
-	return p.Wait(ctx, &c.Call, c.Patience+late+min(exchange.Grace, c.Hop))
+func (n *Node) stoodStill(ctx context.Context, p *peer.Peer, c *route.Call, awaited time.Duration) bool {
+	m := n.moment(ctx)
+	grace := c.Grace(&m, awaited)
+	return grace > 0 && p.Wait(ctx, &c.Call, m.Since+grace)
 }

@@ -35,7 +35,7 @@ type Config struct {
 	Join       []string    // gossip addresses of seeds
 	Expect     int         // nodes to wait for before a log is bootstrapped; 0 = never bootstrap
 	Voters     int         // 1, 3 or 5
-	// ForwardTimeout bounds one hop of a check: min of it and half of what is left
+	// ForwardTimeout bounds one hop of a check from its sending on: min of it and half of what is left
 	// of the deadline. Too low, and exact answers turn degraded. Default 250ms.
 	ForwardTimeout time.Duration
 

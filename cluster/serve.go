@@ -14,7 +14,7 @@ import (
 	"github.com/weir-io/weir/cluster/wire"
 )
 
-// maxWaiting is how many frames of one stream may wait at once: for a table, a hand-over or an owner.
+// maxWaiting is how many frames of one stream may wait at once: for a table, a hand-over, a lease or an owner.
 const maxWaiting = exchange.MaxFlights
 
 // serveFrames answers the frames of one stream until it ends.

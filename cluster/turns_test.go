@@ -108,7 +108,7 @@ func TestRefundIsNotWaitedForToTheEnd(t *testing.T) {
 	c.Ready(now, aWhile)
 	c.Patience = now + 50*time.Millisecond
 	n.peer("n2").Send(&c.Call)
-	if n.await(ctx, c); c.End != route.Left || ctx.Err() != nil {
+	if n.await(ctx, c, 0); c.End != route.Left || ctx.Err() != nil {
 		t.Errorf("the refund ended with %d, %v; want it left to itself before the caller has gone", c.End, ctx.Err())
 	}
 }

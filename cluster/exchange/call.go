@@ -18,7 +18,7 @@ type Call struct {
 	Charges  []bucket.Charge  // of all items, in their order
 	Receipts []bucket.Receipt // one for each charge, or nil
 	Epoch    ring.Epoch       // of the newest table by which an item was routed
-	Hop      time.Duration    // how long the caller waits
+	Hop      time.Duration    // how long the caller waits, from the sending on if Latest allows
 	Until    time.Duration    // until when the items may be applied; later than Hop if they outlast their caller
 	Latest   time.Duration    // bounds [Outbox.Due]; 0 = the time in the queue counts as part of Hop
 

@@ -160,3 +160,16 @@ func TestHopCountsFromTheSending(t *testing.T) {
 		}
 	}
 }
+
+// The caller looks at a call only when it has done waiting for another peer.
+func TestTakeIsCancelledAsLateAsItsCallerWaits(t *testing.T) {
+	const ms = time.Millisecond
+	o, c := NewOutbox(0), newCall(0, 250*ms, 1, 1)
+	c.Latest = 425 * ms
+	o.Put(c)
+	next(t, o, 0)
+	next(t, o, c.Latest) // forgets frames that no caller waits for
+	if o.Abandon(c, c.Latest); o.Idle() {
+		t.Error("no cancel waits to be sent")
+	}
+}

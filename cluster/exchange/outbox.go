@@ -24,7 +24,7 @@ const (
 //
 // Batching is natural: a frame may leave at once unless another one still waits for the first
 // part of its answer. Meanwhile calls gather, and the next frame takes all of them. There is
-// no timer and no added wait.
+// no timer and no added wait, unless an answer is overdue: see stuckTime.
 //
 // Methods that return finished calls mean those that got their last answer, or were given up,
 // by this very call of the method. Their callers must be woken. The slice is valid until the
@@ -233,7 +233,7 @@ func (o *Outbox) newFlight() *flight {
 func (o *Outbox) pack(f *flight, h *wire.Header, now time.Duration, q *queued) bool {
 	c := q.call
 	c.due = min(now+c.Hop, c.Latest)
-	h.Epoch, f.until = max(h.Epoch, c.Epoch), max(f.until, c.Until, c.due)
+	h.Epoch, f.until = max(h.Epoch, c.Epoch), max(f.until, c.Until, c.Latest) // its caller may wait for another peer until then
 	f.holds = max(f.holds, min(c.Until, now+c.Hop), c.due)
 	if c.cancels != 0 {
 		f.oldest = min(f.oldest, c.cancels)

@@ -83,7 +83,7 @@ func (s *Stores) takeRights(m *Moment, r *request) (allowed bool) {
 }
 
 // withdraw gives back what the i-th charge took on rights, and renews its status. It reports false
-// if the hits are on their way to another node already.
+// if the hits are counted elsewhere by now, or not any more.
 func (s *Stores) withdraw(m *Moment, r *request, i int, receipt bucket.Receipt) bool {
 	c := &r.charges[i]
 	back := receipt == 0 || s.Overlay.Refund(m.Now, c, receipt)

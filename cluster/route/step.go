@@ -17,7 +17,7 @@ import (
 // Config is what the batches and receivers of a node have in common.
 type Config struct {
 	Stores
-	// Hop is the longest time that an item waits for one node's answer.
+	// Hop is the longest time that an item waits for one node's answer after it was sent. See queuedHops.
 	Hop time.Duration
 
 	parked [bucket.Partitions]atomic.Int32 // items that receivers hold back for a hand-over
@@ -98,6 +98,15 @@ func (c *Call) Extend(due time.Duration) bool {
 	}
 	c.Patience = due
 	return true
+}
+
+// Grace returns for how much longer the caller waits after Patience has passed, 0 unless this process stalled.
+// awaited is until when the caller meant to wait for other calls: to be late by that is no stall.
+func (c *Call) Grace(m *Moment, awaited time.Duration) time.Duration {
+	if m.Ended != nil || m.Since-max(c.Patience, awaited) < exchange.Stall {
+		return 0
+	}
+	return m.hop(min(exchange.Grace, c.Hop))
 }
 
 // Score returns what a call that was not left tells the peer's circuit breaker: how many items were
