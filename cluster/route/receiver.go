@@ -85,8 +85,9 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	case d.wait && d.Outcome == wire.Silent:
 		// Hits were given back. If the item waited, it could end as Late or Behind and be sent again.
 		r.outcome(place, wire.Silent)
-	case it.Kind == wire.Refund && d.Outcome == wire.NoRight:
+	case it.Kind == wire.Refund && it.Cancels != wire.Ref{} && d.Outcome == wire.NoRight:
 		// The links that made a cancel necessary also interrupt leases, mostly for less than a second.
+		// Other refunds do not wait, since a client waits for them.
 		r.wait(m, place, time.Duration(stoppedShare*float64(it.Hop)), wire.NoRight)
 	case d.wait:
 		r.park(m, place, charges[0].Hash.Partition())

@@ -33,8 +33,12 @@ func newLapsingOwner(leased bool) *lapsingOwner {
 // ask returns the status of the answer to an item, nil if the item waits.
 func (o *lapsingOwner) ask(t *testing.T, kind wire.Kind, receipt bucket.Receipt) *bucket.Status {
 	t.Helper()
+	ask := wire.Ask{Kind: kind}
+	if kind == wire.Refund {
+		ask.Cancels = wire.Ref{Frame: 1} // it was a cancel
+	}
 	o.Begin(&o.config, &wire.Frame{
-		Charges: []bucket.Charge{o.charge}, Receipts: []bucket.Receipt{receipt}, Items: []wire.Item{{Ask: wire.Ask{Kind: kind}, Hop: 3 * time.Second, End: 1}},
+		Charges: []bucket.Charge{o.charge}, Receipts: []bucket.Receipt{receipt}, Items: []wire.Item{{Ask: ask, Hop: 3 * time.Second, End: 1}},
 	}, o.Since, 0, true)
 	return o.round(t)
 }
@@ -53,7 +57,7 @@ func (o *lapsingOwner) round(t *testing.T) *bucket.Status {
 	return &status[0]
 }
 
-func TestRefundWaitsForTheLease(t *testing.T) {
+func TestCancelWaitsForTheLease(t *testing.T) {
 	o := newLapsingOwner(true)
 	taken := o.ask(t, wire.Take, 0)
 	o.Leased = false
