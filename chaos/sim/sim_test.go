@@ -113,7 +113,9 @@ func TestSim(t *testing.T) {
 // These seeds found faults once.
 func TestSeedsThatFailed(t *testing.T) {
 	for _, tr := range trials() {
-		for _, seed := range map[string][]uint64{"planned": {13}, "skew": {25}, "hangs": {255}, "stuck": {110}, "cuts": {116}, "pauses": {840}}[tr.name] {
+		for _, seed := range map[string][]uint64{
+			"planned": {13}, "skew": {25}, "hangs": {255}, "stuck": {110}, "cuts": {116}, "pauses": {840}, "any": {119}, "replaced": {9}, "no-quorum": {52},
+		}[tr.name] {
 			if _, err := tr.run(config(seed)); err != nil {
 				t.Errorf("%s, seed %d: %v", tr.name, seed, err)
 			}

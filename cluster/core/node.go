@@ -136,6 +136,7 @@ func (n *Node) tick(now event.Time, t Tick) {
 	if t.Raft.Leading {
 		n.lead.clocks = skew.Measure(now, n.self, n.seen.Clocks)
 	}
+	n.holder.Tick(now)
 	n.lead.book.Tick(now)
 }
 

@@ -89,3 +89,22 @@ func TestPlansOfRowsArePaced(t *testing.T) {
 		}
 	}
 }
+
+// A suspended machine finds by its wall clock alone how old its lease is. That clock may be set back later.
+func TestWallClockSetBackRevivesNoLease(t *testing.T) {
+	for _, answered := range []string{"before the suspension", "after it"} {
+		n, answer := newOwner(), Received{nodeB, &Renewed{Number: 1}}
+		if answered == "before the suspension" {
+			n.Step(afterRenewal(0), answer)
+		}
+		woken := afterRenewal(0)
+		woken.Wall += int64(3 * time.Second)
+		n.Step(woken, Tick{Raft: ledByB, Alive: []event.Process{nodeC}})
+		n.Step(afterRenewal(0), answer)
+		for after, want := range map[time.Duration]bool{time.Second - 1: true, time.Second: false} {
+			if now := afterRenewal(after); n.Lease(now).Good(now, &n.t) != want {
+				t.Errorf("answered %s: %v after a suspension of 3 s, the lease is good: %t", answered, after, !want)
+			}
+		}
+	}
+}

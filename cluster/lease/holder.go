@@ -87,5 +87,18 @@ func (h *Holder) settle() {
 	})
 }
 
+// Tick keeps the age that the lease and its renewals have at now, whatever the wall clock says later.
+func (h *Holder) Tick(now event.Time) {
+	if h.lease.Valid {
+		h.lease.Sent = h.lease.Sent.Aged(now)
+	}
+	for i := range h.open {
+		h.open[i].at = h.open[i].at.Aged(now)
+	}
+	for i := range h.answers {
+		h.answers[i].sent = h.answers[i].sent.Aged(now)
+	}
+}
+
 // Lease returns the newest lease.
 func (h *Holder) Lease() Lease { return h.lease }

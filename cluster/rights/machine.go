@@ -71,6 +71,7 @@ func (m *Machine) edit() *Held {
 // Step returns the request to send to all members that answer, nil if none is due.
 func (m *Machine) Step(now event.Time, s *event.Situation) *Borrow {
 	m.follow(s)
+	m.age(now)
 	for len(m.held.lent) > 0 && now.Mono >= m.held.lent[0].until {
 		h := m.edit()
 		if !slices.Contains(s.Alive, h.lent[0].to) {
@@ -84,6 +85,20 @@ func (m *Machine) Step(now event.Time, s *event.Situation) *Borrow {
 	m.round++
 	m.asked[m.round%Round(len(m.asked))], m.due = now, now.Mono+int64(m.t.Loan/asksPerLoan)
 	return &Borrow{Round: m.round, Rows: m.wanted}
+}
+
+// age keeps the age that loans and the requests for them have at now, whatever the wall clock says later.
+func (m *Machine) age(now event.Time) {
+	for i := range m.asked {
+		m.asked[i] = m.asked[i].Aged(now)
+	}
+	if len(m.held.borrowed) == 0 {
+		return
+	}
+	h := m.edit()
+	for i := range h.borrowed {
+		h.borrowed[i].asked = h.borrowed[i].asked.Aged(now)
+	}
 }
 
 // follow finds the partitions to borrow for, and stops using the loans for all others.

@@ -86,6 +86,8 @@ func TestLoanExpiresWhileBorrowerIsPaused(t *testing.T) {
 	woken := event.Time{Mono: at(1).Mono, Wall: at(5000).Wall}
 	owner.wantHeld(t, woken, 10)
 	third.wantHeld(t, woken, 0)
+	owner.Step(woken, &owner.Situation)
+	owner.wantHeld(t, at(2), 10) // its wall clock was set back
 }
 
 // A process that replaces a dead lender does not know of the loan, so it waits until that has ended.

@@ -20,6 +20,13 @@ func (t Time) Since(u Time) time.Duration {
 	return time.Duration(max(t.Mono-u.Mono, t.Wall-u.Wall))
 }
 
+// Aged returns t with its monotonic reading moved back by the time that only the wall clock has counted until
+// now, as it does while a machine is suspended. [Time.Since] then keeps that time if the wall clock is set back.
+func (t Time) Aged(now Time) Time {
+	t.Mono = now.Mono - int64(now.Since(t))
+	return t
+}
+
 // A Process is one process of one node. A node that restarts is another Process.
 type Process struct {
 	ID   string
