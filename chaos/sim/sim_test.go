@@ -159,7 +159,7 @@ func TestMutantsAreCaught(t *testing.T) {
 	starts := map[mutant]start{
 		leaseReadOnce: {"pauses", 1}, answerWithoutEpoch: {"pauses", 1}, noQuorum: {"split", 10}, noWait: {"split", 1}, noCompareAndSet: {"hangs", 1},
 		newBootIsTheOld: {"kills", 1}, rightLentTwice: {"cuts", 1}, minMerge: {"split", 1}, lastWriterMerge: {"split", 1}, chunkCountedTwice: {"clogs", 1},
-		overlayForgotten: {"split", 1}, askedIsOwner: {"split", 1}, planOfAnOldTerm: {"pauses", 961},
+		overlayForgotten: {"split", 1}, askedIsOwner: {"split", 1}, planOfAnOldTerm: {"pauses", 847},
 		clocksNotCompared: {"skew", 1}, rowTimeNotKept: {"skew", 1}, slowNotReported: {"gray", 1},
 	}
 	all := trials()
