@@ -140,10 +140,19 @@ func TestHealingExplainsOnlyLateHits(t *testing.T) {
 		events := []oracle.Event{
 			{ID: 1, Limit: hotStream.Name, Key: "k", N: 4, Send: at(1), Recv: at(1), Allowed: true, Degraded: c.degraded},
 			{ID: 2, Limit: hotStream.Name, Key: "k", N: 1, Send: at(c.denied), Recv: at(c.denied)},
-			{ID: 3, Limit: hotStream.Name, Key: "k", N: 1, Send: at(20), Recv: at(20), Degraded: true},
 		}
 		if got, err := healing(events, map[uint64]bool{2: true}, clockSkew); err != nil || got[2] != c.want {
 			t.Errorf("a denial %s: explained %t, want %t: %v", name, got[2], c.want, err)
 		}
+	}
+}
+
+func TestBucketMayStartEmptyAfterEachOutage(t *testing.T) {
+	var events []oracle.Event
+	for _, second := range []float64{1, 3, 20} {
+		events = append(events, oracle.Event{Limit: hotStream.Name, Key: "k", N: 1, Send: at(second), Recv: at(second), Degraded: true})
+	}
+	if got := emptied(events); len(got) != 2 || got[0].Send != at(20) || got[1].Send != at(3) {
+		t.Errorf("bursts %+v, want one at 20 s and one at 3 s", got)
 	}
 }

@@ -100,16 +100,20 @@ func halved(events []oracle.Event, from int64) []oracle.Event {
 	return events
 }
 
-// emptied returns, for each token bucket that had degraded answers, a burst that may have been taken at the last.
+// emptied returns, for each token bucket that had degraded answers, a burst that may have been taken at the last
+// of each series of them. A pause of healTime ends a series.
 // A healed bucket may start empty, and one that is asked above its rate never fills again: without this, all its
 // later denials would count as false although it admits its full rate.
 func emptied(events []oracle.Event) (bursts []oracle.Event) {
-	seen := map[string]bool{}
+	next := map[string]int64{} // when the key's next degraded answer came
 	for _, e := range slices.Backward(events) {
-		if e.Limit == hotStream.Name && e.Degraded && !seen[e.Key] {
-			seen[e.Key] = true
+		if e.Limit != hotStream.Name || !e.Degraded {
+			continue
+		}
+		if at, more := next[e.Key]; !more || at-e.Recv > int64(healTime) {
 			bursts = append(bursts, oracle.Event{Limit: e.Limit, Key: e.Key, N: hotStream.Limit.Burst, Send: e.Send, Recv: e.Recv, Unknown: true})
 		}
+		next[e.Key] = e.Recv
 	}
 	return bursts
 }
