@@ -71,7 +71,7 @@ func (c *Config) Run(ctx context.Context, s *console.Streams) error {
 			return err
 		}
 	} else {
-		sum.print(s)
+		sum.Print(s)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -254,8 +254,8 @@ func (r *replay) summary(log logfiles.Summary, took time.Duration) *Summary {
 	return sum
 }
 
-// print shows the summary to a person.
-func (sum *Summary) print(s *console.Streams) {
+// Print shows the summary to a person.
+func (sum *Summary) Print(s *console.Streams) {
 	sum.Summary.Print(s)
 	s.Printf("domain %s, through %s, in %.1f s\n\n", sum.Domain, strings.Join(sum.Nodes, ", "), sum.Seconds)
 	t := console.Table{Head: []string{"DECIDED BY", "REQUESTS", "ALLOWED", "DENIED", "DENIED SHARE"}}
