@@ -33,8 +33,8 @@ func (s *Store) Peek(now int64, charges []Charge, statuses []Status) (allowed bo
 }
 
 // Abreast is how many charges are best touched at once: as many as a processor can have
-// cache misses under way.
-const Abreast = 16
+// cache misses under way. Among a million keys, 16 and 64 were both 2 % slower.
+const Abreast = 32
 
 // nearBytes is the size of a store that a core's own cache holds: touching it is no use.
 const nearBytes = 1 << 20
