@@ -1,6 +1,12 @@
 package bucket
 
-import "github.com/weir-io/weir/bucket/limit"
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/weir-io/weir/bucket/limit"
+)
 
 // A ColdStart says what an unknown key counts as used when a partition has lost keys.
 type ColdStart uint8
@@ -30,6 +36,35 @@ func (r *row) coldAt(rule *Rule, now int64) bool {
 		lost = r.gap
 	}
 	return lost != 0 && rule.Limit.Count != 0 && now < rule.Limit.Forgets(lost)
+}
+
+// leastCold is for how long a partition counts as cold at least: a store knows only the limits that have keys.
+const leastCold = int64(time.Minute)
+
+// Cold returns how many partitions of which the store is the owner have lost keys that no cold copy gave back,
+// so recently that one of the limits in use still starts its unknown keys as charged.
+func (s *Store) Cold(now int64) int {
+	now = limit.Clamp(now)
+	var ages []int64
+	for i := range s.partitions {
+		p := &s.partitions[i]
+		p.mu.Lock()
+		if p.state != Shadow && p.row.cold != 0 && !p.row.replayed {
+			ages = append(ages, p.time(now)-p.row.cold)
+		}
+		p.mu.Unlock()
+	}
+	slices.Sort(ages)
+	rules := *s.rules.list.Load()
+	return sort.Search(len(ages), func(i int) bool {
+		lost := row{cold: now - ages[i]}
+		for j := range rules {
+			if n := rules[j].Load(); n != nil && n.rule.Hash != s.counted.Hash && lost.coldAt(n.rule, now) {
+				return false
+			}
+		}
+		return ages[i] >= leastCold
+	})
 }
 
 // start makes st the state that a key without a slot has at now: a fresh one, unless the

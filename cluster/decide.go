@@ -16,10 +16,10 @@ import (
 // of the clock; the others travel to their owners. Charges that no owner answers are
 // decided on rights or by their limits' fail modes, and the statuses say so.
 func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
-	v, leased := n.view.Load(), n.control.Leased()
+	v, tenure := n.view.Load(), n.control.Tenure()
 	b.Scratch = slices.Grow(b.Scratch[:0], len(b.Items))
-	rest := n.stores.TakeOwn(&v.View, leased, n.clock.Now(), b, b.Scratch)
-	if leased && len(rest) < len(b.Items) && !n.control.Leased() {
+	rest := n.stores.TakeOwn(&v.View, tenure != 0, n.clock.Now(), b, b.Scratch)
+	if tenure != 0 && len(rest) < len(b.Items) && n.control.Tenure() != tenure {
 		// The lease ended meanwhile, and another node may own the rows. Hits that were taken
 		// here stay taken, but these decisions do not count as the owner's: all items are
 		// decided again.

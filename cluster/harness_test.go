@@ -172,7 +172,7 @@ func meet(t testing.TB, members []*member) {
 					return fmt.Errorf("%s does not hear %s", m.cfg.Self.ID, v.Table.Members[i].ID)
 				}
 			}
-			if !m.control.Leased() {
+			if m.control.Tenure() == 0 {
 				return fmt.Errorf("%s has no lease", m.cfg.Self.ID)
 			}
 		}

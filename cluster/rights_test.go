@@ -114,7 +114,7 @@ func TestLeaseIsReadAgain(t *testing.T) {
 	owner := members[1]
 	owner.clock = clockFunc(func() int64 { // Decide reads it between its two readings of the lease
 		members[0].kill()
-		eventually(t, "the lease has ended", poll.True(func() bool { return !owner.control.Leased() }))
+		eventually(t, "the lease has ended", poll.True(func() bool { return owner.control.Tenure() == 0 }))
 		return owner.cfg.Clock.Now()
 	})
 	if got := decide(owner, time.Hour, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))}).Statuses[0]; got.Degraded == 0 {

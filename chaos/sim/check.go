@@ -34,16 +34,16 @@ func (c *caller) leave() {
 // moment returns the node's current route.Moment.
 func (n *node) moment() route.Moment {
 	now := n.clock()
-	return route.Moment{Time: now, View: n.view, Since: n.since(), Leased: n.leased(), Rights: n.published.Rights, Reach: n.published.Reach}
+	return route.Moment{Time: now, View: n.view, Since: n.since(), Leased: n.leased(), Tenure: n.published.Tenure, Rights: n.published.Rights, Reach: n.published.Reach}
 }
 
 // momentAfter returns the moment that confirms what the node decided of some charges at an earlier one.
 // It fails the run if the node would answer as the owner of a partition that another one decides for.
 func (n *node) momentAfter(before *route.Moment, charges []bucket.Charge) route.Moment {
 	w, m := n.w, n.moment()
-	if before.Leased && !m.Leased {
+	if before.Leased && (!m.Leased || m.Tenure != before.Tenure) {
 		w.reach(leaseBroke)
-		m.Leased = w.cfg.Broken == leaseReadOnce
+		m.Leased, m.Tenure = w.cfg.Broken == leaseReadOnce, before.Tenure
 	}
 	for i := 0; i < len(charges) && before.Leased && m.Leased; i++ {
 		p := charges[i].Hash.Partition()

@@ -4,6 +4,6 @@
 //
 // A [Plane] is safe for concurrent use. Its machines are stepped under one lock, in which
 // nothing waits: notes are queued for each peer, changes of the table are proposed by
-// goroutines of their own. Checks take no lock: [Plane.Leased] reads what the machines
+// goroutines of their own. Checks take no lock: [Plane.Tenure] reads what the machines
 // published last.
 package control

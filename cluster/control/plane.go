@@ -9,11 +9,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -26,7 +31,7 @@ const (
 type Config struct {
 	Self      event.Process
 	ClusterID func() string // empty before the node has joined one
-	Store     core.Store
+	Store     *bucket.Store
 	Overlay   *overlay.Overlay
 	Clock     clock.Clock
 	Timings   event.Timings
@@ -55,6 +60,7 @@ type Plane struct {
 	peers  map[string]*peer // guarded by mu, by id
 	closed bool             // guarded by mu
 	tracer tracer           // guarded by mu
+	noRoom rate.Sometimes   // logs that a copy found no memory
 
 	published atomic.Pointer[core.Published] // stored under mu
 	alone     atomic.Bool                    // stored by run
@@ -72,7 +78,7 @@ func New(cfg Config) (*Plane, error) {
 	if err := cfg.Timings.Check(); err != nil {
 		return nil, fmt.Errorf("timings of the cluster: %w", err)
 	}
-	p := &Plane{cfg: cfg, log: cfg.Logger, start: time.Now(), peers: map[string]*peer{}}
+	p := &Plane{cfg: cfg, log: cfg.Logger, start: time.Now(), peers: map[string]*peer{}, noRoom: rate.Sometimes{Interval: time.Minute}}
 	p.core = core.New(cfg.Self, cfg.Timings, replicated(cfg.Store), cfg.Overlay)
 	p.published.Store(p.core.Published(event.Time{}))
 	p.ctx, p.stop = context.WithCancel(context.Background())
@@ -113,21 +119,24 @@ func (p *Plane) Now() event.Time {
 	return event.Time{Mono: int64(now.Sub(p.start)), Wall: clock.Wall(now), Now: p.cfg.Clock.Now()}
 }
 
-// Leased reports whether this process may decide for rows that a table says it owns. It is
-// to be asked before a decision and again before the answer leaves.
-func (p *Plane) Leased() bool {
+// Tenure returns the tenure in which this process may decide for rows that a table says it owns, 0 if it may not.
+// A decision counts only if the tenure is the same before it and before its answer leaves.
+func (p *Plane) Tenure() lease.Tenure {
 	if protocolOff {
-		return true
+		return 1
 	}
-	now := time.Now()
-	return p.published.Load().Lease.Good(event.Time{Mono: int64(now.Sub(p.start)), Wall: clock.Wall(now)}, &p.cfg.Timings)
+	published, now := p.published.Load(), time.Now()
+	if !published.Lease.Good(event.Time{Mono: int64(now.Sub(p.start)), Wall: clock.Wall(now)}, &p.cfg.Timings) {
+		return 0
+	}
+	return published.Tenure
 }
 
 // Moment fills in what the control plane knows of a moment: the time, and on what this process may
 // decide. The time is read last, so a pause in between can only make leases and loans older.
 func (p *Plane) Moment(m *route.Moment) {
 	published := p.published.Load()
-	m.Time = p.Now()
+	m.Time, m.Tenure = p.Now(), published.Tenure
 	m.Leased, m.Alone, m.Rights, m.Reach = published.Lease.Good(m.Time, &p.cfg.Timings), p.alone.Load(), published.Rights, published.Reach
 }
 
@@ -156,7 +165,7 @@ func (p *Plane) step(ev core.Event) {
 	defer p.mu.Unlock()
 	began := p.tracer.clock()
 	now, stopped := p.Now(), p.core.Rows().Stopped()
-	cold := p.core.Rows().Stats().Cold
+	before := p.core.Rows().Stats()
 	effects := p.core.Step(now, ev)
 	next := p.core.Published(now)
 	l, was := next.Lease, p.published.Swap(next).Lease
@@ -173,11 +182,21 @@ func (p *Plane) step(ev core.Event) {
 		}
 	}
 	p.tracer.note(began, p, l)
-	if taken := p.core.Rows().Stats().Cold - cold; taken > 0 {
-		p.log.Warn("partitions start cold: no replica had their counts, so cold_start applies to their keys", "partitions", taken)
-	}
+	p.logLosses(before, p.core.Rows().Stats())
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
+	}
+}
+
+// logLosses tells operators of counts that a step has lost, or has left without a copy.
+func (p *Plane) logLosses(before, after rows.Stats) {
+	if taken := after.Cold - before.Cold; taken > 0 {
+		p.log.Warn("partitions start cold: no replica had their counts, so cold_start applies to their keys", "partitions", taken)
+	}
+	if after.NoRoom > before.NoRoom {
+		p.noRoom.Do(func() {
+			p.log.Warn("this node has no memory for the copies of other nodes' partitions, so a crash of their owner loses counts: raise bucket_memory")
+		})
 	}
 }
 

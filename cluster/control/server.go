@@ -40,6 +40,9 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 	}
 	for {
 		note, err := stream.Recv()
+		if code := status.Code(err); code == codes.ResourceExhausted || code == codes.Internal {
+			return p.refuse(code, "a note is too large or cannot be read: %v", err)
+		}
 		if err != nil {
 			return nil // the sender has disconnected, or will open another stream
 		}

@@ -12,7 +12,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A noteStream gives its notes, and then ends.
+// A noteStream gives its notes, and then ends. nil stands for a note that is too large.
 type noteStream struct {
 	grpc.ClientStreamingServer[weirv1.Note, weirv1.NotesResponse]
 	notes []*weirv1.Note
@@ -24,6 +24,9 @@ func (s *noteStream) Recv() (*weirv1.Note, error) {
 	}
 	next := s.notes[0]
 	s.notes = s.notes[1:]
+	if next == nil {
+		return nil, status.Error(codes.ResourceExhausted, "too large")
+	}
 	return next, nil
 }
 
@@ -43,6 +46,7 @@ func TestStreamsOfNotesAreRefused(t *testing.T) {
 		{"for an earlier process", "c1", []*weirv1.Note{start(1, "c1")}, codes.FailedPrecondition},
 		{"another cluster", "c1", []*weirv1.Note{start(2, "c2")}, codes.FailedPrecondition},
 		{"no cluster", "", []*weirv1.Note{start(2, "")}, codes.FailedPrecondition},
+		{"too large", "c1", []*weirv1.Note{start(2, "c1"), nil}, codes.ResourceExhausted},
 		{"malformed", "c1", []*weirv1.Note{start(2, "c1"), {Kind: &weirv1.Note_Lent{Lent: &weirv1.Loan{}}}}, codes.InvalidArgument},
 	} {
 		// The plane has no machines: a note that got through would panic.

@@ -12,13 +12,14 @@ import (
 // publishes it before it carries out the effects: one of them may lend a right.
 type Published struct {
 	Lease  lease.Lease
+	Tenure lease.Tenure // the newest
 	Rights *rights.Held
 	Reach  reach.Map
 }
 
 // Published returns what checks go by until the next step.
 func (n *Node) Published(now event.Time) *Published {
-	return &Published{Lease: n.Lease(now), Rights: n.rights.Held(), Reach: n.reach.Map()}
+	return &Published{Lease: n.Lease(now), Tenure: n.tenure, Rights: n.rights.Held(), Reach: n.reach.Map()}
 }
 
 // Rights returns the machine that borrows and lends rights, for its figures.
@@ -46,6 +47,9 @@ func (n *Node) degrade(now event.Time, ev Event) {
 		if s.Leased == n.leased {
 			return
 		}
+	}
+	if s.Leased && !n.leased {
+		n.tenure++
 	}
 	n.leased = s.Leased
 	if report := n.reach.Step(now, &s); report != nil {

@@ -35,7 +35,8 @@ type Node struct {
 	rights  *rights.Machine
 	reach   reach.Machine
 	heal    *heal.Machine
-	leased  bool   // when these three were stepped last
+	leased  bool // when these three were stepped last
+	tenure  lease.Tenure
 	ignored uint64 // messages for them
 
 	table   *ring.Table

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/ring"
 )
@@ -52,6 +53,18 @@ func TestEarlyDemotion(t *testing.T) {
 		n.Step(now, Tick{Raft: ledByB, Alive: tt.alive})
 		if got := n.Published(now).Lease.Good(now, &n.t); got != tt.leased {
 			t.Errorf("%v after the renewal, hearing %v: leased %v, want %v", tt.age, tt.alive, got, tt.leased)
+		}
+	}
+}
+
+func TestTenureEndsWithABreakOfTheLease(t *testing.T) {
+	for renewed, want := range map[time.Duration]lease.Tenure{time.Second: 1, time.Minute: 2} {
+		n, now := newOwner(), afterRenewal(renewed)
+		n.Step(afterRenewal(0), Received{nodeB, &Renewed{Number: 1}})
+		n.Step(now, Tick{Raft: ledByB, Alive: []event.Process{nodeB}})
+		n.Step(now, Received{nodeB, &Renewed{Number: 3}}) // the second told of the first lease
+		if got := n.Published(now); got.Tenure != want || !got.Lease.Good(now, &n.t) {
+			t.Errorf("renewed after %v: %+v, want a lease of tenure %d", renewed, got, want)
 		}
 	}
 }

@@ -21,6 +21,10 @@ func (l Lease) Good(now event.Time, t *event.Timings) bool {
 	return l.Valid && now.Since(l.Sent) < t.Lease
 }
 
+// A Tenure numbers, from 1, the spans of time in which a process has had a lease without a break. Its rows may
+// have had another owner between two of them.
+type Tenure uint64
+
 // A Number tells the renewals of one process apart. It rises by one with each.
 type Number uint64
 

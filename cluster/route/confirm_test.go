@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/ring"
@@ -22,14 +23,16 @@ func TestAnswersAreConfirmed(t *testing.T) {
 	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}, Version: 1, FailMode: bucket.FailLocal}
 	for _, tt := range []struct {
 		name          string
-		before, after bool // whether the node has a lease
+		before, after bool         // whether the node has a lease
+		tenure        lease.Tenure // afterwards
 		pause         time.Duration
 		want          wire.Outcome
 	}{
-		{"the lease holds", true, true, time.Second, wire.Decided},
-		{"the lease ends", true, false, 0, wire.Silent},
-		{"the loan holds", false, false, 999 * time.Millisecond, wire.Decided},
-		{"the loan ends", false, false, time.Second, wire.Silent},
+		{"the lease holds", true, true, 0, time.Second, wire.Decided},
+		{"the lease ends", true, false, 0, 0, wire.Silent},
+		{"the lease ends and is back", true, true, 1, time.Minute, wire.Silent},
+		{"the loan holds", false, false, 0, 999 * time.Millisecond, wire.Decided},
+		{"the loan ends", false, false, 0, time.Second, wire.Silent},
 	} {
 		store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
 		f := &wire.Frame{
@@ -39,7 +42,7 @@ func TestAnswersAreConfirmed(t *testing.T) {
 		var r Receiver
 		r.Begin(&Config{Stores: Stores{Own: store, Overlay: overlay.New(store, 1<<20)}}, f, 0, 0, true)
 		r.Decide(m, nil)
-		m.Leased, m.Mono = tt.after, m.Mono+int64(tt.pause)
+		m.Leased, m.Tenure, m.Mono = tt.after, tt.tenure, m.Mono+int64(tt.pause)
 		part, _ := r.Confirm(m)
 		if got := answersOf(t, part); len(got) != 1 || got[0].Outcome != tt.want {
 			t.Errorf("%s: %+v, want outcome %v", tt.name, got, tt.want)

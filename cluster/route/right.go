@@ -10,10 +10,14 @@ import (
 // right returns how much of a charge's limit this process may admit without being its full owner.
 func (m *Moment) right(c *bucket.Charge) int64 {
 	most := c.Rule.Limit.Most()
-	if c.Rule.PartitionMode == bucket.PartitionOpen {
+	switch c.Rule.PartitionMode {
+	case bucket.PartitionOpen:
 		return most
+	case bucket.PartitionStrict:
+		return 0
+	default:
+		return m.Rights.Of(m.Time, c.Hash, most)
 	}
-	return m.Rights.Of(m.Time, c.Hash, most)
 }
 
 // role returns the role in which this process decides a charge on rights.

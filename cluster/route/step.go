@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/exchange"
+	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/reach"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/wire"
@@ -29,6 +30,7 @@ type Moment struct {
 	View       *View         // the newest
 	Since      time.Duration // since the process began, as its frames count time
 	Leased     bool          // this process may decide for what it owns
+	Tenure     lease.Tenure  // of that lease
 	Alone      bool          // this node gives itself its leases: if it has none, it was paused
 	Rights     *rights.Held  // on which this process may decide otherwise
 	Reach      reach.Map

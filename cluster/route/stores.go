@@ -4,6 +4,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/wire"
 )
 
@@ -15,7 +16,7 @@ type Stores struct {
 
 // TakeOwn decides the items of a batch of which this process owns every charge, without a [Batch],
 // and appends the places of all others to rest. leased is read before now is, and the caller reads it
-// again afterwards: if the lease has ended, no item counts as decided.
+// again afterwards: if the lease has had a break, no item counts as decided.
 func (s *Stores) TakeOwn(v *View, leased bool, now int64, b *charge.Batch, rest []int32) []int32 {
 	touched := 0 // charges so far
 	for i := range b.Items {
@@ -64,7 +65,8 @@ type decision struct {
 // A basis is what a take or a peek was decided on. The zero basis always holds.
 type basis struct {
 	lease  bool
-	rights int64 // summed over the charges
+	tenure lease.Tenure // of that lease
+	rights int64        // summed over the charges
 }
 
 // holds reports whether this process still has what it decided charges on.
@@ -72,7 +74,7 @@ func (b basis) holds(m *Moment, charges []bucket.Charge) bool {
 	for i := 0; i < len(charges) && b.rights > 0; i++ {
 		b.rights -= m.right(&charges[i])
 	}
-	return b.rights <= 0 && (m.Leased || !b.lease)
+	return b.rights <= 0 && (m.Leased && m.Tenure == b.tenure || !b.lease)
 }
 
 // decide answers a request according to this node's role for its partitions. The outcome is
@@ -95,7 +97,7 @@ func (s *Stores) decide(m *Moment, r request) (d decision) {
 			}
 		}
 	case owns && m.Leased:
-		if d = s.asOwner(m.Now, &r); d.wait && r.failing && checks {
+		if d = s.asOwner(m, &r); d.wait && r.failing && checks {
 			return s.onRights(m, &r) // it has waited for the hand-over long enough
 		}
 	case owns && m.Alone && !r.failing:
@@ -111,16 +113,16 @@ func (s *Stores) decide(m *Moment, r request) (d decision) {
 }
 
 // asOwner does what a request asks in the buckets of this node's partitions.
-func (s *Stores) asOwner(now int64, r *request) (d decision) {
+func (s *Stores) asOwner(m *Moment, r *request) (d decision) {
 	d.Outcome = wire.Decided
-	at := bucket.Serving
+	now, at := m.Now, bucket.Serving
 	switch r.kind {
 	case wire.Take:
 		d.Allowed, at = s.Own.Take(now, r.charges, r.statuses)
-		d.Statuses, d.basis.lease = r.statuses, true
+		d.Statuses, d.basis = r.statuses, basis{lease: true, tenure: m.Tenure}
 	case wire.Peek:
 		d.Allowed, at = s.Own.Peek(now, r.charges, r.statuses)
-		d.Statuses, d.basis.lease = r.statuses, true
+		d.Statuses, d.basis = r.statuses, basis{lease: true, tenure: m.Tenure}
 	case wire.Refund:
 		for i := 0; i < len(r.charges) && at == bucket.Serving; i++ {
 			if r.receipts[i] == 0 {

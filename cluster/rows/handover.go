@@ -7,19 +7,14 @@ import (
 )
 
 // HandOver stops rows that the leader names and sends the last changes and a digest of each
-// to its replica: rows whose replica is in sync, at most [MaxHandOver] at a time. The caller
-// makes sure that this process has a lease that is young enough for the leader not to move
+// to its replica: rows whose replica is in sync, at most [MaxHandOver] at a time and fewer if they are large.
+// The caller makes sure that this process has a lease that is young enough for the leader not to move
 // the rows by force meanwhile.
 func (m *Machine) HandOver(now event.Time, named []RowAt) []Send {
-	free := MaxHandOver
-	for p := range m.rows {
-		if m.rows[p].cut != 0 {
-			free--
-		}
-	}
+	free, buckets := MaxHandOver-m.Stopped(), 0
 	frames := make(map[*link][]Frame)
 	for _, n := range named {
-		if free <= 0 {
+		if free <= 0 || buckets >= maxStopped {
 			break
 		}
 		if n.Partition < 0 || n.Partition >= ring.Partitions || m.table.Rows[n.Partition].Epoch != n.Epoch {
@@ -27,8 +22,9 @@ func (m *Machine) HandOver(now event.Time, named []RowAt) []Send {
 		}
 		r := &m.rows[n.Partition]
 		if c := m.replica(n.Partition); r.role == owner && r.cut == 0 && c != nil && c.phase == inSync && len(c.link.open) < maxOpen {
-			frames[c.link] = append(frames[c.link], m.stop(now, n.Partition, c)...)
-			free--
+			last := m.stop(now, n.Partition, c)
+			frames[c.link] = append(frames[c.link], last...)
+			free, buckets = free-1, buckets+last[len(last)-1].Buckets
 		}
 	}
 	var sends []Send

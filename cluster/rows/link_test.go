@@ -138,6 +138,9 @@ func TestLaggingReplicaIsNamed(t *testing.T) {
 	l.charge(partition, 20_000)
 	l.run(7, true)
 	expect("with its memory full", true)
+	if lag, stats := l.owner.machine.Lag(l.now), l.replica.machine.Stats(); lag < 6*time.Second || stats.NoRoom == 0 {
+		t.Errorf("after 7 s without a copy: lag %v, %+v", lag, stats)
+	}
 }
 
 // BenchmarkCut stops 32 rows of 1,000 buckets each, until their replica has compared the digests.

@@ -11,6 +11,7 @@ import (
 // Limits of what is under way at once.
 const (
 	MaxHandOver = 32        // rows that a node stops at once
+	maxStopped  = 64 << 10  // buckets after which it stops no further row: both sides read all for the digest
 	maxBytes    = 256 << 10 // of entries in one flush
 	maxOpen     = 4         // flushes to one node without an acknowledgement
 )
@@ -74,7 +75,6 @@ type row struct {
 	asked int64         // monotonic time of the latest request for a move; 0 = none
 	next  event.Process // whom the row is handed to
 	done  bool          // next has acknowledged the cut
-	cold  bool          // earlier counts were lost
 }
 
 // A phase is how far a receiver's copy of a row has come.
@@ -106,6 +106,7 @@ type Stats struct {
 	LongestCut       int64  // nanoseconds for which such a row was stopped here, at most
 	CutsTakenBack    uint64 // rows that were stopped for a hand-over and went on here
 	FillsRefused     uint64 // rows that had to be sent anew
+	NoRoom           uint64 // copies that this node had no memory for
 	FlushesIgnored   uint64 // repeated, or of an earlier session
 	AcksIgnored      uint64 // repeated, or of another session or process
 }
@@ -170,25 +171,25 @@ func (m *Machine) Apply(now event.Time, t *ring.Table) {
 var row0 row
 
 // own makes this process the owner of a row, which decides nothing yet. It knows all buckets if
-// there never was one, or if its copy is complete or in sync with an owner that died.
+// there never was one, or if the row was handed to it, or if its copy is in sync with an owner that died.
 func (m *Machine) own(now event.Time, p int, first bool) {
 	r := &m.rows[p]
 	m.keepTime(now, p)
-	h, cold := m.store.Header(now.Now, p), false
+	handed := r.whole != 0 && process(m.table, m.table.Rows[p].Replica) == r.stream.from // else the cut may have been taken back
 	switch {
 	case first:
 		m.stats.Born++
 		m.store.Clear(p)
-	case r.role == shadow && (r.whole != 0 || r.filled && m.fresh(p)):
+	case r.role == shadow && (handed || r.filled && m.fresh(p)):
 		m.stats.Warm++
 	default:
 		m.stats.Cold++
-		cold = true
+		h := m.store.Header(now.Now, p)
 		h.ColdSince, h.Replayed = h.Time, false
 		m.store.SetHeader(p, h)
 	}
 	m.leave(p)
-	*r = row{role: owner, owner: m.table.Rows[p].Since, cold: cold}
+	*r = row{role: owner, owner: m.table.Rows[p].Since}
 }
 
 // follow makes this process a shadow of a row, into which it came at an epoch. Its copy
@@ -290,7 +291,6 @@ func (m *Machine) receiver(p int, who event.Process) *receiver {
 type Counts struct {
 	Owned, Cut      int // Cut: stopped for a hand-over, and not in Owned
 	Filled, Filling int // copies of other owners' rows, complete or not
-	Cold            int // of Owned and Cut: rows whose earlier counts were lost, and no snapshot had them
 }
 
 // Counts returns the number of rows of this process, by state.
@@ -306,9 +306,6 @@ func (m *Machine) Counts() (c Counts) {
 			c.Filled++
 		case r.role == shadow:
 			c.Filling++
-		}
-		if r.cold && !m.store.Header(0, p).Replayed {
-			c.Cold++
 		}
 	}
 	return c

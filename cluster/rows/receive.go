@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -96,9 +97,10 @@ func (m *Machine) Received(now event.Time, from event.Process, f *Flush) *Ack {
 	}
 	if f.Session > in.session {
 		in.session, in.number = f.Session, 0
+		stale := now.Mono-in.at >= int64(m.t.Sync) // this flush is about to make all copies look fresh
 		for p := range m.rows {
 			if r := &m.rows[p]; r.stream == in {
-				r.begun = false // its copy counts as filled until it is sent anew
+				r.begun, r.filled = false, r.filled && !stale
 			}
 		}
 	}
@@ -146,6 +148,9 @@ func (m *Machine) importFrame(now event.Time, in *inbound, f *Frame) bool {
 	r.whole = 0
 	if len(f.Entries) > 0 {
 		if err := m.store.Import(f.Partition, f.Entries); err != nil {
+			if errors.Is(err, bucket.ErrNoRoom) {
+				m.stats.NoRoom++
+			}
 			r.begun, r.filled, r.kept = false, false, false
 			return false
 		}

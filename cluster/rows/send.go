@@ -81,7 +81,7 @@ const outage = 2 * time.Second
 
 // reached notes that the receiver of a link answers pings. After an outage its rows are sent again at once.
 func (m *Machine) reached(now event.Time, l *link) {
-	if now.Mono-max(l.seen, l.heard) > int64(outage) && len(l.open) == maxOpen {
+	if now.Mono-max(l.seen, l.heard) > int64(outage) && len(l.open) >= maxOpen {
 		m.restart(now, l)
 	}
 	l.seen = now.Mono
@@ -256,11 +256,14 @@ func (m *Machine) Acked(now event.Time, from event.Process, a *Ack) {
 	}
 }
 
-// Lag returns the age of the newest pass that each replica has acknowledged, of the replica that
-// is furthest behind: it has every change that is older. It is 0 if this node has no replicas.
+// Lag returns how far the replicas are behind at most: they have acknowledged every change that is older.
+// A row that has to be sent anew is behind until that is done. Lag is 0 if this node has no replicas.
 func (m *Machine) Lag(now event.Time) (lag time.Duration) {
 	for _, l := range m.links {
 		lag = max(lag, time.Duration(now.Mono-l.acked))
+	}
+	for _, since := range m.failing {
+		lag = max(lag, time.Duration(now.Mono-since))
 	}
 	return lag
 }
@@ -274,14 +277,23 @@ func (m *Machine) Lagging(now event.Time) (lagging []event.Process) {
 			lagging = append(lagging, l.to)
 		}
 	}
-	for p := range m.rows {
-		for i := range m.rows[p].to {
-			if c := &m.rows[p].to[i]; c.failed != 0 && long(c.failed) && !slices.Contains(lagging, c.link.to) {
-				lagging = append(lagging, c.link.to)
-			}
+	for to, since := range m.failing {
+		if long(since) && !slices.Contains(lagging, to) {
+			lagging = append(lagging, to)
 		}
 	}
 	return lagging
+}
+
+// failing yields, for each copy that has to be sent anew, its receiver and the monotonic time of its first failure.
+func (m *Machine) failing(yield func(event.Process, int64) bool) {
+	for p := range m.rows {
+		for i := range m.rows[p].to {
+			if c := &m.rows[p].to[i]; c.failed != 0 && !yield(c.link.to, c.failed) {
+				return
+			}
+		}
+	}
 }
 
 var _ Store = (*bucket.Store)(nil)

@@ -1,6 +1,7 @@
 package rows_test
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -58,6 +59,28 @@ func TestReplicaJudgesItsCopy(t *testing.T) {
 	}
 }
 
+func TestOldCopiesStartCold(t *testing.T) {
+	for name, age := range map[string]func(*link){
+		"a new session has not come to the row": func(l *link) {
+			l.run(3, false)
+			l.replica.machine.Received(l.now, l.owner.self, &rows.Flush{Session: math.MaxUint64, Number: 1})
+		},
+		"a cut was taken back": func(l *link) {
+			l.replica.machine.Received(l.now, l.owner.self, l.cut())
+			l.run(3, false)
+			l.replica.machine.Heard(l.now, l.owner.self)
+		},
+	} {
+		l := newLink(0, 1<<20)
+		l.run(2, true)
+		age(l)
+		l.assign(l.replica, 2, 1, ring.None)
+		if got := l.replica.machine.Stats(); got.Cold != 1 {
+			t.Errorf("%s: %+v, want the row cold", name, got)
+		}
+	}
+}
+
 func TestRepeatedMessagesAreIgnored(t *testing.T) {
 	l := newLink(0, 1<<20)
 	l.run(1, true)
@@ -111,8 +134,8 @@ func TestWrongDigestTakesTheCutBack(t *testing.T) {
 	}
 }
 
-func TestHandOversAndFlushesAreBounded(t *testing.T) {
-	l := newLink(0, 1<<30)
+// share gives both sides 40 rows, and returns them.
+func (l *link) share() []rows.RowAt {
 	table := *l.table
 	named := make([]rows.RowAt, 40)
 	for p := range named {
@@ -120,6 +143,24 @@ func TestHandOversAndFlushesAreBounded(t *testing.T) {
 	}
 	l.owner.machine.Apply(l.now, &table)
 	l.replica.machine.Apply(l.now, &table)
+	return named
+}
+
+func TestFewerLargeRowsAreStoppedAtOnce(t *testing.T) {
+	l := newLink(0, 1<<30)
+	named := l.share()
+	l.charge(0, 40_000)
+	l.charge(1, 40_000)
+	l.run(1, true)
+	l.owner.machine.HandOver(l.now, named)
+	if got := l.owner.machine.Stopped(); got != 2 {
+		t.Errorf("%d rows are stopped, want the two large ones", got)
+	}
+}
+
+func TestHandOversAndFlushesAreBounded(t *testing.T) {
+	l := newLink(0, 1<<30)
+	named := l.share()
 	for _, send := range []func() []rows.Send{
 		func() []rows.Send { return l.owner.machine.Flushes(l.now) },
 		func() []rows.Send { return l.owner.machine.HandOver(l.now, named) },
