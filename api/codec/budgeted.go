@@ -7,20 +7,26 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/limiter"
 )
 
 // Budgeted returns a description of the same service whose messages take memory of their client's budget
-// while they arrive, as frames do. A message for which there is none ends its call with UNAVAILABLE.
+// while they arrive and until they are read, as frames do. A message for which there is none ends its call with UNAVAILABLE.
 func Budgeted(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	out := *service
 	out.Methods, out.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i, m := range service.Methods {
 		out.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
-			return m.Handler(srv, ctx, func(v any) error { return unfinished(receive(ctx, decode, v)) }, interceptor)
+			answer, err := m.Handler(srv, ctx, func(v any) error { return unfinished(receive(ctx, decode, v)) }, interceptor)
+			if err != nil {
+				return nil, err
+			}
+			return counted(ctx, answer)
 		}
 	}
 	for i, s := range service.Streams {
@@ -32,6 +38,40 @@ func Budgeted(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 type budgetedStream struct{ grpc.ServerStream }
 
 func (s budgetedStream) RecvMsg(v any) error { return receive(s.Context(), s.ServerStream.RecvMsg, v) }
+
+func (s budgetedStream) SendMsg(v any) error {
+	answer, err := counted(s.Context(), v)
+	if err != nil {
+		return err
+	}
+	return s.ServerStream.SendMsg(answer)
+}
+
+var errNoMemoryToAnswer = &limiter.Error{Code: limiter.Shed, Message: "the call was carried out, but the node has no memory for its answer now: read earlier answers, and retry"}
+
+// counted returns what to send for an answer. A large one becomes an [Answer], which holds memory until it is read.
+func counted(ctx context.Context, answer any) (any, error) {
+	message, ok := answer.(proto.Message)
+	if !ok {
+		return answer, nil
+	}
+	size := proto.Size(message)
+	if size <= StreamWindow {
+		return answer, nil
+	}
+	hold, refused := admission.Of(ctx).Reserve(int64(size))
+	if refused != nil {
+		return nil, problem.Status(errNoMemoryToAnswer)
+	}
+	a := &Answer{buf: buffers.Get(size), hold: hold}
+	a.hold.Resize(int64(cap(*a.buf)))
+	var err error
+	if *a.buf, err = (proto.MarshalOptions{}).MarshalAppend((*a.buf)[:0], message); err != nil {
+		a.Put(a.buf)
+		return nil, status.Errorf(codes.Internal, "encode the answer: %v", err)
+	}
+	return a, nil
+}
 
 // receive reads the next message of a call into v. It returns io.EOF if there is none. recv is used if
 // gRPC offers no transport.

@@ -1,6 +1,7 @@
 package grpcapi_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -283,6 +285,37 @@ func TestEveryLargeMessageNeedsMemory(t *testing.T) {
 			t.Errorf("%s with memory: refused, or %d bytes stay taken", method, d.Budget.Used())
 		}
 	}
+}
+
+// Large answers of Admin count in the budget until they are read, or their client is disconnected.
+func TestUnreadDocuments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := apitest.New(t)
+		d.Log.SetDocuments([]*document.Document{{Domain: "large", Text: bytes.Repeat([]byte("# filler\n"), 300_000)}})
+		conn := inMemory(t, d)
+		for range 40 {
+			call, err := conn.NewStream(t.Context(), &grpc.StreamDesc{}, weirv1.Admin_GetPolicies_FullMethodName)
+			if err == nil {
+				err = call.SendMsg(&weirv1.GetPoliciesRequest{})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		if used := d.Budget.Used(); used < apitest.RequestMemory/4 || used > apitest.RequestMemory {
+			t.Errorf("unread answers hold %d bytes of %d", used, apitest.RequestMemory)
+		}
+		admin := weirv1.NewAdminClient(conn)
+		if _, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{}); status.Code(err) != codes.Unavailable {
+			t.Errorf("one more call: %v, want UNAVAILABLE", err)
+		}
+		time.Sleep(admission.AnswerTimeout + time.Second)
+		_, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{})
+		if synctest.Wait(); err != nil || d.Budget.Used() != 0 {
+			t.Errorf("after the timeout: %v, and %d bytes are held", err, d.Budget.Used())
+		}
+	})
 }
 
 func TestHundredStreamsAConnection(t *testing.T) {

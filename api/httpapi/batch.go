@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/limiter"
@@ -15,12 +14,6 @@ import (
 // checkBatch answers POST /v1/check/batch, which is CheckBatch in JSON. An error of one
 // request stands in its own response.
 func (s *Server) checkBatch(w http.ResponseWriter, r *http.Request) {
-	hold, full := reserve(r, admission.BatchCost)
-	if full != nil {
-		problem.Write(w, full)
-		return
-	}
-	defer hold.Release()
 	x := exchanges.Get().(*exchange)
 	defer x.release()
 	body, bad := problem.ReadBody(w, r, bounds.MaxMessage, x.body[:0])

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/poll"
 )
 
 func TestBatchesOverHTTP(t *testing.T) {
@@ -59,5 +60,22 @@ policies:
 		if got, _ := d.Do(t, http.MethodPost, "/v1/check/batch", text).Problem(t); got != field {
 			t.Errorf("%.40s: field %q, want %q", text, got, field)
 		}
+	}
+}
+
+func TestLargeBodiesNeedMemory(t *testing.T) {
+	d := apitest.Open(t, apitest.Shop)
+	for _, path := range []string{"/v1/check", "/v1/check/batch", "/v1/clients"} {
+		refused := func(size int) bool {
+			return strings.Contains(d.Do(t, http.MethodPost, path, strings.Repeat(" ", size)).Text, "no memory")
+		}
+		all, _ := d.Budget.Client(nil).Reserve(apitest.RequestMemory)
+		if large, small := refused(50_000), refused(500); !large || small {
+			t.Errorf("%s without memory: large body refused %t, small one %t", path, large, small)
+		}
+		if all.Release(); refused(50_000) {
+			t.Errorf("%s: refused with memory", path)
+		}
+		poll.Eventually(t, "the memory is given back", poll.True(func() bool { return d.Budget.Used() == 0 }))
 	}
 }

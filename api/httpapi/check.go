@@ -31,30 +31,31 @@ func (x *exchange) release() {
 // smallBody is the size in bytes up to which a body is not counted in the budget.
 const smallBody = 4 << 10
 
-// singleCost returns how many bytes to take for a body that is one check: its own, and as many for
+// bodyCost returns how many bytes to take for a body that is no batch: its own, and as many for
 // what is decoded.
-func singleCost(size int64) int64 { return 2 * size }
+func bodyCost(size int64) int64 { return 2 * size }
 
-// reserve takes memory for a body before it is read.
-func reserve(r *http.Request, cost func(size int64) int64) (admission.Hold, *limiter.Error) {
-	n := r.ContentLength
-	if n >= 0 && n <= smallBody {
-		return admission.Hold{}, nil
+// budgeted returns a handler that takes memory for a body of at most so many bytes before next reads it.
+func budgeted(next http.HandlerFunc, most int64, cost func(size int64) int64) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		n := r.ContentLength
+		if n < 0 || n > most { // unknown, or refused once so much is read
+			n = most
+		}
+		if n > smallBody {
+			hold, full := admission.OfHTTP(r).Reserve(cost(n))
+			if full != nil {
+				problem.Write(w, full)
+				return
+			}
+			defer hold.Release()
+		}
+		next(w, r)
 	}
-	if n < 0 || n > bounds.MaxMessage { // unknown, or refused once so much is read
-		n = bounds.MaxMessage
-	}
-	return admission.OfHTTP(r).Reserve(cost(n))
 }
 
 // check answers POST /v1/check.
 func (s *Server) check(w http.ResponseWriter, r *http.Request) {
-	hold, full := reserve(r, singleCost)
-	if full != nil {
-		problem.Write(w, full)
-		return
-	}
-	defer hold.Release()
 	x := exchanges.Get().(*exchange)
 	defer x.release()
 	body, bad := problem.ReadBody(w, r, bounds.MaxMessage, x.body[:0])

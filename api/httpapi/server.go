@@ -27,6 +27,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -34,7 +35,7 @@ import (
 type Config struct {
 	Limiter *limiter.Limiter
 	Gate    *admission.Gate   // refuses checks until the node can answer one; nil = open
-	Budget  *admission.Budget // bounds the memory of large checks; nil = no bound
+	Budget  *admission.Budget // bounds the memory of large bodies; nil = no bound
 	// Warning returns what an operator should know of a node that is ready, nil if there is
 	// nothing: /readyz shows it. May be nil.
 	Warning func() error
@@ -80,8 +81,8 @@ func New(cfg Config) *Server {
 		MaxHeaderBytes: maxHeaderBytes, ConnContext: admission.ConnContext,
 		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
-	s.Handle("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check})
-	s.Handle("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch})
+	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage, bodyCost)
+	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage, admission.BatchCost)
 	s.Handle("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle})
 	s.Handle("/v1/report", map[string]http.HandlerFunc{http.MethodPost: s.report})
 	s.Handle("/healthz", map[string]http.HandlerFunc{http.MethodGet: s.healthz})
@@ -97,11 +98,16 @@ func New(cfg Config) *Server {
 }
 
 // Handle adds a path, in the syntax of [http.ServeMux], with a handler for each method, before
-// Serve. Other methods are answered with 405.
+// Serve. Other methods are answered with 405. Large bodies take memory of the budget, or are answered with 503.
 func (s *Server) Handle(path string, methods map[string]http.HandlerFunc) {
+	s.route(path, methods, bounds.MaxDocument, bodyCost)
+}
+
+// route is Handle for bodies of at most so many bytes, and of a cost.
+func (s *Server) route(path string, methods map[string]http.HandlerFunc, most int64, cost func(size int64) int64) {
 	var allowed []string
 	for method, handler := range methods {
-		s.mux.HandleFunc(method+" "+path, handler)
+		s.mux.HandleFunc(method+" "+path, budgeted(handler, most, cost))
 		allowed = append(allowed, method)
 	}
 	slices.Sort(allowed)

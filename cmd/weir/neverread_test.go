@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/node"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -96,10 +97,10 @@ func besideNeverRead(b *testing.B, keyBytes int) {
 
 	other := weirv1.NewLimiterClient(dialEncoded(b, at.GRPC))
 	one := &weirv1.CheckRequest{Domain: "many", Attributes: []*weirv1.Attribute{{Key: "client", Value: "other"}}}
-	if _, err := other.Check(b.Context(), one, grpc.WaitForReady(true)); err != nil {
-		b.Logf("the first check: %v", err) // the node is starting
-	}
-	time.Sleep(time.Second)
+	poll.Eventually(b, "the first answer", func() error {
+		_, err := other.Check(b.Context(), one)
+		return err
+	})
 	for range b.N {
 		before := latencies(b, other, one, 10*time.Second)
 		stop := neverRead(b, at.GRPC, keyBytes)
