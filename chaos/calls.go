@@ -11,6 +11,9 @@ import (
 // lateAfter is how long after its turn a call counts as sent late.
 const lateAfter = 100 * time.Millisecond
 
+// movedAfter is how long after a fault a side with a quorum has owners again. Only the other sides decide on rights then.
+const movedAfter = 10 * time.Second
+
 func admitted(c *load.Call) bool   { return c.Allowed }
 func degraded(c *load.Call) bool   { return c.Reason != "" }
 func unanswered(c *load.Call) bool { return !within(load.Deadline)(c) }
@@ -46,7 +49,9 @@ func (r *run) answers(calls []load.Call) {
 	}
 
 	unsure := where(calls, degraded)
-	v[Degraded], v[OnRights], v[Recovered] = float64(len(unsure)), float64(len(where(unsure, admitted))), 0
+	v[Degraded], v[Recovered] = float64(len(unsure)), 0
+	v[StrictLoose] = float64(len(where(unsure, func(c *load.Call) bool { return c.Allowed && c.Stream == strictStream.Name })))
+	v[OnRights] = float64(len(where(unsure, func(c *load.Call) bool { return c.Allowed && c.Due >= from+int64(movedAfter) && c.Due < till })))
 	for _, c := range unsure {
 		v.raise(Recovered, time.Duration(c.Due-r.repaired()).Seconds())
 	}

@@ -16,6 +16,12 @@ const (
 	lostAfter = 1500 * time.Millisecond
 )
 
+// atRisk returns between which moments a struck owner may lose its admissions.
+func (r *run) atRisk() (copied, demoted int64) {
+	from, _ := r.fault()
+	return from - int64(r.values[Lag]*float64(time.Millisecond)) - int64(flushTime), from + int64(lostAfter+r.s.Outlasts)
+}
+
 // A window is the admissions that certainly fell into one fixed window of one key.
 type window struct {
 	key
@@ -56,8 +62,7 @@ func windowsOf(events []oracle.Event, skew time.Duration) (windows []window) {
 // fault began, those that lie within it, and the rest.
 func (r *run) ceilings(windows []window) {
 	from, till := r.fault()
-	copied := from - int64(r.values[Lag]*float64(time.Millisecond)) - int64(flushTime)
-	demoted := from + int64(lostAfter+r.s.Outlasts)
+	copied, demoted := r.atRisk()
 	offered, room := 0, 0
 	for _, w := range windows {
 		first, during, after := BalancedFirst, BalancedDuring, BalancedAfter

@@ -83,11 +83,11 @@ func TestAnswersAreMeasured(t *testing.T) {
 	r.answers([]load.Call{
 		{Due: at(1), Sent: at(1), Done: at(1.01), Answered: true},
 		{Due: at(12.5), Sent: at(12.5), Done: at(13), Error: "no answer"},
-		{Due: at(14), Sent: at(14), Done: at(14.05), Answered: true, Allowed: true, Reason: "replica"},
+		{Due: at(14), Sent: at(14), Done: at(14.05), Answered: true, Allowed: true, Reason: "replica", Stream: strictStream.Name},
 		{Due: at(25), Sent: at(25.2), Done: at(25.3), Answered: true, Reason: "replica"},
 	})
 	expect(t, r.values, values{
-		Availability: 75, Within25: 25, BadSeconds: 1, Unanswered: 0.5, Degraded: 2, DegradedDuring: 1, OnRights: 1, Recovered: 3, Late: 25, P99Before: 10, P99During: 50,
+		Availability: 75, Within25: 25, BadSeconds: 1, Unanswered: 0.5, Degraded: 2, DegradedDuring: 1, OnRights: 0, StrictLoose: 1, Recovered: 3, Late: 25, P99Before: 10, P99During: 50,
 	})
 	if !r.values.void() {
 		t.Error("a run whose clients were late is not void")

@@ -6,6 +6,7 @@ import "github.com/weir-io/weir/chaos/report"
 var (
 	TwoOwners   = report.Figure{Name: "partitions with two owners", Firm: true}
 	Unexplained = report.Figure{Name: "hits that owners admitted too much without a forced move", Firm: true}
+	StrictLoose = report.Figure{Name: "hits of strict keys admitted on rights", Firm: true}
 )
 
 // Figures of the fullest window of any key, in multiples of the limit L. See [run.ceilings].
@@ -39,6 +40,7 @@ var (
 	Excess               = report.Figure{Name: "hits admitted too much"}
 	OverAdmitted         = report.Figure{Name: "admitted too much", Unit: "%"}
 	IdleExcess           = report.Figure{Name: "hits admitted too much to idle keys"}
+	Uncounted            = report.Figure{Name: "hits on rights that no owner has counted in the end"}
 	Shortfall            = report.Figure{Name: "hits admitted too little"}
 )
 
@@ -52,13 +54,13 @@ var (
 	Unanswered         = report.Figure{Name: "last unanswered call after a step", Unit: "s"}
 	Degraded           = report.Figure{Name: "degraded answers"}
 	DegradedDuring     = report.Figure{Name: "degraded answers from 1 s into the fault"}
-	OnRights           = report.Figure{Name: "hits admitted by degraded answers", Least: true}
+	OnRights           = report.Figure{Name: "hits admitted on rights from 10 s into the fault", Least: true, Firm: true}
 	Recovered          = report.Figure{Name: "last degraded answer after the repair", Unit: "s"}
 	P99Before          = report.Figure{Name: "p99 before the fault", Unit: "ms"}
 	P99During          = report.Figure{Name: "p99 of the slowest client from 1 s into the fault", Unit: "ms"}
 	Slowdown           = report.Figure{Name: "p99 of other owners' keys, against before", Unit: "×"}
 	Late               = report.Figure{Name: "calls that clients sent late", Unit: "%"}
-	Interrupted        = report.Figure{Name: "requests across owners that a kill interrupted", Least: true}
+	Interrupted        = report.Figure{Name: "requests across owners that the fault interrupted", Least: true}
 	KeptEach           = report.Figure{Name: "hits not given back, for each of them"}
 )
 
@@ -67,7 +69,7 @@ var (
 	Moved       = report.Figure{Name: "changes of owner, of all partitions", Unit: "%"}
 	GapP99      = report.Figure{Name: "partition without an owner, p99", Unit: "ms"}
 	LongestGap  = report.Figure{Name: "partition without an owner, longest", Unit: "s"}
-	FailedSteps = report.Figure{Name: "steps that failed"}
+	FailedSteps = report.Figure{Name: "steps that failed", Firm: true}
 	Settled     = report.Figure{Name: "all partitions in place after", Unit: "s"}
 	Vacated     = report.Figure{Name: "the node owned nothing after", Unit: "s"}
 	Written     = report.Figure{Name: "policy changed after the repair", Unit: "s"}
@@ -84,11 +86,11 @@ var (
 
 // figures are all of them, in the order of a report.
 var figures = []report.Figure{
-	TwoOwners, Unexplained, FailedSteps,
+	TwoOwners, Unexplained, StrictLoose, FailedSteps,
 	Offered, BalancedFirst, BalancedDuring, BalancedAfter, StrictFirst, StrictLater,
 	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
 	FalseDenials, FalseDenialsHealing, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
-	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Shortfall,
+	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Shortfall,
 	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,
 }

@@ -40,6 +40,7 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 	defer cancel()
 	history, calls := r.load.History()
 	events, skew := history, clockSkew
+	r.watched()
 	if r.s.HalfSpeed {
 		if _, err := r.decisions(ctx, events, skew); err != nil {
 			return nil, err
@@ -51,6 +52,9 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 	if err == nil && r.s.Pairs {
 		err = r.pairs(ctx, events)
 	}
+	if _, judged := r.s.Bounds[Uncounted]; err == nil && judged {
+		err = r.addedUp(ctx, events)
+	}
 	if err := errors.Join(err, r.cluster.Close()); err != nil {
 		return nil, err
 	}
@@ -59,7 +63,6 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 		return nil, err
 	}
 	r.values[Unexplained] = float64(unexplained(windowsOf(events, max(skew, firmSkew)), forced))
-	r.watched()
 	r.ceilings(windowsOf(events, skew))
 	r.answers(calls)
 	res := r.result()
@@ -210,17 +213,46 @@ func (r *run) pairs(ctx context.Context, events []oracle.Event) error {
 	events = where(events, func(e *oracle.Event) bool { return e.Limit == pairStream.Name })
 	kept := -len(where(events, func(e *oracle.Event) bool { return e.Allowed }))
 	for k := range pairStream.Keys {
-		left, err := r.cluster.Running()[0].Limiter.Check(ctx, &weirv1.CheckRequest{Domain: domain, Attributes: attributes(wideOnly, load.Key(k))})
+		hits, err := r.counted(ctx, wideOnly, load.Key(k))
 		if err != nil {
-			return fmt.Errorf("read the wide limit: %w", err)
+			return err
 		}
-		kept += int(left.GetLimit()-left.GetRemaining()) - 1 // this check took one
+		kept += hits
 	}
 	interrupted := len(where(events, func(e *oracle.Event) bool {
-		return e.Unknown && slices.ContainsFunc(r.marks, func(m mark) bool { return m.did == Kill && e.Send < m.at && e.Recv > m.at })
+		return (e.Unknown || e.Degraded) && slices.ContainsFunc(r.marks, func(m mark) bool {
+			return (m.did == Kill || m.did == CutOff) && e.Send < m.at && e.Recv > m.at
+		})
 	}))
 	r.values[Interrupted], r.values[KeptEach] = float64(interrupted), percent(kept, interrupted)/100
 	return nil
+}
+
+// addedUp compares what owners have counted of the ledger with what clients were admitted. Only the hits that
+// owners admitted around the beginning of the fault may be missing.
+func (r *run) addedUp(ctx context.Context, events []oracle.Event) error {
+	copied, demoted := r.atRisk()
+	r.values[Uncounted] = 0
+	for k := range ledgerStream.Keys {
+		hits, err := r.counted(ctx, ledgerStream.Name, load.Key(k))
+		if err != nil {
+			return err
+		}
+		due := where(events, func(e *oracle.Event) bool {
+			return e.Limit == ledgerStream.Name && e.Key == load.Key(k) && e.Allowed && (e.Degraded || e.Recv <= copied || e.Send >= demoted)
+		})
+		r.values[Uncounted] += float64(max(len(due)-hits, 0))
+	}
+	return nil
+}
+
+// counted returns how many hits of a key its owner counts, of a limit that has room for more.
+func (r *run) counted(ctx context.Context, stream, key string) (int, error) {
+	left, err := r.cluster.Running()[0].Limiter.Check(ctx, &weirv1.CheckRequest{Domain: domain, Attributes: attributes(stream, key)})
+	if err != nil {
+		return 0, fmt.Errorf("read the count of %s at /%s: %w", key, stream, err)
+	}
+	return int(left.GetLimit()-left.GetRemaining()) - 1, nil // this check took one
 }
 
 // owners makes the figures of the traces. It returns the moments at which a forced move may have ended.

@@ -38,7 +38,8 @@ const second = time.Second
 
 // always are the bounds of every scenario.
 var always = Bounds{
-	TwoOwners: 0, Unexplained: 0, FailedSteps: 0, AccuracyBefore: 99.99, Lag: 100, Availability: 99.9, Recovered: 30, Goroutines: 10, Files: 10, Memory: 576,
+	TwoOwners: 0, Unexplained: 0, StrictLoose: 0, FailedSteps: 0, Offered: 1.5,
+	AccuracyBefore: 99.99, Lag: 100, Availability: 99.9, Recovered: 30, Goroutines: 10, Files: 10, Memory: 576,
 }
 
 // scenarios are all there are. Their numbers are those of docs/reliability.md.
@@ -46,7 +47,7 @@ var scenarios = []Scenario{
 	{
 		Number: 1, Title: "the owner of a hot key is killed",
 		Steps:  []Step{{Do: Kill, To: Owner}, {Wait: 15 * second, Do: Begin, To: Owner}, {Do: Settle}},
-		Bounds: Bounds{Unanswered: 1, LongestGap: 10, BalancedFirst: 1.2, BalancedDuring: 1.2, StrictFirst: 1, StrictLater: 1, Availability: 99.99},
+		Bounds: Bounds{Unanswered: 1, LongestGap: 10, BalancedFirst: 1, BalancedDuring: 1, StrictFirst: 1, StrictLater: 1, Availability: 99.99},
 	},
 	{
 		Number: 2, Title: "the owner and the replica of a hot key are killed together",
@@ -63,14 +64,14 @@ var scenarios = []Scenario{
 		Steps: []Step{{Do: CutOff, To: Minority}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
 		// At the repair the two rights of the minority change hands, and may be spent once more.
 		Bounds: Bounds{
-			BalancedFirst: 1.4, BalancedDuring: 1.4, BalancedAfter: 1.8, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1,
-			P99During: 100, Counted: 5, FalseDenialsAfter: 0.1,
+			BalancedFirst: 1.4, BalancedDuring: 1.4, BalancedAfter: 1.8, StrictFirst: 1, StrictLater: 1, OnRights: 1,
+			P99During: 100, Counted: 5, Uncounted: 0, FalseDenialsAfter: 0.1,
 		},
 	},
 	{
 		Number: 5, Title: "the cluster is cut into 2, 2 and 1 nodes for 30 s, with one voter each", Clients: []Role{Leader, Voter, Other2},
 		Steps:  []Step{{Do: CutOff, To: Minority}, {Do: CutOff, To: Leader}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
-		Bounds: Bounds{BalancedFirst: 1.8, BalancedDuring: 1, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1, Tables: 0, Counted: 5},
+		Bounds: Bounds{BalancedFirst: 1.8, BalancedDuring: 1, StrictFirst: 1, StrictLater: 1, OnRights: 1, Tables: 0, Counted: 5, Uncounted: 0},
 	},
 	{
 		Number: 6, Title: "an owner does not reach the leader for 10 s, then the leader does not reach the owner", Clients: []Role{Leader, Voter, Other},
@@ -131,7 +132,7 @@ var scenarios = []Scenario{
 		Steps: []Step{
 			{Do: Kill, To: Voters}, {Wait: 5 * second, Do: NoWrite}, {Wait: 295 * second, Short: 25 * second, Do: Begin, To: Voters}, {Do: Write}, {Do: Settle},
 		},
-		Bounds: Bounds{BalancedFirst: 1, BalancedDuring: 0.6, StrictFirst: 1, StrictLater: 1, Offered: 1.5, OnRights: 1, WriteFailed: 2, Written: 30},
+		Bounds: Bounds{BalancedFirst: 1, BalancedDuring: 0.6, StrictFirst: 1, StrictLater: 1, OnRights: 1, Uncounted: 0, WriteFailed: 2, Written: 30},
 	},
 	{
 		Number: 19, Title: "raft.db is damaged, on a node without a vote and on a voter", Clients: []Role{Leader, Voter2, Other2},
@@ -150,7 +151,7 @@ var scenarios = []Scenario{
 	{
 		Number: 32, Title: "one node is unplugged from the others for 15 s", Clients: []Role{Leader, Voter, Other},
 		Steps:  []Step{{Do: Unplug, To: Other}, {Wait: 15 * second, Do: Mend}, {Do: Settle}},
-		Bounds: Bounds{BalancedDuring: 1.2, StrictFirst: 1, StrictLater: 1, OnRights: 1, Counted: 5},
+		Bounds: Bounds{BalancedDuring: 1.2, StrictFirst: 1, StrictLater: 1, OnRights: 1, Counted: 5, Uncounted: 0},
 	},
 	{
 		Number: 33, Title: "a node gets a second SIGTERM while it drains",
@@ -163,13 +164,25 @@ var scenarios = []Scenario{
 		// The node holds the rights of all members but the leader until a second after its partitions have moved.
 		Bounds: Bounds{Forced: 1, BalancedFirst: 1.8, BalancedDuring: 1.8, BalancedAfter: 1.2, StrictFirst: 1, StrictLater: 1},
 	},
+	{
+		Number: 35, Title: "the asked node is cut off for 8 s between its takes and its cancels", Clients: []Role{Other, Other2, Voter}, Pairs: true,
+		Steps: slices.Concat(holdAnswers(Other), []Step{
+			{Wait: holdTime, Do: CutOff, To: Other}, {Wait: 8 * second, Do: Mend}, {Wait: healTime, Do: Restart, To: Other}, {Do: Settle},
+		}),
+		Bounds: Bounds{Interrupted: 1, KeptEach: 1},
+	},
 }
 
-// killAsked returns steps that kill a node while the answers of owners are held up. It is drained first, so all
-// that it loses is the requests that it was deciding.
+// holdTime is less than a node waits for an answer.
+const holdTime = 80 * time.Millisecond
+
+// holdAnswers returns steps that hold up the answers of owners to a node. It is drained first, so all that
+// it can lose is the requests that it is deciding.
+func holdAnswers(node Role) []Step {
+	return []Step{{Do: Drain, To: node}, {Do: Vacate, To: node}, {Wait: second, Do: CutTo, To: Each, And: node}}
+}
+
+// killAsked returns steps that kill a node while the answers of owners are held up.
 func killAsked(node Role) []Step {
-	return []Step{
-		{Do: Drain, To: node}, {Do: Vacate, To: node}, {Wait: second, Do: CutTo, To: Each, And: node},
-		{Wait: 80 * time.Millisecond, Do: Kill, To: node}, {Do: Mend}, {Do: Begin, To: node}, {Do: Settle},
-	}
+	return append(holdAnswers(node), Step{Wait: holdTime, Do: Kill, To: node}, Step{Do: Mend}, Step{Do: Begin, To: node}, Step{Do: Settle})
 }

@@ -41,6 +41,8 @@ var (
 	strictStream   = load.Stream{Name: "strict", Weight: 20, Keys: 10, Limit: ceilingLimit}
 	// The requests of pairStream meet the policy "wide" too, which denies none and mostly has another owner.
 	pairStream = load.Stream{Name: "pair", Weight: 300, Keys: 40, Limit: ceilingLimit}
+	// ledgerStream denies none and forgets none, so its counts show whether the hits of all sides were added up.
+	ledgerStream = load.Stream{Name: "ledger", Weight: 2, Keys: 40, Limit: oracle.Limit{Algorithm: oracle.SlidingLog, Count: 10_000, Period: time.Hour}}
 	// idleStream is asked for before and after all that happens only.
 	idleStream = load.Stream{
 		Name: "idle", Keys: idleKeys,
@@ -54,13 +56,16 @@ const wideOnly = "pair-wide"
 // base are the streams of every scenario, and streams are all there are.
 var (
 	base    = []load.Stream{hotStream, pageStream, searchStream, busyStream, balancedStream, strictStream}
-	streams = append([]load.Stream{idleStream, pairStream}, base...)
+	streams = append([]load.Stream{idleStream, pairStream, ledgerStream}, base...)
 )
 
 // asked returns the streams that are asked for all the time.
 func (s *Scenario) asked() []load.Stream {
 	if s.Pairs {
 		return append([]load.Stream{pairStream}, base...)
+	}
+	if _, judged := s.Bounds[Uncounted]; judged {
+		return append([]load.Stream{ledgerStream}, base...)
 	}
 	return base
 }
