@@ -133,7 +133,26 @@ func (s *Store) Capture(partition, receiver int, on bool) {
 	c.heavy[receiver] = 0
 }
 
-// unmark notes that a receiver has read a slot.
-func (c *capture) unmark(slot, receiver int) {
-	c.marks[slot/perWord].And(^uint64(1 << (slot%perWord*markBits + receiver)))
+// An eraser removes the marks of slots that a receiver has read, with one atomic write for each word.
+type eraser struct {
+	marks    []atomic.Uint64
+	receiver int
+	word     int
+	read     uint64 // marks of that word which are still to be removed
+}
+
+// add notes that a slot was read. Its mark is gone after flush at the latest.
+func (e *eraser) add(slot int) {
+	if slot/perWord != e.word {
+		e.flush()
+		e.word = slot / perWord
+	}
+	e.read |= 1 << (slot%perWord*markBits + e.receiver)
+}
+
+func (e *eraser) flush() {
+	if e.read != 0 {
+		e.marks[e.word].And(^e.read)
+		e.read = 0
+	}
 }

@@ -45,6 +45,8 @@ type exporter struct {
 	entries []entry // of one batch
 	cells   []limit.Cell
 	rules   map[*Rule]uint64 // how the section names them
+	rule    *Rule            // that was last found in rules
+	place   uint64           // of that rule
 
 	at             int   // where the pass over the partition stands
 	lasts          int64 // how long the buckets of the section say anything
@@ -86,7 +88,7 @@ func (s *Store) changes(now int64, partition, receiver int, dst []byte, most int
 		x.rules = map[*Rule]uint64{}
 	}
 	clear(x.rules)
-	x.at, x.lasts, x.heavy = 0, 0, false
+	x.at, x.lasts, x.heavy, x.rule = 0, 0, false, nil
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, sectionFormat)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(at))
@@ -127,6 +129,8 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 		return allRead // switched off meanwhile
 	}
 	p.touchChanged(receiver, x.at)
+	done := eraser{marks: c.marks, receiver: receiver}
+	defer done.flush()
 	var rule uint32 // of the bucket before
 	for {
 		if x.at == 0 { // from here on, left tells whether another pass is needed
@@ -135,6 +139,7 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 		}
 		i, found, ok := c.next(receiver, x.at)
 		if !ok {
+			done.flush()
 			if x.at = 0; c.left&bit != 0 {
 				continue
 			}
@@ -143,7 +148,7 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 		}
 		x.at = found + 1
 		if i >= len(p.slots) || p.slots[i].rule == 0 {
-			c.unmark(i, receiver)
+			done.add(i)
 			continue
 		}
 		s := &p.slots[i]
@@ -163,7 +168,7 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 		first, rule, room = false, s.rule, room-need
 		x.entries = append(x.entries, entry{})
 		x.cells = p.copyOut(&x.entries[len(x.entries)-1], s, at, x.cells)
-		c.unmark(i, receiver)
+		done.add(i)
 		x.heavy = x.heavy || cells > heavyCells
 		if len(x.entries) == batchEntries || len(x.cells) >= batchCells {
 			return batchDone
@@ -202,7 +207,10 @@ func (p *partition) cellsOf(s *slot) int { return p.rules.get(s.rule).rule.Limit
 func (x *exporter) append(b []byte, e *entry, at int64) []byte {
 	if e.rule == nil {
 		b = append(b, ruleNone)
+	} else if e.rule == x.rule {
+		b = binary.AppendUvarint(b, x.place)
 	} else if place, ok := x.rules[e.rule]; ok {
+		x.rule, x.place = e.rule, place
 		b = binary.AppendUvarint(b, place)
 	} else {
 		x.rules[e.rule] = ruleKnown + uint64(len(x.rules))

@@ -125,6 +125,12 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 	if e.rule == nil {
 		return true
 	}
+	if i >= 0 && e.rule.known.Load() == p.rules.get(p.slots[i].rule) && !e.rule.Limit.Holds() {
+		s := &p.slots[i] // by far the most common case, which needs no atomic write
+		s.state, s.last, s.gen, s.until = e.state, e.last, e.gen, e.until
+		p.changed(i)
+		return true
+	}
 	next := slot{bucket: e.bucket, state: e.state, last: e.last, gen: e.gen, until: e.until}
 	if i < 0 {
 		p.sweep(at, looks)

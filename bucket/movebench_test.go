@@ -101,3 +101,35 @@ func BenchmarkFill(b *testing.B) {
 		from.Capture(0, 0, false)
 	}
 }
+
+// BenchmarkReplicate copies a million buckets of which two in five have changed, as one flush under full load does.
+func BenchmarkReplicate(b *testing.B) {
+	from, r := million(b, bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1e9, Period: 24 * time.Hour})
+	to := bucket.NewStore(bucket.Config{Memory: 1 << 30})
+	var buf []byte
+	flush := func(now int64) {
+		for p := range bucket.Partitions {
+			buf, _ = from.Changes(now, p, 0, buf[:0], 1<<20)
+			if err := to.Import(p, buf); err != nil {
+				b.Fatal(err)
+			}
+		}
+	}
+	for p := range bucket.Partitions {
+		from.Capture(p, 0, true)
+		to.SetState(p, bucket.Shadow)
+	}
+	flush(at)
+	const changed = millionKeys * 2 / 5
+	charges, status := []bucket.Charge{{Rule: r, Hits: 1}}, make([]bucket.Status, 1)
+	for now := at; b.Loop(); {
+		b.StopTimer()
+		for i := range uint64(changed) {
+			charges[0].Hash, now = nth(i), now+int64(time.Microsecond)
+			from.Take(now, charges, status)
+		}
+		b.StartTimer()
+		flush(now)
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N)/changed, "ns/bucket")
+}
