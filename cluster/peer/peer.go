@@ -75,6 +75,7 @@ type Peer struct {
 
 	mu      sync.Mutex
 	breaker exchange.Breaker // guarded by mu
+	tripped atomic.Bool      // stored under mu: the breaker is open. Every forwarded item reads it
 
 	stop context.CancelFunc
 	wg   sync.WaitGroup // the goroutines of Start
@@ -176,6 +177,9 @@ func (p *Peer) Reachable() bool {
 	if p.Silent() {
 		return false
 	}
+	if !p.tripped.Load() {
+		return true
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.breaker.Pass(p.out.now())
@@ -196,6 +200,7 @@ func (p *Peer) Note(answered, missed int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.breaker.Note(p.out.now(), answered, missed)
+	p.tripped.Store(p.breaker.Open())
 }
 
 // Slow reports whether items keep failing at the peer.
@@ -221,11 +226,7 @@ func (p *Peer) Steady() bool {
 }
 
 // BreakerOpen reports whether the circuit breaker is open.
-func (p *Peer) BreakerOpen() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.breaker.Open()
-}
+func (p *Peer) BreakerOpen() bool { return p.tripped.Load() }
 
 // pingAll pings until ctx ends.
 func (p *Peer) pingAll(ctx context.Context) {
