@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/collapse"
 )
@@ -132,6 +133,7 @@ func Start(cfg Config) (*Gossip, error) {
 		return nil, err
 	}
 	g.own = net.JoinHostPort(g.net.advertise.String(), strconv.Itoa(g.net.port()))
+	<-clock.Beat(gossipEvery) // memberlist's tickers start now, and so wake the process together with its other loops
 	if g.list, err = memberlist.Create(g.settings()); err != nil {
 		return nil, errors.Join(fmt.Errorf("start gossip: %w", err), g.net.Shutdown())
 	}
