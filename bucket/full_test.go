@@ -1,10 +1,13 @@
 package bucket_test
 
 import (
+	"errors"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/limit"
 )
 
 // fill charges new keys until one finds no room, and returns how many did.
@@ -187,6 +190,45 @@ func TestEditWithoutRoomForgetsNothing(t *testing.T) {
 	for i := range last {
 		if got := take(s, at, key(i), edited, 1); got.Allowed {
 			t.Fatalf("key %d of %d, used up, is fresh after an edit: %+v", i, last, got)
+		}
+	}
+}
+
+// A full owner counts a new sender's hits of the keys that it has, and a replica that is as full follows it.
+func TestFullStoreHeals(t *testing.T) {
+	cfg, r := bucket.Config{Memory: 1 << 16}, rule(1, tenAnHour, 1, bucket.FailOpen)
+	owner, replica := bucket.NewStore(cfg), bucket.NewStore(cfg)
+	nth := func(i uint64) bucket.Hash { return bucket.Hash{Hi: i, Lo: i * bucket.Partitions} }
+	tally := func(i uint64) bucket.Tally {
+		return bucket.Tally{Hash: nth(i), Rule: r, Tally: limit.Tally{Cells: []limit.Cell{{At: at, Val: 3}}}}
+	}
+	known := uint64(0)
+	for take(owner, at, nth(known), r, 1).Degraded != bucket.Memory {
+		known++
+	}
+	chunk := &bucket.Chunk{Number: 1, Tallies: []bucket.Tally{tally(0), tally(known)}}
+	if dropped, err := owner.Heal(at, "n2#1", at, chunk); dropped != 1 || err != nil {
+		t.Fatalf("Heal = %d, %v, want only the unknown key dropped", dropped, err)
+	}
+	// Senders take no more than the spare slots.
+	for sender := 0; ; sender++ {
+		if _, err := owner.Heal(at, strconv.Itoa(sender), at, &bucket.Chunk{Number: 1}); errors.Is(err, bucket.ErrNoRoom) {
+			break
+		}
+	}
+	owner.Capture(0, 0, true)
+	changes, _ := owner.Changes(at, 0, 0, nil, 1<<20)
+	replica.SetState(0, bucket.Shadow)
+	if err := replica.Import(0, changes); err != nil {
+		t.Fatal(err)
+	}
+	replica.SetState(0, bucket.Serving)
+	for name, s := range map[string]*bucket.Store{"owner": owner, "replica": replica} {
+		if got := peek(s, at, nth(0), r).Remaining; got != 6 {
+			t.Errorf("%s: %d remain, want 6", name, got)
+		}
+		if got := take(s, at, nth(known), r, 1); got.Degraded != bucket.Memory {
+			t.Errorf("%s: a new key found room: %+v", name, got)
 		}
 	}
 }

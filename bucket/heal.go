@@ -109,7 +109,7 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 		return 0, fmt.Errorf("%w sender: a bucket has its name", ErrMalformed)
 	case i >= 0 && p.slots[i].state.B >= c.Number:
 		return 0, nil
-	case i < 0 && !p.room(now):
+	case i < 0 && !p.spareRoom(now):
 		return 0, ErrNoRoom
 	case i < 0:
 		i = p.add(name, s.rules.acquire(s.counted))

@@ -128,7 +128,7 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 	next := slot{bucket: e.bucket, state: e.state, last: e.last, gen: e.gen, until: e.until}
 	if i < 0 {
 		p.sweep(at, looks)
-		if !p.room(at) {
+		if !p.spareRoom(at) {
 			return false
 		}
 		i = p.vacant(e.bucket)

@@ -135,6 +135,12 @@ func (p *partition) room(now int64) bool {
 	return true
 }
 
+// spareRoom is room for a bucket that may fill up to 15/16 of the slots if memory has no more: the
+// record of a sender of chunks, or a copy from an owner that has such records.
+func (p *partition) spareRoom(now int64) bool {
+	return p.room(now) || (int(p.live)+1)*16 <= len(p.slots)*15
+}
+
 // crowded reports whether one more bucket would fill more than 7/8 of the slots.
 func (p *partition) crowded() bool { return (int(p.live)+1)*8 > len(p.slots)*7 }
 

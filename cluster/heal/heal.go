@@ -60,6 +60,7 @@ type Stats struct {
 	Delivered uint64 // of this node, counted by an owner
 	Resent    uint64 // of this node, sent more than once
 	Malformed uint64 // of other nodes, refused
+	NoRoom    uint64 // refused for now, because this node had no memory to note their sender
 	Dropped   uint64 // tallies that this node had no memory for as their owner
 }
 
@@ -210,9 +211,12 @@ func (m *Machine) countOwn(now event.Time, s *event.Situation, c *closed) {
 func (m *Machine) count(now event.Time, from event.Process, sent int64, c *bucket.Chunk) bool {
 	dropped, err := m.store.Heal(now.Now, from.String(), sent, c)
 	m.stats.Dropped += uint64(dropped)
-	if errors.Is(err, bucket.ErrMalformed) {
+	switch {
+	case errors.Is(err, bucket.ErrMalformed):
 		m.stats.Malformed++
 		return true
+	case errors.Is(err, bucket.ErrNoRoom):
+		m.stats.NoRoom++
 	}
 	return err == nil
 }

@@ -152,6 +152,29 @@ func TestMalformedChunkIsNotAskedForAgain(t *testing.T) {
 	}
 }
 
+func TestOwnerWithoutMemory(t *testing.T) {
+	for _, tt := range []struct {
+		memory int64
+		want   heal.Stats
+		unsent int
+	}{
+		{0, heal.Stats{NoRoom: 1}, 10},
+		{600, heal.Stats{Dropped: 4}, 0}, // 8 slots: the sender, six keys and an empty one
+	} {
+		sender, owner := newNode(0, 1), newNode(1, 1)
+		owner.Machine = heal.New(bucket.NewStore(bucket.Config{Memory: tt.memory}), owner.overlay)
+		for i := range uint64(10) {
+			sender.admit(key(i * ring.Partitions))
+		}
+		if answer := sender.deliver(t, 0, owner); answer != nil {
+			sender.Acknowledged(owner.Self, answer)
+		}
+		if got := owner.Stats(); got != tt.want || sender.Unsent() != tt.unsent {
+			t.Errorf("with %d bytes: %+v and %d unsent, want %+v and %d", tt.memory, got, sender.Unsent(), tt.want, tt.unsent)
+		}
+	}
+}
+
 // BenchmarkHeal delivers the hits of 10,000 keys to one owner. Steps are 50 ms apart in production.
 func BenchmarkHeal(b *testing.B) {
 	steps := int64(0)
