@@ -77,6 +77,9 @@ type Chunk struct {
 // again, to the owner of that time.
 var ErrNotServing = errors.New("the partition does not serve")
 
+// ErrCounted is returned by Heal for a chunk that was counted before. It is not to be sent again.
+var ErrCounted = errors.New("the chunk was counted before")
+
 // The highest number counted of each sender is kept in a bucket of the partition, under this rule.
 // So it is replicated, handed over and forgotten after an hour like any count, and reaches the next
 // owner together with the hits that it stands for.
@@ -86,11 +89,11 @@ func newCountedRule() *Rule {
 
 const countedHash = math.MaxUint64
 
-// Heal adds a chunk to its partition, unless it was counted before. sender names a process, and
+// Heal adds a chunk to its partition, once. sender names a process, and
 // sent is the time of that process when the chunk arrived, as well as the caller knows it.
 //
-// After an error nothing has changed; it wraps ErrMalformed, ErrNotServing or ErrNoRoom. dropped is
-// how many tallies of a chunk that was counted had no room in memory.
+// After an error nothing has changed; it wraps ErrCounted, ErrMalformed, ErrNotServing or ErrNoRoom.
+// dropped is how many tallies of a chunk that was counted had no room in memory.
 func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped int, err error) {
 	if !c.possible() || sent != limit.Clamp(sent) {
 		return 0, fmt.Errorf("%w chunk %d of partition %d", ErrMalformed, c.Number, c.Partition)
@@ -108,7 +111,7 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 	case i >= 0 && p.rules.get(p.slots[i].rule).rule.Hash != s.counted.Hash:
 		return 0, fmt.Errorf("%w sender: a bucket has its name", ErrMalformed)
 	case i >= 0 && p.slots[i].state.B >= c.Number:
-		return 0, nil
+		return 0, ErrCounted
 	case i < 0 && !p.spareRoom(now):
 		return 0, ErrNoRoom
 	case i < 0:

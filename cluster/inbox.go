@@ -12,8 +12,15 @@ import (
 
 // inboxes guards the memory of all senders' frames.
 type inboxes struct {
-	mu  sync.Mutex
-	all exchange.Inboxes // guarded by mu, with every inbox in it
+	mu      sync.Mutex
+	all     exchange.Inboxes // guarded by mu, with every inbox in it
+	ignored int              // guarded by mu: cancels that had no effect
+}
+
+func (s *inboxes) cancelsIgnored() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ignored
 }
 
 func (s *inboxes) open(from event.Process) *exchange.Inbox {
@@ -40,7 +47,7 @@ func (s *inboxes) begin(b *exchange.Inbox, f *wire.Frame, now time.Duration, out
 	defer s.mu.Unlock()
 	age = b.Age(f.Sent, now)
 	if r, fate, parts = b.Begin(&f.Header, now, out); fate == exchange.New {
-		b.Cancel(f, now)
+		s.ignored += b.Cancel(f, now)
 	}
 	return r, fate, parts, age
 }

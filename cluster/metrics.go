@@ -15,7 +15,7 @@ type metrics struct {
 
 	queueItems, breakerState               *prometheus.Desc
 	epoch, members, buckets, bytes, rights *prometheus.Desc
-	policyConflicts, skew                  *prometheus.Desc
+	policyConflicts, skew, cancelsIgnored  *prometheus.Desc
 }
 
 var _ prometheus.Collector = (*metrics)(nil)
@@ -38,6 +38,7 @@ func newMetrics(n *Node) *metrics {
 		breakerState:    desc("weir_peer_breaker_state", "Whether the circuit breaker of a peer is open: 0 closed, 1 open.", "peer"),
 		policyConflicts: desc("weir_policy_conflicts", "Members that have other policies than this node at the same version."),
 		skew:            desc("weir_clock_skew_seconds", "By how much the clock of this node is ahead of the median of the members that answer it; negative if it is behind."),
+		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancels of other nodes that were repeated, or came after the answer to their take was forgotten."),
 		epoch:           desc("weir_table_epoch", "Epoch of the newest applied table."),
 		members:         desc("weir_members", "Members in the table's list, by state.", "state"),
 		buckets:         desc("weir_buckets", "Buckets of the rows this node owns."),
@@ -54,7 +55,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.node.control.Describe(ch)
 	m.batchItems.Describe(ch)
 	m.refundsUnsure.Describe(ch)
-	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew} {
+	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored} {
 		ch <- d
 	}
 }
@@ -68,6 +69,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	n := m.node
+	ch <- prometheus.MustNewConstMetric(m.cancelsIgnored, prometheus.CounterValue, float64(n.inboxes.cancelsIgnored()))
 	n.mu.Lock()
 	peers := n.peers
 	n.mu.Unlock()

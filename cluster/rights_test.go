@@ -121,3 +121,33 @@ func TestLeaseIsReadAgain(t *testing.T) {
 		t.Errorf("%+v, want it degraded", got)
 	}
 }
+
+func TestCancelsWithoutEffectAreCounted(t *testing.T) {
+	members := startMembers(t, 1)
+	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
+	s, c := connectSender(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
+	take, cancel := wire.Ask{Kind: wire.Take}, func(frame wire.Number) wire.Ask {
+		return wire.Ask{Kind: wire.Cancel, Cancels: wire.Ref{Frame: frame}}
+	}
+	for i, step := range []struct {
+		ask                wire.Ask
+		remaining, ignored int64
+	}{
+		{take, 9, 0}, {take, 8, 0},
+		{cancel(2), 9, 0},
+		{cancel(2), 9, 1}, // repeated
+		{cancel(1), 9, 2}, // of a frame that the sender was done with
+	} {
+		h := s.header(wire.Number(i + 1))
+		h.Hop, h.Done = aWhile, min(h.Number-1, 1)
+		s.enc.Begin()
+		s.enc.Add(step.ask, 0, []bucket.Charge{c}, nil)
+		if err := s.stream.Send(s.enc.Append(nil, &h)); err != nil {
+			t.Fatal(err)
+		}
+		s.next()
+		if left, ignored := remaining(members[0], c), members[0].metric(t, "weir_cancels_ignored_total", ""); left != step.remaining || int64(ignored) != step.ignored {
+			t.Errorf("frame %d: %d remain and %v are ignored, want %+v", h.Number, left, ignored, step)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package overlay_test
 
 import (
+	"errors"
 	"fmt"
 	"math/big"
 	"math/rand/v2"
@@ -128,7 +129,7 @@ func TestCutAndHealAgainstTheModel(t *testing.T) {
 			var later [2][]bucket.Status
 			for o, owner := range owners {
 				for _, i := range rapid.Permutation(twice).Draw(t, "order") {
-					if _, err := owner.Heal(now, fmt.Sprint(i), now, chunks[i]); err != nil {
+					if _, err := owner.Heal(now, fmt.Sprint(i), now, chunks[i]); err != nil && !errors.Is(err, bucket.ErrCounted) {
 						t.Fatal(err)
 					}
 				}

@@ -247,7 +247,7 @@ func TestChunkCountsOnceAtTheNextOwner(t *testing.T) {
 		changes, _ := owner.Changes(noon, 0, 0, nil, 1<<20)
 		copied := next.Import(0, changes)
 		next.SetState(0, bucket.Serving)
-		if _, again := next.Heal(noon, "n2#1", noon, chunk); errors.Join(first, copied, again) != nil {
+		if _, again := next.Heal(noon, "n2#1", noon, chunk); errors.Join(first, copied) != nil || !errors.Is(again, bucket.ErrCounted) {
 			t.Fatal(first, copied, again)
 		}
 		wantRemaining(t, "the next owner", take(next, noon, hits(r, 0)), 90)

@@ -20,7 +20,7 @@ var (
 	overlayDesc = prometheus.NewDesc("weir_overlay_buckets", "Buckets with hits that this node admitted on rights and that no owner has counted yet.", nil, nil)
 	chunksDesc  = prometheus.NewDesc("weir_heal_chunks_total", "Chunks of hits that were admitted on rights: delivered to an owner or resent by this node; malformed, of another node; no_room, refused for now because memory is full.", []string{"how"}, nil)
 	droppedDesc = prometheus.NewDesc("weir_heal_dropped_buckets_total", "Buckets whose hits on rights this node had no memory for as their owner.", nil, nil)
-	ignoredDesc = prometheus.NewDesc("weir_notes_ignored_total", "Loans, chunks and reports that were stale, or came from a node that is no member.", nil, nil)
+	ignoredDesc = prometheus.NewDesc("weir_notes_ignored_total", "Loans, chunks and reports that were stale or repeated, or came from a node that is no member.", nil, nil)
 	cutDesc     = prometheus.NewDesc("weir_longest_cut_seconds", "Longest time for which a partition was stopped here to be handed over.", nil, nil)
 )
 

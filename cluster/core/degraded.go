@@ -96,6 +96,6 @@ func (n *Node) receiveDegraded(now event.Time, r Received) {
 	}
 }
 
-// Ignored returns how many loans, chunks and reports were ignored because they were stale or came from
-// a node that is no member.
-func (n *Node) Ignored() uint64 { return n.ignored }
+// Ignored returns how many loans, chunks and reports were ignored because they were stale or repeated, or
+// came from a node that is no member.
+func (n *Node) Ignored() uint64 { return n.ignored + n.rights.Stats().Ignored + n.heal.Stats().Ignored }

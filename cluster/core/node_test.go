@@ -8,6 +8,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/heal"
+	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/ring"
 )
@@ -105,6 +107,22 @@ func TestWallClockSetBackRevivesNoLease(t *testing.T) {
 			if now := afterRenewal(after); n.Lease(now).Good(now, &n.t) != want {
 				t.Errorf("answered %s: %v after a suspension of 3 s, the lease is good: %t", answered, after, !want)
 			}
+		}
+	}
+}
+
+func TestRepeatedNotesAreCounted(t *testing.T) {
+	for _, m := range []Message{
+		&rights.Borrow{Round: 1},
+		&heal.Delivery{Chunks: []*bucket.Chunk{{Number: 1}}},
+		&heal.Delivered{Results: []heal.Result{{Number: 1}}},
+	} {
+		n := newOwner()
+		n.Step(afterRenewal(0), Received{nodeB, &Renewed{Number: 1}})
+		n.Step(afterRenewal(0), Received{nodeB, m})
+		before := n.Ignored()
+		if n.Step(afterRenewal(0), Received{nodeB, m}); n.Ignored() != before+1 {
+			t.Errorf("a repeated %T is counted %d times, want once", m, n.Ignored()-before)
 		}
 	}
 }

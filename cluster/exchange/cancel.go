@@ -72,9 +72,11 @@ type cancelled struct {
 // Cancel applies cancels to a frame, each time before items of it are decided. A cancel of an item that
 // took something becomes the refund of it, once. Items of kind [wire.Cancel] ask for nothing afterwards:
 // they are the other cancels, and items that were cancelled before their turn.
-func (b *Inbox) Cancel(f *wire.Frame, now time.Duration) {
+//
+// ignored is how many cancels of the frame are repeated, or name a frame that is forgotten.
+func (b *Inbox) Cancel(f *wire.Frame, now time.Duration) (ignored int) {
 	if f.Cancels > 0 {
-		b.lookUp(f, now)
+		ignored = b.lookUp(f, now)
 	}
 	for _, c := range b.cancelled {
 		if c.frame != f.Number {
@@ -86,16 +88,21 @@ func (b *Inbox) Cancel(f *wire.Frame, now time.Duration) {
 			}
 		}
 	}
+	return ignored
 }
 
 // lookUp notes the cancels of a frame, and makes refunds of those whose items were answered.
-func (b *Inbox) lookUp(f *wire.Frame, now time.Duration) {
+func (b *Inbox) lookUp(f *wire.Frame, now time.Duration) (ignored int) {
 	f.Cancels = 0
 	answers := map[wire.Number]map[uint32]wire.Answer{}
 	for i := range f.Items {
 		it := &f.Items[i]
 		ref := it.Cancels
-		if it.Kind != wire.Cancel || !b.strike(ref, now) {
+		if it.Kind != wire.Cancel {
+			continue
+		}
+		if !b.strike(ref, now) || ref.Frame <= b.forgotten && b.find(ref.Frame) < 0 {
+			ignored++
 			continue
 		}
 		if answers[ref.Frame] == nil {
@@ -112,6 +119,12 @@ func (b *Inbox) lookUp(f *wire.Frame, now time.Duration) {
 			it.Kind = wire.Withdraw
 		}
 	}
+	return ignored
+}
+
+// find returns the place of a remembered frame, -1 if there is none.
+func (b *Inbox) find(number wire.Number) int {
+	return slices.IndexFunc(b.frames, func(r *Received) bool { return r.number == number })
 }
 
 // strike notes that an item is cancelled. It reports false if it was before.
@@ -134,7 +147,7 @@ func (b *Inbox) strike(ref wire.Ref, now time.Duration) bool {
 // decided, or given back again.
 func (b *Inbox) dropCancelled() {
 	number := b.cancelled[0].frame
-	if i := slices.IndexFunc(b.frames, func(r *Received) bool { return r.number == number }); i >= 0 {
+	if i := b.find(number); i >= 0 {
 		b.drop(b.frames[i])
 		b.frames = slices.Delete(b.frames, i, i+1)
 	}
@@ -144,7 +157,7 @@ func (b *Inbox) dropCancelled() {
 // answersTo returns the remembered answers to a frame, by place.
 func (b *Inbox) answersTo(number wire.Number) map[uint32]wire.Answer {
 	answers := map[uint32]wire.Answer{}
-	i := slices.IndexFunc(b.frames, func(r *Received) bool { return r.number == number })
+	i := b.find(number)
 	if i < 0 {
 		return answers
 	}

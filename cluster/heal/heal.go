@@ -60,6 +60,7 @@ type Stats struct {
 	Delivered uint64 // of this node, counted by an owner
 	Resent    uint64 // of this node, sent more than once
 	Malformed uint64 // of other nodes, refused
+	Ignored   uint64 // counted before, and results for chunks that wait for none
 	NoRoom    uint64 // refused for now, because this node had no memory to note their sender
 	Dropped   uint64 // tallies that this node had no memory for as their owner
 }
@@ -215,6 +216,9 @@ func (m *Machine) count(now event.Time, from event.Process, sent int64, c *bucke
 	case errors.Is(err, bucket.ErrMalformed):
 		m.stats.Malformed++
 		return true
+	case errors.Is(err, bucket.ErrCounted):
+		m.stats.Ignored++
+		return true
 	case errors.Is(err, bucket.ErrNoRoom):
 		m.stats.NoRoom++
 	}
@@ -289,6 +293,7 @@ func (m *Machine) Acknowledged(from event.Process, d *Delivered) {
 		i, found := m.find(r.Partition)
 		switch {
 		case !found || m.open[i].chunk.Number != r.Number || m.open[i].to != from:
+			m.stats.Ignored++
 		case r.Owner != "":
 			m.open[i].told = r.Owner
 		default:

@@ -94,8 +94,11 @@ func TestChunkIsSentUntilItIsAcknowledged(t *testing.T) {
 	}
 	sender.Acknowledged(owner.Self, second)
 	owner.wantCount(t, key(1), 2)
-	if got := sender.Stats(); got != (heal.Stats{Delivered: 2, Resent: 2}) || sender.Unsent() != 0 {
-		t.Errorf("%+v with %d unsent, want two chunks delivered and the first resent twice", got, sender.Unsent())
+	if got := sender.Stats(); got != (heal.Stats{Delivered: 2, Resent: 2, Ignored: 2}) || sender.Unsent() != 0 {
+		t.Errorf("%+v with %d unsent, want two chunks delivered, the first resent twice, and two answers ignored", got, sender.Unsent())
+	}
+	if got := owner.Stats(); got != (heal.Stats{Ignored: 1}) {
+		t.Errorf("the owner: %+v, want one chunk ignored", got)
 	}
 }
 

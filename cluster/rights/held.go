@@ -30,6 +30,7 @@ type borrowed struct {
 	from  string
 	place int
 	rows  ring.Set
+	round Round
 	asked event.Time
 }
 

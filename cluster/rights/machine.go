@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/weir-io/weir/cluster/core/event"
@@ -30,6 +31,7 @@ type Stats struct {
 	Lent    uint64 // requests that got some partitions
 	Refused uint64 // requests that did not get some, because another process had them
 	Silent  uint64 // loans that ended while their borrower was silent
+	Ignored uint64 // requests that were repeated or overtaken, or came from a process that is no member
 }
 
 // A Machine borrows and lends the rights of one process.
@@ -46,12 +48,14 @@ type Machine struct {
 	round Round
 	asked [2 * asksPerLoan]event.Time // when the newest rounds were sent
 	due   int64                       // monotonic time of the next round
+
+	heard map[event.Process]Round // the newest request of each member
 }
 
 // New returns the machine of a process whose monotonic clock has just begun. The process has no right
 // until every loan of its predecessor must have ended.
 func New(t *event.Timings) *Machine {
-	return &Machine{t: t, held: &Held{from: int64(t.Lend + t.Lend/25), lasts: t.Loan}}
+	return &Machine{t: t, heard: map[event.Process]Round{}, held: &Held{from: int64(t.Lend + t.Lend/25), lasts: t.Loan}}
 }
 
 // Held returns the rights that the process holds.
@@ -115,6 +119,7 @@ func (m *Machine) follow(s *event.Situation) {
 	if !changed {
 		return
 	}
+	maps.DeleteFunc(m.heard, func(p event.Process, _ Round) bool { return s.Place(p) == ring.None })
 	wanted := m.actsFor(s.Place(s.Self), !s.Leased)
 	if !wanted.Without(m.wanted).Empty() {
 		m.due = 0
@@ -149,7 +154,12 @@ func (m *Machine) actsFor(member int16, unleased bool) (rows ring.Set) {
 func (m *Machine) Lend(now event.Time, s *event.Situation, to event.Process, b *Borrow) *Lent {
 	m.follow(s)
 	place := s.Place(to)
-	if place == ring.None || to == s.Self || !m.reached[place] || m.held.place < 0 || now.Mono < m.held.from {
+	if place == ring.None || to == s.Self || b.Round <= m.heard[to] {
+		m.stats.Ignored++
+		return nil
+	}
+	m.heard[to] = b.Round
+	if !m.reached[place] || m.held.place < 0 || now.Mono < m.held.from {
 		return nil
 	}
 	deserved := b.Rows.And(m.actsFor(place, true))
@@ -175,19 +185,20 @@ func (m *Machine) Lend(now event.Time, s *event.Situation, to event.Process, b *
 	return &Lent{Round: b.Round, Rows: rows}
 }
 
-// Borrowed takes a member's answer. It reports false for one that answers no recent request.
+// Borrowed takes a member's answer. It reports false for one that answers no recent request,
+// or is not newer than the last one.
 func (m *Machine) Borrowed(s *event.Situation, from string, l *Lent) bool {
 	m.follow(s)
 	place := s.Table.Find(from)
 	if place < 0 || from == s.Self.ID || l.Round == 0 || l.Round > m.round || m.round-l.Round >= Round(len(m.asked)) {
 		return false
 	}
-	next := borrowed{from: from, place: place, rows: l.Rows.And(m.wanted), asked: m.asked[l.Round%Round(len(m.asked))]}
+	next := borrowed{from: from, place: place, round: l.Round, rows: l.Rows.And(m.wanted), asked: m.asked[l.Round%Round(len(m.asked))]}
 	switch i := slices.IndexFunc(m.held.borrowed, func(b borrowed) bool { return b.from == from }); {
 	case i < 0:
 		h := m.edit()
 		h.borrowed = append(h.borrowed, next)
-	case m.held.borrowed[i].asked.Mono > next.asked.Mono:
+	case m.held.borrowed[i].round >= l.Round:
 		return false
 	default:
 		m.edit().borrowed[i] = next

@@ -142,6 +142,7 @@ func TestUnexpectedAnswersLendNothing(t *testing.T) {
 	second := owner.borrow(at(250), third)
 	for name, ok := range map[string]bool{
 		"out of order":     owner.Borrowed(&owner.Situation, "c", first),
+		"that is repeated": owner.Borrowed(&owner.Situation, "c", second),
 		"never asked":      owner.Borrowed(&owner.Situation, "b", &rights.Lent{Round: second.Round + 1, Rows: second.Rows}),
 		"of no member":     owner.Borrowed(&owner.Situation, "x", second),
 		"of the own right": owner.Borrowed(&owner.Situation, "a", second),
@@ -150,11 +151,32 @@ func TestUnexpectedAnswersLendNothing(t *testing.T) {
 			t.Errorf("an answer %s is taken", name)
 		}
 	}
-	owner.Borrowed(&owner.Situation, "c", second) // twice
 	owner.wantHeld(t, at(250), 20)
 	for ms := int64(500); ms <= 2250; ms += 250 {
 		owner.Step(at(ms), &owner.Situation)
 	}
 	owner.Borrowed(&owner.Situation, "c", second) // stale
 	owner.wantHeld(t, at(2250), 10)
+}
+
+func TestRepeatedRequestLendsNothing(t *testing.T) {
+	owner, _, third := three()
+	owner.Leased = false
+	first, second := owner.Step(at(0), &owner.Situation), owner.Step(at(250), &owner.Situation)
+	third.Lend(at(250), &third.Situation, owner.Self, second)
+	for name, b := range map[string]*rights.Borrow{"overtaken": first, "repeated": second} {
+		if third.Lend(at(1400), &third.Situation, owner.Self, b) != nil {
+			t.Errorf("a request that is %s is answered", name)
+		}
+	}
+	third.wantHeld(t, at(1500), 10)
+	if got := third.Stats().Ignored; got != 2 {
+		t.Errorf("%d requests are counted as ignored, want 2", got)
+	}
+	next, table := event.Process{ID: "a", Boot: 2}, *third.Table
+	table.Members = slices.Clone(table.Members)
+	table.Members[0].Boot, third.Alive[0], third.Table = next.Boot, next, &table
+	if third.Lend(at(1500), &third.Situation, next, first) == nil {
+		t.Error("the first request of the node's next process is not answered")
+	}
 }
