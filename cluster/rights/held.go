@@ -30,7 +30,6 @@ type borrowed struct {
 	from  string
 	place int
 	rows  ring.Set
-	round Round
 	asked event.Time
 }
 

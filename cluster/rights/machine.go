@@ -49,13 +49,14 @@ type Machine struct {
 	asked [2 * asksPerLoan]event.Time // when the newest rounds were sent
 	due   int64                       // monotonic time of the next round
 
-	heard map[event.Process]Round // the newest request of each member
+	heard    map[event.Process]Round // the newest request of each member
+	answered map[string]Round        // the newest request that each member has answered, by id
 }
 
 // New returns the machine of a process whose monotonic clock has just begun. The process has no right
 // until every loan of its predecessor must have ended.
 func New(t *event.Timings) *Machine {
-	return &Machine{t: t, heard: map[event.Process]Round{}, held: &Held{from: int64(t.Lend + t.Lend/25), lasts: t.Loan}}
+	return &Machine{t: t, heard: map[event.Process]Round{}, answered: map[string]Round{}, held: &Held{from: int64(t.Lend + t.Lend/25), lasts: t.Loan}}
 }
 
 // Held returns the rights that the process holds.
@@ -120,6 +121,7 @@ func (m *Machine) follow(s *event.Situation) {
 		return
 	}
 	maps.DeleteFunc(m.heard, func(p event.Process, _ Round) bool { return s.Place(p) == ring.None })
+	maps.DeleteFunc(m.answered, func(id string, _ Round) bool { return s.Table.Find(id) < 0 })
 	wanted := m.actsFor(s.Place(s.Self), !s.Leased)
 	if !wanted.Without(m.wanted).Empty() {
 		m.due = 0
@@ -190,18 +192,12 @@ func (m *Machine) Lend(now event.Time, s *event.Situation, to event.Process, b *
 func (m *Machine) Borrowed(s *event.Situation, from string, l *Lent) bool {
 	m.follow(s)
 	place := s.Table.Find(from)
-	if place < 0 || from == s.Self.ID || l.Round == 0 || l.Round > m.round || m.round-l.Round >= Round(len(m.asked)) {
+	if place < 0 || from == s.Self.ID || l.Round <= m.answered[from] || l.Round > m.round || m.round-l.Round >= Round(len(m.asked)) {
 		return false
 	}
-	next := borrowed{from: from, place: place, round: l.Round, rows: l.Rows.And(m.wanted), asked: m.asked[l.Round%Round(len(m.asked))]}
-	switch i := slices.IndexFunc(m.held.borrowed, func(b borrowed) bool { return b.from == from }); {
-	case i < 0:
-		h := m.edit()
-		h.borrowed = append(h.borrowed, next)
-	case m.held.borrowed[i].round >= l.Round:
-		return false
-	default:
-		m.edit().borrowed[i] = next
-	}
+	next := borrowed{from: from, place: place, rows: l.Rows.And(m.wanted), asked: m.asked[l.Round%Round(len(m.asked))]}
+	m.answered[from] = l.Round
+	h := m.edit()
+	h.borrowed = append(slices.DeleteFunc(h.borrowed, func(b borrowed) bool { return b.from == from }), next)
 	return true
 }

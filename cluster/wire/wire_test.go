@@ -329,6 +329,9 @@ func FuzzFrame(f *testing.F) {
 		enc.Add(wire.Ask{Kind: wire.Take}, 0, []bucket.Charge{{Hash: bucket.Hash{Hi: 1, Lo: 2}, Rule: r, Hits: 3, Shadow: true}}, nil)
 	}
 	f.Add(enc.Append(nil, &wire.Header{Number: 1, Epoch: 2, Done: 3, Hop: time.Second, Sent: time.Minute}))
+	enc.Begin()
+	enc.Add(wire.Ask{Kind: wire.Cancel, Via: wire.PassOn, Cancels: wire.Ref{Frame: 1, Place: 2}}, time.Millisecond, []bucket.Charge{{Rule: someRules(f)[0], Hits: 3}}, nil)
+	f.Add(enc.Append(nil, &wire.Header{Number: 2, Hop: time.Second}))
 	f.Add([]byte{})
 	f.Add([]byte{0x32, 0x7f, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
