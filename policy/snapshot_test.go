@@ -45,6 +45,28 @@ func TestCompile(t *testing.T) {
 	}
 }
 
+func TestCompileFaultModes(t *testing.T) {
+	type modes struct {
+		partition bucket.PartitionMode
+		fail      bucket.FailMode
+		cold      bucket.ColdStart
+	}
+	for fields, want := range map[string]modes{
+		"name: x":                         {bucket.PartitionBalanced, bucket.FailLocal, bucket.ColdHalf},
+		"name: x, partition_mode: open":   {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdHalf},
+		"name: x, partition_mode: strict": {bucket.PartitionStrict, bucket.FailClosed, bucket.ColdEmpty},
+	} {
+		s, _, err := policy.Compile(nil, parseAll(t, doc("a", fields)), 9, secret)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := s.Policies[0].Limits[0].Rule
+		if got := (modes{r.PartitionMode, r.FailMode, r.ColdStart}); got != want {
+			t.Errorf("%s: %+v, want %+v", fields, got, want)
+		}
+	}
+}
+
 // TestCompileReuse changes one domain of three and wants the others taken over, with
 // ordinals that fit.
 func TestCompileReuse(t *testing.T) {
