@@ -174,32 +174,33 @@ func TestRefuseTellsConnectionsByTheirBeginning(t *testing.T) {
 
 func TestDatagramsComeFromWhereTheirSenderIsThoughtToBe(t *testing.T) {
 	n, ends := start(t)
-	a, b := ends[0], ends[1]
-	send := func(word string) {
-		if _, err := a.udp.WriteToUDPAddrPort([]byte(word), netip.AddrPortFrom(b.Advertised, 7946)); err != nil {
+	a, b, c := ends[0], ends[1], ends[2]
+	send := func(from *end, word string) {
+		if _, err := from.udp.WriteToUDPAddrPort([]byte(word), netip.AddrPortFrom(b.Advertised, 7946)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	next := func(want string) {
+	next := func(from *end, want string) {
 		t.Helper()
 		select {
 		case got := <-b.got:
-			if want = fmt.Sprintf("%s from %v", want, netip.AddrPortFrom(a.Advertised, 7946)); got != want {
+			if want = fmt.Sprintf("%s from %v", want, netip.AddrPortFrom(from.Advertised, 7946)); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		case <-time.After(soon):
 			t.Errorf("%q did not come", want)
 		}
 	}
-	send("one")
-	next("one")
+	send(a, "one")
+	next(a, "one")
 	n.Cut("a", "b", true)
-	send("lost")
-	// The next datagram shows that the last one was dropped, once the cut was in force for it.
-	time.Sleep(briefly)
+	send(a, "lost")
+	// Datagrams for one node are forwarded in order, so this one shows that the last one was dropped.
+	send(c, "behind it")
+	next(c, "behind it")
 	n.Cut("a", "b", false)
-	send("two")
-	next("two")
+	send(a, "two")
+	next(a, "two")
 }
 
 // The end of one direction is passed on, and the other one goes on.
