@@ -102,6 +102,12 @@ func startMembers(t testing.TB, n int) []*member {
 
 func startMember(t testing.TB, id, cluster string, c clock.Clock) *member {
 	t.Helper()
+	return startMemberWith(t, id, cluster, c, 64<<20)
+}
+
+// startMemberWith starts a member that has so many bytes for buckets.
+func startMemberWith(t testing.TB, id, cluster string, c clock.Clock, memory int64) *member {
+	t.Helper()
 	self := &peer.Identity{Process: event.Process{ID: id, Boot: 1}, ClusterID: func() string { return cluster }}
 	listener, err := peer.Listen("127.0.0.1:0", self)
 	if err != nil {
@@ -114,7 +120,7 @@ func startMember(t testing.TB, id, cluster string, c clock.Clock) *member {
 		Self:       ring.Member{ID: id, Boot: 1, PeerAddr: addr, GRPCAddr: addr, HTTPAddr: addr, State: ring.Up},
 		GossipAddr: "127.0.0.1:0", Voters: 1,
 		ForwardTimeout: 2 * time.Second, // on a busy machine owners get little processor time
-		Store:          bucket.NewStore(bucket.Config{Memory: 64 << 20, Seed: 1}), OverlayMemory: 8 << 20,
+		Store:          bucket.NewStore(bucket.Config{Memory: memory, Seed: 1}), OverlayMemory: 8 << 20,
 		Clock: c, Identity: self, Listener: listener, Log: log, Quorum: log, Founder: log, Proposer: log,
 		Policies: func() Policies {
 			if p := m.policies.Load(); p != nil {

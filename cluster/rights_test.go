@@ -39,25 +39,38 @@ func awaitRemaining(t *testing.T, m *member, c bucket.Charge, want int64) {
 	})
 }
 
-// The replica of a dead owner admits the living members' part of what was left, and counts that as the
-// next owner.
-func TestReplicaActsForADeadOwner(t *testing.T) {
-	members := startMembers(t, 3)
+// replicatedKey routes three members by a table, and returns a hit of a key with a limit of 30. The third
+// member owns it, and the second is its replica.
+func replicatedKey(t *testing.T, members []*member) bucket.Charge {
+	t.Helper()
 	table := tableOf(1, members, func(int) int { return 2 })
 	// The leader would have any other partition handed over, which this log never commits.
 	p := slices.IndexFunc(ring.Place(table.Members).Rows[:], func(r ring.Row) bool { return r.Owner == 2 && r.Replica == 1 })
 	table.Rows[p].Replica, table.Rows[p].ReplicaSince = 1, 1
 	routeBy(t, members, table)
-	c, living := hit(keyAt(p, 1), window(30, 1, bucket.FailClosed)), members[:2]
-	admit(t, members, c, 12, 0)
-	awaitRemaining(t, members[1], c, 18)
-	members[2].kill()
+	return hit(keyAt(p, 1), window(30, 1, bucket.FailClosed))
+}
+
+// awaitLoans waits until a member is told that so many hits remain.
+func awaitLoans(t *testing.T, m *member, c bucket.Charge, remaining int64) {
+	t.Helper()
 	eventually(t, "the replica holds the rights of both living members", func() error {
-		if s := decide(members[0], aWhile, true, []bucket.Charge{c}).Statuses[0]; s.Remaining != 12 {
+		if s := decide(m, aWhile, true, []bucket.Charge{c}).Statuses[0]; s.Remaining != remaining {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
 	})
+}
+
+// The replica of a dead owner admits the living members' part of what was left, and counts that as the
+// next owner.
+func TestReplicaActsForADeadOwner(t *testing.T) {
+	members := startMembers(t, 3)
+	c, living := replicatedKey(t, members), members[:2]
+	admit(t, members, c, 12, 0)
+	awaitRemaining(t, members[1], c, 18)
+	members[2].kill()
+	awaitLoans(t, members[0], c, 12)
 	if got := admit(t, living, c, 20, bucket.Replica); got != 12 {
 		t.Errorf("%d admitted, want two thirds of 18", got)
 	}
@@ -66,6 +79,26 @@ func TestReplicaActsForADeadOwner(t *testing.T) {
 	}
 	if got := admit(t, living, c, 20, 0); got != 6 {
 		t.Errorf("the next owner admitted %d, want the other 6", got)
+	}
+}
+
+// A replica takes a key that it had no memory for as fresh. It admits the rights of the living members on
+// top of what the owner admitted, and no more.
+func TestReplicaWithoutMemoryAdmitsWholeRights(t *testing.T) {
+	members := startMembers(t, 1)
+	shared := members[0].cfg.Clock
+	members = append(members, startMemberWith(t, "n2", "c1", shared, 0), startMember(t, "n3", "c1", shared))
+	c := replicatedKey(t, members)
+	if got := admit(t, members, c, 35, 0); got != 30 {
+		t.Fatalf("the owner admitted %d, want 30", got)
+	}
+	eventually(t, "the replica has refused the copy", poll.True(func() bool {
+		return members[2].metric(t, "weir_replication_refused_total", "copy") > 0
+	}))
+	members[2].kill()
+	awaitLoans(t, members[0], c, 20)
+	if got := admit(t, members[:2], c, 30, bucket.Replica); got != 20 {
+		t.Errorf("%d admitted, want two thirds of 30", got)
 	}
 }
 
