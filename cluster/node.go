@@ -238,9 +238,12 @@ func (n *Node) leader() string {
 	return id
 }
 
-// Close stops all the node started and waits for it. Calls of peers may finish until ctx
-// ends.
+// Close stops all the node started and waits for it. Hits on rights may be delivered, and calls of
+// peers may finish, until ctx ends.
 func (n *Node) Close(ctx context.Context) error {
+	if left := n.control.Deliver(ctx); left > 0 {
+		n.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", left)
+	}
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {
 			if err := g.Leave(min(left, leaveTime)); err != nil { // nodes that miss it will find this one dead

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -114,6 +115,29 @@ func TestOwnRightIsHealed(t *testing.T) {
 		m.TableApplied(tableOf(2, members, func(int) int { return 1 }))
 	}
 	awaitRemaining(t, members[1], c, 30/2-4) // the partition is cold
+}
+
+// Hits that another node asked for wait for their cancel, but not until their node has stopped.
+func TestHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
+	members := startMembers(t, 2)
+	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
+	awaitRights(t, members...)
+	s, c := connectSender(t, members[1]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
+	h := s.header(1)
+	h.Hop = aWhile
+	s.enc.Begin()
+	s.enc.Add(wire.Ask{Kind: wire.Take, Via: wire.OnRights}, 0, []bucket.Charge{c}, nil)
+	if err := s.stream.Send(s.enc.Append(nil, &h)); err != nil {
+		t.Fatal(err)
+	}
+	if _, outcomes, allowed := s.next(); allowed != 1 {
+		t.Fatalf("outcomes %v, want the hit admitted on rights", outcomes)
+	}
+	members[1].stopped = true
+	if err := errors.Join(members[1].Close(t.Context()), members[1].listener.Close()); err != nil {
+		t.Fatal(err)
+	}
+	awaitRemaining(t, members[0], c, 9)
 }
 
 // A member passes an item on to the owner, and the cancel of it too.

@@ -20,6 +20,7 @@ import (
 const (
 	tickEvery      = 50 * time.Millisecond
 	proposeTimeout = 5 * time.Second
+	deliverTime    = time.Second // for the last hits on rights; a lost chunk is sent once more in it
 )
 
 // Config configures a Plane.
@@ -81,6 +82,29 @@ func New(cfg Config) (*Plane, error) {
 
 // Start starts the goroutine that ticks the machines.
 func (p *Plane) Start() { p.wg.Go(p.run) }
+
+// Deliver sends the owners all hits that this process admitted on rights, before it ends. It waits for them
+// to be counted for deliverTime at most, and returns how many buckets are left. It sends nothing if ctx has ended.
+func (p *Plane) Deliver(ctx context.Context) (left int) {
+	ctx, cancel := context.WithTimeout(ctx, deliverTime)
+	defer cancel()
+	if ctx.Err() == nil {
+		p.step(core.Stopping{})
+	}
+	for {
+		p.mu.Lock()
+		left = p.core.Heal().Unsent()
+		p.mu.Unlock()
+		if left == 0 {
+			return 0
+		}
+		select {
+		case <-clock.Beat(tickEvery):
+		case <-ctx.Done():
+			return left
+		}
+	}
+}
 
 // Close stops all that the Plane started and waits for it.
 func (p *Plane) Close() {

@@ -41,7 +41,7 @@ func (n *Node) degrade(now event.Time, ev Event) {
 	switch ev.(type) {
 	case Tick:
 		n.heal.Sweep(now)
-	case Table:
+	case Table, Stopping:
 	default:
 		if s.Leased == n.leased {
 			return

@@ -52,6 +52,9 @@ type Mark struct {
 	Leaving bool
 }
 
+// Stopping says that the process is about to end, and is to deliver all that it admitted on rights.
+type Stopping struct{}
+
 // Received is a message of another node, or of this one.
 type Received struct {
 	From    event.Process

@@ -82,6 +82,8 @@ func (n *Node) Step(now event.Time, ev Event) []Effect {
 		n.receive(now, ev)
 	case Mark:
 		n.lead.mark(ev)
+	case Stopping:
+		n.heal.Stop()
 	case Committed:
 		n.lead.committed(now, ev)
 	}

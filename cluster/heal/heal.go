@@ -75,6 +75,7 @@ type Machine struct {
 	hand     int       // the next partition to sweep
 	stats    Stats
 	quickest []arrival // one for each recent sender
+	stopping bool
 }
 
 // A closed is a chunk that no owner has acknowledged.
@@ -100,6 +101,9 @@ func (m *Machine) Unsent() int {
 	return n
 }
 
+// Stop says that the process is about to end. From now on no hits wait for a cancel: they would be lost.
+func (m *Machine) Stop() { m.stopping = true }
+
 // Sweep frees some of the overlay's entries that count nothing any more.
 func (m *Machine) Sweep(now event.Time) {
 	for range sweepRows {
@@ -119,7 +123,7 @@ func (m *Machine) close(now event.Time, partition int, own bool) *bucket.Chunk {
 		return nil
 	}
 	take := m.overlay.CloseDue
-	if own {
+	if own || m.stopping {
 		take = m.overlay.Close
 	}
 	tallies := take(now.Now, partition)

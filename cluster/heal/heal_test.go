@@ -216,6 +216,15 @@ func TestHitsWaitForTheirCancel(t *testing.T) {
 	owner.wantCount(t, key(1), 1)
 }
 
+func TestStoppingNodeWaitsForNoCancel(t *testing.T) {
+	owner, n := newNode(0, 0), newNode(1, 0)
+	n.admit(key(1))
+	n.overlay.Hold(at(0).Now, key(1))
+	n.Stop()
+	n.deliver(t, 0, owner)
+	owner.wantCount(t, key(1), 1)
+}
+
 func TestHitsAgeWhileTheirDeliveryIsHeldUp(t *testing.T) {
 	for name, quick := range map[string]func(owner, n *node){
 		"an earlier delivery": func(owner, n *node) {
