@@ -59,7 +59,7 @@ func (n *node) momentAfter(before *route.Moment, charges []bucket.Charge) route.
 // decide decides a batch of one item, as cluster.Node does. done gets how many takes may stay counted
 // without a verdict that rests on them.
 func (n *node) decide(b *charge.Batch, c *caller, done func(unsure int)) {
-	first := n.moment()
+	first, done := n.moment(), n.inTime(done)
 	end := first.Since + deadline
 	moment := func() route.Moment {
 		m := n.moment()

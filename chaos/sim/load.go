@@ -112,6 +112,21 @@ func batchOf(charges ...bucket.Charge) *charge.Batch {
 	return &charge.Batch{Items: []charge.Item{{End: int32(len(charges))}}, Charges: charges, Statuses: make([]bucket.Status, len(charges))}
 }
 
+// inTime returns done, and fails the run unless that is called by the deadline. A node that is killed
+// or paused meanwhile owes no verdict.
+func (n *node) inTime(done func(unsure int)) func(unsure int) {
+	asked, ended := n.w.now, false
+	n.w.after(deadline+1, func() {
+		if !ended && !n.dead && !n.paused && n.woke < asked {
+			n.w.fail("a check at %v has no verdict at its deadline", n.self)
+		}
+	})
+	return func(unsure int) {
+		ended = true
+		done(unsure)
+	}
+}
+
 // adjust reports a hit of a key, or gives one back.
 func (n *node) adjust(k *key) {
 	k.charge.Intent = bucket.Report
@@ -142,10 +157,7 @@ func (n *node) check(c *caller, keys ...*key) {
 	n.decide(b, c, func(unsure int) {
 		it, v := &b.Items[0], &w.load.verdict
 		if took := time.Duration(w.now - asked); n.woke < asked {
-			if v.Slowest = max(v.Slowest, took); took > deadline {
-				w.fail("a check at %v took %v", n.self, took)
-			}
-			if took >= hop {
+			if v.Slowest = max(v.Slowest, took); took >= hop {
 				w.load.lastSlow = max(w.load.lastSlow, asked)
 			}
 		}
