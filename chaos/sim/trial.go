@@ -107,6 +107,11 @@ func (w *world) expectTable(id string, end int64) {
 	}
 }
 
+// delivered reports whether owners have counted all that was admitted on rights.
+func (w *world) delivered() bool {
+	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.core.Heal().Unsent() > 0 })
+}
+
 // recover runs a world whose faults have ended. All that was admitted on rights must be counted within a
 // time, all nodes must have the newest table within 15 seconds and become members again, and no answer
 // may be degraded after 30 seconds.
@@ -115,10 +120,7 @@ func (w *world) recover(counted time.Duration) error {
 	for _, n := range w.nodes {
 		w.expectTable(n.self.ID, healed+int64(15*time.Second))
 	}
-	delivered := func() bool {
-		return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.core.Heal().Unsent() > 0 })
-	}
-	if err := w.until("all hits on rights are counted", counted, delivered); err != nil {
+	if err := w.until("all hits on rights are counted", counted, w.delivered); err != nil {
 		return err
 	}
 	if err := w.until("all are members again", patience, func() bool {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -29,7 +30,8 @@ type windows struct {
 
 // runWindows uses keys with short windows up while a node restarts, and while the quorum is lost. It fails if
 // the window of a key goes back, or if a window admits more than the limit. Only windows in which owners
-// lose or regain their leases may add rights to that. The world's clocks must not drift.
+// lose or regain their leases may add rights to that. Sliding windows and permits go through the same
+// faults. The world's clocks must not drift.
 func runWindows(w *world) (runResult, error) {
 	err := new(windows).run(w)
 	return w.Verdict(), err
@@ -44,6 +46,10 @@ func (s *windows) run(w *world) error {
 		s.keys[i] = windowed{charge: bucket.Charge{Hash: bucket.Hash{Hi: w.rand.Uint64(), Lo: w.rand.Uint64()}, Rule: rule, Hits: 1}, admitted: map[int64]int{}}
 	}
 	s.ask(w)
+	s.slide(w, newSliding(w, windowLimit)) // it is kept as a log
+	s.slide(w, newSliding(w, tightLimit))
+	held := newPermits(w)
+	s.acquire(w, held)
 	if err := w.restart(w.pick()); err != nil {
 		return err
 	}
@@ -57,7 +63,7 @@ func (s *windows) run(w *world) error {
 	}
 	s.healed = w.now
 	clear(w.cuts)
-	return w.recover(5 * time.Second)
+	return cmp.Or(w.recover(5*time.Second), held.balance(w))
 }
 
 // changing reports whether a window may have both a full owner and deciders on rights.
@@ -66,6 +72,14 @@ func (s *windows) changing(id int64) bool {
 		return from != 0 && id*int64(windowLength) > from && (id-1)*int64(windowLength) < from+int64(lasts)
 	}
 	return overlaps(s.cut, 2*time.Second) || overlaps(s.healed, 5*time.Second)
+}
+
+// ceiling returns how much of a limit may be in use now, if a hit counts for up to two window lengths.
+func (s *windows) ceiling(w *world, limit int) int {
+	if id := w.now/int64(windowLength) + 1; s.changing(id) || s.changing(id-1) {
+		return 2 * limit
+	}
+	return limit
 }
 
 // ask sends the next check, and judges its verdict.
