@@ -44,16 +44,22 @@ func (w *world) ail(a ailment) error {
 	if err := w.warmUp(3 * time.Second); err != nil {
 		return err
 	}
-	n, ahead := w.pick(), w.cfg.Seed%2 == 0
+	n := w.pick()
 	for a == stuck && n.self.ID == w.log.leader { // the simulator cannot touch what a leader tells itself
 		n = w.pick()
 	}
+	return w.afflict(n, a)
+}
+
+// afflict gives a node an ailment, and ends it when the node has lost its rows.
+func (w *world) afflict(n *node, a ailment) error {
+	ahead := w.cfg.Seed%2 == 0
 	w.note("%v ails: %s", n.self, a)
 	n.ails = a
 	// Breakers take a moment to open and to be reported. A stuck node loses its rows 20 s after that.
 	within := map[ailment]time.Duration{skewed: 5 * time.Second, gray: 15 * time.Second, stuck: 25 * time.Second}[a]
 	if a == skewed {
-		w.shift(n, ahead)
+		w.shift(n, ahead, skewBy)
 	}
 	owns := func() bool { return w.log.table.Owned(n.self.ID) > 0 }
 	if err := w.until("the node owns nothing", within, func() bool { return !owns() }); err != nil {
@@ -70,17 +76,17 @@ func (w *world) ail(a ailment) error {
 		return err
 	}
 	if n.ails = ""; a == skewed {
-		w.shift(n, !ahead)
+		w.shift(n, !ahead, skewBy)
 	}
 	return cmp.Or(w.until("the node owns rows again", patience, owns), w.recover(5*time.Second))
 }
 
 // shift puts the clocks of a node ahead of the others, or behind. No clock goes back.
-func (w *world) shift(n *node, ahead bool) {
+func (w *world) shift(n *node, ahead bool, by time.Duration) {
 	w.shifted = true
 	for _, o := range w.nodes {
 		if (o == n) == ahead {
-			o.offset += int64(skewBy)
+			o.offset += int64(by)
 		}
 	}
 }

@@ -126,3 +126,45 @@ func TestRepeatedNotesAreCounted(t *testing.T) {
 		}
 	}
 }
+
+// The replicas of this leader acknowledge nothing, so it cannot hand its rows over.
+func TestGrayLeaderFencesItself(t *testing.T) {
+	store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
+	n := New(nodeA, event.Defaults(), store, overlay.New(store, 1<<20))
+	members := []ring.Member{{ID: "a", Boot: 1, State: ring.Up}, {ID: "b", Boot: 1, State: ring.Up}, {ID: "c", Boot: 1, State: ring.Up}}
+	tick := Tick{Alive: []event.Process{nodeB, nodeC}, Raft: Leadership{Term: 1, Leader: "a", Leading: true, Voters: []string{"a"}}, Candidates: Candidates{List: members}}
+	now, table := afterRenewal(0), ring.Empty(0)
+	var step func(Event)
+	step = func(ev Event) {
+		for _, e := range n.Step(now, ev) {
+			if p, ok := e.(Propose); ok {
+				next, _, err := table.Apply(table.Epoch+1, p.Change)
+				if err != nil {
+					t.Fatal(err)
+				}
+				table = next
+				step(Table{table})
+				step(Committed{Epoch: table.Epoch})
+			}
+		}
+	}
+	renew := Renew{Leased: true, Slow: []event.Process{nodeA}}
+	for _, tt := range []struct {
+		after        time.Duration
+		leased, owns bool
+	}{
+		{14 * time.Second, true, true},          // gray after 5 s, and asked to hand over
+		{19500 * time.Millisecond, false, true}, // not renewed from 15 s on
+		{22 * time.Second, true, false},
+	} {
+		for ; now.Mono < afterRenewal(tt.after).Mono; now.Mono += int64(100 * time.Millisecond) {
+			step(tick)
+			renew.Number, renew.Epoch = renew.Number+1, table.Epoch
+			step(Received{nodeB, &renew})
+			step(Received{nodeC, &renew})
+		}
+		if leased, owned := n.Lease(now).Good(now, &n.t), table.Owned("a"); leased != tt.leased || owned > 0 != tt.owns || n.Deposed() > 0 {
+			t.Errorf("after %v: leased %t, %d rows, %d lost in spite of a lease, want %+v", tt.after, leased, owned, n.Deposed(), tt)
+		}
+	}
+}
