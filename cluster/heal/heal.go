@@ -60,6 +60,8 @@ type Stats struct {
 	Delivered uint64 // of this node, counted by an owner
 	Resent    uint64 // of this node, sent more than once
 	Malformed uint64 // of other nodes, refused
+	Ignored   uint64 // counted before, and results for chunks that wait for none
+	NoRoom    uint64 // refused for now, because this node had no memory to note their sender
 	Dropped   uint64 // tallies that this node had no memory for as their owner
 }
 
@@ -73,6 +75,7 @@ type Machine struct {
 	hand     int       // the next partition to sweep
 	stats    Stats
 	quickest []arrival // one for each recent sender
+	stopping bool
 }
 
 // A closed is a chunk that no owner has acknowledged.
@@ -98,6 +101,9 @@ func (m *Machine) Unsent() int {
 	return n
 }
 
+// Stop says that the process is about to end. From now on no hits wait for a cancel: they would be lost.
+func (m *Machine) Stop() { m.stopping = true }
+
 // Sweep frees some of the overlay's entries that count nothing any more.
 func (m *Machine) Sweep(now event.Time) {
 	for range sweepRows {
@@ -117,7 +123,7 @@ func (m *Machine) close(now event.Time, partition int, own bool) *bucket.Chunk {
 		return nil
 	}
 	take := m.overlay.CloseDue
-	if own {
+	if own || m.stopping {
 		take = m.overlay.Close
 	}
 	tallies := take(now.Now, partition)
@@ -210,9 +216,15 @@ func (m *Machine) countOwn(now event.Time, s *event.Situation, c *closed) {
 func (m *Machine) count(now event.Time, from event.Process, sent int64, c *bucket.Chunk) bool {
 	dropped, err := m.store.Heal(now.Now, from.String(), sent, c)
 	m.stats.Dropped += uint64(dropped)
-	if errors.Is(err, bucket.ErrMalformed) {
+	switch {
+	case errors.Is(err, bucket.ErrMalformed):
 		m.stats.Malformed++
 		return true
+	case errors.Is(err, bucket.ErrCounted):
+		m.stats.Ignored++
+		return true
+	case errors.Is(err, bucket.ErrNoRoom):
+		m.stats.NoRoom++
 	}
 	return err == nil
 }
@@ -285,6 +297,7 @@ func (m *Machine) Acknowledged(from event.Process, d *Delivered) {
 		i, found := m.find(r.Partition)
 		switch {
 		case !found || m.open[i].chunk.Number != r.Number || m.open[i].to != from:
+			m.stats.Ignored++
 		case r.Owner != "":
 			m.open[i].told = r.Owner
 		default:

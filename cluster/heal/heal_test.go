@@ -94,8 +94,11 @@ func TestChunkIsSentUntilItIsAcknowledged(t *testing.T) {
 	}
 	sender.Acknowledged(owner.Self, second)
 	owner.wantCount(t, key(1), 2)
-	if got := sender.Stats(); got != (heal.Stats{Delivered: 2, Resent: 2}) || sender.Unsent() != 0 {
-		t.Errorf("%+v with %d unsent, want two chunks delivered and the first resent twice", got, sender.Unsent())
+	if got := sender.Stats(); got != (heal.Stats{Delivered: 2, Resent: 2, Ignored: 2}) || sender.Unsent() != 0 {
+		t.Errorf("%+v with %d unsent, want two chunks delivered, the first resent twice, and two answers ignored", got, sender.Unsent())
+	}
+	if got := owner.Stats(); got != (heal.Stats{Ignored: 1}) {
+		t.Errorf("the owner: %+v, want one chunk ignored", got)
 	}
 }
 
@@ -152,6 +155,29 @@ func TestMalformedChunkIsNotAskedForAgain(t *testing.T) {
 	}
 }
 
+func TestOwnerWithoutMemory(t *testing.T) {
+	for _, tt := range []struct {
+		memory int64
+		want   heal.Stats
+		unsent int
+	}{
+		{0, heal.Stats{NoRoom: 1}, 10},
+		{600, heal.Stats{Dropped: 4}, 0}, // 8 slots: the sender, six keys and an empty one
+	} {
+		sender, owner := newNode(0, 1), newNode(1, 1)
+		owner.Machine = heal.New(bucket.NewStore(bucket.Config{Memory: tt.memory}), owner.overlay)
+		for i := range uint64(10) {
+			sender.admit(key(i * ring.Partitions))
+		}
+		if answer := sender.deliver(t, 0, owner); answer != nil {
+			sender.Acknowledged(owner.Self, answer)
+		}
+		if got := owner.Stats(); got != tt.want || sender.Unsent() != tt.unsent {
+			t.Errorf("with %d bytes: %+v and %d unsent, want %+v and %d", tt.memory, got, sender.Unsent(), tt.want, tt.unsent)
+		}
+	}
+}
+
 // BenchmarkHeal delivers the hits of 10,000 keys to one owner. Steps are 50 ms apart in production.
 func BenchmarkHeal(b *testing.B) {
 	steps := int64(0)
@@ -187,6 +213,15 @@ func TestHitsWaitForTheirCancel(t *testing.T) {
 	owner.admit(key(1))
 	owner.overlay.Hold(at(0).Now, key(1))
 	owner.step(0)
+	owner.wantCount(t, key(1), 1)
+}
+
+func TestStoppingNodeWaitsForNoCancel(t *testing.T) {
+	owner, n := newNode(0, 0), newNode(1, 0)
+	n.admit(key(1))
+	n.overlay.Hold(at(0).Now, key(1))
+	n.Stop()
+	n.deliver(t, 0, owner)
 	owner.wantCount(t, key(1), 1)
 }
 
