@@ -20,7 +20,9 @@ type founderConfig struct {
 	founding.Config
 	Founder Founder
 	Alive   func() []nodeinfo.Info
-	Update  func(func(self *nodeinfo.Info))
+	// Searched reports whether every seed was tried once.
+	Searched func() bool
+	Update   func(func(self *nodeinfo.Info))
 	// Ask asks a member of a cluster to let this node join. It returns once the leader has.
 	Ask func(ctx context.Context, member string) error
 	// Changed returns a channel that is closed at the next change of what Alive returns.
@@ -35,8 +37,10 @@ type founder struct {
 	log   *slog.Logger
 	began time.Time
 
-	mu    sync.Mutex
-	waits string // guarded by mu; for what
+	mu     sync.Mutex
+	waits  string // guarded by mu; for what
+	chosen string // guarded by mu; see [founding.Effects.Chosen]
+	pinned string // guarded by mu; see [founding.View.Pinned]; set once
 }
 
 func newFounder(cfg founderConfig) *founder {
@@ -71,7 +75,7 @@ func (f *founder) run(ctx context.Context) {
 	defer again.Stop()
 	for ctx.Err() == nil {
 		news := f.cfg.Changed()
-		e := m.Step(f.now(), founding.View{Nodes: f.cfg.Alive(), ClusterID: f.cfg.Founder.ClusterID()})
+		e := f.step(m)
 		f.cfg.Update(func(self *nodeinfo.Info) {
 			self.Expect = f.cfg.Expect
 			self.Fresh, self.ClusterID, self.Founders, self.Round = e.Tell.Fresh, e.Tell.ClusterID, e.Tell.Founders, e.Tell.Round
@@ -95,6 +99,29 @@ func (f *founder) run(ctx context.Context) {
 		case <-again.C:
 		}
 	}
+}
+
+// step steps the machine with what the node sees now.
+func (f *founder) step(m *founding.Machine) founding.Effects {
+	searched := f.cfg.Searched() // before Alive, which then has what the search found
+	v := founding.View{Nodes: f.cfg.Alive(), ClusterID: f.cfg.Founder.ClusterID(), Searching: !searched}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	v.Pinned = f.pinned
+	e := m.Step(f.now(), v)
+	f.chosen = e.Chosen
+	return e
+}
+
+// pin reports whether a cluster may write to the log of this node. Only the chosen one may, and once
+// it was let, no other one is chosen. cluster is not empty.
+func (f *founder) pin(cluster string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.pinned == "" && cluster == f.chosen {
+		f.pinned = cluster
+	}
+	return cluster == f.pinned
 }
 
 func (f *founder) now() time.Duration { return time.Since(f.began) }

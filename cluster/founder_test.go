@@ -30,9 +30,10 @@ func founderOf(l *freshLog, expect int, others ...nodeinfo.Info) *founder {
 	self := nodeinfo.Info{Member: ring.Member{ID: "a", Boot: 1}, Fresh: true}
 	return newFounder(founderConfig{
 		Config: founding.Config{Self: "a", Expect: expect, Voters: 3, Joins: len(others) > 0}, Founder: l,
-		Alive:   func() []nodeinfo.Info { return append([]nodeinfo.Info{self}, others...) },
-		Update:  func(change func(*nodeinfo.Info)) { change(&self) },
-		Changed: func() <-chan struct{} { return nil },
+		Alive:    func() []nodeinfo.Info { return append([]nodeinfo.Info{self}, others...) },
+		Searched: func() bool { return true },
+		Update:   func(change func(*nodeinfo.Info)) { change(&self) },
+		Changed:  func() <-chan struct{} { return nil },
 	})
 }
 

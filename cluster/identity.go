@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/ring"
 )
@@ -15,8 +17,9 @@ import (
 //
 // A process cannot take the place of another one of its node that lives: of two nodes with one id,
 // and of two that run on copies of one data directory, the first stays. And as long as this node
-// has no cluster, its log takes entries only from a node that gossip knows: the leader of another
-// cluster may have had a voter at this address before.
+// has no cluster, its log takes entries only from a node that gossip knows, and only from the one
+// cluster that founding has chosen: the leader of another cluster may have had a voter at this address
+// before. A caller without a cluster is founding one.
 func (n *Node) Refuse(c peer.Caller) error {
 	if c.Process.ID == n.cfg.Self.ID {
 		return fmt.Errorf("this node, too, is called %s: give one of them another --node-id", c.Process.ID)
@@ -27,12 +30,13 @@ func (n *Node) Refuse(c peer.Caller) error {
 	if !c.Raft || n.cfg.Founder.ClusterID() != "" {
 		return nil
 	}
-	if g := n.gossip.Load(); g != nil {
-		if known, ok := g.Find(c.Process.ID); ok && known.Boot == c.Process.Boot {
-			return nil
-		}
+	if !slices.ContainsFunc(n.alive(), func(known nodeinfo.Info) bool { return known.Process() == c.Process }) {
+		return errors.New("this node has no cluster yet, and gossip does not know the one that calls")
 	}
-	return errors.New("this node has no cluster yet, and gossip does not know the one that calls")
+	if c.ClusterID != "" && !n.founder.pin(c.ClusterID) {
+		return fmt.Errorf("this node has no cluster yet, and has not chosen to join %s", c.ClusterID)
+	}
+	return nil
 }
 
 // candidates returns the processes that this node, as the leader, may list in the table.

@@ -136,13 +136,13 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
-	n.gossip.Store(g)
-	n.Handle(removedTopic, n.removed)
 	n.founder = newFounder(founderConfig{
 		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0},
 		Founder: n.cfg.Founder,
-		Alive:   n.alive, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
+		Alive:   n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
 	})
+	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
+	n.Handle(removedTopic, n.removed)
 	n.server = newServer(n)
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop

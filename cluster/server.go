@@ -172,7 +172,7 @@ func (n *Node) askJoin(ctx context.Context, member string) error {
 		return err
 	}
 	p := n.peer(member)
-	if p == nil {
+	if known, _ := n.gossip.Load().Find(member); p == nil || p.Process() != known.Process() { // p may be of another cluster
 		return fmt.Errorf("ask %s to join: it cannot be dialled", member)
 	}
 	_, err := p.Control().Join(ctx, &weirv1.JoinRequest{

@@ -4,14 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -147,4 +152,83 @@ func TestDirectoryOfAnOnlyVoterIsRefused(t *testing.T) {
 		}
 		n.Kill()
 	}
+}
+
+// startFresh starts n2 on an empty data directory, at the addresses of a node that is dead.
+func startFresh(t *testing.T, dead *nodetest.Node, seeds ...*nodetest.Node) (*nodetest.Node, *lines) {
+	t.Helper()
+	cfg, log := nodetest.Config(t, "n2"), new(lines)
+	cfg.DataDir, cfg.PeerAddr, cfg.GossipAddr = t.TempDir(), dead.Addresses().Peer, dead.Addresses().Gossip
+	cfg.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	for _, seed := range seeds {
+		cfg.Join = append(cfg.Join, seed.Addresses().Gossip)
+	}
+	n, err := node.Start(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Kill)
+	return &nodetest.Node{Node: n, Config: cfg}, log
+}
+
+// awaitLine waits until a fresh node has logged a text. Its raft log must stay empty.
+func awaitLine(t *testing.T, n *nodetest.Node, log *lines, text string) {
+	t.Helper()
+	nodetest.Eventually(t, "the node to log "+text, poll.True(func() bool {
+		logged := strings.Contains(log.String(), text)
+		if last, _ := metric(n, `weir_raft_index{entry="last"}`); last > 0 {
+			t.Fatalf("the node has taken %v entries", last)
+		}
+		return logged
+	}))
+}
+
+// savedCluster returns the id of a cluster once its first node has saved it.
+func savedCluster(t *testing.T, c *nodetest.Cluster) string {
+	t.Helper()
+	nodetest.Eventually(t, "the cluster's id to be saved", func() error { // before the bundle is
+		_, err := os.Stat(filepath.Join(c.Nodes[0].Config.DataDir, "last-good"))
+		return err
+	})
+	return clusterOf(t, c.Nodes[0].Config.DataDir)
+}
+
+// A node with an emptied directory has seeds of two clusters. Both leaders have a voter of its id, and neither
+// may write to its log.
+func TestFreshNodeBetweenTwoClusters(t *testing.T) {
+	a, b := nodetest.Start(t, 3), nodetest.Start(t, 3)
+	a.Kill(a.Nodes[1])
+	b.Kill(b.Nodes[1])
+	n, log := startFresh(t, a.Nodes[1], a.Nodes[0], b.Nodes[0])
+	awaitLine(t, n, log, "has not chosen to join")
+	nodetest.Eventually(t, "/readyz to name both clusters", poll.True(func() bool {
+		return strings.Contains(fmt.Sprint(n.Ready()), "nodes of several clusters answer")
+	}))
+}
+
+// A fresh node gets the addresses of a dead node of another cluster, which dials them while the cluster of the
+// node's seeds has no leader. The node waits for the cluster of its seeds.
+func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
+	own, other := nodetest.Start(t, 3), nodetest.Start(t, 3)
+	ownID, otherID := savedCluster(t, own), savedCluster(t, other)
+	own.Kill(own.Nodes[1])
+	own.Kill(own.Nodes[2])
+	other.Kill(other.Nodes[1])
+	n, log := startFresh(t, other.Nodes[1], own.Nodes[0])
+	awaitLine(t, n, log, "cluster="+otherID) // gossip has found it
+	own.Restart(own.Nodes[2])
+	nodetest.Eventually(t, "the node to be ready", n.Ready)
+	if want := `msg="this node belongs to a cluster".* cluster=` + ownID; !regexp.MustCompile(want).MatchString(log.String()) {
+		t.Errorf("its log lacks %s", want)
+	}
+}
+
+// A node with an emptied directory whose seeds are down joins the cluster that dials its address.
+func TestFreshNodeWhoseSeedsAreDown(t *testing.T) {
+	c := nodetest.Start(t, 3)
+	gone := c.Join("n4")
+	c.Kill(gone)
+	c.Kill(c.Nodes[1])
+	n, _ := startFresh(t, c.Nodes[1], gone, c.Nodes[1]) // the second seed is the node itself
+	nodetest.Eventually(t, "the node to be ready", n.Ready)
 }

@@ -84,6 +84,18 @@ var allMistakes = []mistake{
 			t.Fatal(err)
 		}
 	}, true, true, "log began empty"},
+	{"an emptied data directory, and the addresses of a dead node of the other cluster", func(t *testing.T, cfg *node.Config, other *nodetest.Cluster, at int) {
+		dead := other.Nodes[at]
+		other.Kill(dead)
+		cfg.PeerAddr, cfg.GossipAddr = dead.Addresses().Peer, dead.Addresses().Gossip
+		if err := os.RemoveAll(cfg.DataDir); err != nil {
+			t.Fatal(err)
+		}
+	}, true, true, "belongs to cluster|another cluster"},
+	{"an emptied data directory, and a seed of the other cluster beside its own", func(t *testing.T, cfg *node.Config, other *nodetest.Cluster, at int) {
+		other.Kill(other.Nodes[at]) // else the node ends because its id is taken
+		cfg.DataDir, cfg.Join = t.TempDir(), append(cfg.Join, other.Running()[0].Addresses().Gossip)
+	}, true, false, "nodes of several clusters answer"},
 	{"a backup of its data directory", func(t *testing.T, cfg *node.Config, _ *nodetest.Cluster, _ int) {
 		if err := errors.Join(os.RemoveAll(cfg.DataDir), os.CopyFS(cfg.DataDir, os.DirFS(cfg.DataDir+".backup"))); err != nil {
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package founding
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -34,11 +35,15 @@ type Config struct {
 type View struct {
 	Nodes     []nodeinfo.Info // live nodes, sorted by id, this one included
 	ClusterID string          // that this node's log names, empty if it names none
+	Searching bool            // some seeds were not tried yet, so Nodes may lack their cluster
+	Pinned    string          // the cluster that has been let write to this node's log, empty if none has
 }
 
 // Effects is what a node must do after a step.
 type Effects struct {
 	Tell Told // to the other nodes
+	// Chosen is the one cluster that may write to the node's log, empty if none may.
+	Chosen string
 	// Bootstrap, if not nil, is the voters to start a new log with. The outcome must be
 	// reported with [Machine.Bootstrapped].
 	Bootstrap []ring.Server
@@ -117,15 +122,19 @@ func (m *Machine) step(now time.Duration, v View, e *Effects) {
 		m.bootstrap(now, e)
 		return
 	}
-	if m.hasLog || m.founded {
-		e.wait("its log does not name its cluster yet: a majority of its voters must be up")
-		return
+	id, err := m.clusterToJoin(nodes, cmp.Or(m.before, v.Pinned))
+	if !v.Searching {
+		e.Chosen = id
 	}
-	id, err := m.clusterToJoin(nodes)
 	switch {
+	case m.hasLog || m.founded:
+		e.wait("its log does not name its cluster yet: a majority of its voters must be up")
 	case err != nil:
 		m.withdraw()
 		e.wait("%v", err)
+	case id != "" && v.Searching && m.before == "":
+		m.withdraw()
+		e.wait("it tries all addresses of --join before it joins a cluster")
 	case id != "":
 		if m.proposes() {
 			m.withdraw() // no other node can have started a log by it
@@ -133,6 +142,8 @@ func (m *Machine) step(now time.Duration, v View, e *Effects) {
 		m.join(now, id, nodes, e)
 	case m.before != "":
 		e.wait("no member of its cluster %s answers, and its data directory has lost the log", m.before)
+	case v.Pinned != "":
+		e.wait("no member of cluster %s answers, which has begun to send its log", v.Pinned)
 	default:
 		m.found(now, nodes, e)
 	}
@@ -173,14 +184,16 @@ func (m *Machine) withdraw() {
 	}
 }
 
-// clusterToJoin returns the id of the cluster that is in sight, empty if there is none yet.
-func (m *Machine) clusterToJoin(nodes []nodeinfo.Info) (string, error) {
+// clusterToJoin returns the id of the cluster that is in sight, empty if there is none yet. If only is
+// not empty, no other cluster counts.
+func (m *Machine) clusterToJoin(nodes []nodeinfo.Info, only string) (string, error) {
 	var ids []string
 	for _, n := range nodes {
 		switch {
 		case n.ID == m.cfg.Self || n.ClusterID == "" || slices.Contains(ids, n.ClusterID):
-		case m.before != "" && n.ClusterID != m.before:
-		case m.promised() && n.Founders != m.current.hash && n.ID != m.current.proposer.ID: // the proposer may count on this node
+		case only != "" && n.ClusterID != only:
+		case m.founded && n.Founders != m.current.hash && !m.current.hasVoter(n):
+		case !m.founded && m.promised() && n.Founders != m.current.hash && n.ID != m.current.proposer.ID: // the proposer may count on this node
 		default:
 			ids = append(ids, n.ClusterID)
 		}

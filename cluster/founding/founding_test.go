@@ -376,3 +376,31 @@ func TestNeverTwoClusters(t *testing.T) {
 		}
 	})
 }
+
+// Only one cluster is ever chosen to write to a node's log.
+func TestChosenCluster(t *testing.T) {
+	self := nodeinfo.Info{Member: ring.Member{ID: "a", PeerAddr: "a:1"}, Durable: true}
+	one, two := nodeinfo.Info{Member: ring.Member{ID: "x"}, ClusterID: "one"}, nodeinfo.Info{Member: ring.Member{ID: "y"}, ClusterID: "two"}
+	for _, c := range []struct {
+		name        string
+		founded     bool
+		view        View
+		chosen, ask string
+	}{
+		{"one in sight", false, View{Nodes: []nodeinfo.Info{self, one}}, "one", "x"},
+		{"seeds not tried yet", false, View{Nodes: []nodeinfo.Info{self, one}, Searching: true}, "", ""},
+		{"two in sight", false, View{Nodes: []nodeinfo.Info{self, one, two}}, "", ""},
+		{"one of two is pinned", false, View{Nodes: []nodeinfo.Info{self, one, two}, Pinned: "two"}, "two", "y"},
+		{"the pinned one is gone", false, View{Nodes: []nodeinfo.Info{self}, Pinned: "two"}, "", ""},
+		{"it has founded another", true, View{Nodes: []nodeinfo.Info{self, one}}, "", ""},
+	} {
+		m := New(Config{Self: "a", Expect: 1, Voters: 1}, false, "")
+		if c.founded {
+			m.Step(0, View{Nodes: []nodeinfo.Info{self}})
+			m.Bootstrapped(0, nil)
+		}
+		if e := m.Step(0, c.view); e.Chosen != c.chosen || e.Ask != c.ask || e.Bootstrap != nil {
+			t.Errorf("%s: chooses %q, asks %q, founds with %v; want %q, %q, nobody", c.name, e.Chosen, e.Ask, e.Bootstrap, c.chosen, c.ask)
+		}
+	}
+}

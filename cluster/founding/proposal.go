@@ -2,6 +2,7 @@ package founding
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/zeebo/xxh3"
@@ -48,4 +49,9 @@ func chooseVoters(list []nodeinfo.Info, voters int) []ring.Server {
 		most--
 	}
 	return able[:max(most, 0)]
+}
+
+// hasVoter reports whether a node has the id and the address of one of the voters.
+func (p proposal) hasVoter(n nodeinfo.Info) bool {
+	return slices.ContainsFunc(p.voters, func(s ring.Server) bool { return s.ID == n.ID && s.Addr == n.PeerAddr })
 }

@@ -149,7 +149,10 @@ func (e *delegate) hear(n *memberlist.Node) {
 	h.missed = old.missed
 	e.seen[n.Name] = h
 	e.known[h.ID] = lastKnown{addr: h.addr}
-	several := h.ID == e.self.ID || len((*Gossip)(e).processesLocked(h.ID)) > 1
+	several := h.ID == e.self.ID
+	for name, other := range e.seen {
+		several = several || other.ID == h.ID && name != n.Name
+	}
 	e.mu.Unlock()
 	if !known {
 		e.log.Debug("gossip found a node", "peer", h.ID, "boot", h.Boot, "gossip_addr", h.addr, "cluster", h.ClusterID)

@@ -82,6 +82,7 @@ type Gossip struct {
 	meta       []byte               // guarded by mu; self as it is published
 	seen       map[string]heard     // guarded by mu; live processes by gossip name, without this one
 	known      map[string]lastKnown // guarded by mu; where nodes were last, by id
+	seeds      map[string]bool      // guarded by mu; their addresses, as they were looked up last
 	clash      error                // guarded by mu; another live node has this id and comes first
 	answers    int                  // guarded by mu; of that one
 	foreignErr error                // guarded by mu; nodes of another cluster were met
@@ -162,12 +163,12 @@ func (g *Gossip) Addr() string { return g.net.listener.Addr().String() }
 
 // Alive returns the live nodes by id, this one included. If several processes have one id, one of
 // them counts: see Find. As long as this node has no cluster, it may see nodes of several, and one of
-// each counts.
+// each counts. If seeds belong to clusters, it sees no others: see [Gossip.Searched].
 func (g *Gossip) Alive() []nodeinfo.Info {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	byID := map[string][]heard{}
-	for _, h := range g.seen {
+	for _, h := range g.visibleLocked() {
 		if h.ID != g.self.ID {
 			byID[h.ID] = append(byID[h.ID], h)
 		}
@@ -187,6 +188,24 @@ func (g *Gossip) Alive() []nodeinfo.Info {
 	}
 	slices.SortFunc(nodes, func(a, b nodeinfo.Info) int { return cmp.Or(strings.Compare(a.ID, b.ID), cmp.Compare(a.Boot, b.Boot)) })
 	return nodes
+}
+
+// visibleLocked returns the live processes that count, without this one. A cluster dials the addresses
+// of its lost members, which another node may have by now. So if this node has no cluster and some of its
+// seeds have one, members of other clusters do not count. A node that takes part in founding sees
+// all: its own cluster need not be that of a seed. g.mu is held.
+func (g *Gossip) visibleLocked() []heard {
+	all := slices.Collect(maps.Values(g.seen))
+	if g.self.ClusterID != "" || g.self.Founders != 0 {
+		return all
+	}
+	seeded := map[string]bool{}
+	for _, h := range all {
+		if g.seeds[h.addr] && h.ClusterID != "" {
+			seeded[h.ClusterID] = true
+		}
+	}
+	return slices.DeleteFunc(all, func(h heard) bool { return len(seeded) > 0 && h.ClusterID != "" && !seeded[h.ClusterID] })
 }
 
 // Find returns a live node by its id. If several processes have that, it is one of the cluster's

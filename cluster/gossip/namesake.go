@@ -61,7 +61,7 @@ func holder(processes []heard) (heard, bool) {
 
 // processesLocked returns the live processes of a node, without this one. g.mu is held.
 func (g *Gossip) processesLocked(id string) (all []heard) {
-	for _, h := range g.seen {
+	for _, h := range g.visibleLocked() {
 		if h.ID == id {
 			all = append(all, h)
 		}
@@ -114,7 +114,7 @@ func (g *Gossip) contested() (several []heard) {
 			several = append(several, h)
 		}
 	}
-	if count[g.self.ID] == 1 {
+	if len(g.processesLocked(g.self.ID)) == 0 {
 		g.clash, g.answers = nil, 0
 	}
 	return several
@@ -135,7 +135,7 @@ func (g *Gossip) answered(h heard, lives bool) {
 	}
 	g.seen[nodeinfo.Name(h.Process())] = now
 	var ends error
-	if h.ID == g.self.ID {
+	if h.ID == g.self.ID && slices.Contains(g.visibleLocked(), now) {
 		ends = g.judgeLocked(&h, lives)
 	}
 	g.mu.Unlock()

@@ -115,10 +115,16 @@ func (g *Gossip) rejoinAll() {
 			}
 			g.log.Warn("no other node answers: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err)
 		}
-		g.searched.Store(true)
+		if !g.searched.Swap(true) {
+			g.cfg.Changed()
+		}
 		next.Reset(g.pace())
 	}
 }
+
+// Searched reports whether every seed was tried once. Until then the nodes that are alive may be
+// those of a cluster that has dialled this node by mistake.
+func (g *Gossip) Searched() bool { return g.searched.Load() }
 
 // SeedsMayBeForeign reports whether the seeds are yet to be tried, or led to another cluster and to no node
 // of this one. Nodes of another cluster that call here by themselves do not count.
@@ -184,16 +190,21 @@ func (g *Gossip) absent() ([]string, error) {
 	}
 	g.mu.Unlock()
 	var failed error
+	seeds := make(map[string]bool)
 	for _, seed := range g.cfg.Join {
 		addrs, err := g.lookup(seed)
 		if err != nil {
 			failed = err
 		}
 		for _, addr := range addrs {
+			seeds[addr] = true
 			if !there[addr] {
 				missing[addr] = true
 			}
 		}
 	}
+	g.mu.Lock()
+	g.seeds = seeds
+	g.mu.Unlock()
 	return slices.Sorted(maps.Keys(missing)), failed
 }

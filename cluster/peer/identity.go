@@ -82,9 +82,10 @@ func (i *Identity) dial(ctx context.Context, addr string, to event.Process, p pu
 		end = most
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // ends the greeting
+	ours, theirs := i.ClusterID(), ""
 	err = c.SetDeadline(end)
 	if err == nil {
-		err = i.greet(c, to, p)
+		theirs, err = i.greet(c, to, p)
 	}
 	if !stop() && err == nil {
 		err = ctx.Err()
@@ -95,49 +96,91 @@ func (i *Identity) dial(ctx context.Context, addr string, to event.Process, p pu
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("greet %s at %s: %w", to.ID, addr, err), c.Close())
 	}
-	return c, nil
+	return i.guard(c, ours, theirs), nil
 }
 
-// greet sends this node's identity and checks that of the other end.
-func (i *Identity) greet(c net.Conn, to event.Process, p purpose) error {
+// guard returns the connection to use after a greeting. ours is this node's cluster before the
+// greeting, theirs the one that the other end has named.
+func (i *Identity) guard(c net.Conn, ours, theirs string) net.Conn {
+	if ours != "" || theirs == "" {
+		return c
+	}
+	return &provisional{Conn: c, self: i, cluster: theirs}
+}
+
+// A provisional connection leads to a member of a cluster, and was greeted while this node had none.
+// It closes itself at its next use if this node has joined another cluster.
+type provisional struct {
+	net.Conn
+	self    *Identity
+	cluster string // of the other end
+}
+
+// Read drops what arrives from another cluster.
+func (c *provisional) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.closeIfForeign() {
+		return 0, net.ErrClosed
+	}
+	return n, err
+}
+
+// Write sends nothing to another cluster.
+func (c *provisional) Write(b []byte) (int, error) {
+	if c.closeIfForeign() {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *provisional) closeIfForeign() bool {
+	foreign := differ(c.self.ClusterID(), c.cluster)
+	if foreign {
+		_ = c.Close() // the greeting of the next connection names the reason
+	}
+	return foreign
+}
+
+// greet sends this node's identity, checks that of the other end, and returns the cluster of that.
+func (i *Identity) greet(c net.Conn, to event.Process, p purpose) (theirs string, err error) {
 	cluster := i.ClusterID()
-	err := writeMessage(c, []byte(p), &weirv1.HelloRequest{
+	err = writeMessage(c, []byte(p), &weirv1.HelloRequest{
 		Sender: nodeBoot(i.Process), Receiver: nodeBoot(to), ClusterId: cluster, Protocol: protocolVersion, RingHash: ring.SettingsHash(),
 	})
 	if err != nil {
-		return err
+		return "", err
 	}
 	var out weirv1.HelloResponse
 	if err := readMessage(c, &out); err != nil {
-		return err
+		return "", err
 	}
 	there := process(out.GetReceiver())
 	switch {
 	case out.GetRefused() != "":
-		return fmt.Errorf("%w: %s", errRefused, out.GetRefused())
+		return "", fmt.Errorf("%w: %s", errRefused, out.GetRefused())
 	case differ(cluster, out.GetClusterId()):
-		return fmt.Errorf("%w: %s", errRefused, clusterMismatch(there.ID, out.GetClusterId(), i.Process.ID, cluster))
+		return "", fmt.Errorf("%w: %s", errRefused, clusterMismatch(there.ID, out.GetClusterId(), i.Process.ID, cluster))
 	case !means(to, there):
-		return fmt.Errorf("%w: %s answers there", errRefused, there)
+		return "", fmt.Errorf("%w: %s answers there", errRefused, there)
 	}
-	return nil
+	return out.GetClusterId(), nil
 }
 
 // answer answers the greeting of a connection whose purpose was read.
-func (i *Identity) answer(c net.Conn, p purpose) (from event.Process, err error) {
+func (i *Identity) answer(c net.Conn, p purpose) (from Caller, err error) {
 	var in weirv1.HelloRequest
 	if err := readMessage(c, &in); err != nil {
 		return from, err
 	}
-	from = process(in.GetSender())
+	from = Caller{Process: process(in.GetSender()), ClusterID: in.GetClusterId(), Raft: p == forRaft}
 	out := &weirv1.HelloResponse{Receiver: nodeBoot(i.Process), ClusterId: i.ClusterID()}
 	refusal := i.refusal(&in, out.GetClusterId())
 	if refusal != nil {
-		i.log().Warn("connection of another node refused", "peer", from.ID, "addr", host(c), "reason", refusal)
+		i.log().Warn("connection of another node refused", "peer", from.Process.ID, "addr", host(c), "reason", refusal)
 	} else if i.Refuse != nil {
 		// It may be accepted a moment later, if another process has ended by then.
-		if refusal = i.Refuse(Caller{Process: from, ClusterID: in.GetClusterId(), Raft: p == forRaft}); refusal != nil {
-			i.log().Debug("connection of another node refused for now", "peer", from.ID, "addr", host(c), "reason", refusal)
+		if refusal = i.Refuse(from); refusal != nil {
+			i.log().Debug("connection of another node refused for now", "peer", from.Process.ID, "addr", host(c), "reason", refusal)
 		}
 	}
 	if refusal != nil {

@@ -125,8 +125,9 @@ func (l *Listener) open(c net.Conn) {
 	}
 	l.opening = append(l.opening, o)
 	l.wg.Go(func() {
+		ours := l.self.ClusterID()
 		to, from := l.greet(o)
-		if to == nil || !to.offer(&greeted{Conn: c, from: from}, l.done) {
+		if to == nil || !to.offer(&greeted{Conn: l.self.guard(c, ours, from.ClusterID), from: from.Process}, l.done) {
 			_ = c.Close() // no other goroutine has used it
 		}
 		l.mu.Lock()
@@ -170,21 +171,21 @@ func (l *Listener) isMember(c net.Conn) bool {
 
 // greet reads the greeting of a connection. It returns the inlet for the connection's purpose and
 // the process that dialled. The inlet is nil if the connection is refused.
-func (l *Listener) greet(o *opening) (*inlet, event.Process) {
+func (l *Listener) greet(o *opening) (*inlet, Caller) {
 	if o.SetDeadline(time.Now().Add(greetingTime)) != nil {
-		return nil, event.Process{}
+		return nil, Caller{}
 	}
 	head := make([]byte, len(forRaft))
 	if _, err := io.ReadFull(o, head); err != nil {
-		return nil, event.Process{}
+		return nil, Caller{}
 	}
 	to := map[purpose]*inlet{forRaft: l.raft, forCalls: l.calls, forChecks: l.checks}[purpose(head)]
 	if to == nil {
-		return nil, event.Process{}
+		return nil, Caller{}
 	}
 	from, err := l.self.answer(o, purpose(head))
 	if err != nil || o.SetDeadline(time.Time{}) != nil {
-		return nil, event.Process{}
+		return nil, Caller{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -307,5 +308,48 @@ func TestDialFails(t *testing.T) {
 	}
 	if c, err := tr.Raft(addr).Dial(raft.ServerAddress(addr), time.Second); err == nil {
 		t.Error("dialled a closed port", c.Close())
+	}
+}
+
+// A connection that was greeted while a node had no cluster ends when the node gets another cluster than the
+// other end has, whichever of the two dialled.
+func TestClustersAreComparedAgain(t *testing.T) {
+	for _, tt := range []struct {
+		freshDials bool
+		joins      string
+	}{{true, "c1"}, {true, "c2"}, {false, "c1"}, {false, "c2"}} {
+		var cluster atomic.Value
+		cluster.Store("")
+		dialler, listener := identity("n1", "c1"), identity("n2", "c1")
+		fresh := listener
+		if tt.freshDials {
+			fresh = dialler
+		}
+		fresh.ClusterID = func() string { return cluster.Load().(string) }
+		l, err := Listen("127.0.0.1:0", listener)
+		if err != nil {
+			t.Fatal(err)
+		}
+		member, err := dialler.dial(within(t), l.Addr().String(), event.Process{}, forRaft)
+		if err != nil {
+			t.Fatal(err)
+		}
+		joiner, err := l.raft.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if tt.freshDials {
+			member, joiner = joiner, member
+		}
+		cluster.Store(tt.joins)
+		if _, err := io.WriteString(member, "append"); err != nil {
+			t.Fatal(err)
+		}
+		read, readErr := joiner.Read(make([]byte, 1))
+		_, writeErr := io.WriteString(joiner, "vote")
+		if same := tt.joins == "c1"; (read == 1) != same || (readErr == nil) != same || (writeErr == nil) != same {
+			t.Errorf("%+v: read %d bytes, %v; write: %v", tt, read, readErr, writeErr)
+		}
+		_, _, _ = member.Close(), joiner.Close(), l.Close()
 	}
 }
