@@ -58,14 +58,18 @@ func (f *founder) missing() string {
 	return f.waits
 }
 
-func (f *founder) wait(text string) {
-	f.mu.Lock()
-	changed := f.waits != text
-	f.waits = text
-	f.mu.Unlock()
-	if changed && text != "" {
-		f.log.Debug("no cluster yet", "waits_for", text)
+// wait notes what run waits for, and logs it if it is new.
+func (f *founder) wait(e founding.Effects) {
+	switch {
+	case e.Waits == "" || e.Waits == f.missing():
+	case e.Misconfigured:
+		f.log.Warn("this node joins no cluster", "reason", e.Waits)
+	default:
+		f.log.Debug("no cluster yet", "waits_for", e.Waits)
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.waits = e.Waits
 }
 
 // run returns once the node is in a log that names its cluster, or ctx ends.
@@ -80,7 +84,7 @@ func (f *founder) run(ctx context.Context) {
 			self.Expect = f.cfg.Expect
 			self.Fresh, self.ClusterID, self.Founders, self.Round = e.Tell.Fresh, e.Tell.ClusterID, e.Tell.Founders, e.Tell.Round
 		})
-		f.wait(e.Waits)
+		f.wait(e)
 		switch {
 		case e.Done:
 			f.log.Info("this node belongs to a cluster", "cluster", e.Tell.ClusterID)

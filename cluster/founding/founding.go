@@ -52,6 +52,8 @@ type Effects struct {
 	Ask string
 	// Waits says what the node waits for, in words for an operator. It is empty when Done.
 	Waits string
+	// Misconfigured reports that an operator must change what Waits names.
+	Misconfigured bool
 	// Again is when the next step is due, unless the view changes before.
 	Again time.Duration
 	// Done reports that the node is in a log that names its cluster: no step must follow.
@@ -131,6 +133,7 @@ func (m *Machine) step(now time.Duration, v View, e *Effects) {
 		e.wait("its log does not name its cluster yet: a majority of its voters must be up")
 	case err != nil:
 		m.withdraw()
+		e.Misconfigured = true
 		e.wait("%v", err)
 	case id != "" && v.Searching && m.before == "":
 		m.withdraw()
