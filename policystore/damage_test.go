@@ -1,8 +1,11 @@
 package policystore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -93,4 +96,59 @@ func TestGapBeforeASnapshot(t *testing.T) {
 	agree(t, leader, n)
 	n.stop()
 	agree(t, leader, c.start(n.id, n.path))
+}
+
+// A snapshot that is damaged or lost is an error with the remedy: the entries that it replaced are gone.
+func TestDamagedSnapshot(t *testing.T) {
+	t.Parallel()
+	spoil := func(file string) func(string) error {
+		return func(newest string) error { return os.WriteFile(filepath.Join(newest, file), []byte("x"), 0o600) }
+	}
+	loseAll := func(newest string) error { return os.RemoveAll(filepath.Dir(newest)) }
+	for _, tt := range []struct {
+		name      string
+		snapshots int
+		damage    func(newest string) error
+	}{
+		{"state of the only one", 1, spoil("state.bin")},
+		{"state of the newer one", 2, spoil("state.bin")},
+		{"metadata of the newer one", 2, spoil("meta.json")},
+		{"index in the metadata", 1, func(newest string) error {
+			path := filepath.Join(newest, "meta.json")
+			meta, err := os.ReadFile(path)
+			return errors.Join(err, os.WriteFile(path, bytes.Replace(meta, []byte(`"Index":`), []byte(`"Index":9`), 1), 0o600))
+		}},
+		{"all are lost", 2, loseAll},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newTestCluster(t)
+			n := c.lone(volume.InMemory(t))
+			r := n.group.raft
+			conf := r.ReloadableConfig()
+			conf.TrailingLogs = 1
+			for i := range tt.snapshots {
+				for j := range 3 {
+					n.mustApply(change(documentOf("shop", fmt.Sprint("a", 3*i+j))))
+				}
+				if err := errors.Join(r.ReloadConfig(conf), r.Snapshot().Error()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			newest, err := filepath.Glob(filepath.Join(n.dir.RaftFolder(), "snapshots", fmt.Sprintf("*-%d-*", n.Status().Last)))
+			if err != nil || len(newest) != 1 {
+				t.Fatalf("the newest snapshot: %v, %v", newest, err)
+			}
+			n.stop()
+			if err := tt.damage(newest[0]); err != nil {
+				t.Fatal(err)
+			}
+			again, err := c.tryStart(n.id, n.path)
+			if err == nil {
+				again.stop()
+			}
+			if got := fmt.Sprint(err); !strings.Contains(got, "snapshot") || !strings.Contains(got, "damaged") || !strings.Contains(got, "move the folder") {
+				t.Errorf("the start gives %v, want a damaged snapshot and the remedy", err)
+			}
+		})
+	}
 }

@@ -130,6 +130,9 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 	}
 	var covered uint64
 	if len(kept) > 0 {
+		if err := raftdisk.CheckSnapshot(snapshots, kept[0]); err != nil {
+			return nil, nil, nil, unusableLog(cfg.Dir, err)
+		}
 		covered = kept[0].Index
 	}
 	if err = raftdisk.CheckFile(path); err == nil {

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -247,6 +248,9 @@ func (d *Disk) Check(covered uint64) (err error) {
 	if last < first {
 		return &DamagedError{"its index", "the last entry lies before the first"}
 	}
+	if first > covered+1 {
+		return &DamagedError{fmt.Sprintf("entry %d", covered+1), "it is missing, and the snapshot that replaced it is lost or damaged"}
+	}
 	for i := first; i <= last && i > 0; i++ {
 		if err := d.GetLog(i, new(raft.Log)); errors.Is(err, raft.ErrLogNotFound) {
 			if i > covered {
@@ -262,6 +266,19 @@ func (d *Disk) Check(covered uint64) (err error) {
 		}
 	}
 	return nil
+}
+
+// CheckSnapshot returns what is damaged in a snapshot that a store has listed. raft would fall back
+// to an older one, and panic if the entries after that are gone.
+func CheckSnapshot(store raft.SnapshotStore, meta *raft.SnapshotMeta) error {
+	if !strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) { // the metadata has no checksum
+		return fmt.Errorf("snapshot %s is damaged: its metadata names term %d and entry %d", meta.ID, meta.Term, meta.Index)
+	}
+	_, state, err := store.Open(meta.ID) // compares the checksum
+	if err != nil {
+		return fmt.Errorf("snapshot %s is damaged: %w", meta.ID, err)
+	}
+	return state.Close()
 }
 
 // CheckFile returns what is damaged in the structure of a log's file.
