@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -204,7 +205,7 @@ func (n *Node) Ready() error {
 // Warning returns what an operator should know of a node that is ready, nil if there is nothing.
 func (n *Node) Warning() error {
 	if g := n.gossip.Load(); g != nil {
-		return g.Stranded()
+		return cmp.Or(g.Stranded(), g.Misled())
 	}
 	return nil
 }

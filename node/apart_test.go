@@ -109,14 +109,23 @@ func lastEntry(t *testing.T, c *nodetest.Cluster) float64 {
 	return last
 }
 
-// The only voter of a cluster goes on serving it if all its seeds are foreign, and says so in /readyz.
+// A node goes on serving its cluster if all its seeds are foreign, and says so in /readyz. Other members
+// find it at its old address.
 func TestAllSeedsAreForeign(t *testing.T) {
-	own, other := nodetest.Start(t, 1), nodetest.Start(t, 1)
+	t.Run("only voter", func(t *testing.T) {
+		wantCold(t, &nodetest.Node{Node: allSeedsAreForeign(t, 1)}, 1024) // it owns all partitions, and has no snapshot
+	})
+	t.Run("one of three", func(t *testing.T) { allSeedsAreForeign(t, 3) })
+}
+
+func allSeedsAreForeign(t *testing.T, size int) *node.Node {
+	own, other := nodetest.Start(t, size), nodetest.Start(t, 1)
 	own.Apply(own.Nodes[0], hundredADay)
+	savedCluster(t, own)
 	own.Kill(own.Nodes[0])
 	cfg := nodetest.Config(t, "n1")
 	cfg.DataDir, cfg.Join = own.Nodes[0].Config.DataDir, []string{other.Nodes[0].Addresses().Gossip}
-	cfg.PeerAddr = own.Nodes[0].Addresses().Peer
+	cfg.PeerAddr, cfg.GossipAddr = own.Nodes[0].Addresses().Peer, own.Nodes[0].Addresses().Gossip
 	n := makeMistake(t, &cfg, true, "another cluster")
 	nodetest.Eventually(t, "/readyz to name the seeds", func() error {
 		r, err := http.Get("http://" + n.Addresses().HTTP + "/readyz")
@@ -130,7 +139,7 @@ func TestAllSeedsAreForeign(t *testing.T) {
 		}
 		return err
 	})
-	wantCold(t, &nodetest.Node{Node: n}, 1024) // it owns all partitions, and has no snapshot
+	return n
 }
 
 // The data directory of a cluster's only voter is started at another address, among the nodes of another cluster.

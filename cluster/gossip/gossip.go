@@ -70,7 +70,7 @@ type Gossip struct {
 	alone   chan struct{}  // a node was lost, maybe the last; room for one
 
 	searched atomic.Bool // every seed was tried once
-	misled   atomic.Bool // a seed of the newest round belongs to another cluster
+	misled   atomic.Bool // in the newest round, seeds led to another cluster and none to this node's
 
 	turn   sync.Mutex // held while leaving or closing: memberlist panics if both happen at once
 	closed bool       // guarded by turn

@@ -221,7 +221,8 @@ func TestClustersDoNotMix(t *testing.T) {
 	if got := b3.Stranded().Error(); !strings.Contains(got, "cluster B") || !strings.Contains(got, "cluster A") || !strings.Contains(got, "--join") {
 		t.Errorf("b3 says %q", got)
 	}
-	if err := b2.Stranded(); err != nil {
+	await(t, "b2 to try its seeds", b2.Searched)
+	if err := errors.Join(b2.Stranded(), b2.Misled()); err != nil {
 		t.Errorf("b2, which found its cluster: %v", err)
 	}
 	b3.Close() // it would find its cluster through the next node

@@ -3,6 +3,7 @@ package gossip
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -132,6 +133,35 @@ func (g *Gossip) SeedsMayBeForeign() bool {
 	return !g.searched.Load() || g.misled.Load() && g.Stranded() != nil
 }
 
+// Misled returns an error if seeds lead to another cluster and none leads to this node's. Members
+// of its cluster may have found the node all the same.
+func (g *Gossip) Misled() error {
+	if !g.misled.Load() {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return fmt.Errorf("no address of --join leads to this node's cluster: %w", g.foreignErr)
+}
+
+func (g *Gossip) isSeed(addr string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.seeds[addr]
+}
+
+// seesSeed reports whether a live node has the address of a seed.
+func (g *Gossip) seesSeed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, h := range g.seen {
+		if g.seeds[h.addr] {
+			return true
+		}
+	}
+	return false
+}
+
 func (g *Gossip) pace() time.Duration {
 	if g.isAlone() {
 		return rejoinAlone
@@ -152,8 +182,8 @@ func (g *Gossip) rejoin() error {
 		return nil
 	}
 	addrs, err := g.absent()
-	var misled atomic.Bool
-	defer func() { g.misled.Store(misled.Load()) }()
+	var foreign, own atomic.Bool // where seeds have led
+	defer func() { g.misled.Store(foreign.Load() && !own.Load() && !g.seesSeed()) }()
 	var joins errgroup.Group
 	joins.SetLimit(rejoinAtOnce)
 	for _, addr := range addrs {
@@ -162,8 +192,12 @@ func (g *Gossip) rejoin() error {
 				return nil
 			}
 			_, err := g.list.Join([]string{addr})
-			if err != nil && strings.Contains(err.Error(), errForeign.Error()) { // memberlist keeps only the text
-				misled.Store(true)
+			switch {
+			case !g.isSeed(addr):
+			case err == nil:
+				own.Store(true)
+			case strings.Contains(err.Error(), errForeign.Error()): // memberlist keeps only the text
+				foreign.Store(true)
 			}
 			if g.wasRemoved(addr) {
 				return nil
