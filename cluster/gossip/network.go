@@ -185,7 +185,7 @@ func (n *network) accept() {
 			}
 			continue
 		}
-		if n.inbound.Acquire(n.ctx, 1) != nil {
+		if !n.makeRoom() {
 			_ = c.Close() // nothing was read from it
 			return
 		}
@@ -199,6 +199,36 @@ func (n *network) accept() {
 			return
 		}
 	}
+}
+
+// makeRoom takes the room for one more inbound stream, and closes silent ones for that. It reports
+// false after Shutdown.
+func (n *network) makeRoom() bool {
+	for !n.inbound.TryAcquire(1) {
+		if s := n.oldestSilent(); s != nil && time.Since(s.opened) >= silentAfter {
+			_ = s.Close() // its reader notices
+			continue
+		}
+		look, cancel := context.WithTimeout(n.ctx, silentAfter/10)
+		err := n.inbound.Acquire(look, 1)
+		cancel()
+		if err == nil || n.ctx.Err() != nil {
+			return err == nil
+		}
+	}
+	return true
+}
+
+// oldestSilent returns the oldest inbound stream that has sent nothing, nil if there is none.
+func (n *network) oldestSilent() (oldest *stream) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for s := range n.conns {
+		if s.inbound && !s.spoke.Load() && (oldest == nil || s.opened.Before(oldest.opened)) {
+			oldest = s
+		}
+	}
+	return oldest
 }
 
 func (n *network) receive() {
@@ -245,7 +275,7 @@ func (n *network) track(c net.Conn, inbound bool) (net.Conn, error) {
 	if n.closed {
 		return nil, errors.Join(net.ErrClosed, c.Close())
 	}
-	t := &stream{Conn: c, of: n, inbound: inbound, left: maxStreamBytes}
+	t := &stream{Conn: c, of: n, inbound: inbound, opened: time.Now(), left: maxStreamBytes}
 	n.conns[t] = struct{}{}
 	return t, nil
 }

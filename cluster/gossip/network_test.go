@@ -58,12 +58,45 @@ func TestCompressedDatagramsAreDropped(t *testing.T) {
 	}
 }
 
+// begin opens a stream that sends a byte, and returns the end that has read it.
+func begin(t *testing.T, n *network) net.Conn {
+	t.Helper()
+	if _, err := dial(t, "tcp", n).Write([]byte{pingMessage}); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case s := <-n.streams:
+		if _, err := s.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	case <-time.After(longest):
+		t.Fatal("the stream was not passed on")
+		return nil
+	}
+}
+
+// The oldest stream that has sent nothing makes room for a new one. One that has sent something stays.
+func TestSilentStreamsMakeRoom(t *testing.T) {
+	n := testNetwork(t)
+	streams := []net.Conn{begin(t, n)}
+	for range maxInbound - 1 {
+		dial(t, "tcp", n)
+		streams = append(streams, <-n.streams)
+	}
+	begin(t, n)
+	for i, s := range streams {
+		if err := s.SetDeadline(time.Time{}); (err != nil) != (i == 1) {
+			t.Errorf("stream %d: %v; want only stream 1 closed", i, err)
+		}
+	}
+}
+
 func TestSixteenStreamsAtOnce(t *testing.T) {
 	n := testNetwork(t)
 	var last net.Conn
 	for range 16 {
-		dial(t, "tcp", n)
-		last = <-n.streams
+		last = begin(t, n)
 	}
 	if n.inbound.TryAcquire(1) {
 		t.Fatal("there is room for a 17th stream")

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
@@ -17,6 +19,10 @@ const (
 	maxStreamBytes = 1 << 20 // that are read
 	maxNodes       = 1024    // in one list
 )
+
+// silentAfter is how long an inbound stream may send nothing while another waits for its room. Nodes
+// send at once; with no time at all, a flood of connections would close their streams unread.
+const silentAfter = 100 * time.Millisecond
 
 // The first byte of a stream tells what memberlist sends on it. These are all that a node of weir
 // sends: it compresses nothing.
@@ -35,6 +41,8 @@ type stream struct {
 	net.Conn
 	of      *network
 	inbound bool
+	opened  time.Time
+	spoke   atomic.Bool // a byte was read
 
 	in   io.Reader // what was read to check the stream, then the connection; nil before
 	left int       // bytes that may still be read
@@ -65,6 +73,7 @@ func (s *stream) check() (head []byte, err error) {
 	if _, err := io.ReadFull(in, kind[:]); err != nil {
 		return nil, err
 	}
+	s.spoke.Store(true)
 	switch kind[0] {
 	case pingMessage, ackMessage, errorMessage:
 		return read.Bytes(), nil
