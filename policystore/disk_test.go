@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/ring"
 )
@@ -113,14 +114,15 @@ func TestLeaderWhoseDiskHangs(t *testing.T) {
 	agree(t, nodes...)
 	thaw := diskOf(nodes[0], *disks).freeze()
 	t.Cleanup(thaw) // before the nodes close
-	began := time.Now()
+	done := poll.Promised(t, 2*time.Second)
 	_, err := nodes[0].Apply(within(t, long), change(documentOf("shop", "b")))
+	done("answered")
 	if !errors.Is(err, ErrNoLeader) || !strings.Contains(err.Error(), "disk") {
 		t.Errorf("apply at the node whose disk hangs: %v, want ErrNoLeader and the disk named", err)
 	}
-	t.Logf("answered after %v", time.Since(began))
+	eventually(t, "the lead is given up", func() bool { return !nodes[0].Leading() })
+	done("the lead is given up")
 	next := c.leader(nodes[1:]...)
-	t.Logf("another leader after %v", time.Since(began))
 	if nodes[0].Leading() || nodes[0].Status().Disk == nil {
 		t.Errorf("the node whose disk hangs: leading %t, disk error %v", nodes[0].Leading(), nodes[0].Status().Disk)
 	}
@@ -140,9 +142,9 @@ func TestFollowerWhoseDiskHangs(t *testing.T) {
 	agree(t, nodes...)
 	thaw := diskOf(nodes[1], *disks).freeze()
 	t.Cleanup(thaw) // before the nodes close
-	began := time.Now()
+	done := poll.Promised(t, 5*time.Second)
 	_, err := nodes[1].Apply(within(t, long), change(documentOf("shop", "b")))
-	t.Logf("answered after %v", time.Since(began))
+	done("answered")
 	if !errors.Is(err, ErrLags) || !errors.Is(err, errDisk) || !strings.Contains(err.Error(), "version 2 is committed") {
 		t.Errorf("apply at the node whose disk hangs: %v, want that version 2 is committed but not in force here", err)
 	}
@@ -177,6 +179,21 @@ func TestLeaderWhoseDiskIsFull(t *testing.T) {
 	if now := nodes[1].Status().Term; now > terms+2 {
 		t.Errorf("term %d, was %d: the node with the full disk started elections", now, terms)
 	}
+}
+
+// A follower whose disk is full says so, the others go on, and it catches up when there is space.
+func TestFollowerWhoseDiskIsFull(t *testing.T) {
+	t.Parallel()
+	c, disks := faulty(t)
+	nodes := c.voters(3)
+	agree(t, nodes...)
+	full := diskOf(nodes[1], *disks)
+	full.fail(syscall.ENOSPC)
+	nodes[0].mustApply(change(documentOf("shop", "a")))
+	eventually(t, "the full disk is reported", func() bool { return errors.Is(nodes[1].Status().Disk, syscall.ENOSPC) })
+	full.fail(nil)
+	agree(t, nodes...)
+	eventually(t, "the disk counts as well again", func() bool { return nodes[1].Status().Disk == nil })
 }
 
 // Flipped bits are an error that names the file and the remedy, or lie where nothing is kept.

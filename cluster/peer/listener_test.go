@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -193,15 +194,18 @@ func TestForeignProtocolIsClosed(t *testing.T) {
 
 // However many connections say nothing, a node that greets is let in, and memory is bounded.
 func TestSilentConnections(t *testing.T) {
-	tr := listen(t)
+	tr, stalled := listen(t), poll.Stalls(t)
+	began := time.Now()
+	var silent []net.Conn
 	for range 3 * maxUnknown {
-		connect(t, tr, "")
+		silent = append(silent, connect(t, tr, ""))
 	}
-	await(t, "the oldest of them to be closed", func() bool {
-		tr.mu.Lock()
-		defer tr.mu.Unlock()
-		return len(tr.opening) <= maxUnknown
-	})
+	for _, c := range silent[:maxUnknown] {
+		mustBeClosed(t, c, "one of the oldest")
+	}
+	if time.Since(began) >= greetingTime && stalled() < poll.Unanswered {
+		t.Error("the oldest connections stayed until their greeting timed out")
+	}
 	c, err := identity("n2", "c1").dial(within(t), tr.Addr().String(), event.Process{}, forCalls)
 	if err != nil {
 		t.Fatalf("a node that greets: %v", err)
@@ -212,15 +216,29 @@ func TestSilentConnections(t *testing.T) {
 // Connections from addresses of members have a share of their own, which other addresses
 // cannot use up.
 func TestMembersComeBeforeUnknownHosts(t *testing.T) {
-	tr := &Listener{}
-	for range maxUnknown {
-		tr.opening = append(tr.opening, &opening{greeted: true})
+	var member atomic.Bool
+	self := identity("n1", "c1")
+	self.Member = func(a netip.Addr) bool { return a.IsLoopback() && member.Load() }
+	tr, err := Listen("127.0.0.1:0", self)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if tr.makeRoomLocked(false) {
-		t.Error("room for one more unknown connection")
+	defer func() { _ = tr.Close() }()
+	tr.mu.Lock()
+	for range maxUnknown { // they have greeted, and wait to be accepted
+		c, _ := net.Pipe()
+		tr.opening = append(tr.opening, &opening{Conn: c, greeted: true})
 	}
-	if !tr.makeRoomLocked(true) {
-		t.Error("no room for a member")
+	tr.mu.Unlock()
+	for _, is := range []bool{false, true} {
+		member.Store(is)
+		c, err := identity("n2", "c1").dial(within(t), tr.Addr().String(), event.Process{}, forCalls)
+		if c != nil {
+			_ = c.Close()
+		}
+		if (err == nil) != is {
+			t.Errorf("from the address of a member: %t; the greeting gives %v", is, err)
+		}
 	}
 }
 

@@ -36,3 +36,30 @@ func Stalls(t interface {
 	})
 	return func() time.Duration { return time.Duration(worst.Load()) }
 }
+
+// slack is how much later than promised a busy machine may be without standing still.
+const slack = 2 * time.Second
+
+// Promised starts to time something that cannot be repeated, as [Takes] would. The function that it
+// returns logs the time since, and fails the test if that is well beyond limit, unless the process
+// has stood still.
+func Promised(t interface {
+	Cleanup(func())
+	Context() context.Context
+	Helper()
+	Logf(string, ...any)
+	Errorf(string, ...any)
+}, limit time.Duration) (done func(what string)) {
+	stalled, began := Stalls(t), time.Now()
+	return func(what string) {
+		t.Helper()
+		took, report := time.Since(began), t.Logf
+		if took > limit+slack {
+			time.Sleep(2 * interval) // Stalls notices a stall at its next tick
+			if stalled() < Unanswered {
+				report = t.Errorf
+			}
+		}
+		report("%s after %v, promised within %v", what, took, limit)
+	}
+}
