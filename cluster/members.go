@@ -23,10 +23,11 @@ var (
 	errAnswers    = errors.New("it answers: drain it and stop it first")
 )
 
-// How long an operator's request looks for a leader. With the time to ask which voters answer, it
-// fails within 2 s.
+// How long an operator's request looks for a leader. A leader takes 250 ms to notice that it has no
+// quorum, and 300 ms go to asking which voters answer: the request fails within 2 s. A follower
+// takes up to 1 s to notice a leader that has only just gone.
 const (
-	findLeader      = 1500 * time.Millisecond
+	findLeader      = 1300 * time.Millisecond
 	findLeaderAgain = 50 * time.Millisecond
 )
 

@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -61,4 +64,35 @@ func TestDrainedLeaderHandsItsLeadOn(t *testing.T) {
 	if got := members[0].transfers.Load(); got != 1 || status.Code(err) != codes.Unavailable {
 		t.Errorf("%d transfers, %v; want one, and a retry at the next leader", got, err)
 	}
+}
+
+// A deposedLog is the log of a leader that has just lost its quorum, with the longest times of policystore.
+type deposedLog struct {
+	quietLog
+	lost time.Time
+}
+
+func (deposedLog) Leading() bool { return false }
+
+func (l deposedLog) Leader() (id, addr string) {
+	if time.Since(l.lost) <= 250*time.Millisecond { // raft's leader lease
+		return "n1", ""
+	}
+	return "", ""
+}
+
+func (deposedLog) NoLeader(context.Context) error {
+	time.Sleep(300 * time.Millisecond) // it asks which voters answer
+	return errors.New("no leader")
+}
+
+func TestDrainAtAFormerLeaderFailsInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := deposedLog{lost: time.Now()}
+		n := &Node{cfg: Config{Log: log, Proposer: log}}
+		_, err := n.Drain(t.Context(), "n2", false)
+		if took := time.Since(log.lost); status.Code(err) != codes.Unavailable || took > 2*time.Second {
+			t.Errorf("after %v: %v; want UNAVAILABLE within 2s", took, err)
+		}
+	})
 }

@@ -117,7 +117,9 @@ func TestDrainAndRemove(t *testing.T) {
 	keys.expect("at the end", 10)
 
 	c.Kill(c.Nodes[1])
-	poll.Takes(t, 4*time.Second, "a refusal", func() { err = drain(t, c.Nodes[0], "n1", false) }) // a leader needs a moment to notice
+	done := poll.Promised(t, 2*time.Second)
+	err = drain(t, c.Nodes[0], "n1", false)
+	done("refused")
 	refuses(t, "drain without a quorum", err, codes.Unavailable, "n2")
 }
 
