@@ -25,6 +25,10 @@ func processorTime(t *testing.T) time.Duration {
 
 // A batch as large as batches get costs what its items cost, even if its items meet
 // several owners, shadows wait for verdicts and this node refuses some.
+//
+// It compares processor time, because there is nothing to count: a scan of all items for each item
+// allocates nothing and sends no more frames. Other processes do not add to that time, both sizes
+// take the best of three runs, and the bound of 4 lies far from both 1 and 32.
 func TestLargeBatchesCostWhatTheirItemsCost(t *testing.T) {
 	members := startMembers(t, 2)
 	members[0].routing.Hop = aWhile // many charges take long under the race detector

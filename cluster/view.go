@@ -106,7 +106,7 @@ func (n *Node) meetLocked(v *view) {
 	}
 	if g := n.gossip.Load(); g != nil {
 		for _, m := range g.Alive() {
-			// A node whose data was lost counts its boots anew.
+			// A newer process has a lower boot if its data was lost and its clock was set back.
 			if known, ok := wanted[m.ID]; !ok || m.Boot >= known.Boot || known.State != ring.Up {
 				wanted[m.ID] = m.Member
 			}

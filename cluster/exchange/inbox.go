@@ -195,7 +195,7 @@ const maxInboxes = 4096
 
 // Open returns the inbox of a process for one more stream. It returns nil while a newer
 // process of that node has a stream open. Otherwise a lower boot may be the newer process: a
-// node that lost its data counts its boots anew.
+// node that lost its data takes its boot from the wall clock, which may have been set back.
 func (s *Inboxes) Open(from event.Process) *Inbox {
 	b := s.byID[from.ID]
 	switch {
