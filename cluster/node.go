@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,13 +137,13 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
-	n.gossip.Store(g)
-	n.Handle(removedTopic, n.removed)
 	n.founder = newFounder(founderConfig{
 		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0},
 		Founder: n.cfg.Founder,
-		Alive:   n.alive, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
+		Alive:   n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
 	})
+	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
+	n.Handle(removedTopic, n.removed)
 	n.server = newServer(n)
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
@@ -204,7 +205,7 @@ func (n *Node) Ready() error {
 // Warning returns what an operator should know of a node that is ready, nil if there is nothing.
 func (n *Node) Warning() error {
 	if g := n.gossip.Load(); g != nil {
-		return g.Stranded()
+		return cmp.Or(g.Stranded(), g.Misled())
 	}
 	return nil
 }

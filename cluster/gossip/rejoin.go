@@ -3,6 +3,7 @@ package gossip
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -115,15 +116,50 @@ func (g *Gossip) rejoinAll() {
 			}
 			g.log.Warn("no other node answers: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err)
 		}
-		g.searched.Store(true)
+		if !g.searched.Swap(true) {
+			g.cfg.Changed()
+		}
 		next.Reset(g.pace())
 	}
 }
+
+// Searched reports whether every seed was tried once. Until then the nodes that are alive may be
+// those of a cluster that has dialled this node by mistake.
+func (g *Gossip) Searched() bool { return g.searched.Load() }
 
 // SeedsMayBeForeign reports whether the seeds are yet to be tried, or led to another cluster and to no node
 // of this one. Nodes of another cluster that call here by themselves do not count.
 func (g *Gossip) SeedsMayBeForeign() bool {
 	return !g.searched.Load() || g.misled.Load() && g.Stranded() != nil
+}
+
+// Misled returns an error if seeds lead to another cluster and none leads to this node's. Members
+// of its cluster may have found the node all the same.
+func (g *Gossip) Misled() error {
+	if !g.misled.Load() {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return fmt.Errorf("no address of --join leads to this node's cluster: %w", g.foreignErr)
+}
+
+func (g *Gossip) isSeed(addr string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.seeds[addr]
+}
+
+// seesSeed reports whether a live node has the address of a seed.
+func (g *Gossip) seesSeed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, h := range g.seen {
+		if g.seeds[h.addr] {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *Gossip) pace() time.Duration {
@@ -146,8 +182,8 @@ func (g *Gossip) rejoin() error {
 		return nil
 	}
 	addrs, err := g.absent()
-	var misled atomic.Bool
-	defer func() { g.misled.Store(misled.Load()) }()
+	var foreign, own atomic.Bool // where seeds have led
+	defer func() { g.misled.Store(foreign.Load() && !own.Load() && !g.seesSeed()) }()
 	var joins errgroup.Group
 	joins.SetLimit(rejoinAtOnce)
 	for _, addr := range addrs {
@@ -156,8 +192,12 @@ func (g *Gossip) rejoin() error {
 				return nil
 			}
 			_, err := g.list.Join([]string{addr})
-			if err != nil && strings.Contains(err.Error(), errForeign.Error()) { // memberlist keeps only the text
-				misled.Store(true)
+			switch {
+			case !g.isSeed(addr):
+			case err == nil:
+				own.Store(true)
+			case strings.Contains(err.Error(), errForeign.Error()): // memberlist keeps only the text
+				foreign.Store(true)
 			}
 			if g.wasRemoved(addr) {
 				return nil
@@ -184,16 +224,21 @@ func (g *Gossip) absent() ([]string, error) {
 	}
 	g.mu.Unlock()
 	var failed error
+	seeds := make(map[string]bool)
 	for _, seed := range g.cfg.Join {
 		addrs, err := g.lookup(seed)
 		if err != nil {
 			failed = err
 		}
 		for _, addr := range addrs {
+			seeds[addr] = true
 			if !there[addr] {
 				missing[addr] = true
 			}
 		}
 	}
+	g.mu.Lock()
+	g.seeds = seeds
+	g.mu.Unlock()
 	return slices.Sorted(maps.Keys(missing)), failed
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -192,15 +194,18 @@ func TestForeignProtocolIsClosed(t *testing.T) {
 
 // However many connections say nothing, a node that greets is let in, and memory is bounded.
 func TestSilentConnections(t *testing.T) {
-	tr := listen(t)
+	tr, stalled := listen(t), poll.Stalls(t)
+	began := time.Now()
+	var silent []net.Conn
 	for range 3 * maxUnknown {
-		connect(t, tr, "")
+		silent = append(silent, connect(t, tr, ""))
 	}
-	await(t, "the oldest of them to be closed", func() bool {
-		tr.mu.Lock()
-		defer tr.mu.Unlock()
-		return len(tr.opening) <= maxUnknown
-	})
+	for _, c := range silent[:maxUnknown] {
+		mustBeClosed(t, c, "one of the oldest")
+	}
+	if time.Since(began) >= greetingTime && stalled() < poll.Unanswered {
+		t.Error("the oldest connections stayed until their greeting timed out")
+	}
 	c, err := identity("n2", "c1").dial(within(t), tr.Addr().String(), event.Process{}, forCalls)
 	if err != nil {
 		t.Fatalf("a node that greets: %v", err)
@@ -211,15 +216,29 @@ func TestSilentConnections(t *testing.T) {
 // Connections from addresses of members have a share of their own, which other addresses
 // cannot use up.
 func TestMembersComeBeforeUnknownHosts(t *testing.T) {
-	tr := &Listener{}
-	for range maxUnknown {
-		tr.opening = append(tr.opening, &opening{greeted: true})
+	var member atomic.Bool
+	self := identity("n1", "c1")
+	self.Member = func(a netip.Addr) bool { return a.IsLoopback() && member.Load() }
+	tr, err := Listen("127.0.0.1:0", self)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if tr.makeRoomLocked(false) {
-		t.Error("room for one more unknown connection")
+	defer func() { _ = tr.Close() }()
+	tr.mu.Lock()
+	for range maxUnknown { // they have greeted, and wait to be accepted
+		c, _ := net.Pipe()
+		tr.opening = append(tr.opening, &opening{Conn: c, greeted: true})
 	}
-	if !tr.makeRoomLocked(true) {
-		t.Error("no room for a member")
+	tr.mu.Unlock()
+	for _, is := range []bool{false, true} {
+		member.Store(is)
+		c, err := identity("n2", "c1").dial(within(t), tr.Addr().String(), event.Process{}, forCalls)
+		if c != nil {
+			_ = c.Close()
+		}
+		if (err == nil) != is {
+			t.Errorf("from the address of a member: %t; the greeting gives %v", is, err)
+		}
 	}
 }
 
@@ -307,5 +326,48 @@ func TestDialFails(t *testing.T) {
 	}
 	if c, err := tr.Raft(addr).Dial(raft.ServerAddress(addr), time.Second); err == nil {
 		t.Error("dialled a closed port", c.Close())
+	}
+}
+
+// A connection that was greeted while a node had no cluster ends when the node gets another cluster than the
+// other end has, whichever of the two dialled.
+func TestClustersAreComparedAgain(t *testing.T) {
+	for _, tt := range []struct {
+		freshDials bool
+		joins      string
+	}{{true, "c1"}, {true, "c2"}, {false, "c1"}, {false, "c2"}} {
+		var cluster atomic.Value
+		cluster.Store("")
+		dialler, listener := identity("n1", "c1"), identity("n2", "c1")
+		fresh := listener
+		if tt.freshDials {
+			fresh = dialler
+		}
+		fresh.ClusterID = func() string { return cluster.Load().(string) }
+		l, err := Listen("127.0.0.1:0", listener)
+		if err != nil {
+			t.Fatal(err)
+		}
+		member, err := dialler.dial(within(t), l.Addr().String(), event.Process{}, forRaft)
+		if err != nil {
+			t.Fatal(err)
+		}
+		joiner, err := l.raft.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if tt.freshDials {
+			member, joiner = joiner, member
+		}
+		cluster.Store(tt.joins)
+		if _, err := io.WriteString(member, "append"); err != nil {
+			t.Fatal(err)
+		}
+		read, readErr := joiner.Read(make([]byte, 1))
+		_, writeErr := io.WriteString(joiner, "vote")
+		if same := tt.joins == "c1"; (read == 1) != same || (readErr == nil) != same || (writeErr == nil) != same {
+			t.Errorf("%+v: read %d bytes, %v; write: %v", tt, read, readErr, writeErr)
+		}
+		_, _, _ = member.Close(), joiner.Close(), l.Close()
 	}
 }
