@@ -56,8 +56,8 @@ func (w *world) afflict(n *node, a ailment) error {
 	ahead := w.cfg.Seed%2 == 0
 	w.note("%v ails: %s", n.self, a)
 	n.ails = a
-	// Breakers take a moment to open and to be reported. A stuck node loses its rows 20 s after that.
-	within := map[ailment]time.Duration{skewed: 5 * time.Second, gray: 15 * time.Second, stuck: 25 * time.Second}[a]
+	// Breakers take a moment to open and to be reported. A stuck node is fenced 15 s after that.
+	within := map[ailment]time.Duration{skewed: 5 * time.Second, gray: 15 * time.Second, stuck: 20*time.Second + w.cfg.Timings.Wait}[a]
 	if a == skewed {
 		w.shift(n, ahead, skewBy)
 	}

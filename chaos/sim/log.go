@@ -47,16 +47,21 @@ func (l *log) elect(w *world) {
 		})
 		return
 	}
+	l.lead(w, best)
+}
+
+// lead begins the term of a voter.
+func (l *log) lead(w *world, n *node) {
 	l.term++
-	l.leader, l.boot, l.lone = best.self.ID, best.self.Boot, 0
-	best.led = l.term
+	l.leader, l.boot, l.lone = n.self.ID, n.self.Boot, 0
+	n.led = l.term
 	for _, id := range l.voters {
-		if v := w.find(id); v != nil && !v.dead && !v.paused && w.connected(best.self.ID, id) {
+		if v := w.find(id); v != nil && !v.dead && !v.paused && w.connected(n.self.ID, id) {
 			v.term = l.term // they voted for it
 		}
 	}
-	w.note("%v leads term %d", best.self, l.term)
-	w.after(w.between(0, 10*time.Millisecond), best.catchUp)
+	w.note("%v leads term %d", n.self, l.term)
+	w.after(w.between(0, 10*time.Millisecond), n.catchUp)
 }
 
 // quorum reports whether a voter talks to a majority.

@@ -31,6 +31,7 @@ type node struct {
 	rules     bucket.RuleReader
 	peers     []*peer
 	asked     rows.Move   // the first hand-over of its latest request
+	confirms  int         // requests to voters for their term
 	pinged    int64       // virtual time
 	table     *ring.Table // newest applied
 	applied   int         // entries of the log

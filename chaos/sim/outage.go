@@ -51,7 +51,7 @@ func (w *world) begin(o outageKind) (apart []int) {
 		}
 	case split:
 		side[order[0]] = 1
-		if last := w.nodes[len(w.nodes)-1]; len(w.nodes) > w.cfg.Voters+1 {
+		if last := w.nodes[len(w.nodes)-1]; len(w.nodes) >= 5 { // it has no vote, or one of five
 			side[last] = 1
 		}
 	case shatter:
@@ -91,7 +91,7 @@ func (w *world) suffer(o outageKind) error {
 	switch degraded, slow := time.Duration(w.load.lastDegraded-began), time.Duration(w.load.lastSlow-began); {
 	case slow > silentAfter*pingEvery:
 		return fmt.Errorf("a check waited for a missing node %v after the fault", slow)
-	case (o == crash || o == replaced) && degraded > 10*time.Second, o == bridged && degraded > time.Second:
+	case (o == crash || o == replaced) && degraded > w.cfg.Timings.Wait+takeOver, o == bridged && degraded > time.Second:
 		return fmt.Errorf("a check was degraded %v after the fault", degraded)
 	case o == shatter && w.log.table != table:
 		return fmt.Errorf("the table changed without a quorum, to epoch %d", w.log.table.Epoch)
@@ -113,6 +113,10 @@ func (w *world) suffer(o outageKind) error {
 	}
 	return nil
 }
+
+// takeOver is how long after a leader's wait a lost owner's partitions have full owners again: 10 s
+// after the fault with the default timings.
+const takeOver = 5 * time.Second
 
 // lastMoment is the longest time between two flushes, and the way of one.
 const lastMoment = 500 * time.Millisecond

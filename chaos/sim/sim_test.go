@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -18,8 +19,26 @@ var (
 	seeds   = flag.Uint64("seeds", 1, "how many seeds of each kind to run")
 )
 
-// config returns what a seed's runs are like. Timings vary, so that no rule holds at its default alone.
+// config returns what a seed's runs are like. Timings and voters vary, so that no rule holds at its
+// default alone.
 func config(seed uint64) worldConfig {
+	cfg, r := plainConfig(seed), rand.New(rand.NewPCG(seed, 0))
+	between := func(a, b time.Duration) time.Duration { return a + time.Duration(r.Int64N(int64(b-a))) }
+	t := &cfg.Timings
+	t.Lease = between(2500*time.Millisecond, 5*time.Second)            // it outlasts an election
+	t.Wait = t.Lease * []time.Duration{123, 125, 140}[r.IntN(3)] / 100 // Timings.Check refuses 122
+	t.Demote = between(600*time.Millisecond, 2*time.Second)
+	t.Stall = between(3*tickEvery, time.Second)
+	t.Sync = between(600*time.Millisecond, 2*time.Second)
+	t.Cut = between(50*time.Millisecond, 300*time.Millisecond)
+	if cfg.Nodes == 5 && r.IntN(2) == 0 {
+		cfg.Voters = 5
+	}
+	return cfg
+}
+
+// plainConfig is config with three voters, and with the defaults of the timers that keep owners apart.
+func plainConfig(seed uint64) worldConfig {
 	t := event.Defaults()
 	t.Flush = time.Duration(2+seed%4) * 20 * time.Millisecond
 	t.Renew = time.Duration(3+seed%5/2) * 100 * time.Millisecond
@@ -50,6 +69,12 @@ func trials() []trial {
 			if slices.Contains(ailments, ailment(name)) || name == "windows" {
 				cfg.Drift = 0
 			}
+			if d := event.Defaults(); name == string(skewed) && cfg.Timings.Lease < d.Lease {
+				cfg.Timings.Lease, cfg.Timings.Wait = d.Lease, d.Wait // a step of the wall clock by skewBy rightly ends a shorter lease
+			}
+			if nodes := map[string]int{"one-node": 1, "two-nodes": 2}[name]; nodes != 0 {
+				cfg.Nodes, cfg.Voters = nodes, 1
+			}
 			w := newWorld(cfg)
 			if *oneSeed != 0 {
 				w.Trace(func(line string) { fmt.Println(line) })
@@ -67,8 +92,12 @@ func trials() []trial {
 	}
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
+	add("re-elected", runReelected)
 	for _, f := range faults {
 		add(string(f), func(w *world) (runResult, error) { return runFaulty(w, f) })
+	}
+	for _, name := range []string{"one-node", "two-nodes"} {
+		add(name, func(w *world) (runResult, error) { return runFaulty(w, faults[w.cfg.Seed%uint64(len(faults))]) })
 	}
 	return all
 }
@@ -116,7 +145,7 @@ func TestSeedsThatFailed(t *testing.T) {
 		for _, seed := range map[string][]uint64{
 			"planned": {13}, "skew": {25}, "hangs": {255}, "stuck": {110}, "cuts": {116}, "pauses": {840}, "any": {119}, "replaced": {9}, "no-quorum": {52},
 		}[tr.name] {
-			if _, err := tr.run(config(seed)); err != nil {
+			if _, err := tr.run(plainConfig(seed)); err != nil {
 				t.Errorf("%s, seed %d: %v", tr.name, seed, err)
 			}
 		}
@@ -150,25 +179,21 @@ func TestRunsComeToEveryPoint(t *testing.T) {
 }
 
 // Every rule is needed: a run that breaks it fails, and the same run passes with the rule. Each mutant
-// names the trial that notices it soonest, and the seed to begin with.
+// names the trial that notices it soonest.
 func TestMutantsAreCaught(t *testing.T) {
-	type start struct {
-		trial string
-		seed  uint64
-	}
-	starts := map[mutant]start{
-		leaseReadOnce: {"pauses", 1}, answerWithoutEpoch: {"pauses", 1}, noQuorum: {"split", 10}, noWait: {"split", 1}, noCompareAndSet: {"hangs", 1},
-		newBootIsTheOld: {"kills", 1}, rightLentTwice: {"cuts", 1}, minMerge: {"split", 1}, lastWriterMerge: {"split", 1}, chunkCountedTwice: {"clogs", 1},
-		overlayForgotten: {"split", 1}, askedIsOwner: {"split", 1}, planOfAnOldTerm: {"pauses", 847},
-		clocksNotCompared: {"skew", 1}, rowTimeNotKept: {"skew", 1}, slowNotReported: {"gray", 1},
+	noticedBy := map[mutant]string{
+		leaseReadOnce: "pauses", answerWithoutEpoch: "pauses", noQuorum: "split", noWait: "split", noCompareAndSet: "hangs",
+		newBootIsTheOld: "kills", rightLentTwice: "cuts", minMerge: "split", lastWriterMerge: "split", chunkCountedTwice: "clogs",
+		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
+		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray",
 	}
 	all := trials()
 	for _, m := range mutants {
 		t.Run(string(m), func(t *testing.T) {
 			t.Parallel()
-			s := cmp.Or(starts[m], start{"planned", 1})
-			trial := all[slices.IndexFunc(all, func(tr trial) bool { return tr.name == s.trial })]
-			for seed := s.seed; seed < s.seed+40; seed++ {
+			name := cmp.Or(noticedBy[m], "planned")
+			trial := all[slices.IndexFunc(all, func(tr trial) bool { return tr.name == name })]
+			for seed := uint64(1); seed <= 40; seed++ {
 				cfg := config(seed)
 				if cfg.Broken = m; m == noWait {
 					cfg.Timings.Wait = cfg.Timings.Lease / 8
@@ -177,7 +202,7 @@ func TestMutantsAreCaught(t *testing.T) {
 				if err == nil {
 					continue
 				}
-				t.Logf("%s, seed %d: %v", s.trial, seed, err)
+				t.Logf("%s, seed %d: %v", name, seed, err)
 				if seed > *seeds { // else TestSim has run it
 					if _, err := trial.run(config(seed)); err != nil {
 						t.Errorf("the run fails without the mutant too: %v", err)

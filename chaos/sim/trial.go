@@ -96,6 +96,34 @@ func runFaulty(w *world, f fault) (runResult, error) {
 	return v, err
 }
 
+// runReelected pauses the leader while the voters confirm its term, for a little longer than its wait.
+// Another leader renews all leases meanwhile. The first one is elected again as it wakes, and plans by the
+// book of its old term, in which most members are lost. The run fails as runFaulty does.
+func runReelected(w *world) (runResult, error) {
+	err := w.reelect()
+	return w.Verdict(), err
+}
+
+func (w *world) reelect() error {
+	if err := w.warmUp(2 * time.Second); err != nil {
+		return err
+	}
+	n := w.find(w.log.leader)
+	for before := n.confirms; n.confirms == before; {
+		if err := w.Run(50 * time.Microsecond); err != nil {
+			return err
+		}
+	}
+	pause := time.Duration(float64(w.cfg.Timings.Wait) / n.rate)
+	w.Pause(n.self.ID, w.now+int64(pause), false)
+	n.preempt(func() {})
+	if err := w.Run(pause - 1); err != nil {
+		return err
+	}
+	w.log.lead(w, n)
+	return w.recover(5 * time.Second)
+}
+
 // expectTable fails the run unless a node has a leader's newest table at some time before end.
 func (w *world) expectTable(id string, end int64) {
 	switch {

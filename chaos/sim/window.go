@@ -67,16 +67,16 @@ func (s *windows) run(w *world) error {
 }
 
 // changing reports whether a window may have both a full owner and deciders on rights.
-func (s *windows) changing(id int64) bool {
+func (s *windows) changing(w *world, id int64) bool {
 	overlaps := func(from int64, lasts time.Duration) bool {
 		return from != 0 && id*int64(windowLength) > from && (id-1)*int64(windowLength) < from+int64(lasts)
 	}
-	return overlaps(s.cut, 2*time.Second) || overlaps(s.healed, 5*time.Second)
+	return overlaps(s.cut, w.cfg.Timings.Demote+time.Second) || overlaps(s.healed, 5*time.Second)
 }
 
 // ceiling returns how much of a limit may be in use now, if a hit counts for up to two window lengths.
 func (s *windows) ceiling(w *world, limit int) int {
-	if id := w.now/int64(windowLength) + 1; s.changing(id) || s.changing(id-1) {
+	if id := w.now/int64(windowLength) + 1; s.changing(w, id) || s.changing(w, id-1) {
 		return 2 * limit
 	}
 	return limit
@@ -99,7 +99,7 @@ func (s *windows) ask(w *world) {
 		}
 		status := &b.Statuses[0]
 		id, most := (w.now+int64(status.Reset+windowLength/2))/int64(windowLength), windowLimit
-		if s.changing(id) {
+		if s.changing(w, id) {
 			most *= 2
 		} else if status.Degraded != 0 {
 			s.onRights++
