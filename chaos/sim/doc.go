@@ -1,7 +1,7 @@
 // Package sim runs a cluster in virtual time. Nodes are the machines of production: the control plane of
-// package core, the router of package route, outboxes and inboxes with real frames, and real stores of
-// buckets. The network, the clocks, the replicated log and the faults are simulated, and a seed decides
-// them. Equal seeds give equal runs.
+// package core with real notes, the router of package route, outboxes and inboxes with real frames, and real
+// stores of buckets. The network, the clocks, the replicated log and the faults are simulated, and a seed
+// decides them. Equal seeds give equal runs.
 //
 // A world steps one event after the other. After each it checks that no partition has two owners that
 // decide, and that no right has two holders. A ledger accounts for every hit: what clients were admitted

@@ -5,14 +5,18 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/heal"
+	"github.com/weir-io/weir/cluster/note"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -204,33 +208,45 @@ func (n *node) step(ev core.Event) {
 	}
 }
 
-// sendNote sends a message of the control plane. While the world is lossy, notes are dropped. Loans and
-// chunks, which need no order, also come once more, late.
+// sendNote sends a message of the control plane, as the bytes of production. While the world is lossy,
+// notes are dropped, and come once more behind later ones.
 func (n *node) sendNote(s core.Send) {
 	w := n.w
 	if r, ok := s.Message.(*core.Renewed); ok && w.find(s.To.ID).ails == stuck {
 		r.HandOver = nil
 	}
-	send := func() {
-		w.send(n, s.To, notes, func(to *node) { to.step(core.Received{From: n.self, Message: s.Message}) })
+	b, err := proto.Marshal(note.Encode(s.Message))
+	if err != nil {
+		w.fail("%v cannot write a %T: %v", n.self, s.Message, err)
 	}
+	send := func() { w.send(n, s.To, notes, func(to *node) { to.receiveNote(n.self, b) }) }
 	if w.now >= w.lossy {
 		send()
 		return
 	}
-	switch s.Message.(type) {
-	case *rights.Borrow, *rights.Lent, *heal.Delivery, *heal.Delivered:
-		if w.rand.IntN(4) == 0 {
-			w.after(w.between(0, 3*time.Second), send)
-		}
-		if w.rand.IntN(4) != 0 {
-			send()
-		}
-	default:
-		if w.rand.IntN(50) != 0 {
-			send()
-		}
+	if w.rand.IntN(4) == 0 { // soon enough to meet the same round or hand-over, or long after it
+		w.after(w.between(0, []time.Duration{20 * time.Millisecond, 3 * time.Second}[w.rand.IntN(2)]), send)
 	}
+	oneIn := 50
+	switch s.Message.(type) {
+	case *rights.Borrow, *rights.Lent, *heal.Delivery, *heal.Delivered: // a run has few of them
+		oneIn = 4
+	}
+	if w.rand.IntN(oneIn) != 0 {
+		send()
+	}
+}
+
+// receiveNote steps the core with a note of another process.
+func (n *node) receiveNote(from event.Process, b []byte) {
+	in := new(weirv1.Note)
+	malformed := proto.Unmarshal(b, in)
+	m, err := note.Decode(in)
+	if err = cmp.Or(malformed, err); err != nil {
+		n.w.fail("%v cannot read a note of %v: %v", n.self, from, err)
+		return
+	}
+	n.step(core.Received{From: from, Message: m})
 }
 
 // catchUp applies what the log has committed since.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/note"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -75,7 +76,7 @@ func (p *Plane) SetPeers(targets []Target, dial func(to event.Process, addr stri
 // put queues a note. One that finds no room is lost, as any note may be.
 func (n *peer) put(m core.Message) {
 	select {
-	case n.queue <- toNote(m):
+	case n.queue <- note.Encode(m):
 	default:
 	}
 }
@@ -110,12 +111,12 @@ func (n *peer) send(ctx context.Context, p *Plane) error {
 		return err
 	}
 	err = stream.Send(&weirv1.Note{Kind: &weirv1.Note_Start{Start: &weirv1.NoteStart{
-		Sender: toNodeBoot(p.cfg.Self), Receiver: toNodeBoot(n.process), ClusterId: p.cfg.ClusterID(),
+		Sender: note.EncodeProcess(p.cfg.Self), Receiver: note.EncodeProcess(n.process), ClusterId: p.cfg.ClusterID(),
 	}}})
 	for err == nil {
 		select {
-		case note := <-n.queue:
-			err = stream.Send(note)
+		case next := <-n.queue:
+			err = stream.Send(next)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -5,9 +5,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/note"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/ring"
 )
 
 // A server takes the notes of other nodes. It is registered on the peer listener only.
@@ -29,24 +28,24 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 		return err
 	}
 	start := first.GetStart()
-	from := fromNodeBoot(start.GetSender())
+	from := note.DecodeProcess(start.GetSender())
 	switch {
 	case from.ID == "":
 		return p.refuse(codes.InvalidArgument, "a stream of notes begins with the name of its sender")
-	case fromNodeBoot(start.GetReceiver()) != p.cfg.Self:
-		return p.refuse(codes.FailedPrecondition, "notes for %v came to %v", fromNodeBoot(start.GetReceiver()), p.cfg.Self)
+	case note.DecodeProcess(start.GetReceiver()) != p.cfg.Self:
+		return p.refuse(codes.FailedPrecondition, "notes for %v came to %v", note.DecodeProcess(start.GetReceiver()), p.cfg.Self)
 	case start.GetClusterId() == "" || start.GetClusterId() != p.cfg.ClusterID():
 		return p.refuse(codes.FailedPrecondition, "notes of cluster %q came to cluster %q", start.GetClusterId(), p.cfg.ClusterID())
 	}
 	for {
-		note, err := stream.Recv()
+		next, err := stream.Recv()
 		if code := status.Code(err); code == codes.ResourceExhausted || code == codes.Internal {
 			return p.refuse(code, "a note is too large or cannot be read: %v", err)
 		}
 		if err != nil {
 			return nil // the sender has disconnected, or will open another stream
 		}
-		m, err := fromNote(note)
+		m, err := note.Decode(next)
 		if err != nil {
 			return p.refuse(codes.InvalidArgument, "%v", err)
 		}
@@ -58,12 +57,4 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 func (p *Plane) refuse(code codes.Code, format string, args ...any) error {
 	p.StreamRefused()
 	return status.Errorf(code, format, args...)
-}
-
-func toNodeBoot(p event.Process) *weirv1.NodeBoot {
-	return &weirv1.NodeBoot{NodeId: p.ID, Boot: uint64(p.Boot)}
-}
-
-func fromNodeBoot(n *weirv1.NodeBoot) event.Process {
-	return event.Process{ID: n.GetNodeId(), Boot: ring.Boot(n.GetBoot())}
 }

@@ -1,4 +1,4 @@
-package control
+package note
 
 import (
 	"reflect"
@@ -38,17 +38,17 @@ var notes = []core.Message{
 
 func TestNotesAreReadAsWritten(t *testing.T) {
 	for _, m := range notes {
-		got, err := fromNote(toNote(m))
+		got, err := Decode(Encode(m))
 		if err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("got %+v, %v, want %+v", got, err, m)
 		}
 	}
 	for _, p := range []uint32{ring.Partitions, 1 << 31} {
-		if m, err := fromNote(&weirv1.Note{Kind: &weirv1.Note_Flush{Flush: &weirv1.Flush{Parts: []*weirv1.RowPart{{Partition: p}}}}}); err == nil {
+		if m, err := Decode(&weirv1.Note{Kind: &weirv1.Note_Flush{Flush: &weirv1.Flush{Parts: []*weirv1.RowPart{{Partition: p}}}}}); err == nil {
 			t.Errorf("partition %d: %+v", p, m)
 		}
 	}
-	if m, err := fromNote(&weirv1.Note{}); err == nil {
+	if m, err := Decode(&weirv1.Note{}); err == nil {
 		t.Errorf("an empty note: %+v", m)
 	}
 }
@@ -57,7 +57,7 @@ func TestNotesAreReadAsWritten(t *testing.T) {
 // from a process that is none. No note changes a role or a bucket of the node.
 func FuzzNote(f *testing.F) {
 	for _, m := range notes {
-		b, err := proto.Marshal(toNote(m))
+		b, err := proto.Marshal(Encode(m))
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -81,7 +81,7 @@ func FuzzNote(f *testing.F) {
 		if proto.Unmarshal(b, &note) != nil {
 			return
 		}
-		m, err := fromNote(&note)
+		m, err := Decode(&note)
 		if err != nil {
 			return
 		}

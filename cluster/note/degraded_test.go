@@ -1,4 +1,4 @@
-package control
+package note
 
 import (
 	"testing"
@@ -76,7 +76,7 @@ func TestNotesOfNonMembersAreIgnored(t *testing.T) {
 			t.Errorf("%T: effects %v, %d ignored, %d buckets", m, effects, n.Ignored(), store.Usage().Buckets)
 		}
 	}
-	if m, err := fromNote(&weirv1.Note{Kind: &weirv1.Note_Lent{Lent: &weirv1.Loan{Rows: []uint64{1}}}}); err == nil {
+	if m, err := Decode(&weirv1.Note{Kind: &weirv1.Note_Lent{Lent: &weirv1.Loan{Rows: []uint64{1}}}}); err == nil {
 		t.Errorf("a loan of one word reads as %+v", m)
 	}
 }

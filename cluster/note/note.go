@@ -1,4 +1,4 @@
-package control
+package note
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/heal"
 	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/reach"
@@ -15,12 +16,12 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// toNote writes a message of the machines as the protocol has it.
-func toNote(m core.Message) *weirv1.Note {
+// Encode writes a message of the machines as the protocol has it.
+func Encode(m core.Message) *weirv1.Note {
 	switch m := m.(type) {
 	case *core.Renew:
 		return &weirv1.Note{Kind: &weirv1.Note_Renew{Renew: &weirv1.Renew{
-			Number: uint64(m.Number), Epoch: uint64(m.Epoch), Leased: m.Leased, Slow: each(m.Slow, toNodeBoot), Lagging: each(m.Lagging, toNodeBoot),
+			Number: uint64(m.Number), Epoch: uint64(m.Epoch), Leased: m.Leased, Slow: each(m.Slow, EncodeProcess), Lagging: each(m.Lagging, EncodeProcess),
 		}}}
 	case *core.Renewed:
 		out := &weirv1.Renewed{Number: uint64(m.Number), Epoch: uint64(m.Epoch)}
@@ -35,7 +36,7 @@ func toNote(m core.Message) *weirv1.Note {
 	case *core.Moves:
 		out := &weirv1.MoveRows{}
 		for _, v := range m.Moves {
-			out.Moves = append(out.Moves, &weirv1.MoveRow{Row: toRowAt(v.Partition, v.From), Owner: toNodeBoot(v.Owner), Replica: toNodeBoot(v.Replica)})
+			out.Moves = append(out.Moves, &weirv1.MoveRow{Row: toRowAt(v.Partition, v.From), Owner: EncodeProcess(v.Owner), Replica: EncodeProcess(v.Replica)})
 		}
 		return &weirv1.Note{Kind: &weirv1.Note_Moves{Moves: out}}
 	case *rows.Flush:
@@ -57,7 +58,7 @@ func toNote(m core.Message) *weirv1.Note {
 	case *heal.Delivered:
 		return &weirv1.Note{Kind: &weirv1.Note_Delivered{Delivered: toDelivered(m)}}
 	}
-	panic(fmt.Sprintf("control: no note for a %T", m))
+	panic(fmt.Sprintf("note: no note for a %T", m))
 }
 
 // each converts the elements of a list.
@@ -85,13 +86,13 @@ func toFlush(f *rows.Flush) *weirv1.Flush {
 	return out
 }
 
-// fromNote reads a note. It refuses what no machine would send.
-func fromNote(n *weirv1.Note) (core.Message, error) {
+// Decode reads a note. It refuses what no machine would send.
+func Decode(n *weirv1.Note) (core.Message, error) {
 	switch k := n.GetKind().(type) {
 	case *weirv1.Note_Renew:
 		return &core.Renew{
 			Number: lease.Number(k.Renew.GetNumber()), Epoch: ring.Epoch(k.Renew.GetEpoch()), Leased: k.Renew.GetLeased(),
-			Slow: each(k.Renew.GetSlow(), fromNodeBoot), Lagging: each(k.Renew.GetLagging(), fromNodeBoot),
+			Slow: each(k.Renew.GetSlow(), DecodeProcess), Lagging: each(k.Renew.GetLagging(), DecodeProcess),
 		}, nil
 	case *weirv1.Note_Renewed:
 		m := &core.Renewed{Number: lease.Number(k.Renewed.GetNumber()), Epoch: ring.Epoch(k.Renewed.GetEpoch())}
@@ -114,7 +115,7 @@ func fromNote(n *weirv1.Note) (core.Message, error) {
 			if err != nil {
 				return nil, err
 			}
-			m.Moves = append(m.Moves, rows.Move{Partition: p, From: ring.Epoch(v.GetRow().GetEpoch()), Owner: fromNodeBoot(v.GetOwner()), Replica: fromNodeBoot(v.GetReplica())})
+			m.Moves = append(m.Moves, rows.Move{Partition: p, From: ring.Epoch(v.GetRow().GetEpoch()), Owner: DecodeProcess(v.GetOwner()), Replica: DecodeProcess(v.GetReplica())})
 		}
 		return m, nil
 	case *weirv1.Note_Flush:
@@ -167,4 +168,14 @@ func partition(n uint32) (int, error) {
 		return 0, fmt.Errorf("partition %d of %d", n, ring.Partitions)
 	}
 	return int(n), nil
+}
+
+// EncodeProcess writes a process as the protocol has it.
+func EncodeProcess(p event.Process) *weirv1.NodeBoot {
+	return &weirv1.NodeBoot{NodeId: p.ID, Boot: uint64(p.Boot)}
+}
+
+// DecodeProcess reads a process.
+func DecodeProcess(n *weirv1.NodeBoot) event.Process {
+	return event.Process{ID: n.GetNodeId(), Boot: ring.Boot(n.GetBoot())}
 }
