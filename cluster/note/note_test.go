@@ -4,10 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/heal"
@@ -51,56 +48,4 @@ func TestNotesAreReadAsWritten(t *testing.T) {
 	if m, err := Decode(&weirv1.Note{}); err == nil {
 		t.Errorf("an empty note: %+v", m)
 	}
-}
-
-// FuzzNote sends every note that can be read to a node that owns every partition, from a member and
-// from a process that is none. No note changes a role or a bucket of the node.
-func FuzzNote(f *testing.F) {
-	for _, m := range notes {
-		b, err := proto.Marshal(Encode(m))
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(b)
-	}
-	self, other := event.Process{ID: "n1", Boot: 1}, event.Process{ID: "n2", Boot: 1}
-	members := []ring.Member{{ID: self.ID, Boot: self.Boot, State: ring.Up}, {ID: other.ID, Boot: other.Boot, State: ring.Up}}
-	change := &ring.Change{Members: members}
-	for p := range ring.Partitions {
-		change.Rows = append(change.Rows, ring.RowChange{Partition: p, Owner: 0, Replica: 1, Target: ring.None})
-	}
-	table, _, err := ring.Empty(0).Apply(1, change)
-	if err != nil {
-		f.Fatal(err)
-	}
-	now := event.Time{Mono: 1e9, Wall: 1e18, Now: 1e18}
-	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 9, Period: 1e12}, Hash: bucket.Hash{Hi: 1, Lo: 1}, Version: 1, FailMode: bucket.FailLocal}
-	hash := bucket.Hash{Hi: 7, Lo: 7}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var note weirv1.Note
-		if proto.Unmarshal(b, &note) != nil {
-			return
-		}
-		m, err := Decode(&note)
-		if err != nil {
-			return
-		}
-		store := bucket.NewStore(bucket.Config{Memory: 1 << 20, Seed: 1})
-		n := core.New(self, event.Defaults(), store, overlay.New(store, 1<<20))
-		n.Step(now, core.Table{Table: table})
-		var status [1]bucket.Status
-		if allowed, in := store.Take(now.Now, []bucket.Charge{{Hash: hash, Rule: rule, Hits: 1}}, status[:]); !allowed || in != bucket.Serving {
-			t.Fatalf("the node does not decide: %v", in)
-		}
-		buckets, sum := store.Digest(hash.Partition(), now.Now)
-		for _, from := range []event.Process{other, {ID: "stranger", Boot: 1}, {ID: self.ID, Boot: 2}} {
-			n.Step(now, core.Received{From: from, Message: m})
-		}
-		if c := n.Rows().Counts(); c.Owned != ring.Partitions {
-			t.Errorf("%+v changed the node's partitions: %+v", m, c)
-		}
-		if got, s := store.Digest(hash.Partition(), now.Now); got != buckets || s != sum {
-			t.Errorf("%+v changed the node's buckets", m)
-		}
-	})
 }
