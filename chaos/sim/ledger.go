@@ -169,6 +169,9 @@ func (w *world) balance(exactly bool) error {
 	for _, k := range w.load.keys {
 		count := k.countAt(w.ledger[k.charge.Hash.Partition()].owner)
 		least, most := min(k.admitted(), k.limit())-k.mayReturn, k.admitted()-k.returned
+		if exactly && k.lost > 0 {
+			return fmt.Errorf("a move lost hits of %v", k)
+		}
 		if !exactly {
 			least, most = least-k.lost-k.unhealed, most+k.supposed+k.unsure+tries*k.open
 			if k.admitted()+k.unsure > k.limit() {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -28,7 +29,7 @@ const (
 	noCut               mutant = "rows handed over while their owner goes on"
 	lostUpdate          mutant = "a change lost on the way to the replica"
 	idleKeysNotFilled   mutant = "only changes sent to a new replica"
-	staleAck            mutant = "a hand-over completed by an acknowledgement that does not answer it"
+	staleAck            mutant = "an acknowledgement of an earlier stay counted"
 	noMemoryOfAnswers   mutant = "a frame that is sent again decided again"
 	resetOnEviction     mutant = "a bucket in use evicted for a new key"
 	rightLentTwice      mutant = "a right lent while another process holds it"
@@ -65,13 +66,20 @@ func (m mutant) message(n *node, s core.Send) bool {
 			forge(&core.Confirmed{Round: message.Round, Term: n.term})
 		}
 	case *rows.Flush:
-		if m == staleAck && len(message.Frames) > 0 && message.Frames[0].Cut != 0 {
-			ack := &rows.Ack{Session: message.Session, Number: message.Number}
-			for _, f := range message.Frames {
-				ack.Complete = append(ack.Complete, f.Cut)
+		// Each process numbers its hand-overs from 1. The flush is a little late, and an acknowledgement of
+		// the same hand-over number that an earlier process got is replayed as if it were of this session.
+		for _, old := range n.w.oldAcks[[2]string{s.To.ID, n.self.ID}] {
+			if slices.ContainsFunc(message.Frames, func(f rows.Frame) bool { return slices.Contains(old.Complete, f.Cut) }) {
+				old.Session, old.Number = message.Session, message.Number
+				forge(&old)
+				l := link{n.self.ID, s.To.ID, notes}
+				n.w.last[l] = max(n.w.last[l], n.w.now+int64(40*time.Millisecond))
+				break
 			}
-			forge(ack)
-			return false
+		}
+	case *rows.Ack:
+		if pair := [2]string{n.self.ID, s.To.ID}; m == staleAck && len(message.Complete) > 0 {
+			n.w.oldAcks[pair] = append(n.w.oldAcks[pair], *message)
 		}
 	case *rights.Borrow:
 		if m == rightLentTwice { // only rights that are lent already

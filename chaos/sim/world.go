@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/internal/minheap"
 	"github.com/weir-io/weir/ring"
 )
@@ -54,7 +55,8 @@ type world struct {
 	trace   func(string)
 	hash    uint64
 	reached map[point]int
-	changed *node // the node whose lease or partitions may have changed since the last check; nil = none
+	oldAcks map[[2]string][]rows.Ack // of hand-overs, by sender and receiver; kept for staleAck only
+	changed *node                    // the node whose lease or partitions may have changed since the last check; nil = none
 	problem error
 }
 
@@ -66,7 +68,7 @@ func newWorld(cfg worldConfig) *world {
 	w := &world{
 		cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, 0x73696d)), now: origin,
 		marks: map[string]bool{}, cuts: map[[2]string]bool{}, last: map[link]int64{}, hash: cfg.Seed,
-		reached: map[point]int{}, queue: minheap.Heap[action]{Less: (*action).before},
+		reached: map[point]int{}, oldAcks: map[[2]string][]rows.Ack{}, queue: minheap.Heap[action]{Less: (*action).before},
 	}
 	w.log.table = ring.Empty(0)
 	for i := range cfg.Nodes {
