@@ -122,7 +122,6 @@ func (n *node) do(todo route.Todo, c *caller, next func()) {
 		p.pump()
 	}
 	if todo.Wait > 0 {
-		n.w.reach(itemParked)
 		n.parked = append(n.parked, wake)
 	}
 	if c.wake = wake; c.ended != nil {

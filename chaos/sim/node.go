@@ -51,6 +51,7 @@ type node struct {
 	closing  bool    // it is about to stop, and takes no checks
 	stopping bool    // it is paused in the middle of its next decision
 	paused   bool
+	ticking  bool     // its core is being stepped with a tick
 	woke     int64    // virtual time at which its last pause ended
 	slept    int64    // for how long its monotonic clock stood still
 	hangs    bool     // its disk: it applies nothing
@@ -176,7 +177,9 @@ func (n *node) tick() {
 	if tick.Raft.Leading {
 		tick.Candidates.List = n.w.log.candidates(n.w)
 	}
+	n.ticking = true
 	n.step(tick)
+	n.ticking = false
 }
 
 // step steps the core and carries out its effects.

@@ -150,11 +150,11 @@ func (p *peer) serve(message []byte, stream int) {
 	r := new(route.Receiver)
 	r.Begin(&n.routing, f, n.since(), age, p.waiting < exchange.MaxFlights)
 	p.waiting++
-	p.round(r, f, received)
+	p.round(r, f, received, nil)
 }
 
-// round is one round of a receiver.
-func (p *peer) round(r *route.Receiver, f *wire.Frame, received *exchange.Received) {
+// round is one round of a receiver. parked has the items that met a hand-over in the round before.
+func (p *peer) round(r *route.Receiver, f *wire.Frame, received *exchange.Received, parked []uint32) {
 	n, w := p.to, p.to.w
 	if before := takes(f); f.Cancels > 0 || w.cfg.Broken != cancelNotRemembered {
 		if p.in.Cancel(f, n.since()); takes(f) < before {
@@ -168,6 +168,7 @@ func (p *peer) round(r *route.Receiver, f *wire.Frame, received *exchange.Receiv
 		later := n.momentAfter(&m, f.Charges)
 		part, todo := r.Confirm(&later)
 		if part != nil {
+			w.watchParked(part, parked)
 			p.in.Add(received, part)
 			p.answer(part, received.Stream.(int))
 		}
@@ -175,7 +176,8 @@ func (p *peer) round(r *route.Receiver, f *wire.Frame, received *exchange.Receiv
 			p.waiting--
 			return
 		}
-		n.do(todo, new(caller), func() { p.round(r, f, received) })
+		stopped := n.stoppedItems(f)
+		n.do(todo, new(caller), func() { p.round(r, f, received, stopped) })
 	})
 }
 

@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core"
-	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -13,7 +15,7 @@ type point string
 
 // The points.
 const (
-	itemParked         point = "a check waited for a hand-over"
+	itemParked         point = "a check waited for a hand-over, and was then redirected"
 	cutTakenBack       point = "a hand-over was taken back"
 	rowSentAnew        point = "a partition was sent anew to its replica"
 	takenWarm          point = "a replica took a dead owner's partition over, with its counts"
@@ -63,13 +65,34 @@ func (n *node) watch(m core.Message) {
 			}
 			n.asked = move
 		}
-	case *rows.Flush:
-		bytes, t := 0, &n.w.cfg.Timings
-		for i := range m.Frames {
-			bytes += len(m.Frames[i].Entries)
+	}
+}
+
+// watchPass notes a pass over a partition's changes that begins ticks later than Flush asks for. A pass
+// that waits for an acknowledgement does not count: it begins with that, and not with a tick.
+func (n *node) watchPass(previous int64) {
+	if n.ticking && previous > n.woke && time.Duration(n.w.now-previous) > n.w.cfg.Timings.Flush+2*tickEvery {
+		n.w.reach(flushPaced)
+	}
+}
+
+// stoppedItems returns the places of a frame's items whose partition is stopped for a hand-over.
+func (n *node) stoppedItems(f *wire.Frame) (places []uint32) {
+	for i := range f.Items {
+		if it := &f.Items[i]; it.First < it.End && n.store.State(f.Charges[it.First].Hash.Partition()) == bucket.Cut {
+			places = append(places, uint32(i))
 		}
-		if 32*t.ByteCost*time.Duration(bytes) > t.Flush {
-			n.w.reach(flushPaced)
+	}
+	return places
+}
+
+// watchParked notes the redirects in a part for items that an earlier round has parked.
+func (w *world) watchParked(b []byte, parked []uint32) {
+	part, err := wire.ReadPart(b)
+	for more := len(parked) > 0; more && err == nil; { // the sender reports errors
+		var a wire.Answer
+		if more, err = part.Next(&a); a.Outcome == wire.NotOwner && slices.Contains(parked, a.Place) {
+			w.reach(itemParked)
 		}
 	}
 }
@@ -84,9 +107,18 @@ func (n *node) compare(before *ring.Table) {
 		case old.Replica == was && row.Owner == is:
 			if h := n.store.Header(n.clock().Now, p); h.ColdSince == h.Time {
 				n.w.reach(takenOutOfSync)
+			} else if n.w.diedOwning(before.Owner(p), p) {
+				n.w.reach(takenWarm)
 			}
 		}
 	}
+}
+
+// diedOwning reports whether the process of a member has died without having stopped a partition for
+// a hand-over.
+func (w *world) diedOwning(m *ring.Member, partition int) bool {
+	o := w.find(m.ID)
+	return o.dead && o.self.Is(m) && o.store.serving.Has(partition)
 }
 
 // count adds what the node's machines have counted.
@@ -95,7 +127,6 @@ func (n *node) count() {
 	reached[cutTakenBack] += int(s.CutsTakenBack)
 	reached[rowSentAnew] += int(s.FillsRefused)
 	reached[takenCold] += int(s.Cold)
-	reached[takenWarm] += int(s.Warm)
 	reached[loanRefused] += int(n.core.Rights().Stats().Refused)
 	reached[borrowerSilent] += int(n.core.Rights().Stats().Silent)
 	reached[chunkResent] += int(n.core.Heal().Stats().Resent)

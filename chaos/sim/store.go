@@ -14,6 +14,8 @@ type store struct {
 	serving ring.Set
 	changes int   // calls of Changes that gave something
 	chunks  int64 // calls of Heal
+	// read has the virtual time of the latest call of Changes; 0 = none since the partition's state or capture was set.
+	read [ring.Partitions][bucket.Receivers]int64
 }
 
 func (s *store) broken() mutant { return s.node.w.cfg.Broken }
@@ -28,6 +30,7 @@ func (s *store) SetState(p int, to bucket.PartitionState) {
 		continue
 	}
 	s.Store.SetState(p, to)
+	clear(s.read[p][:])
 	switch s.serving.Remove(p); to {
 	case bucket.Serving:
 		s.serving.Add(p)
@@ -64,6 +67,7 @@ func (s *store) Heal(now int64, sender string, sent int64, c *bucket.Chunk) (dro
 // Capture implements rows.Store.
 func (s *store) Capture(p, receiver int, on bool) {
 	s.Store.Capture(p, receiver, on)
+	s.read[p][receiver] = 0
 	for more := on && s.broken() == idleKeysNotFilled; more; {
 		_, more = s.Store.Changes(0, p, receiver, nil, 1<<20)
 	}
@@ -71,6 +75,8 @@ func (s *store) Capture(p, receiver int, on bool) {
 
 // Changes implements rows.Store.
 func (s *store) Changes(now int64, p, receiver int, dst []byte, most int) (out []byte, more bool) {
+	s.node.watchPass(s.read[p][receiver])
+	s.read[p][receiver] = s.node.w.now
 	out, more = s.Store.Changes(now, p, receiver, dst, most)
 	if len(out) > len(dst) {
 		if s.changes++; s.broken() == lostUpdate && s.changes%20 == 0 {
