@@ -73,7 +73,8 @@ func (w *world) begin(o outageKind) (apart []int) {
 }
 
 // runOutage has one outage of 12 to 20 seconds, and lets the world heal. Besides what runFaulty checks, it
-// fails if a key is admitted more than its ceiling, or if checks are degraded or slow for too long.
+// fails if a key is admitted more than its ceiling, if checks are degraded or slow for too long, or if
+// the replicas that a crash took are not restored in time.
 func runOutage(w *world, o outageKind) (runResult, error) {
 	err := w.suffer(o)
 	return w.Verdict(), err
@@ -87,6 +88,11 @@ func (w *world) suffer(o outageKind) error {
 	w.outage = &outage{kind: o, began: began, before: table, apart: w.begin(o)}
 	if err := w.Run(w.between(12*time.Second, 20*time.Second)); err != nil {
 		return err
+	}
+	if o == crash {
+		if err := w.until("every row has a filled replica again", restoreReplicas-time.Duration(w.now-began), w.replicated); err != nil {
+			return err
+		}
 	}
 	switch degraded, slow := time.Duration(w.load.lastDegraded-began), time.Duration(w.load.lastSlow-began); {
 	case slow > silentAfter*pingEvery:
@@ -112,6 +118,19 @@ func (w *world) suffer(o outageKind) error {
 		}
 	}
 	return nil
+}
+
+// restoreReplicas is how long after a crash every row has a replica again.
+const restoreReplicas = 30 * time.Second
+
+// replicated reports whether every row has an owner and a replica that live, and all copies are filled.
+func (w *world) replicated() bool {
+	t, filled := w.log.table, map[int16]bool{}
+	for place, m := range t.Members {
+		n := w.find(m.ID)
+		filled[int16(place)] = !n.dead && n.self.Is(&m) && n.table == t && n.core.Rows().Counts().Filling == 0
+	}
+	return !slices.ContainsFunc(t.Rows[:], func(r ring.Row) bool { return !filled[r.Owner] || !filled[r.Replica] })
 }
 
 // takeOver is how long after a leader's wait a lost owner's partitions have full owners again: 10 s
