@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -40,6 +41,13 @@ func (k *key) strict() bool  { return k.charge.Rule.PartitionMode == bucket.Part
 func (k *key) String() string {
 	return fmt.Sprintf("key %d (%v of %d in partition %d: %d exact, %d degraded, %d unsure, %d unhealed, %d lost, %d supposed)",
 		k.number, k.charge.Rule.Limit.Algorithm, k.limit(), k.charge.Hash.Partition(), len(k.exact), k.degraded, k.unsure, k.unhealed, k.lost, k.supposed)
+}
+
+// admittedBetween returns how many hits full owners may have counted between two virtual times.
+func (k *key) admittedBetween(from, to int64) int {
+	first, _ := slices.BinarySearch(k.exact, from)
+	end, _ := slices.BinarySearch(k.exact, to)
+	return end - first + k.unsure + k.open
 }
 
 // countAt returns how much of its limit the key has used by a node's store.
@@ -106,20 +114,23 @@ func (w *world) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 	k.open--
 	k.unsure += unsure
 	w.hash = w.hash*31 + uint64(status.Remaining) + uint64(w.now)
-	if status.Degraded == bucket.Memory {
+	if status.Degraded == bucket.Memory && w.cfg.Overlay != 0 {
 		w.reach(overlayFull)
 	}
 	switch {
 	case it.Err != nil:
 	case !it.Allowed:
+		if status.Allowed && w.mayBeShort(k) {
+			k.unsure++ // a later hit may have moved the entry that the receipt of the cancel names
+		}
 		if status.Degraded == 0 && !status.Allowed && k.admitted()+k.open < k.limit() {
 			k.denied++
 		}
-	case status.Degraded == 0:
+	case status.Degraded == 0, status.Degraded == bucket.Memory && k.strict() && w.mayBeShort(k): // a strict key has no reserve
 		if k.exact = append(k.exact, w.now); len(k.exact) > k.limit()+k.lost {
 			w.fail("owners admitted too much of %v", k)
 		}
-	case k.strict():
+	case k.strict() && (status.Degraded != bucket.Memory || k.charge.Intent != bucket.Report): // a report is never refused
 		w.fail("strict %v was admitted on rights", k)
 	default:
 		if k.degraded++; status.Degraded == bucket.Memory {
@@ -135,6 +146,12 @@ func (w *world) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 	if err := cmp.Or(w.checkCeiling(k), w.checkCount(k)); err != nil {
 		w.fail("%w", err)
 	}
+}
+
+// mayBeShort reports whether a key is a log that may find no memory to grow. Such a log counts a hit in
+// its newest entry, moves that entry to the time of the hit, and answers as degraded.
+func (w *world) mayBeShort(k *key) bool {
+	return w.cfg.Memory != 0 && k.charge.Rule.Limit.Algorithm == bucket.SlidingLog
 }
 
 // checkCount compares a key's count at its owner with the verdicts so far: denied checks have consumed

@@ -104,7 +104,7 @@ func (w *world) ask() {
 		n.check(c, roomy)
 	default:
 		neighbour := bucket.Charge{Hash: bucket.Hash{Hi: w.rand.Uint64(), Lo: roomy.charge.Hash.Lo}, Rule: l.passing, Hits: 1}
-		n.decide(batchOf(neighbour), c, func(int) { w.cfg.Broken.evict(n, roomy) })
+		n.decide(batchOf(neighbour), c, func(int) {})
 	}
 }
 

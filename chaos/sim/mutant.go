@@ -111,9 +111,9 @@ func (m mutant) frame(n *node, f *wire.Frame, moment *route.Moment) {
 	view.Table, moment.View = &table, &view
 }
 
-// evict breaks a key that has got a new neighbour in its partition.
-func (m mutant) evict(n *node, k *key) {
-	if m == resetOnEviction {
+// evict breaks a key in whose partition a new key has found no room.
+func (m mutant) evict(w *world, k *key) {
+	if n := w.ledger[k.charge.Hash.Partition()].owner; m == resetOnEviction {
 		n.store.Reset(n.clock().Now, &k.charge)
 	}
 }

@@ -64,7 +64,7 @@ func (w *world) start(id string) *node {
 	n := &node{
 		w: w, self: event.Process{ID: id, Boot: ring.Boot((w.now-origin)/1000) + 1}, table: ring.Empty(0), began: w.now,
 		rate: 1 + w.cfg.Drift*(w.rand.Float64()-0.5), offset: w.rand.Int64N(int64(20 * time.Millisecond)),
-		store: &store{Store: bucket.NewStore(bucket.Config{Memory: 1 << 30, Seed: w.rand.Uint64()})},
+		store: &store{Store: bucket.NewStore(bucket.Config{Memory: cmp.Or(w.cfg.Memory, 1<<30), Seed: w.rand.Uint64()})},
 	}
 	if w.cfg.Broken == newBootIsTheOld {
 		n.self.Boot = 1

@@ -171,9 +171,7 @@ func (w *world) mayLose(k *key) int {
 	if o.kind == crash {
 		to = o.began + int64(deadline)
 	}
-	first, _ := slices.BinarySearch(k.exact, from)
-	end, _ := slices.BinarySearch(k.exact, to)
-	return end - first + k.unsure + k.open
+	return k.admittedBetween(from, to)
 }
 
 // checkCeiling checks a key after a verdict. What is lost is known only once its partition has a new owner.

@@ -37,6 +37,8 @@ const (
 	chunkResent        point = "a chunk was sent again"
 	healedBothSides    point = "a chunk was added to a key that its owner had counted too"
 	overlayFull        point = "an overlay was full"
+	ownerFull          point = "a new key found no room in a store"
+	replicaFull        point = "a replica had no room for a bucket"
 	rowTimeBehind      point = "a partition kept a time behind the clock of its new owner"
 	askedTwice         point = "an owner asked for the same hand-over again"
 	fillTakenBack      point = "a target lost its place before it was filled"
@@ -49,6 +51,7 @@ var points = []point{
 	itemParked, cutTakenBack, rowSentAnew, takenWarm, takenCold, leaseBroke, nodeBehind, changeRefused, lateLeader, wallClockBack,
 	itemRedirected, receiverBehind, answeredFromMemory, cancelLost, cancelBeforeTake, loanRefused, borrowerSilent, actedWithoutQuorum,
 	passedOn, chunkResent, healedBothSides, overlayFull, rowTimeBehind, askedTwice, fillTakenBack, takenOutOfSync, flushPaced,
+	ownerFull, replicaFull,
 }
 
 func (w *world) reach(p point) { w.reached[p]++ }

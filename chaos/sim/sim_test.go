@@ -72,6 +72,9 @@ func trials() []trial {
 			if d := event.Defaults(); name == string(skewed) && cfg.Timings.Lease < d.Lease {
 				cfg.Timings.Lease, cfg.Timings.Wait = d.Lease, d.Wait // a step of the wall clock by skewBy rightly ends a shorter lease
 			}
+			if name == "full" {
+				cfg.Memory = smallMemory
+			}
 			if nodes := map[string]int{"one-node": 1, "two-nodes": 2}[name]; nodes != 0 {
 				cfg.Nodes, cfg.Voters = nodes, 1
 			}
@@ -93,6 +96,7 @@ func trials() []trial {
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
 	add("re-elected", runReelected)
+	add("full", runFull)
 	for _, f := range faults {
 		add(string(f), func(w *world) (runResult, error) { return runFaulty(w, f) })
 	}
@@ -185,7 +189,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		leaseReadOnce: "pauses", answerWithoutEpoch: "pauses", noQuorum: "split", noWait: "split", noCompareAndSet: "hangs",
 		newBootIsTheOld: "kills", rightLentTwice: "cuts", minMerge: "split", lastWriterMerge: "split", chunkCountedTwice: "clogs",
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
-		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray",
+		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
 	}
 	all := trials()
 	for _, m := range mutants {

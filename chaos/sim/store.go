@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -84,6 +85,15 @@ func (s *store) Changes(now int64, p, receiver int, dst []byte, most int) (out [
 		}
 	}
 	return out, more
+}
+
+// Import implements rows.Store.
+func (s *store) Import(p int, entries []byte) error {
+	err := s.Store.Import(p, entries)
+	if errors.Is(err, bucket.ErrNoRoom) {
+		s.node.w.reach(replicaFull)
+	}
+	return err
 }
 
 // Digest implements rows.Store.

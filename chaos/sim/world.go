@@ -24,6 +24,8 @@ type worldConfig struct {
 	// Drift is how much the rates of two clocks differ at most, as a share of one. Nodes compare their clocks
 	// only if it is 0: no time service keeps them together here, so all would soon be wrong.
 	Drift float64
+	// Memory is that of each node's store, in bytes; 0 = enough.
+	Memory int64
 	// Overlay is the memory of each node for what it admits on rights, in bytes; 0 = enough.
 	Overlay int64
 	// Commit is the longest time that an entry takes to be committed; 0 = 12 ms.
