@@ -3,8 +3,8 @@ package bucket
 import (
 	"encoding/binary"
 	"sync"
-	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/zeebo/xxh3"
 
@@ -179,14 +179,12 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 // touchChanged brings the next batch of slots that a receiver has yet to read into the cache, so that the
 // misses overlap.
 func (p *partition) touchChanged(receiver, from int) {
-	places := make([]int, 0, batchEntries)
-	for i, at, ok := p.capture.next(receiver, from); ok && len(places) < batchEntries; i, at, ok = p.capture.next(receiver, at+1) {
+	left := batchEntries
+	for i, at, ok := p.capture.next(receiver, from); ok && left > 0; i, at, ok = p.capture.next(receiver, at+1) {
 		if i < len(p.slots) {
-			places = append(places, i)
+			prefetch(unsafe.Pointer(&p.slots[i].rule))
+			left--
 		}
-	}
-	for _, i := range places { // a loop of its own, which has no branch to mispredict
-		atomic.LoadUint32(&p.slots[i].rule) // the compiler would drop a plain load
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/weir-io/weir/bucket/limit"
 )
@@ -83,14 +84,15 @@ func (p *partition) publish() {
 	}
 }
 
-// touch reads the slot where the probe for a bucket begins, and its marks, to have them in the cache. It
-// needs no lock: what it reads it does not use.
+// touch brings the first two slots of a bucket's probe, and their marks, into the cache. It needs no lock: it
+// uses nothing of them.
 func (p *partition) touch(b Hash) {
 	if seen := p.seen.Load(); seen != nil {
 		home := homeOf(b, len(seen.slots))
-		atomic.LoadUint32(&seen.slots[home].rule)
+		prefetch(unsafe.Pointer(&seen.slots[home].rule))
+		prefetch(unsafe.Pointer(&seen.slots[min(home+1, len(seen.slots)-1)].rule))
 		if word := home / perWord; word < len(seen.marks) {
-			seen.marks[word].Load()
+			prefetch(unsafe.Pointer(&seen.marks[word]))
 		}
 	}
 }
