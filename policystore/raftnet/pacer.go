@@ -8,20 +8,23 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/clock"
 )
 
 const (
 	appendAgain = 100 * time.Millisecond // between two tries to append entries at a follower
 	idleAppend  = 250 * time.Millisecond // between two requests that tell a follower nothing new
+	beat        = 50 * time.Millisecond  // the longest that a heartbeat waits
 )
 
 // A Pacer is a transport that decides when a leader's requests go out. It only delays and repeats them, as
-// any network may, and leaves heartbeats alone.
+// any network may.
 //
 //   - It retries the entries of an absent follower by itself. raft doubles its pause after every failure
 //     that it sees, up to 10 s, and a follower that comes back would wait so long for the table.
 //   - It holds back a request that says nothing new, until the log grows. raft tells followers what is
 //     committed by polling, and a rate that suits hand-overs would keep idle nodes busy.
+//   - It sends those requests and heartbeats on the beat of [clock.Beat], when followers are awake anyway.
 type Pacer struct {
 	*Voting
 	raft  func() *raft.Raft
@@ -65,12 +68,13 @@ func (p *Pacer) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.A
 // in the request's term.
 func (p *Pacer) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if heartbeat := args.PrevLogEntry == 0 && len(args.Entries) == 0; heartbeat {
+		<-clock.Beat(beat)
 		return p.Voting.AppendEntries(id, target, args, resp)
 	}
 	if grown := p.grown.Next(); p.isTold(id) {
 		select {
 		case <-grown:
-		case <-time.After(idleAppend):
+		case <-clock.Beat(idleAppend):
 		}
 	}
 	for {
