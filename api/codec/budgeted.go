@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/grpccodec"
 	"github.com/weir-io/weir/limiter"
 )
@@ -56,7 +57,7 @@ func counted(ctx context.Context, answer any) (any, error) {
 		return answer, nil
 	}
 	size := proto.Size(message)
-	if size <= StreamWindow {
+	if size <= StreamWindow || size > bounds.MaxAnswer { // gRPC refuses the latter
 		return answer, nil
 	}
 	hold, refused := admission.Of(ctx).Reserve(int64(size))

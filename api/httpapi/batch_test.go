@@ -63,6 +63,15 @@ policies:
 	}
 }
 
+func TestBodiesThatAreNotReadNeedNoMemory(t *testing.T) {
+	d := apitest.Open(t, apitest.Shop)
+	all, _ := d.Budget.Client(nil).Reserve(apitest.RequestMemory)
+	defer all.Release()
+	if got := d.Do(t, http.MethodGet, "/healthz", strings.Repeat(" ", 50_000)).Text; !strings.HasPrefix(got, "ok") {
+		t.Errorf("without memory: %q", got)
+	}
+}
+
 func TestLargeBodiesNeedMemory(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for _, path := range []string{"/v1/check", "/v1/check/batch", "/v1/clients"} {

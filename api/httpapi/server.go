@@ -83,13 +83,13 @@ func New(cfg Config) *Server {
 	}
 	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage, bodyCost)
 	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage, admission.BatchCost)
-	s.Handle("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle})
-	s.Handle("/v1/report", map[string]http.HandlerFunc{http.MethodPost: s.report})
-	s.Handle("/healthz", map[string]http.HandlerFunc{http.MethodGet: s.healthz})
-	s.Handle("/readyz", map[string]http.HandlerFunc{http.MethodGet: s.readyz})
+	s.route("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle}, maxSettle, bodyCost)
+	s.route("/v1/report", map[string]http.HandlerFunc{http.MethodPost: s.report}, maxReport, bodyCost)
+	s.HandleBodiless("/healthz", map[string]http.HandlerFunc{http.MethodGet: s.healthz})
+	s.HandleBodiless("/readyz", map[string]http.HandlerFunc{http.MethodGet: s.readyz})
 	if cfg.Metrics != nil {
 		metrics := promhttp.HandlerFor(cfg.Metrics, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelWarn)})
-		s.Handle("/metrics", map[string]http.HandlerFunc{http.MethodGet: metrics.ServeHTTP})
+		s.HandleBodiless("/metrics", map[string]http.HandlerFunc{http.MethodGet: metrics.ServeHTTP})
 	}
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		problem.WriteStatus(w, http.StatusNotFound, "there is nothing at "+r.URL.Path+": the paths are "+strings.Join(s.paths, ", "), "")
@@ -101,6 +101,11 @@ func New(cfg Config) *Server {
 // Serve. Other methods are answered with 405. Large bodies take memory of the budget, or are answered with 503.
 func (s *Server) Handle(path string, methods map[string]http.HandlerFunc) {
 	s.route(path, methods, bounds.MaxDocument, bodyCost)
+}
+
+// HandleBodiless is Handle for handlers that read no body, and so take no memory.
+func (s *Server) HandleBodiless(path string, methods map[string]http.HandlerFunc) {
+	s.route(path, methods, 0, bodyCost)
 }
 
 // route is Handle for bodies of at most so many bytes, and of a cost.
