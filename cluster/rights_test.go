@@ -133,9 +133,13 @@ func TestHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
 	if _, outcomes, allowed := s.next(); allowed != 1 {
 		t.Fatalf("outcomes %v, want the hit admitted on rights", outcomes)
 	}
+	stalled := poll.Stalls(t)
 	members[1].stopped = true
 	if err := errors.Join(members[1].Close(t.Context()), members[1].listener.Close()); err != nil {
 		t.Fatal(err)
+	}
+	if stalled() >= poll.Unanswered {
+		t.Skip("the process stood still, and a node waits only a second for its last delivery")
 	}
 	awaitRemaining(t, members[0], c, 9)
 }

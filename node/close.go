@@ -42,8 +42,8 @@ func (n *Node) Kill() {
 }
 
 // shutdown stops all that was started, the servers of clients first, and waits for it. Calls that
-// are in flight may finish within finishTime. The last snapshot has its own time after that, and
-// both end with whole.
+// are in flight may finish within finishTime. The last snapshot and the peers have their own times after
+// that, and all end with whole.
 func (n *Node) shutdown(whole context.Context) error {
 	defer close(n.done)
 	ctx, cancel := context.WithTimeout(whole, finishTime)
@@ -73,7 +73,9 @@ func (n *Node) shutdown(whole context.Context) error {
 	}
 	step("the snapshots", n.closeSnapshots(whole))
 	if n.cluster != nil {
-		step("the cluster", n.cluster.Close(ctx))
+		last, cancel := context.WithTimeout(whole, peersTime) // a stalled client has used ctx up
+		defer cancel()
+		step("the cluster", n.cluster.Close(last))
 	}
 	if n.store != nil {
 		step("the log", n.store.Close())

@@ -31,6 +31,7 @@ import (
 const (
 	drainTime  = 20 * time.Second
 	finishTime = 5 * time.Second
+	peersTime  = 2 * time.Second // for the last hits on rights, the farewell in gossip and the calls of peers
 )
 
 // How often documents that are to seed the cluster are offered to it, and how long one

@@ -129,6 +129,9 @@ func (m *Machine) step(now time.Duration, v View, e *Effects) {
 		e.Chosen = id
 	}
 	switch {
+	case err != nil && (m.hasLog || m.founded):
+		e.Misconfigured = true
+		e.wait("%v", err)
 	case m.hasLog || m.founded:
 		e.wait("its log does not name its cluster yet: a majority of its voters must be up")
 	case err != nil:
