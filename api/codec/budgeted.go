@@ -48,7 +48,7 @@ func (s budgetedStream) SendMsg(v any) error {
 	return s.ServerStream.SendMsg(answer)
 }
 
-var errNoMemoryToAnswer = &limiter.Error{Code: limiter.Shed, Message: "the call was carried out, but the node has no memory for its answer now: read earlier answers, and retry"}
+var errNoMemoryToAnswer = &limiter.Error{Code: limiter.Shed, Message: "the call was carried out, but the node has no memory for its answer now: read earlier answers, and repeat the call only if it changes nothing"}
 
 // counted returns what to send for an answer. A large one becomes an [Answer], which holds memory until it is read.
 func counted(ctx context.Context, answer any) (any, error) {
