@@ -60,8 +60,10 @@ func (l *Limit) Add(of *Limit, st *State, m *Place, now, shift int64, t Tally) (
 	return true
 }
 
-// addGCRA makes the backlog V' = min(τ, V + T·n). Adding two backlogs instead would drain the hits
-// twice, once on each side. The bound keeps a key that was busy on both sides out of lasting debt.
+// addGCRA makes the backlog V' = min(τ, V + max(0, T·n - age)), where age is that of the last of the n hits.
+// Adding two backlogs instead would drain the hits twice for the whole cut, once on each side. Without the
+// age, hits that come late would be counted although they have drained. The bound keeps a key that was
+// busy on both sides out of lasting debt.
 func (l *Limit) addGCRA(st *State, now, shift int64, t Tally) {
 	v, _ := l.backlog(st, now)
 	full := l.tolerance()
@@ -69,8 +71,10 @@ func (l *Limit) addGCRA(st *State, now, shift int64, t Tally) {
 		return
 	}
 	for _, c := range t.Cells {
-		if now < l.Forgets(shifted(c.At, shift, now)) {
-			v = v.add(mul(c.Val, uint64(l.Period)))
+		at := shifted(c.At, shift, now)
+		hits, drained := mul(c.Val, uint64(l.Period)), mul(uint64(now-at), uint64(l.Count))
+		if now < l.Forgets(at) && hits.cmp(drained) > 0 {
+			v = v.add(hits.sub(drained))
 		}
 	}
 	if v.cmp(full) > 0 {

@@ -76,10 +76,10 @@ type side struct {
 func healed(sides []*side, now int64) *big.Rat {
 	sum := sides[0].used(sides[0].admitted, now)
 	for _, s := range sides[1:] {
-		if _, since := s.level(s.admitted, now); s.drains() {
-			sum.Add(sum, big.NewRat(since, 1))
-		} else {
+		if !s.drains() {
 			sum.Add(sum, s.used(s.admitted, now))
+		} else if _, since := s.level(s.admitted, now); since > 0 { // as if they had all come with the last one
+			sum.Add(sum, sides[0].used([]hit{{s.admitted[len(s.admitted)-1].at, since}}, now))
 		}
 	}
 	return sum

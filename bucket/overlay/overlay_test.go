@@ -2,6 +2,7 @@ package overlay_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -287,6 +288,18 @@ func TestHealAcrossClocks(t *testing.T) {
 		_, err := owner.Heal(there, "n2#1", late, &bucket.Chunk{Number: 1, Tallies: o.Close(late, 0)})
 		if got := take(owner, there, hits(r, 0)).Reset; got != want || err != nil {
 			t.Errorf("%v: the hits count for %v, want %v; %v", a, got, want, err)
+		}
+	}
+}
+
+// A bucket of 100 an hour drains a hit in 36 s, whether or not its owner knows of the hit.
+func TestLateHitsHaveDrained(t *testing.T) {
+	for _, a := range []bucket.Algorithm{bucket.TokenBucket, bucket.LeakyBucket} {
+		for late, want := range map[time.Duration]int64{0: 90, 3 * time.Minute: 95, 7 * time.Minute: 100} {
+			r, owner, o := ruleOf(a, 100, time.Hour), newStore(), overlay.New(newStore(), 1<<20)
+			onRight(o, noon, hits(r, 10), 20)
+			deliver(t, o, owner, noon+int64(late))
+			wantRemaining(t, fmt.Sprintf("%v, healed after %v", a, late), take(owner, noon+int64(late), hits(r, 0)), want)
 		}
 	}
 }
