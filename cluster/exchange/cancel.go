@@ -47,6 +47,13 @@ func (o *Outbox) cancel(of *Call, now time.Duration) {
 // further takes would be counted, and their answers held up too.
 const stuckTime = time.Second
 
+// mayOvertake reports whether cancels wait that may leave before the last frame is answered. The owner denies
+// other requests until they arrive, and the answer is likely to be held up like the one that was missed. Half of
+// the flights are kept for frames that gather, since a peer that is cut off answers none.
+func (o *Outbox) mayOvertake() bool {
+	return len(o.flights) < MaxFlights/2 && slices.ContainsFunc(o.queue, func(q queued) bool { return q.call.cancels != 0 })
+}
+
 // cancelsFirst moves the calls that cancel to the head of the queue, and returns how many they are.
 func (o *Outbox) cancelsFirst() (n int) {
 	var others []queued

@@ -173,3 +173,32 @@ func TestTakeIsCancelledAsLateAsItsCallerWaits(t *testing.T) {
 		t.Error("no cancel waits to be sent")
 	}
 }
+
+// The callers of one frame leave one by one. Their cancels must not wait for the answer to the first, which
+// is held up behind the overdue one.
+func TestCancelsWaitForNoAnswer(t *testing.T) {
+	const ms = time.Millisecond
+	o := NewOutbox(0)
+	calls := make([]*Call, MaxFlights)
+	for i := range calls {
+		calls[i] = newCall(0, 250*ms, 1, 1)
+		o.Put(calls[i])
+	}
+	next(t, o, 0)
+	o.Put(newCall(0, time.Minute, 1, 1))
+	sent := 0
+	for _, c := range calls {
+		o.Abandon(c, 100*ms)
+		if f := next(t, o, 100*ms); f != nil {
+			if sent++; len(f.Items) != 1 || f.Items[0].Kind != wire.Cancel {
+				t.Fatalf("%+v overtakes, want one cancel", f.Items)
+			}
+		}
+	}
+	if want := MaxFlights/2 - 1; sent != want {
+		t.Fatalf("%d cancels left at once, want %d", sent, want)
+	}
+	if f := next(t, o, 250*ms); f == nil || len(f.Items) != len(calls)-sent {
+		t.Errorf("when the first frame is overdue, %+v follows, want the other cancels and no take", f)
+	}
+}

@@ -24,7 +24,7 @@ const (
 //
 // Batching is natural: a frame may leave at once unless another one still waits for the first
 // part of its answer. Meanwhile calls gather, and the next frame takes all of them. There is
-// no timer and no added wait, unless an answer is overdue: see stuckTime.
+// no timer and no added wait, unless an answer is overdue: see stuckTime. Cancels do not wait for answers.
 //
 // Methods that return finished calls mean those that got their last answer, or were given up,
 // by this very call of the method. Their callers must be woken. The slice is valid until the
@@ -184,16 +184,17 @@ func (o *Outbox) Next(now time.Duration) (frame []byte, items int, wait time.Dur
 	}
 	o.expire(now)
 	o.dropAbandoned(now)
+	held := o.busy != nil && now < o.busy.holds
 	switch {
 	case len(o.queue) == 0:
 		return nil, 0, 0
-	case o.busy != nil && now < o.busy.holds:
+	case held && !o.mayOvertake():
 		return nil, 0, o.busy.holds - now
 	case len(o.flights) >= MaxFlights:
 		return nil, 0, time.Millisecond
 	}
 	due := len(o.queue)
-	if now < o.stuck {
+	if held || now < o.stuck {
 		if due = o.cancelsFirst(); due == 0 {
 			return nil, 0, o.stuck - now
 		}
@@ -210,10 +211,12 @@ func (o *Outbox) Next(now time.Duration) (frame []byte, items int, wait time.Dur
 	o.admit()
 	o.number++
 	f.number, f.left = o.number, len(f.refs)
-	o.flights, o.busy = append(o.flights, f), f
+	if o.flights = append(o.flights, f); !held {
+		o.busy = f
+	}
 	h.Number, h.Done = f.number, o.done()
 	f.bytes = o.enc.Append(slices.Grow(f.bytes[:0], o.enc.Size()), &h)
-	return f.bytes, len(f.refs), max(f.holds-now, time.Millisecond)
+	return f.bytes, len(f.refs), max(o.busy.holds-now, time.Millisecond)
 }
 
 // newFlight returns an empty flight, if it can in the memory of one that has ended. The bytes of
