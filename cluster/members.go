@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -23,11 +24,10 @@ var (
 	errAnswers    = errors.New("it answers: drain it and stop it first")
 )
 
-// How long an operator's request looks for a leader. A leader takes 250 ms to notice that it has no
-// quorum, and 300 ms go to asking which voters answer: the request fails within 2 s. A follower
-// takes up to 1 s to notice a leader that has only just gone.
+// How long an operator's request looks for a leader. A follower takes up to 1.5 s to notice that its
+// leader has gone, and 300 ms go to asking which voters answer: the request fails within 2 s.
 const (
-	findLeader      = 1300 * time.Millisecond
+	findLeader      = 1500 * time.Millisecond
 	findLeaderAgain = 50 * time.Millisecond
 )
 
@@ -46,26 +46,52 @@ func (n *Node) Remove(ctx context.Context, id string) (epoch ring.Epoch, err err
 
 // operate sends an operator's request to the current leader, and retries while it is unavailable.
 func (n *Node) operate(ctx context.Context, in *weirv1.LeaveRequest) (epoch ring.Epoch, err error) {
-	led := time.Now() // when a leader was known last
+	// A call to a leader that is cut off hangs, so the search for a leader must be able to end it.
+	led, end := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer end()
+	watch.Go(func() {
+		defer end()
+		n.awaitNoLeader(led)
+	})
+	again := time.NewTicker(findLeaderAgain)
+	defer again.Stop()
 	for {
-		epoch, err = n.leave(ctx, in)
-		if err == nil {
+		if epoch, err = n.leave(led, in); err == nil {
 			return epoch, nil
+		}
+		if led.Err() != nil && ctx.Err() == nil {
+			return 0, status.Error(codes.Unavailable, n.cfg.Log.NoLeader(ctx).Error())
 		}
 		if err = statusOf(err); status.Code(err) != codes.Unavailable || ctx.Err() != nil {
 			return 0, err
 		}
-		if now := time.Now(); n.leader() != "" {
-			led = now
-		} else if now.Sub(led) >= findLeader {
-			return 0, status.Error(codes.Unavailable, n.cfg.Log.NoLeader(ctx).Error())
-		}
-		again := time.NewTimer(findLeaderAgain)
 		select {
 		case <-again.C:
-		case <-ctx.Done():
+		case <-led.Done():
 		}
-		again.Stop()
+	}
+}
+
+// awaitNoLeader returns when there has been no leader for findLeader, or ctx ends. A leader that is known
+// during the first findLeader does not count, since it may have gone before.
+func (n *Node) awaitNoLeader(ctx context.Context) {
+	look := time.NewTicker(findLeaderAgain)
+	defer look.Stop()
+	began := time.Now()
+	for led := began; ; {
+		select {
+		case <-look.C:
+		case <-ctx.Done():
+			return
+		}
+		switch now, known := time.Now(), n.leader() != ""; {
+		case !known && now.Sub(led) >= findLeader:
+			return
+		case known && now.Sub(began) > findLeader:
+			led = now
+		}
 	}
 }
 

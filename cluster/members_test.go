@@ -66,16 +66,16 @@ func TestDrainedLeaderHandsItsLeadOn(t *testing.T) {
 	}
 }
 
-// A deposedLog is the log of a leader that has just lost its quorum, with the longest times of policystore.
+// A deposedLog is the log of a node that notices at a certain time that its cluster has no leader.
 type deposedLog struct {
 	quietLog
-	lost time.Time
+	notices time.Time
 }
 
 func (deposedLog) Leading() bool { return false }
 
 func (l deposedLog) Leader() (id, addr string) {
-	if time.Since(l.lost) <= 250*time.Millisecond { // raft's leader lease
+	if time.Now().Before(l.notices) {
 		return "n1", ""
 	}
 	return "", ""
@@ -86,13 +86,20 @@ func (deposedLog) NoLeader(context.Context) error {
 	return errors.New("no leader")
 }
 
-func TestDrainAtAFormerLeaderFailsInTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		log := deposedLog{lost: time.Now()}
-		n := &Node{cfg: Config{Log: log, Proposer: log}}
-		_, err := n.Drain(t.Context(), "n2", false)
-		if took := time.Since(log.lost); status.Code(err) != codes.Unavailable || took > 2*time.Second {
-			t.Errorf("after %v: %v; want UNAVAILABLE within 2s", took, err)
-		}
-	})
+func TestDrainWithoutAQuorumFailsInTime(t *testing.T) {
+	for name, c := range map[string]struct{ notices, least, most time.Duration }{
+		"at the former leader":           {notices: 250 * time.Millisecond, most: 2 * time.Second}, // the longest times of policystore
+		"at a follower":                  {notices: 1500 * time.Millisecond, most: 2 * time.Second},
+		"a later election is waited for": {notices: 5 * time.Second, least: 6 * time.Second, most: 7 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			log := deposedLog{notices: began.Add(c.notices)}
+			n := &Node{cfg: Config{Log: log, Proposer: log}}
+			_, err := n.Drain(t.Context(), "n2", false)
+			if took := time.Since(began); status.Code(err) != codes.Unavailable || took < c.least || took > c.most {
+				t.Errorf("%s: after %v: %v; want UNAVAILABLE after %v to %v", name, took, err, c.least, c.most)
+			}
+		})
+	}
 }
