@@ -107,9 +107,11 @@ func (r *run) panels(calls []load.Call, windows []window) []report.Panel {
 	}
 	hot := where(calls, func(c *load.Call) bool { return c.Stream == hotStream.Name })
 	refill := float64(hotStream.Keys) * float64(hotStream.Limit.Count) / hotStream.Limit.Period.Seconds()
-	return []report.Panel{
-		{Title: "fixed windows: hits admitted to the fullest key", Curves: fullest},
-		{Title: "token buckets of hot keys: checks a second", Curves: []report.Curve{each("asked", gray, hot), each("admitted", blue, where(hot, admitted)), level("limit", red, refill)}},
-		{Title: "all keys: checks a second", Curves: []report.Curve{each("asked", gray, calls), each("degraded", orange, where(calls, degraded)), each("unanswered", red, where(calls, unanswered))}},
+	panels := []report.Panel{{Title: "fixed windows: hits admitted to the fullest key", Curves: fullest}}
+	if len(hot) > 0 {
+		curves := []report.Curve{each("asked", gray, hot), each("admitted", blue, where(hot, admitted)), level("limit", red, refill)}
+		panels = append(panels, report.Panel{Title: "token buckets of hot keys: checks a second", Curves: curves})
 	}
+	all := []report.Curve{each("asked", gray, calls), each("degraded", orange, where(calls, degraded)), each("unanswered", red, where(calls, unanswered))}
+	return append(panels, report.Panel{Title: "all keys: checks a second", Curves: all})
 }

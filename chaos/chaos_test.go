@@ -126,27 +126,6 @@ func TestBoundWithoutAMeasurementIsMissed(t *testing.T) {
 	}
 }
 
-// A denial is explained by a heal only if a hit on rights, counted late, can have caused it.
-func TestHealingExplainsOnlyLateHits(t *testing.T) {
-	for name, c := range map[string]struct {
-		degraded bool
-		denied   float64 // second
-		want     bool
-	}{
-		"soon after hits on rights": {true, 4, true},
-		"long after them":           {true, 8, false},
-		"after hits of the owner":   {false, 4, false},
-	} {
-		events := []oracle.Event{
-			{ID: 1, Limit: hotStream.Name, Key: "k", N: 4, Send: at(1), Recv: at(1), Allowed: true, Degraded: c.degraded},
-			{ID: 2, Limit: hotStream.Name, Key: "k", N: 1, Send: at(c.denied), Recv: at(c.denied)},
-		}
-		if got, err := healing(events, map[uint64]bool{2: true}, clockSkew); err != nil || got[2] != c.want {
-			t.Errorf("a denial %s: explained %t, want %t: %v", name, got[2], c.want, err)
-		}
-	}
-}
-
 func TestBucketMayStartEmptyAfterEachOutage(t *testing.T) {
 	var events []oracle.Event
 	for _, second := range []float64{1, 3, 20} {

@@ -33,7 +33,6 @@ var (
 	FalseDenialsSure     = report.Figure{Name: "false denials at most, with 95 % confidence", Unit: "%"}
 	FalseDenialsAfter    = report.Figure{Name: "false denials from 5 s after the repair", Unit: "%"}
 	FalseDenialsReal     = report.Figure{Name: "false denials by the clients' time", Unit: "%"}
-	FalseDenialsHealing  = report.Figure{Name: "false denials, with those of token buckets in a heal", Unit: "%"}
 	ColdDenials          = report.Figure{Name: "false denials of keys that started cold"}
 	FalseAllowsFull      = report.Figure{Name: "false allows among those not degraded", Unit: "%"}
 	FalseAllowsDegraded  = report.Figure{Name: "false allows among those degraded", Unit: "%"}
@@ -89,7 +88,7 @@ var figures = []report.Figure{
 	TwoOwners, Unexplained, StrictLoose, FailedSteps,
 	Offered, BalancedFirst, BalancedDuring, BalancedAfter, StrictFirst, StrictLater,
 	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
-	FalseDenials, FalseDenialsHealing, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
+	FalseDenials, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
 	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Shortfall,
 	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,

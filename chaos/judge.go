@@ -121,30 +121,6 @@ func emptied(events []oracle.Event) (bursts []oracle.Event) {
 	return bursts
 }
 
-// healing returns the wrong denials of token buckets that were right if hits on rights took effect only when
-// they were healed, up to healTime later. A heal adds them as if they came then, whatever has drained since.
-func healing(events []oracle.Event, wrong map[uint64]bool, skew time.Duration) (map[uint64]bool, error) {
-	hot := where(events, func(e *oracle.Event) bool { return e.Limit == hotStream.Name })
-	bursts := emptied(hot)
-	explained := map[uint64]bool{}
-	for i := range hot {
-		e := &hot[i]
-		if explained[e.ID] = wrong[e.ID] && !e.Allowed; e.Allowed && e.Degraded {
-			e.Recv += int64(healTime)
-		}
-	}
-	judged, err := oracle.Judge(limits(), slices.Concat(hot, bursts), oracle.Config{Skew: skew, MaxFindings: math.MaxInt})
-	if err != nil {
-		return nil, err
-	}
-	for i := range judged.Limits {
-		for _, f := range judged.Limits[i].Findings {
-			delete(explained, f.Event)
-		}
-	}
-	return explained, nil
-}
-
 // decisions has the oracle judge every answer, makes figures of that, and returns some of its findings.
 func (r *run) decisions(ctx context.Context, events []oracle.Event, skew time.Duration) (findings []string, err error) {
 	judged, err := oracle.Judge(limits(), slices.Concat(events, emptied(events)), oracle.Config{Skew: skew, MaxFindings: math.MaxInt})
@@ -166,10 +142,6 @@ func (r *run) decisions(ctx context.Context, events []oracle.Event, skew time.Du
 	}
 	v := r.values
 	v[Excess], v[OverAdmitted], v[Shortfall], v[IdleExcess] = excess, 100*excess/max(reachable, 1), under, judged.Limit(idleStream.Name).Excess
-	healed, err := healing(events, wrong, skew)
-	if err != nil {
-		return nil, err
-	}
 	err = rig.Until(ctx, "the partitions of keys", func() error {
 		for _, e := range events {
 			if e.Limit == balancedStream.Name || e.Limit == strictStream.Name || wrong[e.ID] && !e.Degraded {
@@ -180,12 +152,12 @@ func (r *run) decisions(ctx context.Context, events []oracle.Event, skew time.Du
 		}
 		return nil
 	})
-	r.mistakes(where(events, func(e *oracle.Event) bool { return !e.Unknown }), func(e *oracle.Event) bool { return wrong[e.ID] }, healed)
+	r.mistakes(where(events, func(e *oracle.Event) bool { return !e.Unknown }), func(e *oracle.Event) bool { return wrong[e.ID] })
 	return findings, err
 }
 
-// mistakes makes the figures of wrong answers. healing names the denials that [healing] explains.
-func (r *run) mistakes(answered []oracle.Event, wrong func(*oracle.Event) bool, healing map[uint64]bool) {
+// mistakes makes the figures of wrong answers.
+func (r *run) mistakes(answered []oracle.Event, wrong func(*oracle.Event) bool) {
 	share := func(of []oracle.Event) float64 { return percent(len(where(of, wrong)), len(of)) }
 	full := where(answered, func(e *oracle.Event) bool { return !e.Degraded })
 	v := r.values
@@ -201,9 +173,8 @@ func (r *run) mistakes(answered []oracle.Event, wrong func(*oracle.Event) bool, 
 	fitting := where(full, fits)
 	warm := where(fitting, func(e *oracle.Event) bool { return r.fates[key{e.Limit, e.Key}] != cold })
 	healed := r.repaired() + int64(healTime)
-	v[FalseDenialsHealing], v[FalseDenialsAfter] = share(warm), share(where(warm, func(e *oracle.Event) bool { return e.Send > healed }))
-	exact := where(warm, func(e *oracle.Event) bool { return !healing[e.ID] })
-	v[FalseDenials], v[FalseDenialsSure] = share(exact), 100*oracle.UpperBound(len(where(exact, wrong)), len(exact))
+	v[FalseDenialsAfter] = share(where(warm, func(e *oracle.Event) bool { return e.Send > healed }))
+	v[FalseDenials], v[FalseDenialsSure] = share(warm), 100*oracle.UpperBound(len(where(warm, wrong)), len(warm))
 	v[ColdDenials] = float64(len(where(fitting, wrong)) - len(where(warm, wrong)))
 }
 

@@ -18,6 +18,8 @@ type Scenario struct {
 	Clients []Role
 	// Pairs adds requests that meet two limits at two owners.
 	Pairs bool
+	// Sparse replaces the base load by one with few hot keys: see [sparse].
+	Sparse bool
 	// Outlasts is how much longer than a second a struck owner goes on, because it still hears most voters.
 	Outlasts time.Duration
 	// HalfSpeed says that the cluster's time passes at half speed from the first step on.
@@ -87,7 +89,7 @@ var scenarios = []Scenario{
 		Bounds: Bounds{DegradedDuring: 0, BalancedDuring: 1, BalancedAfter: 1, StrictLater: 1, Forced: 0, P99During: 100},
 	},
 	{
-		Number: 8, Title: "all links lose 30 % of their packets for 30 s",
+		Number: 8, Title: "all links lose 30 % of their packets for 30 s", Sparse: true,
 		Steps:  []Step{{Do: Lossy}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
 		Bounds: Bounds{Forced: 2, BalancedDuring: 1.8, Availability: 99, FalseDenials: 0.1},
 	},
@@ -170,6 +172,12 @@ var scenarios = []Scenario{
 			{Wait: holdTime, Do: CutOff, To: Other}, {Wait: 8 * second, Do: Mend}, {Wait: healTime, Do: Restart, To: Other}, {Do: Settle},
 		}),
 		Bounds: Bounds{Interrupted: 1, KeptEach: 1},
+	},
+	{
+		Number: 36, Title: "as 8, under the base load with its 60 hot keys",
+		Steps: []Step{{Do: Lossy}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
+		// A take whose answer is held up may have got the last place of a key. All requests for it are denied until the cancel arrives.
+		Bounds: Bounds{Forced: 2, BalancedDuring: 1.8, Availability: 99, FalseDenials: 0.3},
 	},
 }
 

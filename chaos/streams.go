@@ -53,14 +53,24 @@ var (
 // wideOnly is a path that meets the policy "wide" alone.
 const wideOnly = "pair-wide"
 
-// base are the streams of every scenario, and streams are all there are.
+// base are the streams of a scenario that says nothing else, and streams are all there are.
 var (
 	base    = []load.Stream{hotStream, pageStream, searchStream, busyStream, balancedStream, strictStream}
 	streams = append([]load.Stream{idleStream, pairStream, ledgerStream}, base...)
 )
 
+// sparse returns a load of 10,000 keys by Zipf's law, and 20 hot ones that are offered three times their limits.
+func sparse() []load.Stream {
+	pages, balanced, strict := pageStream, balancedStream, strictStream
+	pages.Weight, balanced.Weight, strict.Weight = 88, 6, 6
+	return []load.Stream{pages, balanced, strict}
+}
+
 // asked returns the streams that are asked for all the time.
 func (s *Scenario) asked() []load.Stream {
+	if s.Sparse {
+		return sparse()
+	}
 	if s.Pairs {
 		return append([]load.Stream{pairStream}, base...)
 	}
