@@ -151,6 +151,16 @@ func (l *Limit) RefundShare(sh *Share, m *Place, now, n int64, receipt Receipt) 
 	return true
 }
 
+// CountedReceipt returns the receipt that n hits of a share have at the owner that has added them. In a token or
+// leaky bucket they drain at the full rate there, and not at that of the right.
+func (l *Limit) CountedReceipt(sh *Share, n int64, receipt Receipt) Receipt {
+	if !l.drains() || l.Count == 0 {
+		return receipt
+	}
+	var st State
+	return Receipt(sh.last + l.setBacklog(&st, sh.last, mul(uint64(min(n, l.Burst)), uint64(l.Period))))
+}
+
 // ReleaseShare frees the permits of a receipt, and returns how many of them were not closed yet.
 func (l *Limit) ReleaseShare(sh *Share, a *Arena, now int64, receipt Receipt) int64 {
 	if l.Algorithm != Concurrency {
@@ -209,7 +219,7 @@ func (l *Limit) ConvertShare(old *Limit, how Carry, sh *Share, m *Place, now int
 	if l.drains() {
 		backlog, _ := mul(uint64(max(l.arrival(&sh.spent)-now, 0)), uint64(old.Most())).div(uint64(right))
 		sh.spent, sh.burst = State{A: now + int64(min(backlog, uint64(l.Window(now))))}, sh.right
-		sh.unsent.C = l.Used(&sh.unsent, &m.Arena, now)
+		sh.unsent.C, sh.last = l.Used(&sh.unsent, &m.Arena, now), now // they have drained until now
 	}
 }
 

@@ -70,17 +70,25 @@ func (l *Limit) addGCRA(st *State, now, shift int64, t Tally) {
 	if v.cmp(full) >= 0 {
 		return
 	}
+	var left wide // of the tally, which has several cells if another algorithm kept it
+	var last int64
 	for _, c := range t.Cells {
-		at := shifted(c.At, shift, now)
-		hits, drained := mul(c.Val, uint64(l.Period)), mul(uint64(now-at), uint64(l.Count))
-		if now < l.Forgets(at) && hits.cmp(drained) > 0 {
-			v = v.add(hits.sub(drained))
+		if at := shifted(c.At, shift, now); now < l.Forgets(at) {
+			left, last = l.drained(left, at-last).add(mul(c.Val, uint64(l.Period))), at
 		}
 	}
-	if v.cmp(full) > 0 {
+	if v = v.add(l.drained(left, now-last)); v.cmp(full) > 0 {
 		v = full
 	}
 	l.setBacklog(st, now, v)
+}
+
+// drained returns what is left of a backlog after ns nanoseconds.
+func (l *Limit) drained(v wide, ns int64) wide {
+	if gone := mul(uint64(ns), uint64(l.Count)); v.cmp(gone) > 0 {
+		return v.sub(gone)
+	}
+	return wide{}
 }
 
 // addSliding adds hits to their windows, if those are the two newest of the state.

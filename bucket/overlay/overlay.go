@@ -118,7 +118,7 @@ func (o *Overlay) RefundCounted(now int64, c *bucket.Charge, receipt bucket.Rece
 	e := p.byName[c.Bucket()]
 	known := e != nil && !e.wasReset
 	if known && e.rule.Limit.Algorithm != bucket.Concurrency {
-		receipt = e.generation.Stamp(receipt)
+		receipt = e.generation.Stamp(e.rule.Limit.CountedReceipt(&e.share, c.Hits, receipt))
 	}
 	p.mu.Unlock()
 	if !known {

@@ -304,6 +304,37 @@ func TestLateHitsHaveDrained(t *testing.T) {
 	}
 }
 
+// Hits drain once until they are healed, whichever limits they have met on the way.
+func TestLateHitsDrainOnceAcrossEdits(t *testing.T) {
+	const late = int64(3 * time.Minute)
+	for _, a := range []bucket.Algorithm{bucket.TokenBucket, bucket.SlidingLog} {
+		r, edited := ruleOf(a, 100, time.Hour), ruleOf(bucket.TokenBucket, 100, time.Hour)
+		edited.Version, edited.Limit.Burst = 2, 200
+		for _, seenOnRights := range []bool{false, true} {
+			owner, o := newStore(), overlay.New(newStore(), 1<<20)
+			for i := range int64(10) {
+				onRight(o, noon-9+i, hits(r, 1), 20)
+			}
+			take(owner, noon-int64(time.Hour), hits(edited, 1))
+			if seenOnRights {
+				onRight(o, noon+late, hits(edited, 0), 40)
+			}
+			deliver(t, o, owner, noon+late)
+			wantRemaining(t, fmt.Sprint(a, seenOnRights), take(owner, noon+late, hits(edited, 0)), 195)
+		}
+	}
+}
+
+func TestCancelOfDrainedHitsFreesNoOthers(t *testing.T) {
+	r, owner := ruleOf(bucket.TokenBucket, 100, time.Hour), newStore()
+	o, late := overlay.New(owner, 1<<20), noon+int64(time.Minute)
+	receipt := onRight(o, noon, hits(r, 1), 20).Receipt
+	deliver(t, o, owner, late)
+	take(owner, late, hits(r, 1))
+	o.RefundCounted(late, hits(r, 1), receipt)
+	wantRemaining(t, "at the owner", take(owner, late, hits(r, 0)), 99)
+}
+
 func TestChargeDoesNotAllocate(t *testing.T) {
 	each(t, func(t *testing.T, r *bucket.Rule, _ *bucket.Store, o *overlay.Overlay) {
 		c, now := hits(r, 1), noon
