@@ -18,7 +18,7 @@ type Scenario struct {
 	Clients []Role
 	// Pairs adds requests that meet two limits at two owners.
 	Pairs bool
-	// Sparse replaces the base load by one with few hot keys: see [sparse].
+	// Sparse replaces the base load by [sparse].
 	Sparse bool
 	// Outlasts is how much longer than a second a struck owner goes on, because it still hears most voters.
 	Outlasts time.Duration
@@ -174,7 +174,7 @@ var scenarios = []Scenario{
 		Bounds: Bounds{Interrupted: 1, KeptEach: 1},
 	},
 	{
-		Number: 36, Title: "as 8, under the base load with its 60 hot keys",
+		Number: 36, Title: "as 8, with hot keys that are offered nine times their limits",
 		Steps: []Step{{Do: Lossy}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
 		// A take whose answer is held up may have got the last place of a key. All requests for it are denied until the cancel arrives.
 		Bounds: Bounds{Forced: 2, BalancedDuring: 1.8, Availability: 99, FalseDenials: 0.3},

@@ -59,7 +59,8 @@ var (
 	streams = append([]load.Stream{idleStream, pairStream, ledgerStream}, base...)
 )
 
-// sparse returns a load of 10,000 keys by Zipf's law, and 20 hot ones that are offered three times their limits.
+// sparse returns a load of 10,000 keys by Zipf's law, of which some 45 exceed their limits, and 20 hot
+// ones that are offered three times theirs.
 func sparse() []load.Stream {
 	pages, balanced, strict := pageStream, balancedStream, strictStream
 	pages.Weight, balanced.Weight, strict.Weight = 88, 6, 6

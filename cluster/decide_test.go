@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -402,5 +403,43 @@ func TestDeadlineWithAnOwnerThatHangs(t *testing.T) {
 	members[0].Decide(ctx, gone)
 	if !errors.Is(gone.Items[0].Err, context.Canceled) {
 		t.Errorf("the caller has gone: %v, want %v", gone.Items[0].Err, context.Canceled)
+	}
+}
+
+// A slowClock calls a function before it tells the time.
+type slowClock struct {
+	clock.Clock
+	before func()
+}
+
+func (c slowClock) Now() int64 {
+	c.before()
+	return c.Clock.Now()
+}
+
+// Another node may have owned the key between two leases, so a decision that spans both is made again.
+func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
+	stuck := &testClock{Clock: clock.NewSystem()}
+	m := startMember(t, "n2", "c1", stuck)
+	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), m}
+	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
+	awaitLease := func(want bool) {
+		eventually(t, "the lease ends or begins", func() error {
+			if leased := m.control.Tenure() != 0; leased != want {
+				return fmt.Errorf("leased: %t", leased)
+			}
+			return nil
+		})
+	}
+	m.clock = slowClock{stuck.Clock, func() {
+		func() {
+			defer stuck.hold()() // the control plane renews nothing meanwhile
+			awaitLease(false)
+		}()
+		awaitLease(true)
+	}}
+	b := decide(m, patience, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))})
+	if wantDecided(t, b); b.Statuses[0].Remaining != 8 {
+		t.Errorf("%+v, want the answer of a second decision", b.Statuses[0])
 	}
 }

@@ -21,7 +21,7 @@ const (
 	// leaderWait is how long a change looks for a leader. With the time to ask which voters
 	// answer, it fails within 2 s. An election takes a second.
 	leaderWait = 1600 * time.Millisecond
-	// leaderLoss is the longest time that raft takes to notice that its leader is gone.
+	// leaderLoss is the time in which raft mostly notices that its leader is gone; it may take 1.5 s.
 	leaderLoss = time.Second
 	// followWait is how long a node waits for the log to bring a change that was committed.
 	followWait = 3 * time.Second

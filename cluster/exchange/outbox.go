@@ -34,7 +34,7 @@ type Outbox struct {
 	waiting []*Call       // without room, in the order of Put
 	queue   []queued      // in the order in which they found room
 	flights []*flight     // by number
-	busy    *flight       // the newest, until the first part of its answer is here
+	busy    *flight       // the newest that overtook none, until the first part of its answer is here
 	stuck   time.Duration // until when only cancels leave, because a frame is overdue; 0 = none is
 	number  wire.Number
 	closed  bool
@@ -166,7 +166,7 @@ func (o *Outbox) Quiet() bool {
 	return charges <= quietCharges
 }
 
-// Busy reports whether the next frame must wait for the answer to the last one.
+// Busy reports whether items other than cancels must wait for the answer to a frame.
 func (o *Outbox) Busy() bool { return o.busy != nil }
 
 // Mark returns the first frame of every stream: it is empty and tells the receiver the time.

@@ -94,7 +94,8 @@ func (o *outbox) gatherLocked() {
 }
 
 // notifyLocked wakes the sender if it has something to do. A frame that waits for the answer to
-// another one leaves when that comes: the sender need only look whether it does. o.mu is held.
+// another one leaves when that comes: the sender need only look whether it does. Cancels leave at its
+// next look, together with those that come until then. o.mu is held.
 func (o *outbox) notifyLocked() {
 	if o.box.Busy() && o.watched || !o.box.Busy() && o.box.Idle() {
 		return
