@@ -141,6 +141,10 @@ func (n *Node) tick(now event.Time, t Tick) {
 	}
 	n.holder.Tick(now)
 	n.lead.book.Tick(now)
+	round, voters := n.lead.book.AskAgain()
+	for _, v := range voters {
+		n.send(event.Process{ID: v}, &Confirm{Round: round})
+	}
 }
 
 func (n *Node) apply(now event.Time, t *ring.Table) {

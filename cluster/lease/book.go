@@ -28,6 +28,7 @@ type Book struct {
 	began   int64           // monotonic time of the round
 	open    bool            // a round is under way
 	agreed  []string        // voters that confirmed the term in this round
+	early   []string        // voters that were asked in this round before they knew of the term
 }
 
 type heard struct {
@@ -119,18 +120,31 @@ func (b *Book) Confirm(now event.Time) (round Round, ask bool) {
 	b.round++
 	b.began, b.open = now.Mono, true
 	b.asking, b.waiting = b.waiting, nil
-	b.agreed = b.agreed[:0]
+	b.agreed, b.early = b.agreed[:0], nil
 	if slices.Contains(b.voters, b.self) {
 		b.agreed = append(b.agreed, b.self)
 	}
 	return b.round, true
 }
 
-// Confirmed notes that a voter knows no newer term than this leader's.
+// Confirmed notes the newest term that a voter knows. Only this leader's own term confirms it.
 func (b *Book) Confirmed(voter string, round Round, term uint64) {
-	if b.open && round == b.round && term == b.term && slices.Contains(b.voters, voter) && !slices.Contains(b.agreed, voter) {
+	switch {
+	case !b.open || round != b.round || !slices.Contains(b.voters, voter) || slices.Contains(b.agreed, voter):
+	case term == b.term:
 		b.agreed = append(b.agreed, voter)
+	case term < b.term && !slices.Contains(b.early, voter):
+		b.early = append(b.early, voter)
 	}
+}
+
+// AskAgain returns the voters that have answered the open round with an older term since the last call. The
+// first round of a term may overtake the news of the election, and leases have little time left then.
+func (b *Book) AskAgain() (round Round, voters []string) {
+	if b.open {
+		voters, b.early = b.early, nil
+	}
+	return b.round, voters
 }
 
 // Answers returns the renewals that are to be answered now and notes that they were. It

@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -88,6 +89,24 @@ func TestBookAsksTheVoters(t *testing.T) {
 	next, ask := b.Confirm(at(0))
 	if !ask || next == round {
 		t.Errorf("round %d after %d: renewal 2 waits for one of its own", next, round)
+	}
+}
+
+func TestBookAsksVotersWithAnOlderTermAgain(t *testing.T) {
+	b := lease.NewBook("n1", &timings)
+	b.Lead(at(0), 5, []string{"n1", "n2", "n3"})
+	b.Arrived(lease.Renewal{From: event.Process{ID: "n4", Boot: 1}, Number: 1})
+	round, _ := b.Confirm(at(0))
+	b.Confirmed("n2", round, 4)
+	b.Confirmed("n3", round, 6)
+	if len(b.Answers(at(0))) != 0 {
+		t.Fatal("an older term confirms the leader's")
+	}
+	if again, voters := b.AskAgain(); again != round || !slices.Equal(voters, []string{"n2"}) {
+		t.Errorf("round %d is repeated for %v, want round %d for n2", again, voters, round)
+	}
+	if _, voters := b.AskAgain(); len(voters) != 0 {
+		t.Errorf("%v are asked a third time without a second answer", voters)
 	}
 }
 
