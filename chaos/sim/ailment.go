@@ -56,10 +56,13 @@ func (w *world) afflict(n *node, a ailment) error {
 	ahead := w.cfg.Seed%2 == 0
 	w.note("%v ails: %s", n.self, a)
 	n.ails = a
-	// Breakers take a moment to open and to be reported. A stuck node is fenced 15 s after that.
-	within := map[ailment]time.Duration{skewed: 5 * time.Second, gray: 15 * time.Second, stuck: 20*time.Second + w.cfg.Timings.Wait}[a]
+	// A slow node's time counts from when two breakers are open, which takes seconds if few checks go to it.
+	// A stuck one is fenced 15 s after they are reported.
+	within := map[ailment]time.Duration{skewed: 5 * time.Second, gray: 15 * time.Second, stuck: 18*time.Second + w.cfg.Timings.Wait}[a]
 	if a == skewed {
 		w.shift(n, ahead, skewBy)
+	} else if err := w.until("two breakers are open", patience, func() bool { return w.breakersOpenTo(n) >= 2 }); err != nil {
+		return err
 	}
 	owns := func() bool { return w.log.table.Owned(n.self.ID) > 0 }
 	if err := w.until("the node owns nothing", within, func() bool { return !owns() }); err != nil {
@@ -79,6 +82,16 @@ func (w *world) afflict(n *node, a ailment) error {
 		w.shift(n, !ahead, skewBy)
 	}
 	return cmp.Or(w.until("the node owns rows again", patience, owns), w.recover(5*time.Second))
+}
+
+// breakersOpenTo returns how many other nodes have an open breaker for a node.
+func (w *world) breakersOpenTo(n *node) (open int) {
+	for _, o := range w.nodes {
+		if o != n && o.peer(n).breaker.Open() {
+			open++
+		}
+	}
+	return open
 }
 
 // shift puts the clocks of a node ahead of the others, or behind. No clock goes back.

@@ -147,7 +147,7 @@ func TestSim(t *testing.T) {
 func TestSeedsThatFailed(t *testing.T) {
 	for _, tr := range trials() {
 		for _, seed := range map[string][]uint64{
-			"planned": {13, 169}, "skew": {25}, "hangs": {255}, "stuck": {110}, "cuts": {116}, "pauses": {840}, "any": {119}, "replaced": {9}, "no-quorum": {52},
+			"planned": {13, 169}, "skew": {25}, "hangs": {255}, "stuck": {110, 133}, "cuts": {116}, "pauses": {840}, "any": {119}, "replaced": {9}, "no-quorum": {52},
 		}[tr.name] {
 			if _, err := tr.run(plainConfig(seed)); err != nil {
 				t.Errorf("%s, seed %d: %v", tr.name, seed, err)
