@@ -18,6 +18,9 @@ func (n *Node) Close(ctx context.Context) error {
 		n.log.Info("stopping: draining")
 		n.draining.Store(true)
 		drain, cancel := context.WithTimeout(ctx, drainTime)
+		if n.snapshots != nil {
+			n.snapshots.Flush(drain)
+		}
 		if leaveErr := n.cluster.Leave(drain); leaveErr != nil {
 			n.log.Warn("drain failed: the table still names this node", "err", leaveErr)
 		}
