@@ -89,7 +89,7 @@ func (f *Format) client(r *Record, addrs []netip.Addr, forwarded string) {
 // request takes in a request line. One that is not of HTTP has neither method nor target.
 func (r *Record) request(line string) {
 	method, target, ok := strings.Cut(line, " ")
-	if !ok || method == "" || len(method) > 32 || strings.Trim(method, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_") != "" {
+	if !ok || !isMethod(method) {
 		return
 	}
 	// A target may have blanks that it should not have; the version is what follows the last one.
@@ -97,6 +97,11 @@ func (r *Record) request(line string) {
 		target = target[:i]
 	}
 	r.setTarget(method, strings.TrimSpace(target))
+}
+
+// isMethod reports whether s looks like a method of HTTP.
+func isMethod(s string) bool {
+	return s != "" && len(s) <= 32 && strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_") == ""
 }
 
 // setTarget takes in a request's method and target, and the host if the target has it.

@@ -58,6 +58,10 @@ func (f *Format) parseJSON(r *Record, line string) error {
 		return err
 	}
 	method, target := find(httpattr.NameMethod), find(httpattr.NamePath)
+	if method != "" && !isMethod(method) {
+		r.flaw(fmt.Sprintf("method: %.20q is not one of HTTP", method))
+		method = ""
+	}
 	if method != "" || target != "" {
 		r.setTarget(method, target)
 	} else {

@@ -122,6 +122,7 @@ func TestParseOtherFormats(t *testing.T) {
 			"client_ip=203.0.113.7 method=GET path=/a host=shop.example status=404 user_agent=curl/8", 500 * time.Millisecond, false},
 		{"own fields", fields, `{"at":1772618404250,"who":{"addr":"203.0.113.7","plan":"gold"},"url":"/a","key":"k1"}`,
 			"client_ip=203.0.113.7 path=/a api_key=k1 plan=gold", 250 * time.Millisecond, false},
+		{"no method", Format{}, `{"ts":1772618404,"remote_addr":"203.0.113.7","method":"\u0016\u0003","uri":"/a"}`, "client_ip=203.0.113.7 path=/a", 0, true},
 		{"after what a collector wrote", Format{}, `web-1  | {"ts":1772618404,"remote_addr":"203.0.113.7","method":"GET","uri":"/a"}`, "client_ip=203.0.113.7 method=GET path=/a", 0, true},
 		{"load balancer", Format{}, `h2 2026-03-04T10:00:06.123456Z app/site/0123456789abcdef 203.0.113.7:50814 10.0.1.9:80 0.000 0.001 0.000 200 200 34 366 "GET https://shop.example:443/a?x=1 HTTP/2.0" "curl/8" - - - "-" "-" "-" 0 2026-03-04T10:00:04.120000Z "forward" "-" "-" "-" "-" "-" "-"`,
 			"client_ip=203.0.113.7 method=GET path=/a host=shop.example status=200 user_agent=curl/8", 120 * time.Millisecond, false},
