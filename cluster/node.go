@@ -239,11 +239,15 @@ func (n *Node) leader() string {
 	return id
 }
 
-// Close stops all the node started and waits for it. Hits on rights may be delivered, and calls of
-// peers may finish, until ctx ends.
+// Close stops all the node started and waits for it. Hits on rights may be delivered, and hand-overs
+// and calls of peers may finish, until ctx ends.
 func (n *Node) Close(ctx context.Context) error {
-	if left := n.control.Deliver(ctx); left > 0 {
-		n.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", left)
+	unsent, expected := n.control.Finish(ctx)
+	if unsent > 0 {
+		n.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", unsent)
+	}
+	if expected > 0 {
+		n.log.Info("hand-overs to this node were not committed before it stopped", "partitions", expected)
 	}
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {

@@ -18,9 +18,6 @@ func (n *Node) Close(ctx context.Context) error {
 		n.log.Info("stopping: draining")
 		n.draining.Store(true)
 		drain, cancel := context.WithTimeout(ctx, drainTime)
-		if n.snapshots != nil {
-			n.snapshots.Flush(drain)
-		}
 		if leaveErr := n.cluster.Leave(drain); leaveErr != nil {
 			n.log.Warn("drain failed: the table still names this node", "err", leaveErr)
 		}
@@ -45,7 +42,7 @@ func (n *Node) Kill() {
 }
 
 // shutdown stops all that was started, the servers of clients first, and waits for it. Calls that
-// are in flight may finish within finishTime. The last snapshot and the peers have their own times after
+// are in flight may finish within finishTime. The peers and the last snapshot have their own times after
 // that, and all end with whole.
 func (n *Node) shutdown(whole context.Context) error {
 	defer close(n.done)
@@ -74,12 +71,12 @@ func (n *Node) shutdown(whole context.Context) error {
 	if n.places != nil {
 		step("the geographic databases", n.places.Close())
 	}
-	step("the snapshots", n.closeSnapshots(whole))
 	if n.cluster != nil {
 		last, cancel := context.WithTimeout(whole, peersTime) // a stalled client has used ctx up
 		defer cancel()
 		step("the cluster", n.cluster.Close(last))
 	}
+	step("the snapshots", n.closeSnapshots(whole)) // until now peers could charge buckets and hand partitions over
 	if n.store != nil {
 		step("the log", n.store.Close())
 	}

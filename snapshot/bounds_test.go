@@ -118,30 +118,16 @@ func TestHangingStoreIsLoggedOnceAMinute(t *testing.T) {
 	})
 }
 
-func TestFlushCopiesBeforeTheNextRound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := file.Open(t.TempDir())
-		n, rule := start(t, store, "c1", 1, hourStart), twenty(bucket.FixedWindow)
-		n.Start()
-		synctest.Wait() // the first round is over
-		n.take(0, rule, 13)
-		n.Flush(t.Context())
-		next := start(t, store, "c1", 2, hourStart+1)
-		next.round(t)
-		if left := next.take(0, rule, 0); left != 7 {
-			t.Errorf("the next owner has %d left, want 7", left)
-		}
-		must(t, n.Close(t.Context()))
-	})
-}
-
-func TestFlushWaitsASecondForAHangingStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, began := start(t, hanging{file.Open(t.TempDir())}, "c1", 1, hourStart), time.Now()
-		n.Start()
-		if n.Flush(t.Context()); time.Since(began) != time.Second {
-			t.Errorf("it returns after %v", time.Since(began))
-		}
-		must(t, n.Close(t.Context()))
-	})
+// A partition that has lost counts is copied only after a replay. If it comes after the last round,
+// Close does both.
+func TestCloseCopiesAPartitionThatCameLast(t *testing.T) {
+	store, r := file.Open(volume.InMemory(t)), twenty(bucket.SlidingLog)
+	n := start(t, store, "c1", 2, hourStart)
+	n.take(1, r, 3) // of the half that is left
+	must(t, n.Close(t.Context()))
+	next := start(t, store, "c1", 3, hourStart+1)
+	next.round(t)
+	if left := next.take(1, r, 0); left != 7 {
+		t.Errorf("the next owner has %d left, want 7", left)
+	}
 }

@@ -47,7 +47,6 @@ const (
 	retryPause  = 5 * time.Second        // after a round that failed, at most
 	lookEvery   = 250 * time.Millisecond // between two looks for cold partitions and changed policies
 	callTimeout = 5 * time.Second        // of one call to the store
-	flushTime   = time.Second            // for which Flush waits
 	closeTime   = 4 * time.Second        // for the last round; the store has another second to close
 )
 
@@ -59,7 +58,6 @@ type Copier struct {
 	metrics *metrics
 	stop    context.CancelFunc
 	done    sync.WaitGroup
-	flushes chan chan struct{} // each is closed after a round that began when it was received
 
 	// The goroutine of Start alone uses the rest.
 
@@ -81,7 +79,7 @@ type Copier struct {
 func New(cfg Config) (*Copier, error) {
 	cfg.Interval = cmp.Or(cfg.Interval, time.Second)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	c := &Copier{cfg: cfg, log: cfg.Log, metrics: newMetrics(), batch: maxBatch, flushes: make(chan chan struct{})}
+	c := &Copier{cfg: cfg, log: cfg.Log, metrics: newMetrics(), batch: maxBatch}
 	c.complain.log = cfg.Log
 	if cfg.Metrics != nil {
 		if err := cfg.Metrics.Register(c.metrics); err != nil {
@@ -98,22 +96,6 @@ func (c *Copier) Start() {
 	c.done.Go(func() { c.run(ctx) })
 }
 
-// Flush has a round run now, and waits for it for at most a second or until ctx ends. A node calls it
-// before it drains: if the next owner of a partition stops too, it may never copy what it was handed.
-func (c *Copier) Flush(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, flushTime)
-	defer cancel()
-	done := make(chan struct{})
-	select {
-	case c.flushes <- done:
-	case <-ctx.Done():
-	}
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
-}
-
 // Close copies what has changed since the last round, for at most 5 s or until ctx ends, and
 // closes the store. If the store does not take the changes, that is logged and is no error.
 func (c *Copier) Close(ctx context.Context) error {
@@ -125,7 +107,8 @@ func (c *Copier) Close(ctx context.Context) error {
 	defer cancel()
 	if ctx.Err() == nil && c.meet() {
 		c.cold() // settles the partitions that came last
-		if err := cmp.Or(c.saveState(ctx), c.copyRows(ctx)); err != nil {
+		// Those that had lost counts are copied only after their replay, which may use up the time.
+		if err := cmp.Or(c.saveState(ctx), c.copyRows(ctx), c.replay(ctx), c.copyRows(ctx)); err != nil {
 			c.log.Warn("the last changes are missing from the snapshot", "err", err, "lag", c.Lag().Round(time.Second))
 		}
 	}
@@ -152,9 +135,6 @@ func (c *Copier) run(ctx context.Context) {
 				wait = min(wait, retryPause)
 			}
 			rounds.Reset(wait)
-		case done := <-c.flushes:
-			_, _ = c.round(ctx) // it logs its error
-			close(done)
 		case <-between.C:
 			between.Reset(pause(lookEvery, c.look(ctx)))
 		}

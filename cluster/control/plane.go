@@ -25,7 +25,7 @@ import (
 const (
 	tickEvery      = 50 * time.Millisecond
 	proposeTimeout = 5 * time.Second
-	deliverTime    = time.Second // for the last hits on rights; a lost chunk is sent once more in it
+	finishTime     = time.Second // for Finish; a lost chunk is sent once more in it
 )
 
 // Config configures a Plane.
@@ -89,25 +89,27 @@ func New(cfg Config) (*Plane, error) {
 // Start starts the goroutine that ticks the machines.
 func (p *Plane) Start() { p.wg.Go(p.run) }
 
-// Deliver sends the owners all hits that this process admitted on rights, before it ends. It waits for them
-// to be counted for deliverTime at most, and returns how many buckets are left. It sends nothing if ctx has ended.
-func (p *Plane) Deliver(ctx context.Context) (left int) {
-	ctx, cancel := context.WithTimeout(ctx, deliverTime)
+// Finish prepares the end of the process. It sends the owners all hits that were admitted on rights, and
+// accepts no further hand-over. It waits, for finishTime at most, until the hits are counted and the rows
+// that it has accepted are its own. It returns how many buckets and rows are left. It sends nothing if
+// ctx has ended.
+func (p *Plane) Finish(ctx context.Context) (unsent, expected int) {
+	ctx, cancel := context.WithTimeout(ctx, finishTime)
 	defer cancel()
 	if ctx.Err() == nil {
 		p.step(core.Stopping{})
 	}
 	for {
 		p.mu.Lock()
-		left = p.core.Heal().Unsent()
+		unsent, expected = p.core.Heal().Unsent(), p.core.Rows().Expected()
 		p.mu.Unlock()
-		if left == 0 {
-			return 0
+		if unsent == 0 && expected == 0 {
+			return 0, 0
 		}
 		select {
 		case <-clock.Beat(tickEvery):
 		case <-ctx.Done():
-			return left
+			return unsent, expected
 		}
 	}
 }

@@ -52,7 +52,8 @@ type Mark struct {
 	Leaving bool
 }
 
-// Stopping says that the process is about to end, and is to deliver all that it admitted on rights.
+// Stopping says that the process is about to end: it is to deliver all that it admitted on rights, and
+// to accept no further hand-over.
 type Stopping struct{}
 
 // Received is a message of another node, or of this one.

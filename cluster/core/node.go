@@ -85,6 +85,7 @@ func (n *Node) Step(now event.Time, ev Event) []Effect {
 		n.lead.mark(ev)
 	case Stopping:
 		n.heal.Stop()
+		n.rows.End()
 	case Committed:
 		n.lead.committed(now, ev)
 	}

@@ -105,3 +105,18 @@ func (m *Machine) Moves(now event.Time) []Move {
 	}
 	return moves
 }
+
+// End says that this process is about to end. From now on it acknowledges no cut, so owners keep the
+// rows that they would hand to it. Its copies are still kept up to date.
+func (m *Machine) End() { m.ending = true }
+
+// Expected returns how many rows this process has acknowledged the cut of and does not own yet. Their
+// owners may have let go of them. A cut that was taken back counts until the row's next frame.
+func (m *Machine) Expected() (expected int) {
+	for p := range m.rows {
+		if m.rows[p].whole != 0 {
+			expected++
+		}
+	}
+	return expected
+}

@@ -143,6 +143,39 @@ func TestLaggingReplicaIsNamed(t *testing.T) {
 	}
 }
 
+// A process that ends is either not handed a row, or knows that it has to wait for it.
+func TestHandOverToAProcessThatEnds(t *testing.T) {
+	for name, accepted := range map[string]int{"it ends before the cut": 0, "it ends after the cut": 1} {
+		t.Run(name, func(t *testing.T) {
+			l := newLink(0, 1<<20)
+			l.run(1, true)
+			l.charge(partition, 10)
+			if accepted == 0 {
+				l.replica.machine.End()
+			}
+			for _, s := range l.owner.machine.HandOver(l.now, []rows.RowAt{{Partition: partition}}) {
+				l.owner.machine.Acked(l.now, s.To, l.replica.machine.Received(l.now, l.owner.self, s.Flush))
+			}
+			l.replica.machine.End()
+			l.tick(time.Second, true)
+			if moves, expected := len(l.owner.machine.Moves(l.now)), l.replica.machine.Expected(); moves != accepted || expected != accepted {
+				t.Fatalf("the owner asks for %d moves and the replica expects %d rows, want %d", moves, expected, accepted)
+			}
+			if state := l.owner.store.State(partition); (state == bucket.Cut) != (accepted == 1) {
+				t.Errorf("the partition is %v at its owner", state)
+			}
+			if got := l.replica.store.Live(partition); got != 10 {
+				t.Errorf("the replica has %d buckets, want 10", got)
+			}
+			moved := *l.table
+			moved.Rows[partition] = ring.Row{Owner: 1, Replica: 0, Target: ring.None, Since: 2}
+			if l.replica.machine.Apply(l.now, &moved); l.replica.machine.Expected() != 0 {
+				t.Error("the new owner still expects the row")
+			}
+		})
+	}
+}
+
 // BenchmarkCut stops 32 rows of 1,000 buckets each, until their replica has compared the digests.
 func BenchmarkCut(b *testing.B) {
 	l := newLink(0, 1<<30)

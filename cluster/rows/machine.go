@@ -40,6 +40,7 @@ type Machine struct {
 	links   []*link    // to nodes that replicate rows of this one, by process
 	from    []*inbound // from owners of rows that this node replicates, by process
 	cuts    uint64     // number of the newest hand-over of a row
+	ending  bool       // see End
 	stats   Stats
 	changes []byte // memory in which the entries of a frame grow
 }

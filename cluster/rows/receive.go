@@ -118,7 +118,7 @@ func (m *Machine) Received(now event.Time, from event.Process, f *Flush) *Ack {
 		}
 		if !m.importFrame(now, in, fr) {
 			a.Refused = append(a.Refused, Refusal{fr.Partition, fr.Owner, fr.Receiver})
-		} else if fr.Cut != 0 {
+		} else if m.rows[fr.Partition].whole != 0 {
 			a.Complete = append(a.Complete, fr.Cut)
 		}
 	}
@@ -156,7 +156,7 @@ func (m *Machine) importFrame(now event.Time, in *inbound, f *Frame) bool {
 		}
 	}
 	r.filled = r.filled || f.Filled
-	if f.Cut == 0 {
+	if f.Cut == 0 || m.ending {
 		return true
 	}
 	m.store.SetHeader(f.Partition, f.Header)

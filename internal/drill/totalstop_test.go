@@ -3,6 +3,8 @@ package drill
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -31,23 +33,30 @@ func shop() string {
 	return b.String()
 }
 
-// A group is 300 keys, 50 for each limit.
+// A group is groupKeys keys, as many for each limit.
 type group struct{ cold, name string }
+
+const groupKeys = 300
 
 var (
 	usedReplay, usedHalf     = group{"replay", "used"}, group{"half", "used"}
 	unusedReplay, unusedHalf = group{"replay", "unused"}, group{"half", "unused"}
 )
 
-// ask checks every key of a group once.
-func (g group) ask(n *node, peek bool) []*weirv1.CheckResponse {
+// batch returns a check of every key of a group.
+func (g group) batch(peek bool) *weirv1.CheckBatchRequest {
 	batch := &weirv1.CheckBatchRequest{}
-	for k := range 300 {
+	for k := range groupKeys {
 		batch.Requests = append(batch.Requests, &weirv1.CheckRequest{Domain: "shop", Peek: peek, Attributes: []*weirv1.Attribute{
 			{Key: "kind", Value: fmt.Sprint(g.cold, k%len(limits))}, {Key: "client", Value: fmt.Sprint(g.name, k)},
 		}})
 	}
-	r, err := n.CheckBatch(n.t.Context(), batch)
+	return batch
+}
+
+// ask checks every key of a group once.
+func (g group) ask(n *node, peek bool) []*weirv1.CheckResponse {
+	r, err := n.CheckBatch(n.t.Context(), g.batch(peek))
 	must(n.t, err)
 	return r.GetResponses()
 }
@@ -134,6 +143,52 @@ func totalStop(t *testing.T, place string) {
 	start(nodes...)
 	sharing(nodes...)
 	remembers(nodes[0], 7)
+}
+
+// Clients ask until the last node is gone. Every hit that an owner admitted comes back, also of partitions
+// that were handed to a node as it stopped, and of checks that peers forwarded to it.
+func TestTotalStopUnderLoad(t *testing.T) {
+	needBinary(t)
+	const limit = 1_000_000
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--snapshot", "file:"+volume.InMemory(t))
+	start(nodes...)
+	sharing(nodes...)
+	nodes[0].applied(fmt.Sprintf("domain: shop\npolicies:\n  - {name: all, key: [client], cold_start: replay, limits: [{algorithm: fixed_window, rate: %d/366d}]}\n", limit))
+	for _, n := range nodes {
+		usedReplay.has(n, limit)
+	}
+
+	var admitted [groupKeys]atomic.Uint64
+	var clients sync.WaitGroup
+	for _, n := range nodes {
+		clients.Go(func() {
+			for batch := usedReplay.batch(false); ; {
+				answer, err := n.CheckBatch(t.Context(), batch)
+				if err != nil {
+					return // the node has stopped
+				}
+				for k, r := range answer.GetResponses() {
+					if r.GetAllowed() && !r.GetDegraded() {
+						admitted[k].Add(1)
+					}
+				}
+			}
+		})
+	}
+	poll.Eventually(t, "hits to be admitted", poll.True(func() bool { return admitted[0].Load() > 100 }))
+	stop(syscall.SIGTERM, nodes...)
+	clients.Wait()
+
+	start(nodes...)
+	poll.Eventually(t, "all hits to come back", func() error {
+		for k, r := range usedReplay.ask(nodes[0], true) {
+			// A key that is not replayed yet has used half.
+			if used := limit - r.GetRemaining(); used < admitted[k].Load() || used >= limit/2 || r.GetDegraded() {
+				return fmt.Errorf("key %d was admitted %d times: %v", k, admitted[k].Load(), r)
+			}
+		}
+		return nil
+	})
 }
 
 // A node starts and stops while Redis is down, and a Redis that comes back empty makes no key fresh.
