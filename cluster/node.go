@@ -247,7 +247,7 @@ func (n *Node) Close(ctx context.Context) error {
 		n.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", unsent)
 	}
 	if expected > 0 {
-		n.log.Info("hand-overs to this node were not committed before it stopped", "partitions", expected)
+		n.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)
 	}
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {

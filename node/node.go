@@ -26,12 +26,12 @@ import (
 	"github.com/weir-io/weir/snapshot"
 )
 
-// How long the steps of Close may take; together less than the 30 s after which a
-// supervisor loses patience.
+// How long the steps of Close may take. They leave the last snapshot 2 s or more of the 30 s after
+// which a supervisor loses patience.
 const (
 	drainTime  = 20 * time.Second
 	finishTime = 5 * time.Second
-	peersTime  = 2 * time.Second // for the last hits on rights, the farewell in gossip and the calls of peers
+	peersTime  = 2 * time.Second // for the last hits on rights and hand-overs, the farewell in gossip and the calls of peers
 )
 
 // How often documents that are to seed the cluster are offered to it, and how long one

@@ -131,3 +131,12 @@ func TestCloseCopiesAPartitionThatCameLast(t *testing.T) {
 		t.Errorf("the next owner has %d left, want 7", left)
 	}
 }
+
+func TestCloseNamesAPartitionThatItCannotCopy(t *testing.T) {
+	n := start(t, file.Open(volume.InMemory(t)), "c1", 2, hourStart)
+	n.buckets.SetState(3, bucket.Cut)
+	must(t, n.Close(t.Context()))
+	if log := n.log.String(); !strings.Contains(log, "the last changes are missing") || !strings.Contains(log, "partition 3 ") {
+		t.Errorf("the log has:\n%s", log)
+	}
+}

@@ -108,7 +108,7 @@ func (c *Copier) Close(ctx context.Context) error {
 	if ctx.Err() == nil && c.meet() {
 		c.cold() // settles the partitions that came last
 		// Those that had lost counts are copied only after their replay, which may use up the time.
-		if err := cmp.Or(c.saveState(ctx), c.copyRows(ctx), c.replay(ctx), c.copyRows(ctx)); err != nil {
+		if err := cmp.Or(c.saveState(ctx), c.copyRows(ctx), c.replay(ctx), c.copyRows(ctx), c.unsettled()); err != nil {
 			c.log.Warn("the last changes are missing from the snapshot", "err", err, "lag", c.Lag().Round(time.Second))
 		}
 	}

@@ -120,6 +120,16 @@ func (c *Copier) cold() []recalled {
 	return cold
 }
 
+// unsettled returns an error if an owned partition is not copied because its replay is still due.
+func (c *Copier) unsettled() error {
+	for _, o := range c.owned {
+		if !c.rows[o.Partition].settled {
+			return fmt.Errorf("partition %d was stopped for a hand-over before its replay", o.Partition)
+		}
+	}
+	return nil
+}
+
 // read reads the copy of a partition, none if there is no copy. It refuses what the
 // partition's last owner cannot have written.
 func (c *Copier) read(ctx context.Context, row *recalled) ([]*chunk.Chunk, error) {

@@ -52,8 +52,8 @@ type Mark struct {
 	Leaving bool
 }
 
-// Stopping says that the process is about to end: it is to deliver all that it admitted on rights, and
-// to accept no further hand-over.
+// Stopping says that the process is about to end: it is to deliver all that it admitted on rights, to
+// accept no further hand-over, and as the leader to plan no further change.
 type Stopping struct{}
 
 // Received is a message of another node, or of this one.

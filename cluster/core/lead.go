@@ -147,7 +147,9 @@ func (n *Node) plan(now event.Time) {
 			n.commit(w.from, w.moves)
 		}
 	}
-	if now.Mono < l.retry {
+	// A leader that ends may be one of all that stop. Were it to give the rows of one that has ended to
+	// their replicas, these would write snapshots without its last hits.
+	if now.Mono < l.retry || n.ending {
 		return
 	}
 	l.marks = slices.DeleteFunc(l.marks, func(m Mark) bool { // those that the table shows, or that came too late

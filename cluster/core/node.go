@@ -47,6 +47,7 @@ type Node struct {
 	told    bool       // and it told the leader that this node has a lease
 	hurry   bool       // rows were handed over: the leader may name more
 	lead    leader
+	ending  bool // since Stopping
 	deposed int
 	seen    Observed
 
@@ -84,6 +85,7 @@ func (n *Node) Step(now event.Time, ev Event) []Effect {
 	case Mark:
 		n.lead.mark(ev)
 	case Stopping:
+		n.ending = true
 		n.heal.Stop()
 		n.rows.End()
 	case Committed:

@@ -93,6 +93,7 @@ func TestPlansOfRowsArePaced(t *testing.T) {
 		{planEvery - 1, Mark{ID: "b"}, false},
 		{planEvery, Mark{ID: "b"}, true},
 		{0, Mark{ID: "b", Leaving: true}, true}, // the list of members does not wait
+		{planEvery, Stopping{}, false},
 	} {
 		n := newOwner()
 		if !plans(n.Step(afterRenewal(0), Leadership{Term: 2, Leader: "a", Leading: true, Voters: []string{"a"}})) {

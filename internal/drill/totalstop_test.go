@@ -153,7 +153,11 @@ func TestTotalStopUnderLoad(t *testing.T) {
 	nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--snapshot", "file:"+volume.InMemory(t))
 	start(nodes...)
 	sharing(nodes...)
-	nodes[0].applied(fmt.Sprintf("domain: shop\npolicies:\n  - {name: all, key: [client], cold_start: replay, limits: [{algorithm: fixed_window, rate: %d/366d}]}\n", limit))
+	// In another mode, hits on rights would be added to the counts and could hide a loss.
+	nodes[0].applied(fmt.Sprintf(`domain: shop
+policies:
+  - {name: all, key: [client], cold_start: replay, partition_mode: strict, fail_mode: closed, limits: [{algorithm: fixed_window, rate: %d/366d}]}
+`, limit))
 	for _, n := range nodes {
 		usedReplay.has(n, limit)
 	}
