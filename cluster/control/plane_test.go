@@ -1,0 +1,77 @@
+package control
+
+import (
+	"io"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/overlay"
+	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/ring"
+)
+
+var self, owner = event.Process{ID: "a", Boot: 1}, event.Process{ID: "b", Boot: 1}
+
+// tableWith returns a table of self and owner, in this order, with one row for partition 0.
+func tableWith(epoch ring.Epoch, row ring.Row) *ring.Table {
+	table := ring.Empty(epoch)
+	table.Members = []ring.Member{{ID: self.ID, Boot: 1, State: ring.Up}, {ID: owner.ID, Boot: 1, State: ring.Up}}
+	table.Rows[0] = row
+	return table
+}
+
+// newReplica returns a plane that replicates partition 0 of owner in so many bytes. It is not started.
+func newReplica(t *testing.T, memory int64, log io.Writer) *Plane {
+	t.Helper()
+	store := bucket.NewStore(bucket.Config{Memory: memory})
+	p, err := New(Config{
+		Self: self, Store: store, Overlay: overlay.New(store, 1<<20), Clock: clock.NewSystem(), Timings: event.Defaults(),
+		Served: func() {}, Logger: slog.New(slog.NewTextHandler(log, nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	p.Apply(tableWith(1, ring.Row{Owner: 1, Replica: 0, Target: ring.None}))
+	return p
+}
+
+// receiveCut hands a replica the whole of an empty partition 0, stopped for a hand-over.
+func receiveCut(p *Plane) {
+	p.receive(owner, &rows.Flush{Session: 1, Number: 1, Frames: []rows.Frame{{Begin: true, Filled: true, Cut: 1}}})
+}
+
+func TestFinishWaitsForAnAcknowledgedHandOver(t *testing.T) {
+	for _, tt := range []struct {
+		table, took time.Duration // until the table arrives, and until Finish returns
+		expected    int
+	}{
+		{320 * time.Millisecond, 350 * time.Millisecond, 0}, // the next tick
+		{time.Minute, time.Second, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, began := newReplica(t, 1<<20, t.Output()), time.Now()
+			receiveCut(p)
+			commit := time.AfterFunc(tt.table, func() { p.Apply(tableWith(2, ring.Row{Owner: 0, Replica: 1, Target: ring.None, Since: 2})) })
+			defer commit.Stop()
+			_, expected := p.Finish(t.Context())
+			if took := time.Since(began); took != tt.took || expected != tt.expected {
+				t.Errorf("table after %v: Finish took %v and left %d rows, want %v and %d", tt.table, took, expected, tt.took, tt.expected)
+			}
+		})
+	}
+}
+
+func TestNoCutIsAcceptedAfterFinish(t *testing.T) {
+	p := newReplica(t, 1<<20, t.Output())
+	p.Finish(t.Context())
+	receiveCut(p)
+	if got := p.core.Rows().Expected(); got != 0 {
+		t.Errorf("%d cuts were accepted, want 0", got)
+	}
+}
