@@ -3,6 +3,7 @@ package control
 import (
 	"io"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,4 +75,39 @@ func TestNoCutIsAcceptedAfterFinish(t *testing.T) {
 	if got := p.core.Rows().Expected(); got != 0 {
 		t.Errorf("%d cuts were accepted, want 0", got)
 	}
+}
+
+// oneBucket returns the entries of a partition 0 that has one bucket.
+func oneBucket(now int64) []byte {
+	store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
+	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}, Version: 1}
+	store.Capture(0, 0, true)
+	store.Take(now, []bucket.Charge{{Hash: bucket.Hash{Hi: 1}, Rule: rule, Hits: 1}}, make([]bucket.Status, 1))
+	entries, _ := store.Changes(now, 0, 0, nil, 1<<10)
+	return entries
+}
+
+func TestReplicaWithoutMemoryWarnsOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		p := newReplica(t, 0, &log)
+		entries := oneBucket(p.Now().Now)
+		for i, s := range []struct {
+			wait    time.Duration
+			entries []byte
+			want    int // warnings so far
+		}{
+			{0, nil, 0}, // an empty copy needs no memory
+			{0, entries, 1},
+			{59 * time.Second, entries, 1},
+			{time.Second, entries, 2},
+			{time.Hour, nil, 2},
+		} {
+			time.Sleep(s.wait)
+			p.receive(owner, &rows.Flush{Session: 1, Number: uint64(i + 1), Frames: []rows.Frame{{Begin: true, Entries: s.entries}}})
+			if got := strings.Count(log.String(), `WARN msg="this node has no memory for the copies`); got != s.want {
+				t.Errorf("step %d: %d warnings, want %d", i, got, s.want)
+			}
+		}
+	})
 }
