@@ -182,3 +182,27 @@ func TestGrayLeaderFencesItself(t *testing.T) {
 		}
 	}
 }
+
+// The first round of a term may reach a voter before the news of the election does.
+func TestVoterWithAnOlderTermIsAskedAgain(t *testing.T) {
+	asked := func(effects []Effect) (voters []string, round lease.Round) {
+		for _, e := range effects {
+			if s, ok := e.(Send); ok {
+				if c, ok := s.Message.(*Confirm); ok {
+					voters, round = append(voters, s.To.ID), c.Round
+				}
+			}
+		}
+		return voters, round
+	}
+	n, tick := newOwner(), Tick{Raft: Leadership{Term: 2, Leader: "a", Leading: true, Voters: ledByB.Voters}}
+	_, round := asked(n.Step(afterRenewal(0), tick))
+	n.Step(afterRenewal(0), Received{nodeB, &Confirmed{Round: round, Term: 1}})
+	now := afterRenewal(50 * time.Millisecond)
+	if voters, again := asked(n.Step(now, tick)); !slices.Equal(voters, []string{"b"}) || again != round {
+		t.Fatalf("the next tick asks %v in round %d, want b in round %d", voters, again, round)
+	}
+	if n.Step(now, Received{nodeB, &Confirmed{Round: round, Term: 2}}); !n.Lease(now).Good(now, &n.t) {
+		t.Error("the leader has no lease after the second answer")
+	}
+}
