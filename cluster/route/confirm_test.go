@@ -21,22 +21,29 @@ func TestAnswersAreConfirmed(t *testing.T) {
 	asked := loans.Step(now, s)
 	loans.Borrowed(s, "b", &rights.Lent{Round: asked.Round, Rows: asked.Rows})
 	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}, Version: 1, FailMode: bucket.FailLocal}
+	strictRule := &bucket.Rule{Limit: rule.Limit, Version: 1, FailMode: bucket.FailLocal, PartitionMode: bucket.PartitionStrict}
+	strictShadow := []bucket.Charge{{Hash: bucket.Hash{Hi: 1}, Rule: strictRule, Hits: 1, Shadow: true}}
 	for _, tt := range []struct {
 		name          string
 		before, after bool         // whether the node has a lease
 		tenure        lease.Tenure // afterwards
 		pause         time.Duration
+		beside        []bucket.Charge // further charges of the item
 		want          wire.Outcome
 	}{
-		{"the lease holds", true, true, 0, time.Second, wire.Decided},
-		{"the lease ends", true, false, 0, 0, wire.Silent},
-		{"the lease ends and is back", true, true, 1, time.Minute, wire.Silent},
-		{"the loan holds", false, false, 0, 999 * time.Millisecond, wire.Decided},
-		{"the loan ends", false, false, 0, time.Second, wire.Silent},
+		{"the lease holds", true, true, 0, time.Second, nil, wire.Decided},
+		{"the lease ends", true, false, 0, 0, nil, wire.Silent},
+		{"the lease ends and is back", true, true, 1, time.Minute, nil, wire.Silent},
+		{"the loan holds", false, false, 0, 999 * time.Millisecond, nil, wire.Decided},
+		{"the loan ends", false, false, 0, time.Second, nil, wire.Silent},
+		{"the loan holds beside a strict shadow", false, false, 0, 999 * time.Millisecond, strictShadow, wire.Decided},
+		{"the loan ends beside a strict shadow", false, false, 0, time.Second, strictShadow, wire.Silent}, // the shadow has no right to make up for it
 	} {
 		store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
+		charges := append([]bucket.Charge{{Rule: rule, Hits: 1}}, tt.beside...)
 		f := &wire.Frame{
-			Charges: []bucket.Charge{{Rule: rule, Hits: 1}}, Receipts: []bucket.Receipt{0}, Items: []wire.Item{{Ask: wire.Ask{Kind: wire.Take}, Hop: time.Second, End: 1}},
+			Charges: charges, Receipts: make([]bucket.Receipt, len(charges)),
+			Items: []wire.Item{{Ask: wire.Ask{Kind: wire.Take}, Hop: time.Second, End: int32(len(charges))}},
 		}
 		m := &Moment{Time: now, View: &View{Table: table}, Leased: tt.before, Rights: loans.Held()}
 		var r Receiver
