@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -102,4 +104,29 @@ func TestDrainWithoutAQuorumFailsInTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A hangingLog is a deposedLog that goes on accepting requests as the leader, and commits none. A request
+// then hangs like a call to a leader that is cut off, but needs no socket.
+type hangingLog struct{ deposedLog }
+
+func (hangingLog) Leading() bool { return true }
+
+func TestDrainThatHangsAtTheLeaderFailsInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, table := time.Now(), ring.Empty(1)
+		table.Members = []ring.Member{{ID: "n1", Boot: 1, State: ring.Up}, {ID: "n2", Boot: 1, State: ring.Up}}
+		log := hangingLog{deposedLog{notices: began.Add(1500 * time.Millisecond)}}
+		n, err := New(Config{Self: table.Members[0], Store: bucket.NewStore(bucket.Config{}), Clock: clock.NewSystem(), Log: log, Founder: log, Proposer: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.TableApplied(table)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		_, err = n.Drain(ctx, "n2", false)
+		if took := time.Since(began); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "no leader") || took > 2*time.Second {
+			t.Errorf("after %v: %v; want UNAVAILABLE for lack of a leader within 2s", took, err)
+		}
+	})
 }
