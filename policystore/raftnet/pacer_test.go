@@ -21,6 +21,7 @@ type pipes struct {
 	streams *Streams     // around this layer
 	from    time.Time    // before which dials fail
 	writes  atomic.Int64 // to dialled connections
+	offBeat atomic.Int64 // writes at a time that is no multiple of beat
 }
 
 func newPipes() *pipes { return &pipes{in: make(chan net.Conn), closed: make(chan struct{})} }
@@ -44,7 +45,7 @@ func (p *pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	here, there := net.Pipe()
 	select {
 	case p.to.in <- there:
-		return counting{here, &p.writes}, nil
+		return counting{here, p}, nil
 	case <-p.to.closed:
 		return nil, net.ErrClosed
 	}
@@ -52,11 +53,14 @@ func (p *pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 
 type counting struct {
 	net.Conn
-	writes *atomic.Int64
+	layer *pipes
 }
 
 func (c counting) Write(b []byte) (int, error) {
-	c.writes.Add(1)
+	c.layer.writes.Add(1)
+	if now := time.Now(); !now.Equal(now.Truncate(beat)) {
+		c.layer.offBeat.Add(1)
+	}
 	return c.Conn.Write(b)
 }
 
@@ -131,6 +135,19 @@ func TestIdleLeaderIsQuietAndCommitsAreQuick(t *testing.T) {
 		}
 		if got := link.writes.Load(); got > 300 {
 			t.Errorf("%d requests in 11 s, want at most 300 with heartbeats", got)
+		}
+	})
+}
+
+func TestIdleLeaderSendsOnTheBeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, _, link := startPair(t, 0)
+		time.Sleep(time.Second) // the follower gets the first entries
+		link.writes.Store(0)
+		link.offBeat.Store(0)
+		time.Sleep(10 * time.Second)
+		if all, off := link.writes.Load(), link.offBeat.Load(); all == 0 || off > 0 {
+			t.Errorf("%d of %d requests were sent off the beat, want some requests and all on the beat", off, all)
 		}
 	})
 }
