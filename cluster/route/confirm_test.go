@@ -56,3 +56,29 @@ func TestAnswersAreConfirmed(t *testing.T) {
 		}
 	}
 }
+
+// A shadow that its fail mode decides uses no right, so its right must not make up for one that has ended.
+func TestFailModeOfAShadowHidesNoLostRight(t *testing.T) {
+	table := &ring.Table{Epoch: 1, Members: []ring.Member{{ID: "a", Boot: 1, State: ring.Up}, {ID: "b", Boot: 1, State: ring.Up}}}
+	now, s := event.Time{Mono: int64(time.Minute), Now: 1e18}, &event.Situation{Self: event.Process{ID: "a", Boot: 1}, Table: table}
+	loans := rights.New(new(event.Defaults()))
+	asked := loans.Step(now, s)
+	loans.Borrowed(s, "b", &rights.Lent{Round: asked.Round, Rows: asked.Rows})
+	limit := bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}
+	for _, mode := range []bucket.FailMode{bucket.FailLocal, bucket.FailOpen, bucket.FailClosed} {
+		store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
+		stores := Stores{Own: store, Overlay: overlay.New(store, 1<<20)}
+		charges := []bucket.Charge{
+			{Rule: &bucket.Rule{Limit: limit, Version: 1, FailMode: bucket.FailLocal}, Hits: 1},
+			{Rule: &bucket.Rule{Limit: limit, Version: 1, FailMode: mode}, Hits: 1, Hash: bucket.Hash{Hi: 1}, Shadow: true},
+		}
+		m := &Moment{Time: now, View: &View{Table: table}, Rights: loans.Held()}
+		d := stores.decide(m, request{kind: wire.Take, via: wire.OnRights, failing: true, charges: charges, statuses: make([]bucket.Status, 2)})
+		for pause, want := range map[time.Duration]bool{999 * time.Millisecond: true, time.Second: false} { // the loan lasts 1 s
+			m.Mono = now.Mono + int64(pause)
+			if got := d.basis.holds(m, charges); !d.Allowed || got != want {
+				t.Errorf("fail mode %v, after %v: allowed %t, the basis holds %t; want true, %t", mode, pause, d.Allowed, got, want)
+			}
+		}
+	}
+}

@@ -62,6 +62,7 @@ func (s *Stores) onRights(m *Moment, r *request) (d decision) {
 	if lacking && !denied {
 		return decision{Answer: wire.Answer{Outcome: wire.NoRight}}
 	}
+	d.basis.failing = r.failing && d.basis.rights > 0
 	allowed := !denied && (!take || single || s.takeRights(m, r))
 	d.Answer = wire.Answer{Outcome: wire.Decided, Allowed: allowed, Statuses: r.statuses}
 	return d

@@ -64,15 +64,18 @@ type decision struct {
 
 // A basis is what a take or a peek was decided on. The zero basis always holds.
 type basis struct {
-	lease  bool
-	tenure lease.Tenure // of that lease
-	rights int64        // summed over the charges
+	lease   bool
+	failing bool         // with rights: the fail modes applied, and charges that fail open or closed used no right
+	tenure  lease.Tenure // of that lease
+	rights  int64        // summed over the charges
 }
 
 // holds reports whether this process still has what it decided charges on.
 func (b basis) holds(m *Moment, charges []bucket.Charge) bool {
 	for i := 0; i < len(charges) && b.rights > 0; i++ {
-		b.rights -= m.right(&charges[i])
+		if c := &charges[i]; !b.failing || c.Rule.FailMode != bucket.FailOpen && c.Rule.FailMode != bucket.FailClosed {
+			b.rights -= m.right(c)
+		}
 	}
 	return b.rights <= 0 && (m.Leased && m.Tenure == b.tenure || !b.lease)
 }
