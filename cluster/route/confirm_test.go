@@ -15,11 +15,7 @@ import (
 
 // An answer is withheld if the lease or a loan on which it was decided ends before it leaves.
 func TestAnswersAreConfirmed(t *testing.T) {
-	table := &ring.Table{Epoch: 1, Members: []ring.Member{{ID: "a", Boot: 1, State: ring.Up}, {ID: "b", Boot: 1, State: ring.Up}}}
-	now, s := event.Time{Mono: int64(time.Minute), Now: 1e18}, &event.Situation{Self: event.Process{ID: "a", Boot: 1}, Table: table}
-	loans := rights.New(new(event.Defaults()))
-	asked := loans.Step(now, s)
-	loans.Borrowed(s, "b", &rights.Lent{Round: asked.Round, Rows: asked.Rows})
+	table, now, loans := borrower()
 	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}, Version: 1, FailMode: bucket.FailLocal}
 	strictRule := &bucket.Rule{Limit: rule.Limit, Version: 1, FailMode: bucket.FailLocal, PartitionMode: bucket.PartitionStrict}
 	strictShadow := []bucket.Charge{{Hash: bucket.Hash{Hi: 1}, Rule: strictRule, Hits: 1, Shadow: true}}
@@ -59,11 +55,7 @@ func TestAnswersAreConfirmed(t *testing.T) {
 
 // A shadow that its fail mode decides uses no right, so its right must not make up for one that has ended.
 func TestFailModeOfAShadowHidesNoLostRight(t *testing.T) {
-	table := &ring.Table{Epoch: 1, Members: []ring.Member{{ID: "a", Boot: 1, State: ring.Up}, {ID: "b", Boot: 1, State: ring.Up}}}
-	now, s := event.Time{Mono: int64(time.Minute), Now: 1e18}, &event.Situation{Self: event.Process{ID: "a", Boot: 1}, Table: table}
-	loans := rights.New(new(event.Defaults()))
-	asked := loans.Step(now, s)
-	loans.Borrowed(s, "b", &rights.Lent{Round: asked.Round, Rows: asked.Rows})
+	table, now, loans := borrower()
 	limit := bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}
 	for _, mode := range []bucket.FailMode{bucket.FailLocal, bucket.FailOpen, bucket.FailClosed} {
 		store := bucket.NewStore(bucket.Config{Memory: 1 << 20})
@@ -81,4 +73,14 @@ func TestFailModeOfAShadowHidesNoLostRight(t *testing.T) {
 			}
 		}
 	}
+}
+
+// borrower returns a table of a and b, a time, and the rights of a, which has just borrowed that of b.
+func borrower() (*ring.Table, event.Time, *rights.Machine) {
+	table := &ring.Table{Epoch: 1, Members: []ring.Member{{ID: "a", Boot: 1, State: ring.Up}, {ID: "b", Boot: 1, State: ring.Up}}}
+	now, s := event.Time{Mono: int64(time.Minute), Now: 1e18}, &event.Situation{Self: event.Process{ID: "a", Boot: 1}, Table: table}
+	loans := rights.New(new(event.Defaults()))
+	asked := loans.Step(now, s)
+	loans.Borrowed(s, "b", &rights.Lent{Round: asked.Round, Rows: asked.Rows})
+	return table, now, loans
 }
