@@ -99,16 +99,19 @@ func (s *Stores) withdraw(m *Moment, r *request, i int, receipt bucket.Receipt) 
 	return back
 }
 
+// usesRight reports whether a charge is decided on a right, and not by its modes alone. failing says
+// that the fail modes apply.
+func usesRight(c *bucket.Charge, failing bool) bool {
+	fixed := failing && (c.Rule.FailMode == bucket.FailOpen || c.Rule.FailMode == bucket.FailClosed)
+	return !fixed && c.Rule.PartitionMode != bucket.PartitionStrict
+}
+
 // chargeRights decides the i-th charge by its modes, and returns the right that this process holds
 // for it. lacks reports whether it was refused only because that is 0.
 func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right int64, lacks bool) {
 	c, status := &r.charges[i], &r.statuses[i]
 	switch most := c.Rule.Limit.Most(); {
-	case c.Rule.PartitionMode == bucket.PartitionStrict || r.failing && c.Rule.FailMode == bucket.FailClosed:
-		*status = unavailable(c)
-	case r.failing && c.Rule.FailMode == bucket.FailOpen:
-		*status = bucket.Status{Allowed: true, Degraded: bucket.Open, Limit: most, Remaining: most}
-	default:
+	case usesRight(c, r.failing):
 		right = m.right(c)
 		s.Overlay.Charge(status, m.Now, c, right, take)
 		if status.Degraded == 0 || status.Receipt != 0 { // by this wire.Undo tells where a receipt is from
@@ -118,6 +121,10 @@ func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right in
 			s.Overlay.Hold(m.Now, c)
 		}
 		lacks = status.Degraded == bucket.Closed
+	case c.Rule.PartitionMode != bucket.PartitionStrict && c.Rule.FailMode == bucket.FailOpen:
+		*status = bucket.Status{Allowed: true, Degraded: bucket.Open, Limit: most, Remaining: most}
+	default:
+		*status = unavailable(c)
 	}
 	return right, lacks
 }

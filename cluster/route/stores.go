@@ -65,7 +65,7 @@ type decision struct {
 // A basis is what a take or a peek was decided on. The zero basis always holds.
 type basis struct {
 	lease   bool
-	failing bool         // with rights: the fail modes applied, and charges that fail open or closed used no right
+	failing bool         // with rights: the fail modes applied
 	tenure  lease.Tenure // of that lease
 	rights  int64        // summed over the charges
 }
@@ -73,7 +73,7 @@ type basis struct {
 // holds reports whether this process still has what it decided charges on.
 func (b basis) holds(m *Moment, charges []bucket.Charge) bool {
 	for i := 0; i < len(charges) && b.rights > 0; i++ {
-		if c := &charges[i]; !b.failing || c.Rule.FailMode != bucket.FailOpen && c.Rule.FailMode != bucket.FailClosed {
+		if c := &charges[i]; usesRight(c, b.failing) {
 			b.rights -= m.right(c)
 		}
 	}
