@@ -242,13 +242,7 @@ func (n *Node) leader() string {
 // Close stops all the node started and waits for it. Hits on rights may be delivered, and hand-overs
 // and calls of peers may finish, until ctx ends.
 func (n *Node) Close(ctx context.Context) error {
-	unsent, expected := n.control.Finish(ctx)
-	if unsent > 0 {
-		n.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", unsent)
-	}
-	if expected > 0 {
-		n.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)
-	}
+	n.control.Finish(ctx)
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {
 			if err := g.Leave(min(left, leaveTime)); err != nil { // nodes that miss it will find this one dead

@@ -91,9 +91,8 @@ func (p *Plane) Start() { p.wg.Go(p.run) }
 
 // Finish prepares the end of the process. It sends the owners all hits that were admitted on rights, and
 // accepts no further hand-over. It waits, for finishTime at most, until the hits are counted and the rows
-// that it has accepted are its own. It returns how many buckets and rows are left. It sends nothing if
-// ctx has ended.
-func (p *Plane) Finish(ctx context.Context) (unsent, expected int) {
+// that it has accepted are its own. It logs what is left then. It sends nothing if ctx has ended.
+func (p *Plane) Finish(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, finishTime)
 	defer cancel()
 	if ctx.Err() == nil {
@@ -101,16 +100,27 @@ func (p *Plane) Finish(ctx context.Context) (unsent, expected int) {
 	}
 	for {
 		p.mu.Lock()
-		unsent, expected = p.core.Heal().Unsent(), p.core.Rows().Expected()
+		unsent, expected := p.core.Heal().Unsent(), p.core.Rows().Expected()
 		p.mu.Unlock()
 		if unsent == 0 && expected == 0 {
-			return 0, 0
+			return
 		}
 		select {
 		case <-clock.Beat(tickEvery):
 		case <-ctx.Done():
-			return unsent, expected
+			p.logUnfinished(unsent, expected)
+			return
 		}
+	}
+}
+
+// logUnfinished tells operators of the buckets and rows that Finish has waited for in vain.
+func (p *Plane) logUnfinished(unsent, expected int) {
+	if unsent > 0 {
+		p.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", unsent)
+	}
+	if expected > 0 {
+		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)
 	}
 }
 

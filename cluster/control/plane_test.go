@@ -50,19 +50,20 @@ func receiveCut(p *Plane) {
 func TestFinishWaitsForAnAcknowledgedHandOver(t *testing.T) {
 	for _, tt := range []struct {
 		table, took time.Duration // until the table arrives, and until Finish returns
-		expected    int
+		warns       bool
 	}{
-		{320 * time.Millisecond, 350 * time.Millisecond, 0}, // the next tick
-		{time.Minute, time.Second, 1},
+		{320 * time.Millisecond, 350 * time.Millisecond, false}, // the next tick
+		{time.Minute, time.Second, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, began := newReplica(t, 1<<20, t.Output()), time.Now()
+			var log strings.Builder
+			p, began := newReplica(t, 1<<20, &log), time.Now()
 			receiveCut(p)
 			commit := time.AfterFunc(tt.table, func() { p.Apply(tableWith(2, ring.Row{Owner: 0, Replica: 1, Target: ring.None, Since: 2})) })
 			defer commit.Stop()
-			_, expected := p.Finish(t.Context())
-			if took := time.Since(began); took != tt.took || expected != tt.expected {
-				t.Errorf("table after %v: Finish took %v and left %d rows, want %v and %d", tt.table, took, expected, tt.took, tt.expected)
+			p.Finish(t.Context())
+			if took, warned := time.Since(began), strings.Contains(log.String(), "were not committed"); took != tt.took || warned != tt.warns {
+				t.Errorf("table after %v: Finish took %v, warned %t; want %v, %t", tt.table, took, warned, tt.took, tt.warns)
 			}
 		})
 	}
