@@ -81,10 +81,35 @@ func TestLateAnswerStartsNoHandOver(t *testing.T) {
 	}
 }
 
-func TestPlansOfRowsArePaced(t *testing.T) {
-	plans := func(effects []Effect) bool {
-		return slices.ContainsFunc(effects, func(e Effect) bool { p, ok := e.(Propose); return ok && p.Plan })
+// plans reports whether effects propose a plan.
+func plans(effects []Effect) bool {
+	return slices.ContainsFunc(effects, func(e Effect) bool { p, ok := e.(Propose); return ok && p.Plan })
+}
+
+// newLeader returns the node of newOwner as the only voter, right after its first plan.
+func newLeader(t *testing.T) *Node {
+	t.Helper()
+	n := newOwner()
+	if !plans(n.Step(afterRenewal(0), Leadership{Term: 2, Leader: "a", Leading: true, Voters: []string{"a"}})) {
+		t.Fatal("the leader has no plan for rows without an owner")
 	}
+	n.Step(afterRenewal(0), Committed{Epoch: 1})
+	return n
+}
+
+func TestLeaderThatStopsPlansNothing(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		n := newLeader(t)
+		if stops {
+			n.Step(afterRenewal(0), Stopping{})
+		}
+		if got := plans(n.Step(afterRenewal(planEvery), Mark{ID: "b", Leaving: true})); got == stops {
+			t.Errorf("it stops: %t, it plans: %t", stops, got)
+		}
+	}
+}
+
+func TestPlansOfRowsArePaced(t *testing.T) {
 	for _, tt := range []struct {
 		after time.Duration
 		event Event
@@ -93,13 +118,8 @@ func TestPlansOfRowsArePaced(t *testing.T) {
 		{planEvery - 1, Mark{ID: "b"}, false},
 		{planEvery, Mark{ID: "b"}, true},
 		{0, Mark{ID: "b", Leaving: true}, true}, // the list of members does not wait
-		{planEvery, Stopping{}, false},
 	} {
-		n := newOwner()
-		if !plans(n.Step(afterRenewal(0), Leadership{Term: 2, Leader: "a", Leading: true, Voters: []string{"a"}})) {
-			t.Fatal("the leader has no plan for rows without an owner")
-		}
-		n.Step(afterRenewal(0), Committed{Epoch: 1})
+		n := newLeader(t)
 		if got := plans(n.Step(afterRenewal(tt.after), tt.event)); got != tt.want {
 			t.Errorf("%+v, %v after a plan: another plan %t, want %t", tt.event, tt.after, got, tt.want)
 		}

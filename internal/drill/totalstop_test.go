@@ -145,8 +145,8 @@ func totalStop(t *testing.T, place string) {
 	remembers(nodes[0], 7)
 }
 
-// Clients ask until the last node is gone. Every hit that an owner admitted comes back, also of partitions
-// that were handed to a node as it stopped, and of checks that peers forwarded to it.
+// Clients ask until the last node is gone. Every hit that an owner admitted comes back, also those of checks
+// that peers forwarded to a node as it stopped.
 func TestTotalStopUnderLoad(t *testing.T) {
 	needBinary(t)
 	const limit = 1_000_000
