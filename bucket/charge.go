@@ -1,15 +1,10 @@
 package bucket
 
 import (
-	"math/bits"
 	"sync/atomic"
-	"time"
 
 	"github.com/weir-io/weir/bucket/limit"
 )
-
-// fullRetry is the retry time of hits that found no memory: any moment may free some.
-const fullRetry = time.Second
 
 // charge asks the bucket of c, whose partition is locked, for n hits. If memory has no room
 // for the bucket, its rule's fail mode answers.
@@ -145,41 +140,4 @@ func (s *Store) limitAt(p *partition, sl *slot, i int, rule *Rule, at int64) *Li
 	p.rules.release(sl.rule)
 	atomic.StoreUint32(&sl.rule, number)
 	return &rule.Limit
-}
-
-// full decides hits for which memory has no room, by their rule's fail mode.
-func (s *Store) full(status *Status, now int64, rule *Rule, n int64, take bool) {
-	most := rule.Limit.Most()
-	switch rule.FailMode {
-	case FailOpen:
-		*status = Status{Allowed: true, Degraded: Memory, Limit: most, Remaining: most}
-		return
-	case FailClosed:
-	default:
-		r := &s.reserve
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if s.ask(status, r, rule.Reserve(), now, rule, n, take) {
-			status.Degraded = Memory
-			return
-		}
-	}
-	*status = Status{Degraded: Memory, Limit: most, RetryAfter: fullRetry}
-}
-
-// Reserve returns the name of a rule's bucket in the reserve. Limits of other policies may
-// have the same own hash, which comes from the limit's name alone: the numbers tell them
-// apart. The upper half stays, for Release, which knows no numbers.
-func (r *Rule) Reserve() Hash {
-	const odd = 0x9e3779b97f4a7c15
-	l := &r.Limit
-	lo := r.Hash.Lo
-	for _, v := range [...]int64{int64(l.Algorithm), int64(l.Calendar), l.Count, int64(l.Period), l.Burst, int64(l.MaxWait), int64(l.TTL)} {
-		hi, mixed := bits.Mul64(lo^uint64(v), odd)
-		lo = hi ^ mixed + odd
-	}
-	for _, b := range []byte(l.ZoneName()) {
-		lo = bits.RotateLeft64(lo^uint64(b), 8) * odd
-	}
-	return Hash{r.Hash.Hi, lo}
 }

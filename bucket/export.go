@@ -251,7 +251,7 @@ func (s *Store) Digest(partition int, at int64) (buckets int, sum uint64) {
 			}
 			ruleHash, ok := rules[sl.rule]
 			if !ok {
-				ruleHash = xxh3.Hash(AppendRule(nil, e.rule))
+				ruleHash = xxh3.Hash(appendCommon(nil, e.rule))
 				rules[sl.rule] = ruleHash
 			}
 			buf = binary.LittleEndian.AppendUint64(buf[:0], e.bucket.Hi)

@@ -46,6 +46,8 @@ type Rule struct {
 	AfreshSince PolicyVersion
 	// Signal names the factor by which a store scales Limit: see [Store.SetFactors].
 	Signal Signal
+	// Domain tells the domains of rules apart, whose buckets share a store's memory; 0 = it is not known.
+	Domain uint64
 
 	factor Factor               // by which Limit is scaled already; 0 = it is as written
 	scaled atomic.Pointer[Rule] // the rule under the last factor
@@ -67,7 +69,10 @@ func (c *Charge) Bucket() Hash { return c.Hash.Xor(c.Rule.Hash) }
 
 // With returns a rule that is r with other numbers.
 func (r *Rule) With(l Limit) *Rule {
-	return &Rule{Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode, ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal}
+	return &Rule{
+		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
+		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
+	}
 }
 
 // Replaces reports whether a state that old kept must be converted before r decides by it, and how.

@@ -37,16 +37,27 @@ const (
 	fieldAfreshSince
 	fieldSignal
 	fieldFactor
+	fieldDomain
 )
 
 // AppendRule appends all that another node needs to decide by r.
 func AppendRule(b []byte, r *Rule) []byte {
-	l := &r.Limit
-	number := func(field protowire.Number, n uint64) {
-		if n != 0 {
-			b = protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), n)
-		}
+	return appendNumber(appendCommon(b, r), fieldDomain, r.Domain)
+}
+
+// appendNumber appends a field unless it is 0.
+func appendNumber(b []byte, field protowire.Number, n uint64) []byte {
+	if n == 0 {
+		return b
 	}
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), n)
+}
+
+// appendCommon appends the fields that nodes of every release keep. A digest covers only these: a node
+// that skips the others must come to the same sum.
+func appendCommon(b []byte, r *Rule) []byte {
+	l := &r.Limit
+	number := func(field protowire.Number, n uint64) { b = appendNumber(b, field, n) }
 	hash := func(field protowire.Number, half uint64) {
 		b = protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), half)
 	}
@@ -173,6 +184,8 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.Signal, most = Signal(n), math.MaxUint64
 	case fieldFactor:
 		r.factor, most = Factor(n), uint64(MaxFactor)
+	case fieldDomain:
+		r.Domain, most = n, math.MaxUint64
 	default:
 		return true
 	}

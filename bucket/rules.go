@@ -50,12 +50,13 @@ type ruleKey struct {
 	afresh        PolicyVersion
 	signal        Signal
 	factor        Factor
+	domain        uint64
 }
 
 func (r *Rule) key() ruleKey {
 	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode, cold: r.ColdStart, carry: r.Carry, afresh: r.AfreshSince}
 	k.limit.Zone = nil
-	k.signal, k.factor, k.partitionMode = r.Signal, r.factor, r.PartitionMode
+	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
 	return k
 }
 
