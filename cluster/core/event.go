@@ -26,6 +26,17 @@ type Observed struct {
 	Slow   []event.Process // peers whose circuit breaker is open
 }
 
+// answered returns when the newest ping that a process answered was sent, now if that is not known. A
+// process counts as alive for longer than a replica may go without a flush.
+func (o *Observed) answered(now event.Time, p event.Process) event.Time {
+	for i := range o.Clocks {
+		if o.Clocks[i].Of == p {
+			return o.Clocks[i].Sent
+		}
+	}
+	return now
+}
+
 // A Table was applied. All tables come, in the order of the log.
 type Table struct{ Table *ring.Table }
 

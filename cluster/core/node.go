@@ -131,7 +131,7 @@ func (n *Node) tick(now event.Time, t Tick) {
 	n.follow(now, t.Raft)
 	n.alive, n.lead.candidates = t.Alive, t.Candidates
 	for _, p := range t.Alive {
-		n.rows.Heard(now, p)
+		n.rows.Heard(t.Observed.answered(now, p), p)
 	}
 	n.seen = t.Observed
 	for i := range n.seen.Clocks {

@@ -31,11 +31,11 @@ func (m *Machine) inbound(from event.Process) *inbound {
 	return m.from[i]
 }
 
-// Heard notes that a process answers. It tells a replica whose owner has died from one that
+// Heard notes that a process answered at a time. It tells a replica whose owner has died from one that
 // its living owner could not reach.
 func (m *Machine) Heard(now event.Time, p event.Process) {
 	if in := m.known(p); in != nil {
-		in.alive = now.Mono
+		in.alive = max(in.alive, now.Mono)
 	}
 	if l := m.linked(p); l != nil {
 		m.reached(now, l)
