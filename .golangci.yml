@@ -71,10 +71,10 @@ linters:
       # The pure packages; internal/repo compares the list with packages.txt.
       - linters: [forbidigo]
         text: this package is pure
-        path-except: ^(accesslog|adapt/loop|bounds|bucket|bucket/limit|bucket/overlay|chaos/oracle|chaos/sim|chaos/trace|charge|cluster/core|cluster/core/event|cluster/exchange|cluster/founding|cluster/heal|cluster/lead|cluster/lease|cluster/nodeinfo|cluster/note|cluster/reach|cluster/rights|cluster/route|cluster/rows|cluster/skew|cluster/wire|envoyattr|httpattr|httpverdict|internal/filetext|internal/format|internal/minheap|internal/reserved|internal/strictjson|internal/yamlfile|policy|policy/canon|policy/cases|policy/document|policy/fromenvoy|policy/pattern|policy/records|policy/schedule|policy/strictyaml|policy/when|policystore/boltfile|policystore/history|policystore/state|printable|request|ring|rollout/compare|simulate|snapshot/chunk)/[^/]+$
+        path-except: ^(accesslog|adapt/loop|bounds|bucket|bucket/limit|bucket/overlay|chaos/oracle|chaos/sim|chaos/trace|charge|cluster/core|cluster/core/event|cluster/exchange|cluster/founding|cluster/heal|cluster/lead|cluster/lease|cluster/nodeinfo|cluster/note|cluster/reach|cluster/rights|cluster/route|cluster/rows|cluster/skew|cluster/wire|envoyattr|httpattr|httpverdict|internal/filetext|internal/format|internal/minheap|internal/recall|internal/reserved|internal/strictjson|internal/yamlfile|policy|policy/canon|policy/cases|policy/document|policy/fromenvoy|policy/pattern|policy/records|policy/schedule|policy/strictyaml|policy/when|policystore/boltfile|policystore/history|policystore/state|printable|request|ring|rollout/compare|simulate|snapshot/chunk)/[^/]+$
       - linters: [forbidigo]
         text: the wall clock may jump
-        path-except: ^(adapt|cluster|limiter|node|policystore|rollout|snapshot)/
+        path-except: ^(adapt|cluster|internal/localcopy|limiter|node|policystore|rollout|snapshot)/
       # The reference of revive's exported rule wants words beside each constant of a
       # block that says it once for all.
       - {linters: [revive], text: "should have comment .*or a comment on this block"}

@@ -12,13 +12,16 @@ const Receivers = 2
 // ColdCopy is one receiver more: the writer of cold copies.
 const ColdCopy = Receivers
 
-// everyReceiver has the bit of each receiver.
-const everyReceiver = 1<<(Receivers+1) - 1
+// LocalCopy is the last receiver: the writer of the copy in the node's data directory.
+const LocalCopy = ColdCopy + 1
 
-// markBits is how many bits of marks a slot has, one of them unused. perWord is how many
+// everyReceiver has the bit of each receiver.
+const everyReceiver = 1<<markBits - 1
+
+// markBits is how many bits of marks a slot has, one for each receiver. perWord is how many
 // slots have their marks in one word.
 const (
-	markBits = 4
+	markBits = LocalCopy + 1
 	perWord  = 64 / markBits
 )
 
@@ -27,10 +30,10 @@ const (
 // what there is. The marks take 0.8 % of the slots' memory and are not counted in the
 // budget. The zero capture is off. It is guarded by its partition's lock.
 type capture struct {
-	on    uint8                // receivers that capture, a bit each
-	left  uint8                // receivers that may have marks; set with each mark
-	marks []atomic.Uint64      // atomic only because touch reads them without the lock
-	heavy [Receivers + 1]int64 // when the next long log may be read
+	on    uint8           // receivers that capture, a bit each
+	left  uint8           // receivers that may have marks; set with each mark
+	marks []atomic.Uint64 // atomic only because touch reads them without the lock
+	heavy [markBits]int64 // when the next long log may be read
 }
 
 // mark notes that a slot changed, for all receivers. It writes only bits that are not set yet: a write takes
@@ -108,7 +111,7 @@ func (c *capture) next(receiver, from int) (slot, at int, ok bool) {
 }
 
 // Capture switches on or off that changes of a partition are remembered for a receiver,
-// which is 0, 1 or ColdCopy. When it is switched on, also anew, every bucket counts as changed.
+// which is 0, 1, ColdCopy or LocalCopy. When it is switched on, also anew, every bucket counts as changed.
 func (s *Store) Capture(partition, receiver int, on bool) {
 	p := &s.partitions[partition]
 	p.mu.Lock()
@@ -131,6 +134,14 @@ func (s *Store) Capture(partition, receiver int, on bool) {
 	c.on |= 1 << receiver
 	c.left |= 1 << receiver
 	c.heavy[receiver] = 0
+}
+
+// Captures reports whether changes of a partition are remembered for a receiver. [Store.Clear] ends that.
+func (s *Store) Captures(partition, receiver int) bool {
+	p := &s.partitions[partition]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.capture.on>>receiver&1 != 0
 }
 
 // An eraser removes the marks of slots that a receiver has read, with one atomic write for each word.

@@ -153,7 +153,7 @@ func (x *exporter) read(p *partition, receiver int, at int64, room int, first bo
 		}
 		s := &p.slots[i]
 		cells := p.cellsOf(s)
-		if cells > heavyCells && receiver != ColdCopy && p.state == Serving && at < c.heavy[receiver] {
+		if cells > heavyCells && receiver < Receivers && p.state == Serving && at < c.heavy[receiver] {
 			x.skipped = true
 			continue
 		}

@@ -57,7 +57,7 @@ type partition struct {
 	capture capture
 	heap    limit.Heap
 	row     row
-	_       [56]byte
+	_       [48]byte
 }
 
 // home returns where the probe for a bucket begins.

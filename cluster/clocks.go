@@ -7,7 +7,9 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/skew"
+	"github.com/weir-io/weir/internal/format"
 )
 
 // observed returns what pings and checks have shown of the peers.
@@ -21,7 +23,11 @@ func (n *Node) observed() (o core.Observed) {
 		if p.Slow() {
 			o.Slow = append(o.Slow, p.Process())
 		}
+		if p.State().Answers && p.Protocol() >= format.HandIn {
+			o.Recalls = append(o.Recalls, p.Process())
+		}
 	}
+	slices.SortFunc(o.Recalls, func(a, b event.Process) int { return cmp.Compare(a.ID, b.ID) })
 	slices.SortFunc(o.Clocks, func(a, b skew.Sample) int { return cmp.Compare(a.Of.ID, b.Of.ID) })
 	return o
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/recall"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -63,6 +64,9 @@ type Plane struct {
 	tracer tracer           // guarded by mu
 	noRoom rate.Sometimes   // logs that a copy found no memory
 
+	recall   *recall.Machine // guarded by mu: core's
+	recalled recall.Stats    // guarded by mu: what was logged of it
+
 	published atomic.Pointer[core.Published] // stored under mu
 	alone     atomic.Bool                    // stored by run
 
@@ -81,6 +85,7 @@ func New(cfg Config) (*Plane, error) {
 	}
 	p := &Plane{cfg: cfg, log: cfg.Logger, start: time.Now(), peers: map[string]*peer{}, noRoom: rate.Sometimes{Interval: time.Minute}}
 	p.core = core.New(cfg.Self, cfg.Timings, replicated(cfg.Store), cfg.Overlay)
+	p.recall = p.core.Recall(cfg.Store)
 	p.published.Store(p.core.Published(event.Time{}))
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p, nil
@@ -219,6 +224,7 @@ func (p *Plane) step(ev core.Event) {
 	}
 	p.tracer.note(began, p, l)
 	p.logLosses(before, p.core.Rows().Stats())
+	p.logRecalledLocked()
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
 	}
@@ -227,7 +233,7 @@ func (p *Plane) step(ev core.Event) {
 // logLosses tells operators of counts that a step has lost, or has left without a copy.
 func (p *Plane) logLosses(before, after rows.Stats) {
 	if taken := after.Cold - before.Cold; taken > 0 {
-		p.log.Warn("partitions start cold: no replica had their counts, so cold_start applies to their keys", "partitions", taken)
+		p.log.Warn("partitions start cold: no replica had their counts, so cold_start applies until a copy comes back", "partitions", taken)
 	}
 	if after.NoRoom > before.NoRoom {
 		p.noRoom.Do(func() {

@@ -24,6 +24,8 @@ type Tick struct {
 type Observed struct {
 	Clocks []skew.Sample   // the newest one of each peer that answers
 	Slow   []event.Process // peers whose circuit breaker is open
+	// Recalls are the peers that answer and know the messages of package recall, sorted.
+	Recalls []event.Process
 }
 
 // answered returns when the newest ping that a process answered was sent, now if that is not known. A
@@ -101,7 +103,7 @@ type Propose struct {
 }
 
 // A Message is what nodes send each other: one of the types below, or a message of package rows,
-// rights, reach or heal.
+// rights, reach, heal or recall.
 type Message any
 
 // Renew asks the leader for a lease. Epoch is of the sender's newest applied table; Leased

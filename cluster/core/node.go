@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/cluster/skew"
+	"github.com/weir-io/weir/internal/recall"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -31,6 +32,8 @@ type Node struct {
 	self event.Process
 	t    event.Timings
 	rows *rows.Machine
+
+	recall *recall.Machine // nil unless Recall was called
 
 	rights  *rights.Machine
 	reach   reach.Machine
@@ -142,6 +145,7 @@ func (n *Node) tick(now event.Time, t Tick) {
 	if t.Raft.Leading {
 		n.lead.clocks = skew.Measure(now, n.self, n.seen.Clocks)
 	}
+	n.tickRecall(now, t)
 	n.holder.Tick(now)
 	n.lead.book.Tick(now)
 	round, voters := n.lead.book.AskAgain()
@@ -156,7 +160,7 @@ func (n *Node) apply(now event.Time, t *ring.Table) {
 	}
 	n.table = t
 	stopped := n.rows.Stopped()
-	n.rows.Apply(now, t)
+	n.applyRows(now, t)
 	n.hurry = n.hurry || stopped > 0 && n.rows.Stopped() == 0
 	n.holder.Applied(t.Epoch)
 	n.lead.book.Applied(now, t.Epoch)
@@ -226,6 +230,8 @@ func (n *Node) receive(now event.Time, r Received) {
 		}
 	case *rows.Ack:
 		n.rows.Acked(now, r.From, m)
+	case *recall.Ask, *recall.Answer:
+		n.receiveRecall(now, r)
 	default:
 		n.receiveDegraded(now, r)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/cluster/reach"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/recall"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -57,6 +58,10 @@ func Encode(m core.Message) *weirv1.Note {
 		return &weirv1.Note{Kind: &weirv1.Note_Delivery{Delivery: toDelivery(m)}}
 	case *heal.Delivered:
 		return &weirv1.Note{Kind: &weirv1.Note_Delivered{Delivered: toDelivered(m)}}
+	case *recall.Ask:
+		return &weirv1.Note{Kind: &weirv1.Note_AskCopies{AskCopies: toAsk(m)}}
+	case *recall.Answer:
+		return &weirv1.Note{Kind: &weirv1.Note_OfferCopies{OfferCopies: toAnswer(m)}}
 	}
 	panic(fmt.Sprintf("note: no note for a %T", m))
 }
@@ -142,6 +147,10 @@ func Decode(n *weirv1.Note) (core.Message, error) {
 		return fromDelivery(k.Delivery)
 	case *weirv1.Note_Delivered:
 		return fromDelivered(k.Delivered)
+	case *weirv1.Note_AskCopies:
+		return fromAsk(k.AskCopies)
+	case *weirv1.Note_OfferCopies:
+		return fromAnswer(k.OfferCopies)
 	}
 	return nil, fmt.Errorf("a note of unknown kind %T", n.GetKind())
 }

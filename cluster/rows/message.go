@@ -22,11 +22,11 @@ type Flush struct {
 type Frame struct {
 	Partition       int
 	Owner, Receiver ring.Epoch
-	Begin           bool   // the row is sent anew, from here on
-	Keep            bool   // with Begin: a receiver that handed the row over may add this to its copy
-	Filled          bool   // all buckets were sent
-	Cut             uint64 // number of the hand-over that this frame completes; 0 = none
-	Header          bucket.Header
+	Begin           bool          // the row is sent anew, from here on
+	Keep            bool          // with Begin: a receiver that handed the row over may add this to its copy
+	Filled          bool          // all buckets were sent
+	Cut             uint64        // number of the hand-over that this frame completes; 0 = none
+	Header          bucket.Header // with Begin and Cut, and once the buckets of a replay are sent
 	Offset          time.Duration // with Begin and Cut: of the row's time from the sender's clock
 	Buckets         int           // with Cut: how many are not neutral at Header.Time
 	Digest          uint64        // with Cut: of these

@@ -155,6 +155,9 @@ func (m *Machine) importFrame(now event.Time, in *inbound, f *Frame) bool {
 			return false
 		}
 	}
+	if f.Header.Replayed { // else the row would be cold again here after a crash of its owner
+		m.store.SetHeader(f.Partition, f.Header)
+	}
 	r.filled = r.filled || f.Filled
 	if f.Cut == 0 || m.ending {
 		return true

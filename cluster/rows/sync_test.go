@@ -2,9 +2,11 @@ package rows_test
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/ring"
 )
@@ -186,5 +188,45 @@ func TestHandOversAndFlushesAreBounded(t *testing.T) {
 	l.owner.machine.HandOver(l.now, named)
 	if got := l.owner.machine.Stopped(); got != 32 {
 		t.Errorf("%d rows are stopped, want 32", got)
+	}
+}
+
+// Else the replica would take the partition for cold after a crash of the owner.
+func TestReplicaLearnsOfAReplay(t *testing.T) {
+	l := newLink(0, 1<<20)
+	l.owner.store.SetHeader(partition, bucket.Header{ColdSince: l.now.Now})
+	l.run(2, true)
+	if _, err := l.owner.store.Replay(l.now.Now, partition, bucket.NewStore(bucket.Config{})); err != nil {
+		t.Fatal(err)
+	}
+	l.run(1, true)
+	if h := l.replica.store.Header(l.now.Now, partition); !h.Replayed {
+		t.Errorf("the replica's header is %+v, want it replayed", h)
+	}
+}
+
+func TestOnlyCountsThatMayBeLostAreAbandoned(t *testing.T) {
+	const none = ring.None
+	for name, tt := range map[string]struct {
+		row            ring.Row
+		state          ring.MemberState // of the replica
+		owner, replica bool
+	}{
+		"the replica is replaced":   {row: ring.Row{Owner: 0, Replica: 2, Target: none}, state: ring.Up},
+		"the replica is given up":   {row: ring.Row{Owner: 0, Replica: 2, Target: none}, state: ring.Silent, replica: true},
+		"the replica takes over":    {row: ring.Row{Owner: 1, Replica: none, Target: none, Since: 2}, state: ring.Up, owner: true},
+		"a third member takes over": {row: ring.Row{Owner: 2, Replica: none, Target: none, Since: 2}, state: ring.Up, owner: true, replica: true},
+	} {
+		l := newLink(0, 1<<20)
+		l.run(2, true)
+		next := *l.table
+		next.Members, next.Rows[partition] = []ring.Member{{ID: "a"}, {ID: "b", State: tt.state}, {ID: "c"}}, tt.row
+		owner := slices.Collect(l.owner.machine.Abandoned(l.now, &next))
+		replica := slices.Collect(l.replica.machine.Abandoned(l.now, &next))
+		if (len(owner) == 1) != tt.owner || (len(replica) == 1) != tt.replica {
+			t.Errorf("%s: the owner abandons %v and the replica %v, want %v and %v", name, owner, replica, tt.owner, tt.replica)
+		} else if tt.owner && tt.replica && replica[0].AsOf >= owner[0].AsOf {
+			t.Errorf("%s: the replica's copy %v is not older than the owner's %v", name, replica, owner)
+		}
 	}
 }

@@ -22,6 +22,8 @@ const (
 	State = 1
 	// Chunk is the version of a cold snapshot's counts. It is raised with the bucket sections in them too.
 	Chunk = 3
+	// Counts is the version of the local copy of counts. It is raised with the bucket sections in it too.
+	Counts = 1
 )
 
 // LogKey is the key under which raft's store keeps the version of the log, as a number with a checksum.
@@ -37,6 +39,7 @@ const (
 const (
 	SignedPermits = 4 // they release signed permits
 	ColonsInNames = 4 // they end a name of YAML at a colon only before a blank
+	HandIn        = 4 // they ask for copies of cold partitions, and hand theirs in
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

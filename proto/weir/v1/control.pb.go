@@ -78,6 +78,8 @@ type Note struct {
 	//	*Note_Lent
 	//	*Note_Delivery
 	//	*Note_Delivered
+	//	*Note_AskCopies
+	//	*Note_OfferCopies
 	Kind          isNote_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -237,6 +239,24 @@ func (x *Note) GetDelivered() *Delivered {
 	return nil
 }
 
+func (x *Note) GetAskCopies() *AskCopies {
+	if x != nil {
+		if x, ok := x.Kind.(*Note_AskCopies); ok {
+			return x.AskCopies
+		}
+	}
+	return nil
+}
+
+func (x *Note) GetOfferCopies() *OfferCopies {
+	if x != nil {
+		if x, ok := x.Kind.(*Note_OfferCopies); ok {
+			return x.OfferCopies
+		}
+	}
+	return nil
+}
+
 type isNote_Kind interface {
 	isNote_Kind()
 }
@@ -306,6 +326,16 @@ type Note_Delivered struct {
 	Delivered *Delivered `protobuf:"bytes,13,opt,name=delivered,proto3,oneof"`
 }
 
+type Note_AskCopies struct {
+	// Names the sender's cold partitions. From peer protocol 4 on.
+	AskCopies *AskCopies `protobuf:"bytes,20,opt,name=ask_copies,json=askCopies,proto3,oneof"`
+}
+
+type Note_OfferCopies struct {
+	// Answers an AskCopies.
+	OfferCopies *OfferCopies `protobuf:"bytes,21,opt,name=offer_copies,json=offerCopies,proto3,oneof"`
+}
+
 func (*Note_Start) isNote_Kind() {}
 
 func (*Note_Renew) isNote_Kind() {}
@@ -332,6 +362,311 @@ func (*Note_Delivery) isNote_Kind() {}
 
 func (*Note_Delivered) isNote_Kind() {}
 
+func (*Note_AskCopies) isNote_Kind() {}
+
+func (*Note_OfferCopies) isNote_Kind() {}
+
+// Names the sender's cold partitions. It knows the counts of its others.
+type AskCopies struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Epoch of the sender's newest applied table.
+	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// A bit for each partition, in 16 words.
+	Cold []uint64 `protobuf:"fixed64,2,rep,packed,name=cold,proto3" json:"cold,omitempty"`
+	// The sender expects counts back soon.
+	Busy bool `protobuf:"varint,3,opt,name=busy,proto3" json:"busy,omitempty"`
+	// The copies to send, from their offsets on; without data.
+	Fetch         []*CopyPiece `protobuf:"bytes,4,rep,name=fetch,proto3" json:"fetch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskCopies) Reset() {
+	*x = AskCopies{}
+	mi := &file_weir_v1_control_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskCopies) ProtoMessage() {}
+
+func (x *AskCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_control_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskCopies.ProtoReflect.Descriptor instead.
+func (*AskCopies) Descriptor() ([]byte, []int) {
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AskCopies) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *AskCopies) GetCold() []uint64 {
+	if x != nil {
+		return x.Cold
+	}
+	return nil
+}
+
+func (x *AskCopies) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
+}
+
+func (x *AskCopies) GetFetch() []*CopyPiece {
+	if x != nil {
+		return x.Fetch
+	}
+	return nil
+}
+
+// Offers the copies that the sender has of the receiver's cold partitions.
+type OfferCopies struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partitions that this answers for, as in AskCopies.
+	Rows []uint64 `protobuf:"fixed64,1,rep,packed,name=rows,proto3" json:"rows,omitempty"`
+	// All copies of them.
+	Offers []*CopyStamp `protobuf:"bytes,2,rep,name=offers,proto3" json:"offers,omitempty"`
+	// Parts of the copies that were asked for.
+	Pieces        []*CopyPiece `protobuf:"bytes,3,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferCopies) Reset() {
+	*x = OfferCopies{}
+	mi := &file_weir_v1_control_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferCopies) ProtoMessage() {}
+
+func (x *OfferCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_control_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferCopies.ProtoReflect.Descriptor instead.
+func (*OfferCopies) Descriptor() ([]byte, []int) {
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OfferCopies) GetRows() []uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *OfferCopies) GetOffers() []*CopyStamp {
+	if x != nil {
+		return x.Offers
+	}
+	return nil
+}
+
+func (x *OfferCopies) GetPieces() []*CopyPiece {
+	if x != nil {
+		return x.Pieces
+	}
+	return nil
+}
+
+// Identifies a copy of a partition.
+type CopyStamp struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partition.
+	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Epoch at which the owner whose counts it has became the owner.
+	OwnerSince uint64 `protobuf:"varint,2,opt,name=owner_since,json=ownerSince,proto3" json:"owner_since,omitempty"`
+	// It has all that this owner admitted before, in nanoseconds since the Unix epoch.
+	AsOfNanos int64 `protobuf:"varint,3,opt,name=as_of_nanos,json=asOfNanos,proto3" json:"as_of_nanos,omitempty"`
+	// As in RowPart.
+	ColdSinceNanos int64 `protobuf:"varint,4,opt,name=cold_since_nanos,json=coldSinceNanos,proto3" json:"cold_since_nanos,omitempty"`
+	// As in RowPart.
+	Replayed bool `protobuf:"varint,5,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	// As in RowPart.
+	GapNanos int64 `protobuf:"varint,6,opt,name=gap_nanos,json=gapNanos,proto3" json:"gap_nanos,omitempty"`
+	// Of its buckets, in bytes.
+	Size          uint32 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyStamp) Reset() {
+	*x = CopyStamp{}
+	mi := &file_weir_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyStamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyStamp) ProtoMessage() {}
+
+func (x *CopyStamp) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyStamp.ProtoReflect.Descriptor instead.
+func (*CopyStamp) Descriptor() ([]byte, []int) {
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CopyStamp) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *CopyStamp) GetOwnerSince() uint64 {
+	if x != nil {
+		return x.OwnerSince
+	}
+	return 0
+}
+
+func (x *CopyStamp) GetAsOfNanos() int64 {
+	if x != nil {
+		return x.AsOfNanos
+	}
+	return 0
+}
+
+func (x *CopyStamp) GetColdSinceNanos() int64 {
+	if x != nil {
+		return x.ColdSinceNanos
+	}
+	return 0
+}
+
+func (x *CopyStamp) GetReplayed() bool {
+	if x != nil {
+		return x.Replayed
+	}
+	return false
+}
+
+func (x *CopyStamp) GetGapNanos() int64 {
+	if x != nil {
+		return x.GapNanos
+	}
+	return 0
+}
+
+func (x *CopyStamp) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+// A part of a copy's buckets.
+type CopyPiece struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The copy.
+	Of *CopyStamp `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
+	// Where the part begins, in bytes.
+	Offset uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The part.
+	Data          []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyPiece) Reset() {
+	*x = CopyPiece{}
+	mi := &file_weir_v1_control_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyPiece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyPiece) ProtoMessage() {}
+
+func (x *CopyPiece) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_control_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyPiece.ProtoReflect.Descriptor instead.
+func (*CopyPiece) Descriptor() ([]byte, []int) {
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CopyPiece) GetOf() *CopyStamp {
+	if x != nil {
+		return x.Of
+	}
+	return nil
+}
+
+func (x *CopyPiece) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *CopyPiece) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // Names both ends of a stream.
 type NoteStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -347,7 +682,7 @@ type NoteStart struct {
 
 func (x *NoteStart) Reset() {
 	*x = NoteStart{}
-	mi := &file_weir_v1_control_proto_msgTypes[2]
+	mi := &file_weir_v1_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +694,7 @@ func (x *NoteStart) String() string {
 func (*NoteStart) ProtoMessage() {}
 
 func (x *NoteStart) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[2]
+	mi := &file_weir_v1_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +707,7 @@ func (x *NoteStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteStart.ProtoReflect.Descriptor instead.
 func (*NoteStart) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NoteStart) GetSender() *NodeBoot {
@@ -415,7 +750,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_weir_v1_control_proto_msgTypes[3]
+	mi := &file_weir_v1_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +762,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[3]
+	mi := &file_weir_v1_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +775,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Renew) GetNumber() uint64 {
@@ -493,7 +828,7 @@ type Renewed struct {
 
 func (x *Renewed) Reset() {
 	*x = Renewed{}
-	mi := &file_weir_v1_control_proto_msgTypes[4]
+	mi := &file_weir_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +840,7 @@ func (x *Renewed) String() string {
 func (*Renewed) ProtoMessage() {}
 
 func (x *Renewed) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[4]
+	mi := &file_weir_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +853,7 @@ func (x *Renewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewed.ProtoReflect.Descriptor instead.
 func (*Renewed) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Renewed) GetNumber() uint64 {
@@ -555,7 +890,7 @@ type RowAt struct {
 
 func (x *RowAt) Reset() {
 	*x = RowAt{}
-	mi := &file_weir_v1_control_proto_msgTypes[5]
+	mi := &file_weir_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +902,7 @@ func (x *RowAt) String() string {
 func (*RowAt) ProtoMessage() {}
 
 func (x *RowAt) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[5]
+	mi := &file_weir_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +915,7 @@ func (x *RowAt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowAt.ProtoReflect.Descriptor instead.
 func (*RowAt) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RowAt) GetPartition() uint32 {
@@ -608,7 +943,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_weir_v1_control_proto_msgTypes[6]
+	mi := &file_weir_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -620,7 +955,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[6]
+	mi := &file_weir_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -633,7 +968,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -656,7 +991,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_weir_v1_control_proto_msgTypes[7]
+	mi := &file_weir_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -668,7 +1003,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[7]
+	mi := &file_weir_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -681,7 +1016,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Confirmed) GetRound() uint64 {
@@ -709,7 +1044,7 @@ type MoveRows struct {
 
 func (x *MoveRows) Reset() {
 	*x = MoveRows{}
-	mi := &file_weir_v1_control_proto_msgTypes[8]
+	mi := &file_weir_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +1056,7 @@ func (x *MoveRows) String() string {
 func (*MoveRows) ProtoMessage() {}
 
 func (x *MoveRows) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[8]
+	mi := &file_weir_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +1069,7 @@ func (x *MoveRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRows.ProtoReflect.Descriptor instead.
 func (*MoveRows) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MoveRows) GetMoves() []*MoveRow {
@@ -759,7 +1094,7 @@ type MoveRow struct {
 
 func (x *MoveRow) Reset() {
 	*x = MoveRow{}
-	mi := &file_weir_v1_control_proto_msgTypes[9]
+	mi := &file_weir_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +1106,7 @@ func (x *MoveRow) String() string {
 func (*MoveRow) ProtoMessage() {}
 
 func (x *MoveRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[9]
+	mi := &file_weir_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +1119,7 @@ func (x *MoveRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRow.ProtoReflect.Descriptor instead.
 func (*MoveRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MoveRow) GetRow() *RowAt {
@@ -823,7 +1158,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_weir_v1_control_proto_msgTypes[10]
+	mi := &file_weir_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -835,7 +1170,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[10]
+	mi := &file_weir_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -848,7 +1183,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Flush) GetSession() uint64 {
@@ -887,7 +1222,8 @@ type RowPart struct {
 	Filled bool `protobuf:"varint,5,opt,name=filled,proto3" json:"filled,omitempty"`
 	// Number of the hand-over that this part completes; 0 = none.
 	Cut uint64 `protobuf:"varint,6,opt,name=cut,proto3" json:"cut,omitempty"`
-	// The row's own time, nanoseconds since the Unix epoch.
+	// The row's own time, nanoseconds since the Unix epoch. Sent with begin and cut, and after a replay; so are
+	// cold_since_nanos, replayed and gap_nanos.
 	TimeNanos int64 `protobuf:"varint,7,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
 	// Row time from which on unknown keys may have been used before; 0 = they were not.
 	ColdSinceNanos int64 `protobuf:"varint,8,opt,name=cold_since_nanos,json=coldSinceNanos,proto3" json:"cold_since_nanos,omitempty"`
@@ -912,7 +1248,7 @@ type RowPart struct {
 
 func (x *RowPart) Reset() {
 	*x = RowPart{}
-	mi := &file_weir_v1_control_proto_msgTypes[11]
+	mi := &file_weir_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1260,7 @@ func (x *RowPart) String() string {
 func (*RowPart) ProtoMessage() {}
 
 func (x *RowPart) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[11]
+	mi := &file_weir_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1273,7 @@ func (x *RowPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowPart.ProtoReflect.Descriptor instead.
 func (*RowPart) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RowPart) GetPartition() uint32 {
@@ -1064,7 +1400,7 @@ type FlushAck struct {
 
 func (x *FlushAck) Reset() {
 	*x = FlushAck{}
-	mi := &file_weir_v1_control_proto_msgTypes[12]
+	mi := &file_weir_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1412,7 @@ func (x *FlushAck) String() string {
 func (*FlushAck) ProtoMessage() {}
 
 func (x *FlushAck) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[12]
+	mi := &file_weir_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1425,7 @@ func (x *FlushAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushAck.ProtoReflect.Descriptor instead.
 func (*FlushAck) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FlushAck) GetSession() uint64 {
@@ -1142,7 +1478,7 @@ type RefusedRow struct {
 
 func (x *RefusedRow) Reset() {
 	*x = RefusedRow{}
-	mi := &file_weir_v1_control_proto_msgTypes[13]
+	mi := &file_weir_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1490,7 @@ func (x *RefusedRow) String() string {
 func (*RefusedRow) ProtoMessage() {}
 
 func (x *RefusedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[13]
+	mi := &file_weir_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1503,7 @@ func (x *RefusedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedRow.ProtoReflect.Descriptor instead.
 func (*RefusedRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RefusedRow) GetPartition() uint32 {
@@ -1206,7 +1542,7 @@ type Reach struct {
 
 func (x *Reach) Reset() {
 	*x = Reach{}
-	mi := &file_weir_v1_control_proto_msgTypes[14]
+	mi := &file_weir_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1554,7 @@ func (x *Reach) String() string {
 func (*Reach) ProtoMessage() {}
 
 func (x *Reach) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[14]
+	mi := &file_weir_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1567,7 @@ func (x *Reach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reach.ProtoReflect.Descriptor instead.
 func (*Reach) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Reach) GetSilent() []string {
@@ -1268,7 +1604,7 @@ type Loan struct {
 
 func (x *Loan) Reset() {
 	*x = Loan{}
-	mi := &file_weir_v1_control_proto_msgTypes[15]
+	mi := &file_weir_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1616,7 @@ func (x *Loan) String() string {
 func (*Loan) ProtoMessage() {}
 
 func (x *Loan) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[15]
+	mi := &file_weir_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1629,7 @@ func (x *Loan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loan.ProtoReflect.Descriptor instead.
 func (*Loan) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Loan) GetRound() uint64 {
@@ -1325,7 +1661,7 @@ type Delivery struct {
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_weir_v1_control_proto_msgTypes[16]
+	mi := &file_weir_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1673,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[16]
+	mi := &file_weir_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1686,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Delivery) GetSentNanos() int64 {
@@ -1389,7 +1725,7 @@ type HealChunk struct {
 
 func (x *HealChunk) Reset() {
 	*x = HealChunk{}
-	mi := &file_weir_v1_control_proto_msgTypes[17]
+	mi := &file_weir_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1737,7 @@ func (x *HealChunk) String() string {
 func (*HealChunk) ProtoMessage() {}
 
 func (x *HealChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[17]
+	mi := &file_weir_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1750,7 @@ func (x *HealChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealChunk.ProtoReflect.Descriptor instead.
 func (*HealChunk) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *HealChunk) GetPartition() uint32 {
@@ -1461,7 +1797,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_weir_v1_control_proto_msgTypes[18]
+	mi := &file_weir_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1809,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[18]
+	mi := &file_weir_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1822,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Tally) GetHashHi() uint64 {
@@ -1549,7 +1885,7 @@ type Delivered struct {
 
 func (x *Delivered) Reset() {
 	*x = Delivered{}
-	mi := &file_weir_v1_control_proto_msgTypes[19]
+	mi := &file_weir_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1897,7 @@ func (x *Delivered) String() string {
 func (*Delivered) ProtoMessage() {}
 
 func (x *Delivered) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[19]
+	mi := &file_weir_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1910,7 @@ func (x *Delivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivered.ProtoReflect.Descriptor instead.
 func (*Delivered) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Delivered) GetResults() []*HealResult {
@@ -1599,7 +1935,7 @@ type HealResult struct {
 
 func (x *HealResult) Reset() {
 	*x = HealResult{}
-	mi := &file_weir_v1_control_proto_msgTypes[20]
+	mi := &file_weir_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1611,7 +1947,7 @@ func (x *HealResult) String() string {
 func (*HealResult) ProtoMessage() {}
 
 func (x *HealResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[20]
+	mi := &file_weir_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1624,7 +1960,7 @@ func (x *HealResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealResult.ProtoReflect.Descriptor instead.
 func (*HealResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HealResult) GetPartition() uint32 {
@@ -1653,7 +1989,7 @@ var File_weir_v1_control_proto protoreflect.FileDescriptor
 const file_weir_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"\x15weir/v1/control.proto\x12\aweir.v1\x1a\x12weir/v1/peer.proto\"\x0f\n" +
-	"\rNotesResponse\"\xc7\x04\n" +
+	"\rNotesResponse\"\xb7\x05\n" +
 	"\x04Note\x12*\n" +
 	"\x05start\x18\x01 \x01(\v2\x12.weir.v1.NoteStartH\x00R\x05start\x12&\n" +
 	"\x05renew\x18\x02 \x01(\v2\x0e.weir.v1.RenewH\x00R\x05renew\x12,\n" +
@@ -1668,8 +2004,33 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	" \x01(\v2\r.weir.v1.LoanH\x00R\x06borrow\x12#\n" +
 	"\x04lent\x18\v \x01(\v2\r.weir.v1.LoanH\x00R\x04lent\x12/\n" +
 	"\bdelivery\x18\f \x01(\v2\x11.weir.v1.DeliveryH\x00R\bdelivery\x122\n" +
-	"\tdelivered\x18\r \x01(\v2\x12.weir.v1.DeliveredH\x00R\tdeliveredB\x06\n" +
-	"\x04kind\"\x84\x01\n" +
+	"\tdelivered\x18\r \x01(\v2\x12.weir.v1.DeliveredH\x00R\tdelivered\x123\n" +
+	"\n" +
+	"ask_copies\x18\x14 \x01(\v2\x12.weir.v1.AskCopiesH\x00R\taskCopies\x129\n" +
+	"\foffer_copies\x18\x15 \x01(\v2\x14.weir.v1.OfferCopiesH\x00R\vofferCopiesB\x06\n" +
+	"\x04kind\"s\n" +
+	"\tAskCopies\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04cold\x18\x02 \x03(\x06R\x04cold\x12\x12\n" +
+	"\x04busy\x18\x03 \x01(\bR\x04busy\x12(\n" +
+	"\x05fetch\x18\x04 \x03(\v2\x12.weir.v1.CopyPieceR\x05fetch\"y\n" +
+	"\vOfferCopies\x12\x12\n" +
+	"\x04rows\x18\x01 \x03(\x06R\x04rows\x12*\n" +
+	"\x06offers\x18\x02 \x03(\v2\x12.weir.v1.CopyStampR\x06offers\x12*\n" +
+	"\x06pieces\x18\x03 \x03(\v2\x12.weir.v1.CopyPieceR\x06pieces\"\xe1\x01\n" +
+	"\tCopyStamp\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1f\n" +
+	"\vowner_since\x18\x02 \x01(\x04R\n" +
+	"ownerSince\x12\x1e\n" +
+	"\vas_of_nanos\x18\x03 \x01(\x03R\tasOfNanos\x12(\n" +
+	"\x10cold_since_nanos\x18\x04 \x01(\x03R\x0ecoldSinceNanos\x12\x1a\n" +
+	"\breplayed\x18\x05 \x01(\bR\breplayed\x12\x1b\n" +
+	"\tgap_nanos\x18\x06 \x01(\x03R\bgapNanos\x12\x12\n" +
+	"\x04size\x18\a \x01(\rR\x04size\"[\n" +
+	"\tCopyPiece\x12\"\n" +
+	"\x02of\x18\x01 \x01(\v2\x12.weir.v1.CopyStampR\x02of\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\x84\x01\n" +
 	"\tNoteStart\x12)\n" +
 	"\x06sender\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\x06sender\x12-\n" +
 	"\breceiver\x18\x02 \x01(\v2\x11.weir.v1.NodeBootR\breceiver\x12\x1d\n" +
@@ -1783,66 +2144,76 @@ func file_weir_v1_control_proto_rawDescGZIP() []byte {
 	return file_weir_v1_control_proto_rawDescData
 }
 
-var file_weir_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_weir_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_weir_v1_control_proto_goTypes = []any{
 	(*NotesResponse)(nil), // 0: weir.v1.NotesResponse
 	(*Note)(nil),          // 1: weir.v1.Note
-	(*NoteStart)(nil),     // 2: weir.v1.NoteStart
-	(*Renew)(nil),         // 3: weir.v1.Renew
-	(*Renewed)(nil),       // 4: weir.v1.Renewed
-	(*RowAt)(nil),         // 5: weir.v1.RowAt
-	(*Confirm)(nil),       // 6: weir.v1.Confirm
-	(*Confirmed)(nil),     // 7: weir.v1.Confirmed
-	(*MoveRows)(nil),      // 8: weir.v1.MoveRows
-	(*MoveRow)(nil),       // 9: weir.v1.MoveRow
-	(*Flush)(nil),         // 10: weir.v1.Flush
-	(*RowPart)(nil),       // 11: weir.v1.RowPart
-	(*FlushAck)(nil),      // 12: weir.v1.FlushAck
-	(*RefusedRow)(nil),    // 13: weir.v1.RefusedRow
-	(*Reach)(nil),         // 14: weir.v1.Reach
-	(*Loan)(nil),          // 15: weir.v1.Loan
-	(*Delivery)(nil),      // 16: weir.v1.Delivery
-	(*HealChunk)(nil),     // 17: weir.v1.HealChunk
-	(*Tally)(nil),         // 18: weir.v1.Tally
-	(*Delivered)(nil),     // 19: weir.v1.Delivered
-	(*HealResult)(nil),    // 20: weir.v1.HealResult
-	(*NodeBoot)(nil),      // 21: weir.v1.NodeBoot
+	(*AskCopies)(nil),     // 2: weir.v1.AskCopies
+	(*OfferCopies)(nil),   // 3: weir.v1.OfferCopies
+	(*CopyStamp)(nil),     // 4: weir.v1.CopyStamp
+	(*CopyPiece)(nil),     // 5: weir.v1.CopyPiece
+	(*NoteStart)(nil),     // 6: weir.v1.NoteStart
+	(*Renew)(nil),         // 7: weir.v1.Renew
+	(*Renewed)(nil),       // 8: weir.v1.Renewed
+	(*RowAt)(nil),         // 9: weir.v1.RowAt
+	(*Confirm)(nil),       // 10: weir.v1.Confirm
+	(*Confirmed)(nil),     // 11: weir.v1.Confirmed
+	(*MoveRows)(nil),      // 12: weir.v1.MoveRows
+	(*MoveRow)(nil),       // 13: weir.v1.MoveRow
+	(*Flush)(nil),         // 14: weir.v1.Flush
+	(*RowPart)(nil),       // 15: weir.v1.RowPart
+	(*FlushAck)(nil),      // 16: weir.v1.FlushAck
+	(*RefusedRow)(nil),    // 17: weir.v1.RefusedRow
+	(*Reach)(nil),         // 18: weir.v1.Reach
+	(*Loan)(nil),          // 19: weir.v1.Loan
+	(*Delivery)(nil),      // 20: weir.v1.Delivery
+	(*HealChunk)(nil),     // 21: weir.v1.HealChunk
+	(*Tally)(nil),         // 22: weir.v1.Tally
+	(*Delivered)(nil),     // 23: weir.v1.Delivered
+	(*HealResult)(nil),    // 24: weir.v1.HealResult
+	(*NodeBoot)(nil),      // 25: weir.v1.NodeBoot
 }
 var file_weir_v1_control_proto_depIdxs = []int32{
-	2,  // 0: weir.v1.Note.start:type_name -> weir.v1.NoteStart
-	3,  // 1: weir.v1.Note.renew:type_name -> weir.v1.Renew
-	4,  // 2: weir.v1.Note.renewed:type_name -> weir.v1.Renewed
-	6,  // 3: weir.v1.Note.confirm:type_name -> weir.v1.Confirm
-	7,  // 4: weir.v1.Note.confirmed:type_name -> weir.v1.Confirmed
-	8,  // 5: weir.v1.Note.moves:type_name -> weir.v1.MoveRows
-	10, // 6: weir.v1.Note.flush:type_name -> weir.v1.Flush
-	12, // 7: weir.v1.Note.ack:type_name -> weir.v1.FlushAck
-	14, // 8: weir.v1.Note.reach:type_name -> weir.v1.Reach
-	15, // 9: weir.v1.Note.borrow:type_name -> weir.v1.Loan
-	15, // 10: weir.v1.Note.lent:type_name -> weir.v1.Loan
-	16, // 11: weir.v1.Note.delivery:type_name -> weir.v1.Delivery
-	19, // 12: weir.v1.Note.delivered:type_name -> weir.v1.Delivered
-	21, // 13: weir.v1.NoteStart.sender:type_name -> weir.v1.NodeBoot
-	21, // 14: weir.v1.NoteStart.receiver:type_name -> weir.v1.NodeBoot
-	21, // 15: weir.v1.Renew.slow:type_name -> weir.v1.NodeBoot
-	21, // 16: weir.v1.Renew.lagging:type_name -> weir.v1.NodeBoot
-	5,  // 17: weir.v1.Renewed.hand_over:type_name -> weir.v1.RowAt
-	9,  // 18: weir.v1.MoveRows.moves:type_name -> weir.v1.MoveRow
-	5,  // 19: weir.v1.MoveRow.row:type_name -> weir.v1.RowAt
-	21, // 20: weir.v1.MoveRow.owner:type_name -> weir.v1.NodeBoot
-	21, // 21: weir.v1.MoveRow.replica:type_name -> weir.v1.NodeBoot
-	11, // 22: weir.v1.Flush.parts:type_name -> weir.v1.RowPart
-	13, // 23: weir.v1.FlushAck.refused:type_name -> weir.v1.RefusedRow
-	17, // 24: weir.v1.Delivery.chunks:type_name -> weir.v1.HealChunk
-	18, // 25: weir.v1.HealChunk.tallies:type_name -> weir.v1.Tally
-	20, // 26: weir.v1.Delivered.results:type_name -> weir.v1.HealResult
-	1,  // 27: weir.v1.Control.Notes:input_type -> weir.v1.Note
-	0,  // 28: weir.v1.Control.Notes:output_type -> weir.v1.NotesResponse
-	28, // [28:29] is the sub-list for method output_type
-	27, // [27:28] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	6,  // 0: weir.v1.Note.start:type_name -> weir.v1.NoteStart
+	7,  // 1: weir.v1.Note.renew:type_name -> weir.v1.Renew
+	8,  // 2: weir.v1.Note.renewed:type_name -> weir.v1.Renewed
+	10, // 3: weir.v1.Note.confirm:type_name -> weir.v1.Confirm
+	11, // 4: weir.v1.Note.confirmed:type_name -> weir.v1.Confirmed
+	12, // 5: weir.v1.Note.moves:type_name -> weir.v1.MoveRows
+	14, // 6: weir.v1.Note.flush:type_name -> weir.v1.Flush
+	16, // 7: weir.v1.Note.ack:type_name -> weir.v1.FlushAck
+	18, // 8: weir.v1.Note.reach:type_name -> weir.v1.Reach
+	19, // 9: weir.v1.Note.borrow:type_name -> weir.v1.Loan
+	19, // 10: weir.v1.Note.lent:type_name -> weir.v1.Loan
+	20, // 11: weir.v1.Note.delivery:type_name -> weir.v1.Delivery
+	23, // 12: weir.v1.Note.delivered:type_name -> weir.v1.Delivered
+	2,  // 13: weir.v1.Note.ask_copies:type_name -> weir.v1.AskCopies
+	3,  // 14: weir.v1.Note.offer_copies:type_name -> weir.v1.OfferCopies
+	5,  // 15: weir.v1.AskCopies.fetch:type_name -> weir.v1.CopyPiece
+	4,  // 16: weir.v1.OfferCopies.offers:type_name -> weir.v1.CopyStamp
+	5,  // 17: weir.v1.OfferCopies.pieces:type_name -> weir.v1.CopyPiece
+	4,  // 18: weir.v1.CopyPiece.of:type_name -> weir.v1.CopyStamp
+	25, // 19: weir.v1.NoteStart.sender:type_name -> weir.v1.NodeBoot
+	25, // 20: weir.v1.NoteStart.receiver:type_name -> weir.v1.NodeBoot
+	25, // 21: weir.v1.Renew.slow:type_name -> weir.v1.NodeBoot
+	25, // 22: weir.v1.Renew.lagging:type_name -> weir.v1.NodeBoot
+	9,  // 23: weir.v1.Renewed.hand_over:type_name -> weir.v1.RowAt
+	13, // 24: weir.v1.MoveRows.moves:type_name -> weir.v1.MoveRow
+	9,  // 25: weir.v1.MoveRow.row:type_name -> weir.v1.RowAt
+	25, // 26: weir.v1.MoveRow.owner:type_name -> weir.v1.NodeBoot
+	25, // 27: weir.v1.MoveRow.replica:type_name -> weir.v1.NodeBoot
+	15, // 28: weir.v1.Flush.parts:type_name -> weir.v1.RowPart
+	17, // 29: weir.v1.FlushAck.refused:type_name -> weir.v1.RefusedRow
+	21, // 30: weir.v1.Delivery.chunks:type_name -> weir.v1.HealChunk
+	22, // 31: weir.v1.HealChunk.tallies:type_name -> weir.v1.Tally
+	24, // 32: weir.v1.Delivered.results:type_name -> weir.v1.HealResult
+	1,  // 33: weir.v1.Control.Notes:input_type -> weir.v1.Note
+	0,  // 34: weir.v1.Control.Notes:output_type -> weir.v1.NotesResponse
+	34, // [34:35] is the sub-list for method output_type
+	33, // [33:34] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_control_proto_init() }
@@ -1865,6 +2236,8 @@ func file_weir_v1_control_proto_init() {
 		(*Note_Lent)(nil),
 		(*Note_Delivery)(nil),
 		(*Note_Delivered)(nil),
+		(*Note_AskCopies)(nil),
+		(*Note_OfferCopies)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1872,7 +2245,7 @@ func file_weir_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_control_proto_rawDesc), len(file_weir_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

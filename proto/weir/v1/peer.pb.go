@@ -852,7 +852,9 @@ type LimitNumbers struct {
 	Signal uint64 `protobuf:"varint,20,opt,name=signal,proto3" json:"signal,omitempty"`
 	// The factor, in thousandths, by which the numbers of a copied bucket are scaled already;
 	// 0 = they are as written, as in every check.
-	Factor        uint32 `protobuf:"varint,21,opt,name=factor,proto3" json:"factor,omitempty"`
+	Factor uint32 `protobuf:"varint,21,opt,name=factor,proto3" json:"factor,omitempty"`
+	// Tells the domains of limits apart; 0 = it is not known.
+	Domain        uint64 `protobuf:"varint,22,opt,name=domain,proto3" json:"domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1030,6 +1032,13 @@ func (x *LimitNumbers) GetSignal() uint64 {
 func (x *LimitNumbers) GetFactor() uint32 {
 	if x != nil {
 		return x.Factor
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetDomain() uint64 {
+	if x != nil {
+		return x.Domain
 	}
 	return 0
 }
@@ -1871,7 +1880,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"sentMicros\x12-\n" +
 	"\x06limits\x18\x05 \x03(\v2\x15.weir.v1.LimitNumbersR\x06limits\x12#\n" +
 	"\x05items\x18\x06 \x03(\v2\r.weir.v1.ItemR\x05items\x12\x12\n" +
-	"\x04done\x18\a \x01(\x04R\x04done\"\x83\x05\n" +
+	"\x04done\x18\a \x01(\x04R\x04done\"\x9b\x05\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -1898,7 +1907,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x05usage\x18\x12 \x01(\rR\x05usage\x12!\n" +
 	"\fafresh_since\x18\x13 \x01(\x04R\vafreshSince\x12\x16\n" +
 	"\x06signal\x18\x14 \x01(\x04R\x06signal\x12\x16\n" +
-	"\x06factor\x18\x15 \x01(\rR\x06factor\"\xec\x02\n" +
+	"\x06factor\x18\x15 \x01(\rR\x06factor\x12\x16\n" +
+	"\x06domain\x18\x16 \x01(\x04R\x06domain\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +

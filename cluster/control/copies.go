@@ -1,0 +1,62 @@
+package control
+
+import "github.com/weir-io/weir/internal/recall"
+
+// Copies is what a process knows of copies of partitions, for the writer of its local copy.
+type Copies struct{ plane *Plane }
+
+// Copies returns the plane's copies of partitions.
+func (p *Plane) Copies() Copies { return Copies{p} }
+
+// Await says that the data directory may have copies, which [Copies.Loaded] will bring.
+func (c Copies) Await() {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	c.plane.recall.Await()
+}
+
+// Loaded takes the copies of the data directory, to hand them to the partitions' owners.
+func (c Copies) Loaded(copies []recall.Copy) {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	c.plane.recall.Loaded(c.plane.Now(), copies)
+}
+
+// Busy reports whether counts are about to come back, to this node or to one that it reaches.
+func (c Copies) Busy() bool {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	return c.plane.recall.Busy(c.plane.Now())
+}
+
+// Spares returns the copies that wait for their owners.
+func (c Copies) Spares() []recall.Copy {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	return c.plane.recall.Spares()
+}
+
+// Held returns the stamp that a copy of a partition would have now. ok is false unless the store has all of it.
+func (c Copies) Held(partition int) (s recall.Stamp, ok bool) {
+	p := c.plane
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.Now()
+	h, ok := p.core.Rows().Held(now, partition)
+	return recall.Stamp{Partition: partition, Since: h.Since, AsOf: h.AsOf, Header: p.cfg.Store.Header(now.Now, partition)}, ok
+}
+
+// logRecalledLocked tells operators of the counts that have come back, once no more are expected. mu is held.
+func (p *Plane) logRecalledLocked() {
+	was, is := p.recalled, p.recall.Stats()
+	if is == was || p.recall.Busy(p.Now()) {
+		return
+	}
+	p.recalled = is
+	if is.Restored > was.Restored {
+		p.log.Info("cold partitions have their counts back", "partitions", is.Restored-was.Restored, "buckets", is.Buckets-was.Buckets)
+	}
+	if is.Refused > was.Refused {
+		p.log.Warn("copies of cold partitions are refused: they are damaged, or bucket_memory has no room for them", "copies", is.Refused-was.Refused)
+	}
+}

@@ -1,0 +1,55 @@
+package core
+
+import (
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/ring"
+)
+
+// Recall makes the node keep copies of partitions that are taken from it, and fetch such copies for its cold
+// partitions. It must be called before the first step, with the store of [New].
+func (n *Node) Recall(store recall.Store) *recall.Machine {
+	n.recall = recall.New(n.self, store)
+	return n.recall
+}
+
+// applyRows gives the rows a table. Counts that it takes from this process are kept for their next owner.
+func (n *Node) applyRows(now event.Time, t *ring.Table) {
+	if n.recall == nil {
+		n.rows.Apply(now, t)
+		return
+	}
+	for h := range n.rows.Abandoned(now, t) {
+		n.recall.Abandon(now, recall.Stamp{Partition: h.Partition, Since: h.Since, AsOf: h.AsOf})
+	}
+	n.rows.Apply(now, t)
+	n.ask(n.recall.Apply(now, t))
+}
+
+func (n *Node) tickRecall(now event.Time, t Tick) {
+	if n.recall != nil {
+		n.ask(n.recall.Tick(now, t.Alive, t.Observed.Recalls))
+	}
+}
+
+func (n *Node) ask(sends []recall.Send) {
+	for _, s := range sends {
+		n.send(s.To, s.Ask)
+	}
+}
+
+// receiveRecall takes a message of package recall. Its sender need not be a member: a node that was removed
+// during a cut still has its copies.
+func (n *Node) receiveRecall(now event.Time, r Received) {
+	if n.recall == nil {
+		return
+	}
+	switch m := r.Message.(type) {
+	case *recall.Ask:
+		if answer := n.recall.Asked(now, r.From, m); answer != nil {
+			n.send(r.From, answer)
+		}
+	case *recall.Answer:
+		n.ask(n.recall.Answered(now, r.From, m))
+	}
+}

@@ -1,0 +1,52 @@
+package rows
+
+import (
+	"iter"
+
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/ring"
+)
+
+// A Held says whose counts the store has of a row, and how new they are.
+type Held struct {
+	Partition int
+	Since     ring.Epoch // at which that owner became the owner
+	AsOf      int64      // the store has all that it admitted before this decision time
+}
+
+// Held reports whether the store has all buckets of a row, as its owner or as a filled copy.
+func (m *Machine) Held(now event.Time, p int) (h Held, ok bool) {
+	r := &m.rows[p]
+	h = Held{Partition: p, Since: r.owner, AsOf: now.Now}
+	switch {
+	case r.role == owner:
+		return h, true
+	case r.role != shadow || !r.filled:
+		return Held{}, false
+	case r.stream != nil:
+		h.AsOf -= now.Mono - r.stream.at
+	default:
+		h.AsOf -= now.Mono - r.keptAt
+	}
+	h.AsOf -= int64(m.t.Sync) // a flush has the changes of a little earlier
+	return h, true
+}
+
+// Abandoned yields the rows whose counts this process would lose by applying a table, although the row's
+// owner may not have them.
+func (m *Machine) Abandoned(now event.Time, t *ring.Table) iter.Seq[Held] {
+	return func(yield func(Held) bool) {
+		place := t.Find(m.self.ID)
+		silent := place < 0 || t.Members[place].State == ring.Silent
+		for p := range m.rows {
+			r, next := &m.rows[p], process(t, t.Rows[p].Owner)
+			handed := r.role == owner && r.done && r.next == next
+			if r.role == shadow && next == m.self || handed || r.owner == t.Rows[p].Since && !silent {
+				continue
+			}
+			if h, ok := m.Held(now, p); ok && !yield(h) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package recall
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/ring"
+)
+
+// How long a copy is kept once the partition's owner has been heard.
+const (
+	// keepKnown follows the news that the owner has the counts. It has copied them to its replica and its disk by then.
+	keepKnown = 30 * time.Second
+	// keepOffered follows the first offer. An owner that is still cold then has no use for the copy.
+	keepOffered = 10 * time.Minute
+)
+
+// A spare is a copy that waits for the partition's owner.
+type spare struct {
+	Copy
+	until int64 // monotonic time at which it is dropped; 0 = the owner has not been heard
+}
+
+// Keep holds a copy until the partition's owner has it or does not need it.
+func (m *Machine) Keep(c Copy) {
+	if c.Size <= MaxSize {
+		held := append(m.spares[c.Partition], &spare{Copy: c})
+		m.spares[c.Partition] = needed(held, func(s *spare) Stamp { return s.Stamp })
+	}
+}
+
+// Await makes the machine answer nobody until [Machine.Loaded]: its data directory may have further copies.
+func (m *Machine) Await() { m.loading = true }
+
+// Loaded keeps the copies of the data directory.
+func (m *Machine) Loaded(now event.Time, copies []Copy) {
+	for _, c := range copies {
+		m.Keep(c)
+	}
+	for _, r := range m.rows {
+		r.began = now.Mono
+	}
+	m.loading, m.busy = false, len(m.rows) > 0
+}
+
+// Spares returns the copies that are held.
+func (m *Machine) Spares() (copies []Copy) {
+	for _, held := range m.spares {
+		for _, s := range held {
+			copies = append(copies, s.Copy)
+		}
+	}
+	return copies
+}
+
+// Asked takes an Ask and returns the answer, nil if there is nothing to say.
+func (m *Machine) Asked(now event.Time, from event.Process, a *Ask) *Answer {
+	if p := m.peer(from); p != nil {
+		p.busy, p.askedAt = a.Busy, now.Mono
+	}
+	if m.loading {
+		return nil
+	}
+	var answer Answer
+	for p, held := range m.spares {
+		if owner := m.table.Owner(p); owner == nil || !from.Is(owner) || m.table.Rows[p].Since > a.Epoch {
+			continue
+		}
+		if !a.Cold.Has(p) {
+			m.release(now, p)
+			continue
+		}
+		answer.Rows.Add(p)
+		for _, s := range held {
+			if s.until == 0 {
+				s.until = now.Mono + int64(keepOffered)
+			}
+			answer.Offers = append(answer.Offers, s.Stamp)
+		}
+	}
+	if answer.Rows.Empty() {
+		return nil
+	}
+	answer.Pieces = m.pieces(a.Fetch, m.most(from))
+	return &answer
+}
+
+// pieces returns the wanted parts of copies, with room bytes at most.
+func (m *Machine) pieces(wanted []Piece, room int) (pieces []Piece) {
+	for _, w := range wanted {
+		held := m.spares[w.Of.Partition]
+		i := slices.IndexFunc(held, func(s *spare) bool { return s.Stamp == w.Of })
+		if i < 0 || room == 0 || w.Offset >= w.Of.Size {
+			continue
+		}
+		rest := held[i].Buckets[w.Offset:]
+		w.Data = rest[:min(len(rest), room)]
+		pieces, room = append(pieces, w), room-len(w.Data)
+	}
+	return pieces
+}
+
+// release lets the copies of a partition expire soon.
+func (m *Machine) release(now event.Time, partition int) {
+	until := now.Mono + int64(keepKnown)
+	for _, s := range m.spares[partition] {
+		if s.until == 0 || s.until > until {
+			s.until = until
+		}
+	}
+}
+
+// expire drops the copies whose time is over. An owner of an earlier release never asks for one.
+func (m *Machine) expire(now event.Time, alive []event.Process) {
+	for p := range ring.Partitions {
+		if len(m.spares[p]) == 0 {
+			continue
+		}
+		if owner := m.table.Owner(p); owner != nil {
+			if who := (event.Process{ID: owner.ID, Boot: owner.Boot}); m.peer(who) == nil && slices.Contains(alive, who) {
+				m.release(now, p)
+			}
+		}
+		m.spares[p] = slices.DeleteFunc(m.spares[p], func(s *spare) bool { return s.until != 0 && s.until <= now.Mono })
+	}
+}
