@@ -25,6 +25,9 @@ type view struct {
 // Table returns the table the node routes by, never nil.
 func (n *Node) Table() *ring.Table { return n.view.Load().Table }
 
+// Copies returns what the node knows of copies of partitions.
+func (n *Node) Copies() control.Copies { return n.control.Copies() }
+
 // TableApplied makes t the table the node routes by. The log calls it with every
 // table in its order, one at a time.
 func (n *Node) TableApplied(t *ring.Table) {

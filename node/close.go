@@ -76,7 +76,10 @@ func (n *Node) shutdown(whole context.Context) error {
 		defer cancel()
 		step("the cluster", n.cluster.Close(last))
 	}
-	step("the snapshots", n.closeSnapshots(whole)) // until now peers could charge buckets and hand partitions over
+	var copies sync.WaitGroup // until now peers could charge buckets and hand partitions over
+	copies.Go(func() { n.closeLocalCopy(whole) })
+	step("the snapshots", n.closeSnapshots(whole))
+	copies.Wait()
 	if n.store != nil {
 		step("the log", n.store.Close())
 	}

@@ -33,9 +33,11 @@ type Config struct {
 	// NodeID names the node for life: 1 to 64 characters of A-Z a-z 0-9 _ . : -
 	// Default: the data dir's, else the host name.
 	NodeID string `yaml:"node_id"`
-	// DataDir keeps the node's id, its cluster's id and raft's log. Default: none,
-	// all in memory.
+	// DataDir keeps the node's id, its cluster's id and raft's log, and a copy of its counts.
+	// Default: none, all in memory.
 	DataDir string `yaml:"data_dir"`
+	// NoLocalCopy keeps no counts in DataDir. A stop of all nodes then loses them, unless Snapshot is set.
+	NoLocalCopy bool `yaml:"no_local_copy"`
 	// GRPCAddr is where clients and admin come in: host:port, or unix:PATH.
 	GRPCAddr string `yaml:"grpc_addr"`
 	// PeerAddr is where peers come in: gRPC and raft.
@@ -93,8 +95,8 @@ type Config struct {
 	Snapshot string `yaml:"snapshot"`
 	// SnapshotPasswordFile has the password of the Redis server.
 	SnapshotPasswordFile string `yaml:"snapshot_password_file"`
-	// SnapshotInterval lies between two rounds that copy what changed; a total stop loses
-	// what was admitted since the last one. At least 1s.
+	// SnapshotInterval lies between two rounds that copy what changed, to DataDir and to Snapshot;
+	// a crash of all nodes loses what was admitted since the last one. At least 1s.
 	SnapshotInterval time.Duration `yaml:"snapshot_interval"`
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `yaml:"log_level"`

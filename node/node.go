@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/ring"
@@ -64,7 +65,8 @@ type Node struct {
 	resp     *resp.Server // nil = off
 
 	regulator *adapt.Regulator
-	snapshots *snapshot.Copier // nil = none are written
+	snapshots *snapshot.Copier  // nil = none are written
+	localCopy *localcopy.Writer // nil = none is kept
 
 	stop    context.CancelFunc // ends the goroutines of Start
 	wg      sync.WaitGroup     // the goroutines of Start
@@ -73,6 +75,7 @@ type Node struct {
 
 	draining atomic.Bool   // Close has begun
 	settled  atomic.Bool   // policies were in force once
+	recalled atomic.Bool   // counts that were expected at the start have come back
 	seeded   atomic.Bool   // the log has taken or refused the documents that were to seed it
 	broken   chan struct{} // closed when a server of clients stopped by itself
 

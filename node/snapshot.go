@@ -69,11 +69,12 @@ func (n *Node) snapshotLag() func() time.Duration {
 	return n.snapshots.Lag
 }
 
-// owned returns the partitions that this process owns.
+// owned returns the partitions that this process owns. It names none while the nodes' own copies come back
+// at the start: a partition takes one replay, and the snapshot may be older.
 func (n *Node) owned() []snapshot.Row {
 	t := n.cluster.Table()
 	self := t.Find(n.self.ID)
-	if self < 0 || t.Members[self].Boot != n.self.Boot {
+	if self < 0 || t.Members[self].Boot != n.self.Boot || !n.draining.Load() && n.countsBack() != nil {
 		return nil
 	}
 	var rows []snapshot.Row

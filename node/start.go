@@ -188,7 +188,7 @@ func (n *Node) refuse(c peer.Caller) error {
 func (n *Node) openLog() (err error) {
 	n.store, err = policystore.Open(policystore.Config{
 		NodeID: n.self.ID, Boot: n.self.Boot, Dir: n.dir, Layer: n.peers.Raft(n.self.PeerAddr), Clock: n.cfg.Clock, Log: n.log,
-		Snapshots: n.cfg.Snapshot != "", OnTable: n.tables.apply, OnDamage: n.fail,
+		Snapshots: n.cfg.Snapshot != "" || n.dir != nil && !n.cfg.NoLocalCopy, OnTable: n.tables.apply, OnDamage: n.fail,
 		OnLead: func() {
 			if c := n.reach.Load(); c != nil {
 				c.LeadTaken()
@@ -251,6 +251,9 @@ func (n *Node) makeCluster() (err error) {
 		Metrics:  n.cfg.Registry, Logger: n.log,
 	})
 	if err != nil {
+		return err
+	}
+	if err := n.openLocalCopy(); err != nil {
 		return err
 	}
 	n.tables.connect(n.cluster)

@@ -33,6 +33,9 @@ func (n *Node) Ready() error {
 	if err := n.cluster.Ready(); err != nil {
 		return err
 	}
+	if err := n.countsBack(); err != nil {
+		return err
+	}
 	return n.inForce()
 }
 
@@ -63,7 +66,10 @@ func (n *Node) answers() error {
 	if n.inForce() != nil {
 		return n.Ready()
 	}
-	return n.cluster.CanAnswer()
+	if err := n.cluster.CanAnswer(); err != nil {
+		return err
+	}
+	return n.countsBack()
 }
 
 // policies returns what the node tells its peers about its policies.

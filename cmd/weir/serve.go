@@ -33,7 +33,7 @@ const (
 
 type serveCmd struct {
 	NodeID          string           `name:"node-id" env:"WEIR_NODE_ID" placeholder:"NAME" help:"Names the node for life; default: the data dir's, else the host name (${env})."`
-	DataDir         string           `env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Keeps node id, cluster id and raft's log; without it all is in memory (${env})."`
+	DataDir         string           `env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Keeps node id, cluster id, raft's log and a copy of counts; without it all is in memory (${env})."`
 	GRPCAddr        string           `name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Where clients and admin come in (default ${default}, ${env})."`
 	PeerAddr        string           `env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Where other nodes come in (default ${default}, ${env})."`
 	HTTPAddr        string           `name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"HTTP checks, metrics and health (default ${default}, ${env})."`
@@ -60,9 +60,10 @@ type serveCmd struct {
 
 // snapshotSettings say where and how often a node writes snapshots.
 type snapshotSettings struct {
-	Snapshot             string        `env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where copies of counts and policies are kept for a total stop: file:DIR or redis://HOST:PORT/DB; default: nowhere (${env})."`
+	Snapshot             string        `env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where copies of counts and policies are kept outside the nodes: file:DIR or redis://HOST:PORT/DB; default: nowhere (${env})."`
 	SnapshotPasswordFile string        `env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of that Redis server (${env})."`
 	SnapshotInterval     time.Duration `env:"WEIR_SNAPSHOT_INTERVAL" default:"1s" placeholder:"TIME" help:"Time between two copies of what changed (default ${default}, ${env})."`
+	NoLocalCopy          bool          `env:"WEIR_NO_LOCAL_COPY" help:"Keep no copy of counts in the data directory (${env})."`
 }
 
 // frontEndSettings are those of the protocols of others.
@@ -152,6 +153,7 @@ func (c *serveCmd) config() node.Config {
 	cfg.RESPAddr, cfg.RESPDomain = c.RESPAddr, c.RESPDomain
 	cfg.EnvoyHeaders, cfg.EnvoyCountRefused = c.EnvoyHeaders, c.EnvoyCountRefused
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval
+	cfg.NoLocalCopy = c.NoLocalCopy
 	cfg.LogLevel, cfg.LogFormat, cfg.Insecure = c.LogLevel, c.LogFormat, c.Insecure
 	if c.plain() {
 		cfg.SeedDocument = sample

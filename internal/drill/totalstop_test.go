@@ -97,7 +97,7 @@ func TestTotalStop(t *testing.T) {
 	t.Run("file", func(t *testing.T) { totalStop(t, "file:"+volume.InMemory(t)) })
 	t.Run("redis", func(t *testing.T) { totalStop(t, "redis://"+snapshottest.StartRedis(t).Addr) })
 	t.Run("no snapshot", func(t *testing.T) {
-		nodes := newCluster(t, 3, "--bootstrap-expect", "3")
+		nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--no-local-copy")
 		start(nodes...)
 		sharing(nodes...)
 		nodes[0].applied(shop())
@@ -112,7 +112,7 @@ func TestTotalStop(t *testing.T) {
 }
 
 func totalStop(t *testing.T, place string) {
-	nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--snapshot", place)
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--no-local-copy", "--snapshot", place)
 	start(nodes...)
 	sharing(nodes...)
 	nodes[0].applied(shop())
@@ -150,7 +150,7 @@ func totalStop(t *testing.T, place string) {
 func TestTotalStopUnderLoad(t *testing.T) {
 	needBinary(t)
 	const limit = 1_000_000
-	nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--snapshot", "file:"+volume.InMemory(t))
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--no-local-copy", "--snapshot", "file:"+volume.InMemory(t))
 	start(nodes...)
 	sharing(nodes...)
 	// In another mode, hits on rights would be added to the counts and could hide a loss.
@@ -200,7 +200,7 @@ func TestRedisIsDown(t *testing.T) {
 	needBinary(t)
 	server := snapshottest.StartRedis(t)
 	place := "redis://" + server.Addr
-	n := newCluster(t, 1, "--snapshot", place)[0]
+	n := newCluster(t, 1, "--no-local-copy", "--snapshot", place)[0]
 	server.Kill()
 	start(n)
 	n.applied(shop())

@@ -27,6 +27,7 @@ const (
 	lockFile      = "lock"       // locked by the process that uses it, which writes its process id there
 	bundleFile    = "last-good"  // policies and table that were in force last
 	probationFile = "activating" // policy versions that the node has not run with for long
+	countsFile    = "counts"     // the local copy of counts
 	raftFolder    = "raft"       // raft's log and snapshots
 	logFile       = "raft.db"    // in raftFolder
 	probeFile     = "probe"      // exists while Probe runs
@@ -265,6 +266,9 @@ func (d *Dir) RaftFolder() string { return filepath.Join(d.path, raftFolder) }
 
 // ProbationFile returns the path of the list of policy versions that are being activated.
 func (d *Dir) ProbationFile() string { return filepath.Join(d.path, probationFile) }
+
+// CountsFile returns the path of the local copy of counts.
+func (d *Dir) CountsFile() string { return filepath.Join(d.path, countsFile) }
 
 // BundleFile returns the path of the last-good bundle.
 func (d *Dir) BundleFile() string { return filepath.Join(d.path, bundleFile) }
