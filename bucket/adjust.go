@@ -60,6 +60,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	sl.last = at
 	p.changed(i)
 	l.Step(status, &sl.state, &m, at, 0, false)
+	status.Cold = sl.gen&startedCold != 0
 	if sl.until > at {
 		status.Block(sl.until - at)
 	}
@@ -75,6 +76,7 @@ func (s *Store) begin(p *partition, name Hash, now int64, rule *Rule) int {
 		return -1
 	}
 	i := p.add(name, s.rules.acquire(rule))
-	p.slots[i].state, p.slots[i].last, p.slots[i].gen = st, max(now, p.row.begin), p.row.started(rule, now)
+	p.slots[i].state, p.slots[i].last = st, max(now, p.row.begin)
+	p.markCold(i, rule, now)
 	return i
 }

@@ -32,7 +32,9 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 	rule = s.adapted(rule)
 	i := p.find(name)
 	if i < 0 {
-		return s.askNew(status, p, name, now, rule, n, take)
+		ok = s.askNew(status, p, name, now, rule, n, take)
+		status.Cold = ok && p.row.coldAt(rule, now)
+		return ok
 	}
 	sl := &p.slots[i]
 	at := max(now, sl.last)
@@ -42,6 +44,7 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 	if !l.Step(status, &sl.state, &m, at, n, take && !blocked) {
 		return false
 	}
+	status.Cold = sl.gen&startedCold != 0
 	if blocked {
 		status.Block(sl.until - at)
 	} else if take && status.Allowed {
@@ -88,7 +91,8 @@ func (s *Store) askNew(status *Status, p *partition, name Hash, now int64, rule 
 	}
 	i := p.add(name, s.rules.acquire(rule))
 	sl := &p.slots[i]
-	sl.state, sl.last, sl.gen = st, at, p.row.started(rule, now)
+	sl.state, sl.last = st, at
+	p.markCold(i, rule, now)
 	s.receipt(status, p, l, 0)
 	p.changed(i)
 	status.Round(at - now)
@@ -123,6 +127,9 @@ func (s *Store) reserved(p *partition) Receipt {
 // last charged under and the one of this charge. A newer one converts the state first; if
 // memory has no room for that, the older one decides on.
 func (s *Store) limitAt(p *partition, sl *slot, i int, rule *Rule, at int64) *Limit {
+	if sl.gen&startedCold != 0 {
+		rule = s.coldRule(p, i, rule, at)
+	}
 	current := p.rules.get(sl.rule)
 	if current == rule.known.Load() {
 		return &rule.Limit

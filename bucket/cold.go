@@ -12,30 +12,52 @@ import (
 type ColdStart uint8
 
 // The cold starts; the zero value means ColdHalf. The numbers are those of the wire
-// protocol.
+// protocol, except that ColdFresh travels as ColdReplay and a flag.
 const (
 	ColdHalf   ColdStart = iota + 1 // half of the limit, rounded up
 	ColdEmpty                       // all of it
 	ColdReplay                      // half, until a cold copy tells; then what it tells
+	ColdFresh                       // nothing, until a cold copy tells; then what it tells
 )
 
 // coldHits returns what an unknown key of a rule counts as charged when keys were lost.
 func (r *Rule) coldHits() int64 {
 	most := r.Limit.Most()
-	if r.ColdStart == ColdEmpty || r.PartitionMode == PartitionStrict {
+	switch {
+	case r.ColdStart == ColdEmpty || r.PartitionMode == PartitionStrict:
 		return most
+	case r.ColdStart == ColdFresh:
+		return 0
 	}
 	return most - most/2
+}
+
+// trustsCopy reports whether a key that a complete copy lacks had used nothing of the rule.
+func (r *Rule) trustsCopy() bool { return r.ColdStart == ColdReplay || r.ColdStart == ColdFresh }
+
+// misses reports whether hits of the rule that were lost at a time, 0 for never, may count at now.
+func (r *Rule) misses(lost, now int64) bool {
+	return lost > r.WarmSince && r.Limit.Count != 0 && now < r.Limit.Forgets(lost)
+}
+
+// lost returns when the partition last lost keys of a rule, 0 if it never did.
+func (r *row) lost(rule *Rule) int64 {
+	if r.cold != 0 && r.replayed && rule.trustsCopy() {
+		return r.gap
+	}
+	return r.cold
 }
 
 // coldAt reports whether an unknown key of a rule may differ at now from one that was never
 // charged.
 func (r *row) coldAt(rule *Rule, now int64) bool {
-	lost := r.cold
-	if lost != 0 && r.replayed && rule.ColdStart == ColdReplay {
-		lost = r.gap
-	}
-	return lost != 0 && rule.Limit.Count != 0 && now < rule.Limit.Forgets(lost)
+	return r.cold != 0 && rule.misses(r.lost(rule), now)
+}
+
+// keepsNeutral reports whether a neutral bucket says more at now than a key without a slot: that nothing
+// is supposed of it, or that its count is known.
+func (r *row) keepsNeutral(s *slot, rule *Rule, now int64) bool {
+	return r.coldAt(rule, now) && (s.gen&startedCold == 0 || rule.coldHits() > 0)
 }
 
 // leastCold is for how long a partition counts as cold at least: a store knows only the limits that have keys.
@@ -71,7 +93,7 @@ func (s *Store) Cold(now int64) int {
 // partition lost keys a short time ago. ok is false if memory has no room for it.
 func (s *Store) start(p *partition, st *limit.State, rule *Rule, now int64) (ok bool) {
 	l := &rule.Limit
-	if !p.row.coldAt(rule, now) {
+	if !p.row.coldAt(rule, now) || rule.coldHits() == 0 {
 		return true
 	}
 	n := rule.coldHits()

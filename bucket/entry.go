@@ -23,7 +23,7 @@ type entry struct {
 const (
 	entryMost = 100
 	cellMost  = 20
-	ruleMost  = 200
+	ruleMost  = 240
 )
 
 // copyOut makes a zero entry that of a slot as of a time, and appends its cells to cells.

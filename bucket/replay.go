@@ -11,23 +11,11 @@ import (
 // given them back: a copy never changes what a partition knows.
 var ErrKnown = errors.New("the partition knows its buckets")
 
-// startedCold is the bit in a slot's generation that says: the bucket began while its
-// partition had lost buckets, so it counts what its rule's ColdStart supposed.
-const startedCold = 1 << 31
-
-// started returns the generation of a bucket that begins at now.
-func (r *row) started(rule *Rule, now int64) uint32 {
-	if r.cold != 0 && r.coldAt(rule, now) {
-		return startedCold
-	}
-	return 0
-}
-
 // Replay gives a partition that lost buckets what a cold copy of them knows, which was
 // imported into the same partition of another store. The copy's counts replace those that
 // the keys' ColdStart supposed, and the charges since the loss are added to them. Keys that
 // were known all along stay as they are. After that the partition counts as replayed:
-// unknown keys of a rule with [ColdReplay] begin fresh, and no other copy has any effect.
+// unknown keys of a rule with [ColdFresh] or [ColdReplay] begin fresh, and no other copy has any effect.
 // If the header of the other store says that the copy itself lacks keys, unknown keys begin
 // fresh only once that loss has no effect any more.
 //
@@ -36,7 +24,9 @@ func (r *row) started(rule *Rule, now int64) uint32 {
 func (s *Store) Replay(now int64, partition int, from *Store) (buckets int, err error) {
 	now = limit.Clamp(now)
 	p, source := &s.partitions[partition], &from.partitions[partition]
+	gap := from.Header(now, partition).Lost()
 	var entries []entry
+	var still []coldBucket
 	var cells []limit.Cell
 	for next, more := 0, true; more; {
 		entries, cells = entries[:0], cells[:0]
@@ -53,17 +43,24 @@ func (s *Store) Replay(now int64, partition int, from *Store) (buckets int, err 
 		}
 		more = next < len(source.slots)
 		source.mu.Unlock()
-		n, err := s.replay(p, now, entries, cells)
+		n, err := s.replay(p, now, entries, cells, &row{cold: gap}, &still)
 		buckets += n
 		if err != nil {
 			return buckets, fmt.Errorf("replay partition %d: %w", partition, err)
 		}
 	}
-	return buckets, s.endReplay(now, p, from.Header(now, partition).Lost())
+	return buckets, s.endReplay(now, p, gap, still)
 }
 
-// replay is Replay for a few buckets.
-func (s *Store) replay(p *partition, now int64, entries []entry, cells []limit.Cell) (buckets int, err error) {
+// A coldBucket is a bucket that had begun cold when it was copied.
+type coldBucket struct {
+	bucket Hash
+	supposition
+}
+
+// replay is Replay for a few buckets of a copy, whose row is of. It appends to still those that
+// the copy gave a supposition of an earlier loss.
+func (s *Store) replay(p *partition, now int64, entries []entry, cells []limit.Cell, of *row, still *[]coldBucket) (buckets int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.replayable(); err != nil {
@@ -71,8 +68,14 @@ func (s *Store) replay(p *partition, now int64, entries []entry, cells []limit.C
 	}
 	at := p.time(now)
 	for i := range entries {
-		if !s.recall(p, &entries[i], cells, at) {
-			return buckets, ErrNoRoom
+		e := &entries[i]
+		if j := p.find(e.bucket); j < 0 || p.awaitsCopy(&p.slots[j]) {
+			if sup := of.supposed(e.rule); e.gen&startedCold != 0 && e.rule.misses(sup.at, at) {
+				*still = append(*still, coldBucket{e.bucket, sup})
+			}
+			if !s.recall(p, j, e, cells, at) {
+				return buckets, ErrNoRoom
+			}
 		}
 		buckets++
 	}
@@ -89,14 +92,15 @@ func (p *partition) replayable() error {
 	return nil
 }
 
-// recall gives one bucket what a copy knows of it, and reports whether memory has room.
-func (s *Store) recall(p *partition, e *entry, cells []limit.Cell, at int64) bool {
+// recall gives one bucket what a copy knows of it, and reports whether memory has room. i is the
+// place of the bucket, which began cold, or -1.
+func (s *Store) recall(p *partition, i int, e *entry, cells []limit.Cell, at int64) bool {
 	e.gen &^= startedCold
-	i := p.find(e.bucket)
-	if i < 0 {
+	if i < 0 || p.forgettable(&p.slots[i], at) {
 		return p.replace(e, cells, at)
 	}
-	if p.slots[i].gen&startedCold == 0 {
+	if rule := p.rules.get(p.slots[i].rule).rule; e.rule.Version < rule.AfreshSince && rule.Limit.Algorithm != Concurrency {
+		s.amend(p, i, &rule.Limit, new(limit.State), at) // the copy's hits were reset
 		return true
 	}
 	was := e.state
@@ -117,7 +121,8 @@ func (s *Store) amend(p *partition, i int, of *Limit, was *limit.State, at int64
 	at = max(at, sl.last)
 	if l.Convert(of, Additive, was, &m, at, s.NewPermit) {
 		if l.Count != 0 {
-			l.Suppose(&sl.state, was, &m, at, p.row.cold, rule.coldHits())
+			sup := p.row.supposed(rule)
+			l.Suppose(&sl.state, was, &m, at, sup.at, sup.hits)
 		}
 		of = l
 	}
@@ -127,8 +132,9 @@ func (s *Store) amend(p *partition, i int, of *Limit, was *limit.State, at int64
 }
 
 // endReplay makes the partition one that knows its buckets. Those that began cold and are
-// not in the copy had used nothing, unless the copy lacks keys that were lost at gap.
-func (s *Store) endReplay(now int64, p *partition, gap int64) error {
+// not in the copy had used nothing, unless their rule distrusts copies or the copy lacks keys that
+// were lost at gap. The buckets in still keep the suppositions that they have from the copy.
+func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.replayable(); err != nil {
@@ -141,11 +147,14 @@ func (s *Store) endReplay(now int64, p *partition, gap int64) error {
 		if sl.rule == 0 || sl.gen&startedCold == 0 {
 			continue
 		}
-		if rule := p.rules.get(sl.rule).rule; rule.ColdStart == ColdReplay && !p.row.coldAt(rule, at) {
+		if rule := p.rules.get(sl.rule).rule; rule.trustsCopy() && !p.row.coldAt(rule, at) {
 			s.amend(p, i, &rule.Limit, new(limit.State), at)
-		} else {
-			sl.gen &^= startedCold
-			p.changed(i)
+		}
+	}
+	for _, b := range still {
+		if i := p.find(b.bucket); i >= 0 {
+			p.slots[i].gen |= startedCold
+			p.pin(i, b.supposition)
 		}
 	}
 	return nil

@@ -85,6 +85,9 @@ func (s *Store) SetHeader(partition int, h Header) {
 	p := &s.partitions[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.row.cold != 0 && limit.Clamp(h.ColdSince) > p.row.cold {
+		p.pinAll()
+	}
 	p.row.begin, p.row.cold, p.row.replayed = max(p.row.begin, limit.Clamp(h.Time)), limit.Clamp(h.ColdSince), h.Replayed
 	p.row.gap = limit.Clamp(h.Gap)
 }

@@ -48,6 +48,11 @@ type Rule struct {
 	Signal Signal
 	// Domain tells the domains of rules apart, whose buckets share a store's memory; 0 = it is not known.
 	Domain uint64
+	// WarmSince is when the limit was created, began [Afresh] or was declared warm, in nanoseconds since
+	// the Unix epoch; 0 = it is not known. ColdStart applies only to later losses.
+	WarmSince int64
+
+	supposed supposition // of a bucket that began cold; none in the rule of a charge
 
 	factor Factor               // by which Limit is scaled already; 0 = it is as written
 	scaled atomic.Pointer[Rule] // the rule under the last factor
@@ -72,6 +77,7 @@ func (r *Rule) With(l Limit) *Rule {
 	return &Rule{
 		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
 		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
+		WarmSince: r.WarmSince,
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/weir-io/weir/bucket/limit"
 )
 
 // ErrMalformed is wrapped by the errors of reading rules and buckets that no store wrote.
@@ -38,11 +40,21 @@ const (
 	fieldSignal
 	fieldFactor
 	fieldDomain
+	fieldColdFresh
+	fieldWarmSince
+	fieldSupposedHits
+	fieldSupposedAt
 )
 
 // AppendRule appends all that another node needs to decide by r.
 func AppendRule(b []byte, r *Rule) []byte {
-	return appendNumber(appendCommon(b, r), fieldDomain, r.Domain)
+	b = appendNumber(appendCommon(b, r), fieldDomain, r.Domain)
+	if r.ColdStart == ColdFresh {
+		b = appendNumber(b, fieldColdFresh, 1)
+	}
+	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
+	b = appendNumber(b, fieldSupposedHits, uint64(r.supposed.hits))
+	return appendNumber(b, fieldSupposedAt, uint64(r.supposed.at))
 }
 
 // appendNumber appends a field unless it is 0.
@@ -76,7 +88,7 @@ func appendCommon(b []byte, r *Rule) []byte {
 	number(fieldVersion, uint64(r.Version))
 	number(fieldFailMode, uint64(r.FailMode))
 	number(fieldPartitionMode, uint64(r.PartitionMode))
-	number(fieldColdStart, uint64(r.ColdStart))
+	number(fieldColdStart, uint64(min(r.ColdStart, ColdReplay))) // release 6bfe06e refuses a higher number
 	number(fieldBlock, uint64(l.Block))
 	number(fieldAnchor, uint64(l.Anchor))
 	number(fieldCarry, uint64(r.Carry))
@@ -91,7 +103,7 @@ func appendCommon(b []byte, r *Rule) []byte {
 // refuses.
 func ReadRule(b []byte) (*Rule, error) {
 	r := &Rule{Limit: Limit{MaxWait: -1}}
-	zone := ""
+	zone, fresh := "", false
 	for len(b) > 0 {
 		field, n, text, size := nextField(b)
 		if size < 0 {
@@ -100,9 +112,14 @@ func ReadRule(b []byte) (*Rule, error) {
 		b = b[size:]
 		if field == fieldZone {
 			zone = string(text)
+		} else if field == fieldColdFresh {
+			fresh = n != 0
 		} else if !r.setField(field, n) {
 			return nil, fmt.Errorf("%w limit: %d is out of range", ErrMalformed, n)
 		}
+	}
+	if fresh {
+		r.ColdStart = ColdFresh
 	}
 	if zone != "" {
 		location, err := time.LoadLocation(zone)
@@ -186,6 +203,12 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.factor, most = Factor(n), uint64(MaxFactor)
 	case fieldDomain:
 		r.Domain, most = n, math.MaxUint64
+	case fieldWarmSince:
+		r.WarmSince = int64(n)
+	case fieldSupposedHits:
+		r.supposed.hits, most = int64(n), MaxCount
+	case fieldSupposedAt:
+		r.supposed.at, most = int64(n), uint64(limit.Clamp(math.MaxInt64))
 	default:
 		return true
 	}

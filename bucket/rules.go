@@ -46,6 +46,8 @@ type ruleKey struct {
 	failMode      FailMode
 	partitionMode PartitionMode
 	cold          ColdStart
+	warmSince     int64
+	supposed      supposition
 	carry         Carry
 	afresh        PolicyVersion
 	signal        Signal
@@ -55,7 +57,7 @@ type ruleKey struct {
 
 func (r *Rule) key() ruleKey {
 	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode, cold: r.ColdStart, carry: r.Carry, afresh: r.AfreshSince}
-	k.limit.Zone = nil
+	k.limit.Zone, k.warmSince, k.supposed = nil, r.WarmSince, r.supposed
 	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
 	return k
 }

@@ -117,7 +117,7 @@ func (t *inlineLimits) add(id inlineID, own bucket.Hash) *inlineLimit {
 	id.domain, id.name = strings.Clone(id.domain), strings.Clone(id.name) // a front end may reuse them
 	l := &inlineLimit{policy: policy.CompiledPolicy{
 		Domain: id.domain, Name: InlinePolicy, Mode: document.Enforce, Ordinal: -1,
-		Limits: []policy.CompiledLimit{{Name: id.name, Rule: &bucket.Rule{Limit: id.limit, Hash: own, FailMode: bucket.FailLocal}}},
+		Limits: []policy.CompiledLimit{{Name: id.name, Rule: &bucket.Rule{Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, ColdStart: bucket.ColdFresh}}},
 	}}
 	t.known[id] = l
 	return l

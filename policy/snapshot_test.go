@@ -33,7 +33,7 @@ func TestCompile(t *testing.T) {
 	if len(rules) != 2 || rules[0].Name != "l" || rules[1].Name != "m" || rules[0].Rule.Hash == rules[1].Rule.Hash {
 		t.Errorf("limits %+v", rules)
 	}
-	if r := rules[1].Rule; r.Version != 7 || r.ColdStart != bucket.ColdHalf || r.FailMode != bucket.FailLocal || r.Limit.Count != 2 || s.Policies[2].Limits[0].Rule.FailMode != bucket.FailOpen {
+	if r := rules[1].Rule; r.Version != 7 || r.ColdStart != bucket.ColdFresh || r.FailMode != bucket.FailLocal || r.Limit.Count != 2 || s.Policies[2].Limits[0].Rule.FailMode != bucket.FailOpen {
 		t.Errorf("rule %+v", r)
 	}
 	if _, _, err := policy.Compile(nil, append(docs, docs[0]), 9, secret); err == nil || !strings.Contains(err.Error(), `domain "b" is in test.yaml too`) {
@@ -52,9 +52,9 @@ func TestCompileFaultModes(t *testing.T) {
 		cold      bucket.ColdStart
 	}
 	for fields, want := range map[string]modes{
-		"name: x":                         {bucket.PartitionBalanced, bucket.FailLocal, bucket.ColdHalf},
-		"name: x, partition_mode: open":   {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdHalf},
-		"name: x, partition_mode: strict": {bucket.PartitionStrict, bucket.FailClosed, bucket.ColdEmpty},
+		"name: x":                         {bucket.PartitionBalanced, bucket.FailLocal, bucket.ColdFresh},
+		"name: x, partition_mode: open":   {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdFresh},
+		"name: x, partition_mode: strict": {bucket.PartitionStrict, bucket.FailClosed, bucket.ColdFresh},
 	} {
 		s, _, err := policy.Compile(nil, parseAll(t, doc("a", fields)), 9, secret)
 		if err != nil {

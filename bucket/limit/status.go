@@ -24,6 +24,7 @@ const (
 type Status struct {
 	Allowed    bool
 	Degraded   Degraded
+	Cold       bool          // the key's count was lost, and what is supposed in its place still has an effect
 	Limit      int64         // the most that can be had at once
 	Remaining  int64         // hits that would fit now
 	Reset      time.Duration // until Remaining = Limit, if nothing more comes

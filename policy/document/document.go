@@ -54,6 +54,7 @@ type Document struct {
 	Notes    Problems // what a reader may not expect of it
 
 	joined *Problem // at the first text that release 6bfe06e would cut at a colon; nil if there is none
+	fresh  *Problem // at the first cold_start: fresh, which that release refuses; nil if there is none
 }
 
 // A Policy is one rule of a domain as it was written, defaults filled in.
@@ -134,7 +135,7 @@ var modeNames = [...]string{Enforce: "enforce", Shadow: "shadow", Off: "off"}
 // String returns the word that documents use.
 func (m Mode) String() string { return modeNames[m] }
 
-var coldStartNames = [...]string{bucket.ColdHalf: "half", bucket.ColdEmpty: "empty", bucket.ColdReplay: "replay"}
+var coldStartNames = [...]string{bucket.ColdHalf: "half", bucket.ColdEmpty: "empty", bucket.ColdReplay: "replay", bucket.ColdFresh: "fresh"}
 
 var partitionModeNames = [...]string{bucket.PartitionStrict: "strict", bucket.PartitionBalanced: "balanced", bucket.PartitionOpen: "open"}
 

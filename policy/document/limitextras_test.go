@@ -45,13 +45,16 @@ policies:
 }
 
 func TestColdStart(t *testing.T) {
-	for text, want := range map[string]bucket.ColdStart{"": bucket.ColdHalf, ", cold_start: half": bucket.ColdHalf, ", cold_start: empty": bucket.ColdEmpty, ", cold_start: replay": bucket.ColdReplay} {
+	for text, want := range map[string]bucket.ColdStart{"": bucket.ColdFresh, ", cold_start: fresh": bucket.ColdFresh, ", cold_start: half": bucket.ColdHalf, ", cold_start: empty": bucket.ColdEmpty, ", cold_start: replay": bucket.ColdReplay} {
 		doc, err := document.Parse("x.yaml", []byte("domain: d\npolicies:\n  - {name: a, key: [], limits: unlimited"+text+"}\n"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := doc.Policies[0].ColdStart; got != want {
 			t.Errorf("%q is %d, want %d", text, got, want)
+		}
+		if err := doc.CheckOldNodes(); (err != nil) != (text == ", cold_start: fresh") {
+			t.Errorf("%q beside old nodes: %v", text, err)
 		}
 	}
 }

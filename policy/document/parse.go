@@ -40,7 +40,8 @@ var (
 type reader struct {
 	strictyaml.Reader
 
-	change bool // see ParseChange
+	change bool     // see ParseChange
+	fresh  *Problem // see Document
 
 	zones      zones
 	whens      map[string]*when.Condition // compiled, by their texts
@@ -125,7 +126,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		}
 	}
 	r.unique(d)
-	d.Warnings, d.Notes = r.warnings.Sorted(), r.notes()
+	d.Warnings, d.Notes, d.fresh = r.warnings.Sorted(), r.notes(), r.fresh
 	return d, r.Problems.Sorted()
 }
 
@@ -265,20 +266,24 @@ func (r *reader) unique(d *Document) {
 }
 
 // faultModes reads what a policy does while the owners of its keys are missing. partition_mode strict
-// changes the defaults of the other two fields, and refuses values that would admit more.
+// changes the default of fail_mode, and refuses values that would admit more.
 func (r *reader) faultModes(p *Policy, fields map[string]*strictyaml.Field) {
 	p.PartitionMode = bucket.PartitionMode(r.OneOf(fields["partition_mode"], partitionModeNames[:], int(bucket.PartitionBalanced)))
 	strict := p.PartitionMode == bucket.PartitionStrict
-	fail, cold := bucket.FailLocal, bucket.ColdHalf
+	fail := bucket.FailLocal
 	if strict {
-		fail, cold = bucket.FailClosed, bucket.ColdEmpty
+		fail = bucket.FailClosed
 	}
 	p.FailMode = bucket.FailMode(r.OneOf(fields["fail_mode"], failModeNames[:], int(fail)))
-	p.ColdStart = bucket.ColdStart(r.OneOf(fields["cold_start"], coldStartNames[:], int(cold)))
+	p.ColdStart = bucket.ColdStart(r.OneOf(fields["cold_start"], coldStartNames[:], int(bucket.ColdFresh)))
+	if f := fields["cold_start"]; f != nil && !strictyaml.Blank(f.Value) && p.ColdStart == bucket.ColdFresh && r.fresh == nil {
+		r.fresh = new(r.Problem(strictyaml.TokenOf(f.Value), f.Path,
+			"nodes of release 6bfe06e do not know cold_start fresh, and a member may be one: leave it out, it is the default"))
+	}
 	if f := fields["fail_mode"]; strict && p.FailMode != fail {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict admits nothing without the owner: write fail_mode closed, or partition_mode balanced")
 	}
 	if f := fields["cold_start"]; strict && p.ColdStart == bucket.ColdHalf {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict takes lost counts for used up: write cold_start empty or replay, or partition_mode balanced")
+		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict takes lost counts for used up: write cold_start empty, leave it out, or write partition_mode balanced")
 	}
 }

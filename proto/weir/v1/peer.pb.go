@@ -854,9 +854,17 @@ type LimitNumbers struct {
 	// 0 = they are as written, as in every check.
 	Factor uint32 `protobuf:"varint,21,opt,name=factor,proto3" json:"factor,omitempty"`
 	// Tells the domains of limits apart; 0 = it is not known.
-	Domain        uint64 `protobuf:"varint,22,opt,name=domain,proto3" json:"domain,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Domain uint64 `protobuf:"varint,22,opt,name=domain,proto3" json:"domain,omitempty"`
+	// An unknown key starts unused. cold_start is 3 then, for nodes that do not know this field.
+	ColdFresh bool `protobuf:"varint,23,opt,name=cold_fresh,json=coldFresh,proto3" json:"cold_fresh,omitempty"`
+	// cold_start applies only to keys that were lost after this time, in nanoseconds since the Unix epoch.
+	WarmSinceNanos uint64 `protobuf:"varint,24,opt,name=warm_since_nanos,json=warmSinceNanos,proto3" json:"warm_since_nanos,omitempty"`
+	// Of a copied bucket that began cold: the hits that were supposed.
+	SupposedHits uint64 `protobuf:"varint,25,opt,name=supposed_hits,json=supposedHits,proto3" json:"supposed_hits,omitempty"`
+	// Row time at which those hits count as taken; 0 = they follow from cold_start and the row.
+	SupposedAtNanos uint64 `protobuf:"varint,26,opt,name=supposed_at_nanos,json=supposedAtNanos,proto3" json:"supposed_at_nanos,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *LimitNumbers) Reset() {
@@ -1039,6 +1047,34 @@ func (x *LimitNumbers) GetFactor() uint32 {
 func (x *LimitNumbers) GetDomain() uint64 {
 	if x != nil {
 		return x.Domain
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetColdFresh() bool {
+	if x != nil {
+		return x.ColdFresh
+	}
+	return false
+}
+
+func (x *LimitNumbers) GetWarmSinceNanos() uint64 {
+	if x != nil {
+		return x.WarmSinceNanos
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetSupposedHits() uint64 {
+	if x != nil {
+		return x.SupposedHits
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetSupposedAtNanos() uint64 {
+	if x != nil {
+		return x.SupposedAtNanos
 	}
 	return 0
 }
@@ -1880,7 +1916,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"sentMicros\x12-\n" +
 	"\x06limits\x18\x05 \x03(\v2\x15.weir.v1.LimitNumbersR\x06limits\x12#\n" +
 	"\x05items\x18\x06 \x03(\v2\r.weir.v1.ItemR\x05items\x12\x12\n" +
-	"\x04done\x18\a \x01(\x04R\x04done\"\x9b\x05\n" +
+	"\x04done\x18\a \x01(\x04R\x04done\"\xb5\x06\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -1908,7 +1944,12 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\fafresh_since\x18\x13 \x01(\x04R\vafreshSince\x12\x16\n" +
 	"\x06signal\x18\x14 \x01(\x04R\x06signal\x12\x16\n" +
 	"\x06factor\x18\x15 \x01(\rR\x06factor\x12\x16\n" +
-	"\x06domain\x18\x16 \x01(\x04R\x06domain\"\xec\x02\n" +
+	"\x06domain\x18\x16 \x01(\x04R\x06domain\x12\x1d\n" +
+	"\n" +
+	"cold_fresh\x18\x17 \x01(\bR\tcoldFresh\x12(\n" +
+	"\x10warm_since_nanos\x18\x18 \x01(\x04R\x0ewarmSinceNanos\x12#\n" +
+	"\rsupposed_hits\x18\x19 \x01(\x04R\fsupposedHits\x12*\n" +
+	"\x11supposed_at_nanos\x18\x1a \x01(\x04R\x0fsupposedAtNanos\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
