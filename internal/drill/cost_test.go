@@ -40,9 +40,13 @@ func batchesOf(b *testing.B, keys, size int) (batches []*weirv1.CheckBatchReques
 	return batches
 }
 
-// loaded starts a node that has every key.
+// loaded starts a node that has every key, and keeps no local copy of them.
 func loaded(b *testing.B, batches []*weirv1.CheckBatchRequest, args ...string) *node {
-	n := newCluster(b, 1, args...)[0]
+	return load(b, batches, newCluster(b, 1, append(args, "--no-local-copy")...)[0])
+}
+
+// load starts a node and gives it every key.
+func load(b *testing.B, batches []*weirv1.CheckBatchRequest, n *node) *node {
 	start(n)
 	n.applied(lasting)
 	for _, batch := range batches {
@@ -111,6 +115,7 @@ func BenchmarkSnapshotCost(b *testing.B) {
 			batches := batchesOf(b, keys, costBatch)
 			inTurns(b, [2]*node{loaded(b, batches), loaded(b, batches)}, costWeight, batches)
 		})
+		b.Run(fmt.Sprint("local/", keys), func(b *testing.B) { localCopyCost(b, keys) })
 		b.Run(fmt.Sprint("file/", keys), func(b *testing.B) { snapshotCost(b, "file:"+b.TempDir(), keys, func() {}) })
 		b.Run(fmt.Sprint("redis/", keys), func(b *testing.B) {
 			server := snapshottest.StartRedis(b)
@@ -120,6 +125,24 @@ func BenchmarkSnapshotCost(b *testing.B) {
 }
 
 const costBatch, costWeight = 1000, 3
+
+// localCopyCost compares a node that keeps its counts on a disk with one that does not, and times its restart.
+func localCopyCost(b *testing.B, keys int) {
+	batches, with := batchesOf(b, keys, costBatch), newCluster(b, 1)[0]
+	with.args[slices.Index(with.args, with.dir)] = b.TempDir()
+	without := loaded(b, batches)
+	copiedLocally(load(b, batches, with))
+	inTurns(b, [2]*node{with, without}, costWeight, batches)
+	b.ReportMetric(with.metric("weir_local_copy_bytes")/1e6, "MB-on-disk")
+
+	stop(syscall.SIGKILL, without)
+	began := time.Now()
+	stop(syscall.SIGTERM, with)
+	b.ReportMetric(time.Since(began).Seconds(), "s-stop")
+	began = time.Now()
+	start(with)
+	b.ReportMetric(time.Since(began).Seconds(), "s-start")
+}
 
 func snapshotCost(b *testing.B, place string, keys int, measured func()) {
 	batches := batchesOf(b, keys, costBatch)
