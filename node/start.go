@@ -292,7 +292,7 @@ func (n *Node) makeServers() error {
 	service := admin.New(admin.Config{
 		Rollouts: n.rollouts,
 		NodeID:   n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
-		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo,
+		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export,
 	})
 	weirv1.RegisterAdminServer(n.grpc, service)
 	service.Mount(n.http)

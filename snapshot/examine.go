@@ -128,14 +128,19 @@ func put(ctx context.Context, to Store, values []Value) error {
 // each calls visit, unless it is nil, concurrently with the chunks of every partition whose copy is
 // valid. It ends with the first error of a store.
 func each(ctx context.Context, store Store, cluster string, visit func(partition int, chunks []*chunk.Chunk) error) (Summary, error) {
+	s := source{store: store, cluster: cluster, call: bounded}
+	return eachOf(ctx, s.read, visit)
+}
+
+// eachOf is each for the copies that read returns.
+func eachOf(ctx context.Context, read func(context.Context, int) ([]*chunk.Chunk, error), visit func(int, []*chunk.Chunk) error) (Summary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := source{store: store, cluster: cluster, call: bounded}
 	scratch := bucket.NewStore(bucket.Config{Memory: anyMemory})
 	sum := Summary{Refused: map[string]int{}}
 	var mu sync.Mutex // guards sum
 	inParallel(bucket.Partitions, func(p int) {
-		chunks, err := s.read(ctx, p)
+		chunks, err := read(ctx, p)
 		if err == nil {
 			err = load(scratch, p, chunks)
 		}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -95,12 +96,15 @@ type Config struct {
 	Regulator *adapt.Regulator // nil = no limit adapts
 	// WithoutGeo returns the members that have no geographic database; nil = none lacks one.
 	WithoutGeo func(context.Context) []string
+	// Export passes the counts of a partition to send, as the chunks of a snapshot; nil = nothing is exported.
+	Export func(ctx context.Context, partition int, send func(chunk []byte) error) error
 }
 
 // Admin answers the calls of weir.v1.Admin and the requests below /v1/policies.
 type Admin struct {
 	weirv1.UnimplementedAdminServer
-	cfg Config
+	cfg     Config
+	exports atomic.Int32 // calls of ExportSnapshot that are being served
 }
 
 var _ weirv1.AdminServer = (*Admin)(nil)

@@ -64,9 +64,16 @@ func TestSnapshotCommands(t *testing.T) {
 	n = serve(t, "--data-dir", next)
 	n.ready(t)
 	weir(t, "policy", "history", "--addr", n.grpc).want(t, exitOK, "opening day")
+	live := "file:" + filepath.Join(dir, "live")
+	weir(t, "snapshot", "save", "--addr", n.grpc, "--to", live).want(t, exitOK, "3 buckets", "1024 of 1024")
+	weir(t, "check", "shop", "client=a", "--addr", n.grpc, "-o", "json").want(t, exitOK, `"remaining": 8`)
+	weir(t, "snapshot", "inspect", "--from", live).want(t, exitOK, "shop: version 1", "3 buckets, ", "1024 of 1024 partitions")
+	weir(t, "snapshot", "save", "--addr", n.grpc, "--to", live).want(t, exitError, "has a snapshot of this cluster", "new directory")
+	weir(t, "snapshot", "save", "--addr", n.grpc, "--to", live+"2", "--cluster", "x").want(t, exitError, found.Cluster)
+	weir(t, "snapshot", "save", "--addr", n.grpc, "--from", from, "--to", live+"2").want(t, exitUsage, "exclude each other")
 	n.end(t)
 
-	n = serve(t, "--node-id", "a", "--data-dir", filepath.Join(dir, "a"))
+	n = serve(t, "--node-id", "a", "--data-dir", filepath.Join(dir, "a"), "--no-local-copy")
 	n.ready(t)
 	counts := []string{"snapshot", "restore", "--from", from, "--counts", "--addr", n.grpc}
 	weir(t, append(counts, "--dry-run")...).want(t, exitOK, "3 hits are added to 3 buckets")

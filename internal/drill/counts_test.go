@@ -174,3 +174,21 @@ func TestDiskOfTheLocalCopy(t *testing.T) {
 	_, err := askCustomers(n, true)
 	must(t, err)
 }
+
+// A cluster without --snapshot is backed up through one of its nodes, and begins again on another machine.
+func TestBackupOfARunningCluster(t *testing.T) {
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3")
+	start(nodes...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	backup := "file:" + volume.InMemory(t)
+	_, err := weir(t, "snapshot", "save", "--addr", nodes[1].grpc, "--to", backup)
+	must(t, err)
+	stop(syscall.SIGKILL, nodes...)
+
+	n := newCluster(t, 1)[0]
+	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", n.dir, "--node-id", n.id)
+	must(t, err)
+	start(n)
+	poll.Eventually(t, "the counts to come back", func() error { return exact(n) })
+}

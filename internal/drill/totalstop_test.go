@@ -136,7 +136,7 @@ func totalStop(t *testing.T, place string) {
 	_, err := weir(t, "snapshot", "save", "--from", place, "--to", backup)
 	must(t, err)
 	stop(syscall.SIGKILL, nodes...)
-	nodes = newCluster(t, 3, "--snapshot", backup)
+	nodes = newCluster(t, 3, "--no-local-copy", "--snapshot", backup)
 	nodes[0].id, nodes[1].id = "a", "b" // the third has the name of an old one
 	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", nodes[0].dir, "--node-id", "a")
 	must(t, err)

@@ -49,6 +49,7 @@ func (o *output) write(last bool) error {
 	}
 	large := o.size > 2*o.wholeSize+slackBytes
 	if o.file == nil || !last && (large || !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete) {
+		o.abandon()
 		if err := o.begin(); err != nil {
 			return err
 		}
@@ -88,7 +89,6 @@ func (o *output) noteObsolete() {
 
 // begin starts a new file beside the present one.
 func (o *output) begin() error {
-	o.abandon()
 	file, err := os.OpenFile(o.cfg.Path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -179,9 +179,14 @@ func (o *output) rename() (err error) {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// abandon closes the file, and removes it if it is unfinished. The next round begins a new one.
+// abandon gives the file up. The next round begins a new one.
 func (o *output) abandon() {
 	o.release()
+	o.close()
+}
+
+// close closes the file, and removes it if it is unfinished.
+func (o *output) close() {
 	if o.file != nil {
 		_ = o.file.Close() // what was committed is on the disk
 	}

@@ -146,7 +146,7 @@ func (x PlanEntry_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PlanEntry_Action.Descriptor instead.
 func (PlanEntry_Action) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{3, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{5, 0}
 }
 
 // The states of a member in the table.
@@ -203,7 +203,7 @@ func (x Member_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Member_State.Descriptor instead.
 func (Member_State) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42, 0}
 }
 
 // The states of a row.
@@ -260,7 +260,99 @@ func (x Row_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Row_State.Descriptor instead.
 func (Row_State) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45, 0}
+}
+
+// Asks for one part of a backup.
+type ExportSnapshotRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partition whose counts are wanted, below 1024. Unset: policies, history, clients and lists.
+	Partition     *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportSnapshotRequest) Reset() {
+	*x = ExportSnapshotRequest{}
+	mi := &file_weir_v1_admin_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportSnapshotRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportSnapshotRequest) ProtoMessage() {}
+
+func (x *ExportSnapshotRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportSnapshotRequest.ProtoReflect.Descriptor instead.
+func (*ExportSnapshotRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ExportSnapshotRequest) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+// A piece of a part of a backup.
+type ExportSnapshotResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of a partition: one chunk, as a snapshot stores it. Otherwise the next bytes of the snapshot's state.
+	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportSnapshotResponse) Reset() {
+	*x = ExportSnapshotResponse{}
+	mi := &file_weir_v1_admin_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportSnapshotResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportSnapshotResponse) ProtoMessage() {}
+
+func (x *ExportSnapshotResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportSnapshotResponse.ProtoReflect.Descriptor instead.
+func (*ExportSnapshotResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ExportSnapshotResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
 }
 
 // One policy document.
@@ -286,7 +378,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_weir_v1_admin_proto_msgTypes[0]
+	mi := &file_weir_v1_admin_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -298,7 +390,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[0]
+	mi := &file_weir_v1_admin_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -311,7 +403,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Document) GetDomain() string {
@@ -387,7 +479,7 @@ type ApplyPoliciesRequest struct {
 
 func (x *ApplyPoliciesRequest) Reset() {
 	*x = ApplyPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[1]
+	mi := &file_weir_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +491,7 @@ func (x *ApplyPoliciesRequest) String() string {
 func (*ApplyPoliciesRequest) ProtoMessage() {}
 
 func (x *ApplyPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[1]
+	mi := &file_weir_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +504,7 @@ func (x *ApplyPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{1}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ApplyPoliciesRequest) GetDocuments() []*Document {
@@ -473,7 +565,7 @@ type ApplyPoliciesResponse struct {
 
 func (x *ApplyPoliciesResponse) Reset() {
 	*x = ApplyPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[2]
+	mi := &file_weir_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +577,7 @@ func (x *ApplyPoliciesResponse) String() string {
 func (*ApplyPoliciesResponse) ProtoMessage() {}
 
 func (x *ApplyPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[2]
+	mi := &file_weir_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +590,7 @@ func (x *ApplyPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ApplyPoliciesResponse) GetPolicyVersion() uint64 {
@@ -541,7 +633,7 @@ type PlanEntry struct {
 
 func (x *PlanEntry) Reset() {
 	*x = PlanEntry{}
-	mi := &file_weir_v1_admin_proto_msgTypes[3]
+	mi := &file_weir_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +645,7 @@ func (x *PlanEntry) String() string {
 func (*PlanEntry) ProtoMessage() {}
 
 func (x *PlanEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[3]
+	mi := &file_weir_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +658,7 @@ func (x *PlanEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanEntry.ProtoReflect.Descriptor instead.
 func (*PlanEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PlanEntry) GetDomain() string {
@@ -635,7 +727,7 @@ type StartRolloutRequest struct {
 
 func (x *StartRolloutRequest) Reset() {
 	*x = StartRolloutRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[4]
+	mi := &file_weir_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +739,7 @@ func (x *StartRolloutRequest) String() string {
 func (*StartRolloutRequest) ProtoMessage() {}
 
 func (x *StartRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[4]
+	mi := &file_weir_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +752,7 @@ func (x *StartRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRolloutRequest.ProtoReflect.Descriptor instead.
 func (*StartRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StartRolloutRequest) GetDocuments() []*Document {
@@ -761,7 +853,7 @@ type StartEmergencyRequest struct {
 
 func (x *StartEmergencyRequest) Reset() {
 	*x = StartEmergencyRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[5]
+	mi := &file_weir_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +865,7 @@ func (x *StartEmergencyRequest) String() string {
 func (*StartEmergencyRequest) ProtoMessage() {}
 
 func (x *StartEmergencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[5]
+	mi := &file_weir_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +878,7 @@ func (x *StartEmergencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartEmergencyRequest.ProtoReflect.Descriptor instead.
 func (*StartEmergencyRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StartEmergencyRequest) GetName() string {
@@ -842,7 +934,7 @@ type StartEmergencyResponse struct {
 
 func (x *StartEmergencyResponse) Reset() {
 	*x = StartEmergencyResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[6]
+	mi := &file_weir_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +946,7 @@ func (x *StartEmergencyResponse) String() string {
 func (*StartEmergencyResponse) ProtoMessage() {}
 
 func (x *StartEmergencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[6]
+	mi := &file_weir_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +959,7 @@ func (x *StartEmergencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartEmergencyResponse.ProtoReflect.Descriptor instead.
 func (*StartEmergencyResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StartEmergencyResponse) GetPolicyVersion() uint64 {
@@ -892,7 +984,7 @@ type EndEmergencyRequest struct {
 
 func (x *EndEmergencyRequest) Reset() {
 	*x = EndEmergencyRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[7]
+	mi := &file_weir_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +996,7 @@ func (x *EndEmergencyRequest) String() string {
 func (*EndEmergencyRequest) ProtoMessage() {}
 
 func (x *EndEmergencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[7]
+	mi := &file_weir_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1009,7 @@ func (x *EndEmergencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndEmergencyRequest.ProtoReflect.Descriptor instead.
 func (*EndEmergencyRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EndEmergencyRequest) GetName() string {
@@ -952,7 +1044,7 @@ type EndEmergencyResponse struct {
 
 func (x *EndEmergencyResponse) Reset() {
 	*x = EndEmergencyResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[8]
+	mi := &file_weir_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1056,7 @@ func (x *EndEmergencyResponse) String() string {
 func (*EndEmergencyResponse) ProtoMessage() {}
 
 func (x *EndEmergencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[8]
+	mi := &file_weir_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1069,7 @@ func (x *EndEmergencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndEmergencyResponse.ProtoReflect.Descriptor instead.
 func (*EndEmergencyResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EndEmergencyResponse) GetPolicyVersion() uint64 {
@@ -996,7 +1088,7 @@ type ListEmergenciesRequest struct {
 
 func (x *ListEmergenciesRequest) Reset() {
 	*x = ListEmergenciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[9]
+	mi := &file_weir_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1100,7 @@ func (x *ListEmergenciesRequest) String() string {
 func (*ListEmergenciesRequest) ProtoMessage() {}
 
 func (x *ListEmergenciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[9]
+	mi := &file_weir_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1113,7 @@ func (x *ListEmergenciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEmergenciesRequest.ProtoReflect.Descriptor instead.
 func (*ListEmergenciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 // The emergencies that have not ended.
@@ -1035,7 +1127,7 @@ type ListEmergenciesResponse struct {
 
 func (x *ListEmergenciesResponse) Reset() {
 	*x = ListEmergenciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[10]
+	mi := &file_weir_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1139,7 @@ func (x *ListEmergenciesResponse) String() string {
 func (*ListEmergenciesResponse) ProtoMessage() {}
 
 func (x *ListEmergenciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[10]
+	mi := &file_weir_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1152,7 @@ func (x *ListEmergenciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEmergenciesResponse.ProtoReflect.Descriptor instead.
 func (*ListEmergenciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListEmergenciesResponse) GetEmergencies() []*Emergency {
@@ -1093,7 +1185,7 @@ type Emergency struct {
 
 func (x *Emergency) Reset() {
 	*x = Emergency{}
-	mi := &file_weir_v1_admin_proto_msgTypes[11]
+	mi := &file_weir_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1197,7 @@ func (x *Emergency) String() string {
 func (*Emergency) ProtoMessage() {}
 
 func (x *Emergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[11]
+	mi := &file_weir_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1210,7 @@ func (x *Emergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Emergency.ProtoReflect.Descriptor instead.
 func (*Emergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Emergency) GetName() string {
@@ -1189,7 +1281,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_weir_v1_admin_proto_msgTypes[12]
+	mi := &file_weir_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1293,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[12]
+	mi := &file_weir_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1306,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RecordChange) GetWhat() isRecordChange_What {
@@ -1321,7 +1413,7 @@ type RecordName struct {
 
 func (x *RecordName) Reset() {
 	*x = RecordName{}
-	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	mi := &file_weir_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1425,7 @@ func (x *RecordName) String() string {
 func (*RecordName) ProtoMessage() {}
 
 func (x *RecordName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	mi := &file_weir_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1438,7 @@ func (x *RecordName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordName.ProtoReflect.Descriptor instead.
 func (*RecordName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RecordName) GetDomain() string {
@@ -1378,7 +1470,7 @@ type EntriesChange struct {
 
 func (x *EntriesChange) Reset() {
 	*x = EntriesChange{}
-	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	mi := &file_weir_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1482,7 @@ func (x *EntriesChange) String() string {
 func (*EntriesChange) ProtoMessage() {}
 
 func (x *EntriesChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	mi := &file_weir_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1495,7 @@ func (x *EntriesChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesChange.ProtoReflect.Descriptor instead.
 func (*EntriesChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EntriesChange) GetList() *RecordName {
@@ -1442,7 +1534,7 @@ type ChangeRecordsRequest struct {
 
 func (x *ChangeRecordsRequest) Reset() {
 	*x = ChangeRecordsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[15]
+	mi := &file_weir_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1546,7 @@ func (x *ChangeRecordsRequest) String() string {
 func (*ChangeRecordsRequest) ProtoMessage() {}
 
 func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[15]
+	mi := &file_weir_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1559,7 @@ func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChangeRecordsRequest) GetChanges() []*RecordChange {
@@ -1502,7 +1594,7 @@ type ChangeRecordsResponse struct {
 
 func (x *ChangeRecordsResponse) Reset() {
 	*x = ChangeRecordsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[16]
+	mi := &file_weir_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1606,7 @@ func (x *ChangeRecordsResponse) String() string {
 func (*ChangeRecordsResponse) ProtoMessage() {}
 
 func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[16]
+	mi := &file_weir_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1619,7 @@ func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangeRecordsResponse) GetPolicyVersion() uint64 {
@@ -1563,7 +1655,7 @@ type GetRecordsRequest struct {
 
 func (x *GetRecordsRequest) Reset() {
 	*x = GetRecordsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[17]
+	mi := &file_weir_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1667,7 @@ func (x *GetRecordsRequest) String() string {
 func (*GetRecordsRequest) ProtoMessage() {}
 
 func (x *GetRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[17]
+	mi := &file_weir_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1680,7 @@ func (x *GetRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordsRequest.ProtoReflect.Descriptor instead.
 func (*GetRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetRecordsRequest) GetDomain() string {
@@ -1662,7 +1754,7 @@ type GetRecordsResponse struct {
 
 func (x *GetRecordsResponse) Reset() {
 	*x = GetRecordsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[18]
+	mi := &file_weir_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1766,7 @@ func (x *GetRecordsResponse) String() string {
 func (*GetRecordsResponse) ProtoMessage() {}
 
 func (x *GetRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[18]
+	mi := &file_weir_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1779,7 @@ func (x *GetRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordsResponse.ProtoReflect.Descriptor instead.
 func (*GetRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetRecordsResponse) GetRecords() [][]byte {
@@ -1724,7 +1816,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_weir_v1_admin_proto_msgTypes[19]
+	mi := &file_weir_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1828,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[19]
+	mi := &file_weir_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1841,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Conflict) GetTheirs() []*PlanEntry {
@@ -1785,7 +1877,7 @@ type DocumentProblem struct {
 
 func (x *DocumentProblem) Reset() {
 	*x = DocumentProblem{}
-	mi := &file_weir_v1_admin_proto_msgTypes[20]
+	mi := &file_weir_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +1889,7 @@ func (x *DocumentProblem) String() string {
 func (*DocumentProblem) ProtoMessage() {}
 
 func (x *DocumentProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[20]
+	mi := &file_weir_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1810,7 +1902,7 @@ func (x *DocumentProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentProblem.ProtoReflect.Descriptor instead.
 func (*DocumentProblem) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DocumentProblem) GetFile() string {
@@ -1863,7 +1955,7 @@ type GetPoliciesRequest struct {
 
 func (x *GetPoliciesRequest) Reset() {
 	*x = GetPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[21]
+	mi := &file_weir_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1967,7 @@ func (x *GetPoliciesRequest) String() string {
 func (*GetPoliciesRequest) ProtoMessage() {}
 
 func (x *GetPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[21]
+	mi := &file_weir_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1980,7 @@ func (x *GetPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*GetPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetPoliciesRequest) GetDomain() string {
@@ -1931,7 +2023,7 @@ type GetPoliciesResponse struct {
 
 func (x *GetPoliciesResponse) Reset() {
 	*x = GetPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[22]
+	mi := &file_weir_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1943,7 +2035,7 @@ func (x *GetPoliciesResponse) String() string {
 func (*GetPoliciesResponse) ProtoMessage() {}
 
 func (x *GetPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[22]
+	mi := &file_weir_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1956,7 +2048,7 @@ func (x *GetPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*GetPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetPoliciesResponse) GetDocuments() []*Document {
@@ -2009,7 +2101,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_weir_v1_admin_proto_msgTypes[23]
+	mi := &file_weir_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2113,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[23]
+	mi := &file_weir_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2126,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Quarantined) GetDomain() string {
@@ -2085,7 +2177,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_weir_v1_admin_proto_msgTypes[24]
+	mi := &file_weir_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2189,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[24]
+	mi := &file_weir_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2202,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Revision) GetVersion() uint64 {
@@ -2193,7 +2285,7 @@ type GetHistoryRequest struct {
 
 func (x *GetHistoryRequest) Reset() {
 	*x = GetHistoryRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[25]
+	mi := &file_weir_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2297,7 @@ func (x *GetHistoryRequest) String() string {
 func (*GetHistoryRequest) ProtoMessage() {}
 
 func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[25]
+	mi := &file_weir_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2310,7 @@ func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetHistoryRequest) GetDomain() string {
@@ -2262,7 +2354,7 @@ type GetHistoryResponse struct {
 
 func (x *GetHistoryResponse) Reset() {
 	*x = GetHistoryResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[26]
+	mi := &file_weir_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2366,7 @@ func (x *GetHistoryResponse) String() string {
 func (*GetHistoryResponse) ProtoMessage() {}
 
 func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[26]
+	mi := &file_weir_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2379,7 @@ func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetHistoryResponse) GetChanges() []*Revision {
@@ -2319,7 +2411,7 @@ type DiffPoliciesRequest struct {
 
 func (x *DiffPoliciesRequest) Reset() {
 	*x = DiffPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[27]
+	mi := &file_weir_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2331,7 +2423,7 @@ func (x *DiffPoliciesRequest) String() string {
 func (*DiffPoliciesRequest) ProtoMessage() {}
 
 func (x *DiffPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[27]
+	mi := &file_weir_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2344,7 +2436,7 @@ func (x *DiffPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*DiffPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DiffPoliciesRequest) GetDomain() string {
@@ -2381,7 +2473,7 @@ type DiffPoliciesResponse struct {
 
 func (x *DiffPoliciesResponse) Reset() {
 	*x = DiffPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[28]
+	mi := &file_weir_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2485,7 @@ func (x *DiffPoliciesResponse) String() string {
 func (*DiffPoliciesResponse) ProtoMessage() {}
 
 func (x *DiffPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[28]
+	mi := &file_weir_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2498,7 @@ func (x *DiffPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*DiffPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DiffPoliciesResponse) GetPlan() []*PlanEntry {
@@ -2446,7 +2538,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[29]
+	mi := &file_weir_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2550,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[29]
+	mi := &file_weir_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2563,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RollbackRequest) GetDomain() string {
@@ -2538,7 +2630,7 @@ type InspectKeyRequest struct {
 
 func (x *InspectKeyRequest) Reset() {
 	*x = InspectKeyRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[30]
+	mi := &file_weir_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +2642,7 @@ func (x *InspectKeyRequest) String() string {
 func (*InspectKeyRequest) ProtoMessage() {}
 
 func (x *InspectKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[30]
+	mi := &file_weir_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +2655,7 @@ func (x *InspectKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectKeyRequest.ProtoReflect.Descriptor instead.
 func (*InspectKeyRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *InspectKeyRequest) GetDomain() string {
@@ -2600,7 +2692,7 @@ type InspectKeyResponse struct {
 
 func (x *InspectKeyResponse) Reset() {
 	*x = InspectKeyResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[31]
+	mi := &file_weir_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2704,7 @@ func (x *InspectKeyResponse) String() string {
 func (*InspectKeyResponse) ProtoMessage() {}
 
 func (x *InspectKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[31]
+	mi := &file_weir_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2717,7 @@ func (x *InspectKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectKeyResponse.ProtoReflect.Descriptor instead.
 func (*InspectKeyResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *InspectKeyResponse) GetBuckets() []*BucketStatus {
@@ -2657,7 +2749,7 @@ type BucketStatus struct {
 
 func (x *BucketStatus) Reset() {
 	*x = BucketStatus{}
-	mi := &file_weir_v1_admin_proto_msgTypes[32]
+	mi := &file_weir_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2669,7 +2761,7 @@ func (x *BucketStatus) String() string {
 func (*BucketStatus) ProtoMessage() {}
 
 func (x *BucketStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[32]
+	mi := &file_weir_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2682,7 +2774,7 @@ func (x *BucketStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketStatus.ProtoReflect.Descriptor instead.
 func (*BucketStatus) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BucketStatus) GetStatus() *LimitStatus {
@@ -2727,7 +2819,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[33]
+	mi := &file_weir_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2831,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[33]
+	mi := &file_weir_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2844,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExplainRequest) GetDomain() string {
@@ -2830,7 +2922,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[34]
+	mi := &file_weir_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2934,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[34]
+	mi := &file_weir_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +2947,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ExplainResponse) GetPolicyVersion() uint64 {
@@ -2951,7 +3043,7 @@ type ListFactorsRequest struct {
 
 func (x *ListFactorsRequest) Reset() {
 	*x = ListFactorsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[35]
+	mi := &file_weir_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +3055,7 @@ func (x *ListFactorsRequest) String() string {
 func (*ListFactorsRequest) ProtoMessage() {}
 
 func (x *ListFactorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[35]
+	mi := &file_weir_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2976,7 +3068,7 @@ func (x *ListFactorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFactorsRequest.ProtoReflect.Descriptor instead.
 func (*ListFactorsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 // The factors on one node.
@@ -2992,7 +3084,7 @@ type ListFactorsResponse struct {
 
 func (x *ListFactorsResponse) Reset() {
 	*x = ListFactorsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[36]
+	mi := &file_weir_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3096,7 @@ func (x *ListFactorsResponse) String() string {
 func (*ListFactorsResponse) ProtoMessage() {}
 
 func (x *ListFactorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[36]
+	mi := &file_weir_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3109,7 @@ func (x *ListFactorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFactorsResponse.ProtoReflect.Descriptor instead.
 func (*ListFactorsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListFactorsResponse) GetRound() uint64 {
@@ -3059,7 +3151,7 @@ type Factor struct {
 
 func (x *Factor) Reset() {
 	*x = Factor{}
-	mi := &file_weir_v1_admin_proto_msgTypes[37]
+	mi := &file_weir_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3071,7 +3163,7 @@ func (x *Factor) String() string {
 func (*Factor) ProtoMessage() {}
 
 func (x *Factor) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[37]
+	mi := &file_weir_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3084,7 +3176,7 @@ func (x *Factor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Factor.ProtoReflect.Descriptor instead.
 func (*Factor) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Factor) GetDomain() string {
@@ -3152,7 +3244,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[38]
+	mi := &file_weir_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3256,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[38]
+	mi := &file_weir_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3269,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 // The members as this node sees them.
@@ -3203,7 +3295,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[39]
+	mi := &file_weir_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +3307,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[39]
+	mi := &file_weir_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +3320,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -3325,7 +3417,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_weir_v1_admin_proto_msgTypes[40]
+	mi := &file_weir_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3429,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[40]
+	mi := &file_weir_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3442,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Member) GetNodeId() string {
@@ -3474,7 +3566,7 @@ type GetTableRequest struct {
 
 func (x *GetTableRequest) Reset() {
 	*x = GetTableRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[41]
+	mi := &file_weir_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3486,7 +3578,7 @@ func (x *GetTableRequest) String() string {
 func (*GetTableRequest) ProtoMessage() {}
 
 func (x *GetTableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[41]
+	mi := &file_weir_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3499,7 +3591,7 @@ func (x *GetTableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTableRequest.ProtoReflect.Descriptor instead.
 func (*GetTableRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 // The table a node routes by.
@@ -3517,7 +3609,7 @@ type GetTableResponse struct {
 
 func (x *GetTableResponse) Reset() {
 	*x = GetTableResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[42]
+	mi := &file_weir_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3621,7 @@ func (x *GetTableResponse) String() string {
 func (*GetTableResponse) ProtoMessage() {}
 
 func (x *GetTableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[42]
+	mi := &file_weir_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3634,7 @@ func (x *GetTableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTableResponse.ProtoReflect.Descriptor instead.
 func (*GetTableResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetTableResponse) GetEpoch() uint64 {
@@ -3591,7 +3683,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_weir_v1_admin_proto_msgTypes[43]
+	mi := &file_weir_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3603,7 +3695,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[43]
+	mi := &file_weir_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3616,7 +3708,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Row) GetOwner() int32 {
@@ -3688,7 +3780,7 @@ type DrainMemberRequest struct {
 
 func (x *DrainMemberRequest) Reset() {
 	*x = DrainMemberRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[44]
+	mi := &file_weir_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3700,7 +3792,7 @@ func (x *DrainMemberRequest) String() string {
 func (*DrainMemberRequest) ProtoMessage() {}
 
 func (x *DrainMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[44]
+	mi := &file_weir_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3713,7 +3805,7 @@ func (x *DrainMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMemberRequest.ProtoReflect.Descriptor instead.
 func (*DrainMemberRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DrainMemberRequest) GetNodeId() string {
@@ -3741,7 +3833,7 @@ type DrainMemberResponse struct {
 
 func (x *DrainMemberResponse) Reset() {
 	*x = DrainMemberResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[45]
+	mi := &file_weir_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3753,7 +3845,7 @@ func (x *DrainMemberResponse) String() string {
 func (*DrainMemberResponse) ProtoMessage() {}
 
 func (x *DrainMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[45]
+	mi := &file_weir_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3766,7 +3858,7 @@ func (x *DrainMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMemberResponse.ProtoReflect.Descriptor instead.
 func (*DrainMemberResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DrainMemberResponse) GetEpoch() uint64 {
@@ -3787,7 +3879,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[46]
+	mi := &file_weir_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3799,7 +3891,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[46]
+	mi := &file_weir_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3812,7 +3904,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveMemberRequest) GetNodeId() string {
@@ -3833,7 +3925,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[47]
+	mi := &file_weir_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +3937,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[47]
+	mi := &file_weir_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3858,7 +3950,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveMemberResponse) GetEpoch() uint64 {
@@ -3885,7 +3977,7 @@ type AddCountsRequest struct {
 
 func (x *AddCountsRequest) Reset() {
 	*x = AddCountsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[48]
+	mi := &file_weir_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3897,7 +3989,7 @@ func (x *AddCountsRequest) String() string {
 func (*AddCountsRequest) ProtoMessage() {}
 
 func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[48]
+	mi := &file_weir_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3910,7 +4002,7 @@ func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsRequest.ProtoReflect.Descriptor instead.
 func (*AddCountsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AddCountsRequest) GetClusterId() string {
@@ -3956,7 +4048,7 @@ type AddCountsResponse struct {
 
 func (x *AddCountsResponse) Reset() {
 	*x = AddCountsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[49]
+	mi := &file_weir_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4060,7 @@ func (x *AddCountsResponse) String() string {
 func (*AddCountsResponse) ProtoMessage() {}
 
 func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[49]
+	mi := &file_weir_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4073,7 @@ func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsResponse.ProtoReflect.Descriptor instead.
 func (*AddCountsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AddCountsResponse) GetBuckets() uint32 {
@@ -4024,7 +4116,7 @@ type ExplainResponse_Client struct {
 
 func (x *ExplainResponse_Client) Reset() {
 	*x = ExplainResponse_Client{}
-	mi := &file_weir_v1_admin_proto_msgTypes[50]
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4036,7 +4128,7 @@ func (x *ExplainResponse_Client) String() string {
 func (*ExplainResponse_Client) ProtoMessage() {}
 
 func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[50]
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4049,7 +4141,7 @@ func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Client.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Client) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 0}
 }
 
 func (x *ExplainResponse_Client) GetId() string {
@@ -4102,7 +4194,7 @@ type ExplainResponse_ListValue struct {
 
 func (x *ExplainResponse_ListValue) Reset() {
 	*x = ExplainResponse_ListValue{}
-	mi := &file_weir_v1_admin_proto_msgTypes[51]
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4206,7 @@ func (x *ExplainResponse_ListValue) String() string {
 func (*ExplainResponse_ListValue) ProtoMessage() {}
 
 func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[51]
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4219,7 @@ func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_ListValue.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_ListValue) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34, 1}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 1}
 }
 
 func (x *ExplainResponse_ListValue) GetList() string {
@@ -4168,7 +4260,7 @@ type ExplainResponse_Contender struct {
 
 func (x *ExplainResponse_Contender) Reset() {
 	*x = ExplainResponse_Contender{}
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4272,7 @@ func (x *ExplainResponse_Contender) String() string {
 func (*ExplainResponse_Contender) ProtoMessage() {}
 
 func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4285,7 @@ func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Contender.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Contender) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34, 2}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 2}
 }
 
 func (x *ExplainResponse_Contender) GetPolicy() string {
@@ -4239,7 +4331,7 @@ type ExplainResponse_Group struct {
 
 func (x *ExplainResponse_Group) Reset() {
 	*x = ExplainResponse_Group{}
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4343,7 @@ func (x *ExplainResponse_Group) String() string {
 func (*ExplainResponse_Group) ProtoMessage() {}
 
 func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4356,7 @@ func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Group.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Group) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34, 3}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 3}
 }
 
 func (x *ExplainResponse_Group) GetDomain() string {
@@ -4315,7 +4407,7 @@ type ExplainResponse_Charge struct {
 
 func (x *ExplainResponse_Charge) Reset() {
 	*x = ExplainResponse_Charge{}
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4419,7 @@ func (x *ExplainResponse_Charge) String() string {
 func (*ExplainResponse_Charge) ProtoMessage() {}
 
 func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4432,7 @@ func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Charge.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Charge) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34, 4}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 4}
 }
 
 func (x *ExplainResponse_Charge) GetPolicy() string {
@@ -4410,7 +4502,13 @@ var File_weir_v1_admin_proto protoreflect.FileDescriptor
 
 const file_weir_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x13weir/v1/admin.proto\x12\aweir.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15weir/v1/limiter.proto\x1a\x15weir/v1/rollout.proto\"\xbe\x01\n" +
+	"\x13weir/v1/admin.proto\x12\aweir.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15weir/v1/limiter.proto\x1a\x15weir/v1/rollout.proto\"H\n" +
+	"\x15ExportSnapshotRequest\x12!\n" +
+	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01B\f\n" +
+	"\n" +
+	"_partition\",\n" +
+	"\x16ExportSnapshotResponse\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xbe\x01\n" +
 	"\bDocument\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -4766,7 +4864,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x13CHANGE_KIND_CLIENTS\x10\x03\x12\x15\n" +
 	"\x11CHANGE_KIND_LISTS\x10\x04\x12\x19\n" +
 	"\x15CHANGE_KIND_EMERGENCY\x10\x05\x12\x17\n" +
-	"\x13CHANGE_KIND_ROLLOUT\x10\x062\xc0\r\n" +
+	"\x13CHANGE_KIND_ROLLOUT\x10\x062\x95\x0e\n" +
 	"\x05Admin\x12N\n" +
 	"\rApplyPolicies\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse\x12W\n" +
 	"\x14ApplyPoliciesInParts\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse(\x01\x12H\n" +
@@ -4793,7 +4891,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\bGetTable\x12\x18.weir.v1.GetTableRequest\x1a\x19.weir.v1.GetTableResponse\x12H\n" +
 	"\vDrainMember\x12\x1b.weir.v1.DrainMemberRequest\x1a\x1c.weir.v1.DrainMemberResponse\x12K\n" +
 	"\fRemoveMember\x12\x1c.weir.v1.RemoveMemberRequest\x1a\x1d.weir.v1.RemoveMemberResponse\x12B\n" +
-	"\tAddCounts\x12\x19.weir.v1.AddCountsRequest\x1a\x1a.weir.v1.AddCountsResponseB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\tAddCounts\x12\x19.weir.v1.AddCountsRequest\x1a\x1a.weir.v1.AddCountsResponse\x12S\n" +
+	"\x0eExportSnapshot\x12\x1e.weir.v1.ExportSnapshotRequest\x1a\x1f.weir.v1.ExportSnapshotResponse0\x01B.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_admin_proto_rawDescOnce sync.Once
@@ -4808,172 +4907,176 @@ func file_weir_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_weir_v1_admin_proto_goTypes = []any{
 	(ChangeKind)(0),                   // 0: weir.v1.ChangeKind
 	(PlanEntry_Action)(0),             // 1: weir.v1.PlanEntry.Action
 	(Member_State)(0),                 // 2: weir.v1.Member.State
 	(Row_State)(0),                    // 3: weir.v1.Row.State
-	(*Document)(nil),                  // 4: weir.v1.Document
-	(*ApplyPoliciesRequest)(nil),      // 5: weir.v1.ApplyPoliciesRequest
-	(*ApplyPoliciesResponse)(nil),     // 6: weir.v1.ApplyPoliciesResponse
-	(*PlanEntry)(nil),                 // 7: weir.v1.PlanEntry
-	(*StartRolloutRequest)(nil),       // 8: weir.v1.StartRolloutRequest
-	(*StartEmergencyRequest)(nil),     // 9: weir.v1.StartEmergencyRequest
-	(*StartEmergencyResponse)(nil),    // 10: weir.v1.StartEmergencyResponse
-	(*EndEmergencyRequest)(nil),       // 11: weir.v1.EndEmergencyRequest
-	(*EndEmergencyResponse)(nil),      // 12: weir.v1.EndEmergencyResponse
-	(*ListEmergenciesRequest)(nil),    // 13: weir.v1.ListEmergenciesRequest
-	(*ListEmergenciesResponse)(nil),   // 14: weir.v1.ListEmergenciesResponse
-	(*Emergency)(nil),                 // 15: weir.v1.Emergency
-	(*RecordChange)(nil),              // 16: weir.v1.RecordChange
-	(*RecordName)(nil),                // 17: weir.v1.RecordName
-	(*EntriesChange)(nil),             // 18: weir.v1.EntriesChange
-	(*ChangeRecordsRequest)(nil),      // 19: weir.v1.ChangeRecordsRequest
-	(*ChangeRecordsResponse)(nil),     // 20: weir.v1.ChangeRecordsResponse
-	(*GetRecordsRequest)(nil),         // 21: weir.v1.GetRecordsRequest
-	(*GetRecordsResponse)(nil),        // 22: weir.v1.GetRecordsResponse
-	(*Conflict)(nil),                  // 23: weir.v1.Conflict
-	(*DocumentProblem)(nil),           // 24: weir.v1.DocumentProblem
-	(*GetPoliciesRequest)(nil),        // 25: weir.v1.GetPoliciesRequest
-	(*GetPoliciesResponse)(nil),       // 26: weir.v1.GetPoliciesResponse
-	(*Quarantined)(nil),               // 27: weir.v1.Quarantined
-	(*Revision)(nil),                  // 28: weir.v1.Revision
-	(*GetHistoryRequest)(nil),         // 29: weir.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),        // 30: weir.v1.GetHistoryResponse
-	(*DiffPoliciesRequest)(nil),       // 31: weir.v1.DiffPoliciesRequest
-	(*DiffPoliciesResponse)(nil),      // 32: weir.v1.DiffPoliciesResponse
-	(*RollbackRequest)(nil),           // 33: weir.v1.RollbackRequest
-	(*InspectKeyRequest)(nil),         // 34: weir.v1.InspectKeyRequest
-	(*InspectKeyResponse)(nil),        // 35: weir.v1.InspectKeyResponse
-	(*BucketStatus)(nil),              // 36: weir.v1.BucketStatus
-	(*ExplainRequest)(nil),            // 37: weir.v1.ExplainRequest
-	(*ExplainResponse)(nil),           // 38: weir.v1.ExplainResponse
-	(*ListFactorsRequest)(nil),        // 39: weir.v1.ListFactorsRequest
-	(*ListFactorsResponse)(nil),       // 40: weir.v1.ListFactorsResponse
-	(*Factor)(nil),                    // 41: weir.v1.Factor
-	(*ListMembersRequest)(nil),        // 42: weir.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),       // 43: weir.v1.ListMembersResponse
-	(*Member)(nil),                    // 44: weir.v1.Member
-	(*GetTableRequest)(nil),           // 45: weir.v1.GetTableRequest
-	(*GetTableResponse)(nil),          // 46: weir.v1.GetTableResponse
-	(*Row)(nil),                       // 47: weir.v1.Row
-	(*DrainMemberRequest)(nil),        // 48: weir.v1.DrainMemberRequest
-	(*DrainMemberResponse)(nil),       // 49: weir.v1.DrainMemberResponse
-	(*RemoveMemberRequest)(nil),       // 50: weir.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),      // 51: weir.v1.RemoveMemberResponse
-	(*AddCountsRequest)(nil),          // 52: weir.v1.AddCountsRequest
-	(*AddCountsResponse)(nil),         // 53: weir.v1.AddCountsResponse
-	(*ExplainResponse_Client)(nil),    // 54: weir.v1.ExplainResponse.Client
-	(*ExplainResponse_ListValue)(nil), // 55: weir.v1.ExplainResponse.ListValue
-	(*ExplainResponse_Contender)(nil), // 56: weir.v1.ExplainResponse.Contender
-	(*ExplainResponse_Group)(nil),     // 57: weir.v1.ExplainResponse.Group
-	(*ExplainResponse_Charge)(nil),    // 58: weir.v1.ExplainResponse.Charge
-	nil,                               // 59: weir.v1.ExplainResponse.DerivedEntry
-	nil,                               // 60: weir.v1.ExplainResponse.Client.LabelsEntry
-	nil,                               // 61: weir.v1.ExplainResponse.Contender.LabelsEntry
-	nil,                               // 62: weir.v1.ExplainResponse.Charge.KeyEntry
-	(*Attribute)(nil),                 // 63: weir.v1.Attribute
-	(*LimitStatus)(nil),               // 64: weir.v1.LimitStatus
-	(*timestamppb.Timestamp)(nil),     // 65: google.protobuf.Timestamp
-	(*CheckResponse)(nil),             // 66: weir.v1.CheckResponse
-	(*structpb.Struct)(nil),           // 67: google.protobuf.Struct
-	(*MoveRolloutRequest)(nil),        // 68: weir.v1.MoveRolloutRequest
-	(*ListRolloutsRequest)(nil),       // 69: weir.v1.ListRolloutsRequest
-	(*MoveRolloutResponse)(nil),       // 70: weir.v1.MoveRolloutResponse
-	(*ListRolloutsResponse)(nil),      // 71: weir.v1.ListRolloutsResponse
+	(*ExportSnapshotRequest)(nil),     // 4: weir.v1.ExportSnapshotRequest
+	(*ExportSnapshotResponse)(nil),    // 5: weir.v1.ExportSnapshotResponse
+	(*Document)(nil),                  // 6: weir.v1.Document
+	(*ApplyPoliciesRequest)(nil),      // 7: weir.v1.ApplyPoliciesRequest
+	(*ApplyPoliciesResponse)(nil),     // 8: weir.v1.ApplyPoliciesResponse
+	(*PlanEntry)(nil),                 // 9: weir.v1.PlanEntry
+	(*StartRolloutRequest)(nil),       // 10: weir.v1.StartRolloutRequest
+	(*StartEmergencyRequest)(nil),     // 11: weir.v1.StartEmergencyRequest
+	(*StartEmergencyResponse)(nil),    // 12: weir.v1.StartEmergencyResponse
+	(*EndEmergencyRequest)(nil),       // 13: weir.v1.EndEmergencyRequest
+	(*EndEmergencyResponse)(nil),      // 14: weir.v1.EndEmergencyResponse
+	(*ListEmergenciesRequest)(nil),    // 15: weir.v1.ListEmergenciesRequest
+	(*ListEmergenciesResponse)(nil),   // 16: weir.v1.ListEmergenciesResponse
+	(*Emergency)(nil),                 // 17: weir.v1.Emergency
+	(*RecordChange)(nil),              // 18: weir.v1.RecordChange
+	(*RecordName)(nil),                // 19: weir.v1.RecordName
+	(*EntriesChange)(nil),             // 20: weir.v1.EntriesChange
+	(*ChangeRecordsRequest)(nil),      // 21: weir.v1.ChangeRecordsRequest
+	(*ChangeRecordsResponse)(nil),     // 22: weir.v1.ChangeRecordsResponse
+	(*GetRecordsRequest)(nil),         // 23: weir.v1.GetRecordsRequest
+	(*GetRecordsResponse)(nil),        // 24: weir.v1.GetRecordsResponse
+	(*Conflict)(nil),                  // 25: weir.v1.Conflict
+	(*DocumentProblem)(nil),           // 26: weir.v1.DocumentProblem
+	(*GetPoliciesRequest)(nil),        // 27: weir.v1.GetPoliciesRequest
+	(*GetPoliciesResponse)(nil),       // 28: weir.v1.GetPoliciesResponse
+	(*Quarantined)(nil),               // 29: weir.v1.Quarantined
+	(*Revision)(nil),                  // 30: weir.v1.Revision
+	(*GetHistoryRequest)(nil),         // 31: weir.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),        // 32: weir.v1.GetHistoryResponse
+	(*DiffPoliciesRequest)(nil),       // 33: weir.v1.DiffPoliciesRequest
+	(*DiffPoliciesResponse)(nil),      // 34: weir.v1.DiffPoliciesResponse
+	(*RollbackRequest)(nil),           // 35: weir.v1.RollbackRequest
+	(*InspectKeyRequest)(nil),         // 36: weir.v1.InspectKeyRequest
+	(*InspectKeyResponse)(nil),        // 37: weir.v1.InspectKeyResponse
+	(*BucketStatus)(nil),              // 38: weir.v1.BucketStatus
+	(*ExplainRequest)(nil),            // 39: weir.v1.ExplainRequest
+	(*ExplainResponse)(nil),           // 40: weir.v1.ExplainResponse
+	(*ListFactorsRequest)(nil),        // 41: weir.v1.ListFactorsRequest
+	(*ListFactorsResponse)(nil),       // 42: weir.v1.ListFactorsResponse
+	(*Factor)(nil),                    // 43: weir.v1.Factor
+	(*ListMembersRequest)(nil),        // 44: weir.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),       // 45: weir.v1.ListMembersResponse
+	(*Member)(nil),                    // 46: weir.v1.Member
+	(*GetTableRequest)(nil),           // 47: weir.v1.GetTableRequest
+	(*GetTableResponse)(nil),          // 48: weir.v1.GetTableResponse
+	(*Row)(nil),                       // 49: weir.v1.Row
+	(*DrainMemberRequest)(nil),        // 50: weir.v1.DrainMemberRequest
+	(*DrainMemberResponse)(nil),       // 51: weir.v1.DrainMemberResponse
+	(*RemoveMemberRequest)(nil),       // 52: weir.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),      // 53: weir.v1.RemoveMemberResponse
+	(*AddCountsRequest)(nil),          // 54: weir.v1.AddCountsRequest
+	(*AddCountsResponse)(nil),         // 55: weir.v1.AddCountsResponse
+	(*ExplainResponse_Client)(nil),    // 56: weir.v1.ExplainResponse.Client
+	(*ExplainResponse_ListValue)(nil), // 57: weir.v1.ExplainResponse.ListValue
+	(*ExplainResponse_Contender)(nil), // 58: weir.v1.ExplainResponse.Contender
+	(*ExplainResponse_Group)(nil),     // 59: weir.v1.ExplainResponse.Group
+	(*ExplainResponse_Charge)(nil),    // 60: weir.v1.ExplainResponse.Charge
+	nil,                               // 61: weir.v1.ExplainResponse.DerivedEntry
+	nil,                               // 62: weir.v1.ExplainResponse.Client.LabelsEntry
+	nil,                               // 63: weir.v1.ExplainResponse.Contender.LabelsEntry
+	nil,                               // 64: weir.v1.ExplainResponse.Charge.KeyEntry
+	(*Attribute)(nil),                 // 65: weir.v1.Attribute
+	(*LimitStatus)(nil),               // 66: weir.v1.LimitStatus
+	(*timestamppb.Timestamp)(nil),     // 67: google.protobuf.Timestamp
+	(*CheckResponse)(nil),             // 68: weir.v1.CheckResponse
+	(*structpb.Struct)(nil),           // 69: google.protobuf.Struct
+	(*MoveRolloutRequest)(nil),        // 70: weir.v1.MoveRolloutRequest
+	(*ListRolloutsRequest)(nil),       // 71: weir.v1.ListRolloutsRequest
+	(*MoveRolloutResponse)(nil),       // 72: weir.v1.MoveRolloutResponse
+	(*ListRolloutsResponse)(nil),      // 73: weir.v1.ListRolloutsResponse
 }
 var file_weir_v1_admin_proto_depIdxs = []int32{
-	4,  // 0: weir.v1.ApplyPoliciesRequest.documents:type_name -> weir.v1.Document
-	7,  // 1: weir.v1.ApplyPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
+	6,  // 0: weir.v1.ApplyPoliciesRequest.documents:type_name -> weir.v1.Document
+	9,  // 1: weir.v1.ApplyPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
 	1,  // 2: weir.v1.PlanEntry.action:type_name -> weir.v1.PlanEntry.Action
-	4,  // 3: weir.v1.StartRolloutRequest.documents:type_name -> weir.v1.Document
-	4,  // 4: weir.v1.StartEmergencyRequest.documents:type_name -> weir.v1.Document
-	15, // 5: weir.v1.ListEmergenciesResponse.emergencies:type_name -> weir.v1.Emergency
-	17, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
-	17, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
-	18, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
-	17, // 9: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
-	16, // 10: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
-	7,  // 11: weir.v1.Conflict.theirs:type_name -> weir.v1.PlanEntry
-	7,  // 12: weir.v1.Conflict.yours:type_name -> weir.v1.PlanEntry
-	4,  // 13: weir.v1.GetPoliciesResponse.documents:type_name -> weir.v1.Document
-	27, // 14: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
+	6,  // 3: weir.v1.StartRolloutRequest.documents:type_name -> weir.v1.Document
+	6,  // 4: weir.v1.StartEmergencyRequest.documents:type_name -> weir.v1.Document
+	17, // 5: weir.v1.ListEmergenciesResponse.emergencies:type_name -> weir.v1.Emergency
+	19, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
+	19, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
+	20, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
+	19, // 9: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
+	18, // 10: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
+	9,  // 11: weir.v1.Conflict.theirs:type_name -> weir.v1.PlanEntry
+	9,  // 12: weir.v1.Conflict.yours:type_name -> weir.v1.PlanEntry
+	6,  // 13: weir.v1.GetPoliciesResponse.documents:type_name -> weir.v1.Document
+	29, // 14: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
 	0,  // 15: weir.v1.Revision.kind:type_name -> weir.v1.ChangeKind
-	28, // 16: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
-	7,  // 17: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
-	63, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
-	36, // 19: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
-	64, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
-	63, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
-	65, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
-	4,  // 23: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
-	65, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
-	66, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
-	59, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
-	54, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
-	55, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
-	57, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
-	58, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
-	41, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
-	44, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
+	30, // 16: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
+	9,  // 17: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
+	65, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
+	38, // 19: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
+	66, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
+	65, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
+	67, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
+	6,  // 23: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
+	67, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
+	68, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
+	61, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
+	56, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
+	57, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
+	59, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
+	60, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
+	43, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
+	46, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
 	2,  // 33: weir.v1.Member.state:type_name -> weir.v1.Member.State
-	44, // 34: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
-	47, // 35: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
+	46, // 34: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
+	49, // 35: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
 	3,  // 36: weir.v1.Row.state:type_name -> weir.v1.Row.State
-	60, // 37: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
-	67, // 38: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
-	61, // 39: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
-	56, // 40: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
-	62, // 41: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
-	5,  // 42: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
-	5,  // 43: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
-	25, // 44: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
-	29, // 45: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
-	31, // 46: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
-	33, // 47: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
-	8,  // 48: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
-	68, // 49: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
-	69, // 50: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
-	19, // 51: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
-	21, // 52: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
-	21, // 53: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
-	9,  // 54: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
-	11, // 55: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
-	13, // 56: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
-	34, // 57: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
-	37, // 58: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
-	39, // 59: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
-	42, // 60: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
-	45, // 61: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
-	48, // 62: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
-	50, // 63: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
-	52, // 64: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
-	6,  // 65: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
-	6,  // 66: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
-	26, // 67: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
-	30, // 68: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
-	32, // 69: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
-	6,  // 70: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
-	6,  // 71: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
-	70, // 72: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
-	71, // 73: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
-	20, // 74: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
-	22, // 75: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
-	22, // 76: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
-	10, // 77: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
-	12, // 78: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
-	14, // 79: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
-	35, // 80: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
-	38, // 81: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
-	40, // 82: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
-	43, // 83: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
-	46, // 84: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
-	49, // 85: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
-	51, // 86: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
-	53, // 87: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
-	65, // [65:88] is the sub-list for method output_type
-	42, // [42:65] is the sub-list for method input_type
+	62, // 37: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
+	69, // 38: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
+	63, // 39: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
+	58, // 40: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
+	64, // 41: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
+	7,  // 42: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
+	7,  // 43: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
+	27, // 44: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
+	31, // 45: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
+	33, // 46: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
+	35, // 47: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
+	10, // 48: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
+	70, // 49: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
+	71, // 50: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
+	21, // 51: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
+	23, // 52: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
+	23, // 53: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
+	11, // 54: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
+	13, // 55: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
+	15, // 56: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
+	36, // 57: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
+	39, // 58: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
+	41, // 59: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
+	44, // 60: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
+	47, // 61: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
+	50, // 62: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
+	52, // 63: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
+	54, // 64: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
+	4,  // 65: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
+	8,  // 66: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 67: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
+	28, // 68: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
+	32, // 69: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
+	34, // 70: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
+	8,  // 71: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 72: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
+	72, // 73: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
+	73, // 74: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
+	22, // 75: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
+	24, // 76: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
+	24, // 77: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
+	12, // 78: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
+	14, // 79: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
+	16, // 80: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
+	37, // 81: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
+	40, // 82: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
+	42, // 83: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
+	45, // 84: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
+	48, // 85: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
+	51, // 86: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
+	53, // 87: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
+	55, // 88: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
+	5,  // 89: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
+	66, // [66:90] is the sub-list for method output_type
+	42, // [42:66] is the sub-list for method input_type
 	42, // [42:42] is the sub-list for extension type_name
 	42, // [42:42] is the sub-list for extension extendee
 	0,  // [0:42] is the sub-list for field type_name
@@ -4986,25 +5089,26 @@ func file_weir_v1_admin_proto_init() {
 	}
 	file_weir_v1_limiter_proto_init()
 	file_weir_v1_rollout_proto_init()
-	file_weir_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[4].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[12].OneofWrappers = []any{
+	file_weir_v1_admin_proto_msgTypes[0].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[3].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[6].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[14].OneofWrappers = []any{
 		(*RecordChange_Client)(nil),
 		(*RecordChange_List)(nil),
 		(*RecordChange_RemoveClient)(nil),
 		(*RecordChange_RemoveList)(nil),
 		(*RecordChange_Entries)(nil),
 	}
-	file_weir_v1_admin_proto_msgTypes[21].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[29].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[40].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[23].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[31].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_admin_proto_rawDesc), len(file_weir_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   59,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

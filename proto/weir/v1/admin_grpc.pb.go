@@ -42,6 +42,7 @@ const (
 	Admin_DrainMember_FullMethodName          = "/weir.v1.Admin/DrainMember"
 	Admin_RemoveMember_FullMethodName         = "/weir.v1.Admin/RemoveMember"
 	Admin_AddCounts_FullMethodName            = "/weir.v1.Admin/AddCounts"
+	Admin_ExportSnapshot_FullMethodName       = "/weir.v1.Admin/ExportSnapshot"
 )
 
 // AdminClient is the client API for Admin service.
@@ -103,6 +104,8 @@ type AdminClient interface {
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
 	// AddCounts counts what a snapshot says of one partition, on top of what is counted.
 	AddCounts(ctx context.Context, in *AddCountsRequest, opts ...grpc.CallOption) (*AddCountsResponse, error)
+	// ExportSnapshot sends one part of a backup. The parts hold the cluster's secret.
+	ExportSnapshot(ctx context.Context, in *ExportSnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportSnapshotResponse], error)
 }
 
 type adminClient struct {
@@ -346,6 +349,25 @@ func (c *adminClient) AddCounts(ctx context.Context, in *AddCountsRequest, opts 
 	return out, nil
 }
 
+func (c *adminClient) ExportSnapshot(ctx context.Context, in *ExportSnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportSnapshotResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Admin_ServiceDesc.Streams[1], Admin_ExportSnapshot_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ExportSnapshotRequest, ExportSnapshotResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Admin_ExportSnapshotClient = grpc.ServerStreamingClient[ExportSnapshotResponse]
+
 // AdminServer is the server API for Admin service.
 // All implementations must embed UnimplementedAdminServer
 // for forward compatibility.
@@ -405,6 +427,8 @@ type AdminServer interface {
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
 	// AddCounts counts what a snapshot says of one partition, on top of what is counted.
 	AddCounts(context.Context, *AddCountsRequest) (*AddCountsResponse, error)
+	// ExportSnapshot sends one part of a backup. The parts hold the cluster's secret.
+	ExportSnapshot(*ExportSnapshotRequest, grpc.ServerStreamingServer[ExportSnapshotResponse]) error
 	mustEmbedUnimplementedAdminServer()
 }
 
@@ -483,6 +507,9 @@ func (UnimplementedAdminServer) RemoveMember(context.Context, *RemoveMemberReque
 }
 func (UnimplementedAdminServer) AddCounts(context.Context, *AddCountsRequest) (*AddCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddCounts not implemented")
+}
+func (UnimplementedAdminServer) ExportSnapshot(*ExportSnapshotRequest, grpc.ServerStreamingServer[ExportSnapshotResponse]) error {
+	return status.Error(codes.Unimplemented, "method ExportSnapshot not implemented")
 }
 func (UnimplementedAdminServer) mustEmbedUnimplementedAdminServer() {}
 func (UnimplementedAdminServer) testEmbeddedByValue()               {}
@@ -908,6 +935,17 @@ func _Admin_AddCounts_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_ExportSnapshot_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ExportSnapshotRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(AdminServer).ExportSnapshot(m, &grpc.GenericServerStream[ExportSnapshotRequest, ExportSnapshotResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Admin_ExportSnapshotServer = grpc.ServerStreamingServer[ExportSnapshotResponse]
+
 // Admin_ServiceDesc is the grpc.ServiceDesc for Admin service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1009,6 +1047,11 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "ApplyPoliciesInParts",
 			Handler:       _Admin_ApplyPoliciesInParts_Handler,
 			ClientStreams: true,
+		},
+		{
+			StreamName:    "ExportSnapshot",
+			Handler:       _Admin_ExportSnapshot_Handler,
+			ServerStreams: true,
 		},
 	},
 	Metadata: "weir/v1/admin.proto",

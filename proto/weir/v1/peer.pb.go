@@ -91,7 +91,7 @@ func (x Item_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Item_Kind.Descriptor instead.
 func (Item_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{9, 0}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{11, 0}
 }
 
 // The kinds of answers.
@@ -168,7 +168,99 @@ func (x ItemAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ItemAnswer_Outcome.Descriptor instead.
 func (ItemAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{12, 0}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{14, 0}
+}
+
+// Asks for the counts of a partition.
+type ExportPartitionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partition.
+	Partition     uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportPartitionRequest) Reset() {
+	*x = ExportPartitionRequest{}
+	mi := &file_weir_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportPartitionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportPartitionRequest) ProtoMessage() {}
+
+func (x *ExportPartitionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportPartitionRequest.ProtoReflect.Descriptor instead.
+func (*ExportPartitionRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ExportPartitionRequest) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+// A part of the counts of a partition.
+type ExportPartitionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One chunk, as a snapshot stores it.
+	Chunk         []byte `protobuf:"bytes,1,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportPartitionResponse) Reset() {
+	*x = ExportPartitionResponse{}
+	mi := &file_weir_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportPartitionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportPartitionResponse) ProtoMessage() {}
+
+func (x *ExportPartitionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportPartitionResponse.ProtoReflect.Descriptor instead.
+func (*ExportPartitionResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ExportPartitionResponse) GetChunk() []byte {
+	if x != nil {
+		return x.Chunk
+	}
+	return nil
 }
 
 // A question to all members.
@@ -184,7 +276,7 @@ type GatherRequest struct {
 
 func (x *GatherRequest) Reset() {
 	*x = GatherRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[0]
+	mi := &file_weir_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -196,7 +288,7 @@ func (x *GatherRequest) String() string {
 func (*GatherRequest) ProtoMessage() {}
 
 func (x *GatherRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[0]
+	mi := &file_weir_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -209,7 +301,7 @@ func (x *GatherRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatherRequest.ProtoReflect.Descriptor instead.
 func (*GatherRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GatherRequest) GetTopic() string {
@@ -237,7 +329,7 @@ type GatherResponse struct {
 
 func (x *GatherResponse) Reset() {
 	*x = GatherResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[1]
+	mi := &file_weir_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -249,7 +341,7 @@ func (x *GatherResponse) String() string {
 func (*GatherResponse) ProtoMessage() {}
 
 func (x *GatherResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[1]
+	mi := &file_weir_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -262,7 +354,7 @@ func (x *GatherResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatherResponse.ProtoReflect.Descriptor instead.
 func (*GatherResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GatherResponse) GetAnswer() []byte {
@@ -285,7 +377,7 @@ type NodeBoot struct {
 
 func (x *NodeBoot) Reset() {
 	*x = NodeBoot{}
-	mi := &file_weir_v1_peer_proto_msgTypes[2]
+	mi := &file_weir_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +389,7 @@ func (x *NodeBoot) String() string {
 func (*NodeBoot) ProtoMessage() {}
 
 func (x *NodeBoot) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[2]
+	mi := &file_weir_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +402,7 @@ func (x *NodeBoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBoot.ProtoReflect.Descriptor instead.
 func (*NodeBoot) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *NodeBoot) GetNodeId() string {
@@ -349,7 +441,7 @@ type HelloRequest struct {
 
 func (x *HelloRequest) Reset() {
 	*x = HelloRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[3]
+	mi := &file_weir_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +453,7 @@ func (x *HelloRequest) String() string {
 func (*HelloRequest) ProtoMessage() {}
 
 func (x *HelloRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[3]
+	mi := &file_weir_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +466,7 @@ func (x *HelloRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HelloRequest.ProtoReflect.Descriptor instead.
 func (*HelloRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HelloRequest) GetSender() *NodeBoot {
@@ -436,7 +528,7 @@ type HelloResponse struct {
 
 func (x *HelloResponse) Reset() {
 	*x = HelloResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[4]
+	mi := &file_weir_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +540,7 @@ func (x *HelloResponse) String() string {
 func (*HelloResponse) ProtoMessage() {}
 
 func (x *HelloResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[4]
+	mi := &file_weir_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +553,7 @@ func (x *HelloResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HelloResponse.ProtoReflect.Descriptor instead.
 func (*HelloResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HelloResponse) GetReceiver() *NodeBoot {
@@ -507,7 +599,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[5]
+	mi := &file_weir_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +611,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[5]
+	mi := &file_weir_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +624,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PingRequest) GetSender() *NodeBoot {
@@ -590,7 +682,7 @@ type PingResponse struct {
 
 func (x *PingResponse) Reset() {
 	*x = PingResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[6]
+	mi := &file_weir_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +694,7 @@ func (x *PingResponse) String() string {
 func (*PingResponse) ProtoMessage() {}
 
 func (x *PingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[6]
+	mi := &file_weir_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +707,7 @@ func (x *PingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingResponse.ProtoReflect.Descriptor instead.
 func (*PingResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PingResponse) GetReceiver() *NodeBoot {
@@ -729,7 +821,7 @@ type FramesRequest struct {
 
 func (x *FramesRequest) Reset() {
 	*x = FramesRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[7]
+	mi := &file_weir_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +833,7 @@ func (x *FramesRequest) String() string {
 func (*FramesRequest) ProtoMessage() {}
 
 func (x *FramesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[7]
+	mi := &file_weir_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +846,7 @@ func (x *FramesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FramesRequest.ProtoReflect.Descriptor instead.
 func (*FramesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FramesRequest) GetNumber() uint64 {
@@ -869,7 +961,7 @@ type LimitNumbers struct {
 
 func (x *LimitNumbers) Reset() {
 	*x = LimitNumbers{}
-	mi := &file_weir_v1_peer_proto_msgTypes[8]
+	mi := &file_weir_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +973,7 @@ func (x *LimitNumbers) String() string {
 func (*LimitNumbers) ProtoMessage() {}
 
 func (x *LimitNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[8]
+	mi := &file_weir_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +986,7 @@ func (x *LimitNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNumbers.ProtoReflect.Descriptor instead.
 func (*LimitNumbers) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LimitNumbers) GetAlgorithm() Algorithm {
@@ -1102,7 +1194,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_weir_v1_peer_proto_msgTypes[9]
+	mi := &file_weir_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1206,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[9]
+	mi := &file_weir_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1219,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Item) GetKind() Item_Kind {
@@ -1195,7 +1287,7 @@ type ItemCharge struct {
 
 func (x *ItemCharge) Reset() {
 	*x = ItemCharge{}
-	mi := &file_weir_v1_peer_proto_msgTypes[10]
+	mi := &file_weir_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1299,7 @@ func (x *ItemCharge) String() string {
 func (*ItemCharge) ProtoMessage() {}
 
 func (x *ItemCharge) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[10]
+	mi := &file_weir_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1312,7 @@ func (x *ItemCharge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemCharge.ProtoReflect.Descriptor instead.
 func (*ItemCharge) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ItemCharge) GetHashHi() uint64 {
@@ -1287,7 +1379,7 @@ type FramesResponse struct {
 
 func (x *FramesResponse) Reset() {
 	*x = FramesResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[11]
+	mi := &file_weir_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1391,7 @@ func (x *FramesResponse) String() string {
 func (*FramesResponse) ProtoMessage() {}
 
 func (x *FramesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[11]
+	mi := &file_weir_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1404,7 @@ func (x *FramesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FramesResponse.ProtoReflect.Descriptor instead.
 func (*FramesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FramesResponse) GetNumber() uint64 {
@@ -1358,7 +1450,7 @@ type ItemAnswer struct {
 
 func (x *ItemAnswer) Reset() {
 	*x = ItemAnswer{}
-	mi := &file_weir_v1_peer_proto_msgTypes[12]
+	mi := &file_weir_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1462,7 @@ func (x *ItemAnswer) String() string {
 func (*ItemAnswer) ProtoMessage() {}
 
 func (x *ItemAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[12]
+	mi := &file_weir_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1475,7 @@ func (x *ItemAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemAnswer.ProtoReflect.Descriptor instead.
 func (*ItemAnswer) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ItemAnswer) GetPlace() uint32 {
@@ -1453,7 +1545,7 @@ type ChargeAnswer struct {
 
 func (x *ChargeAnswer) Reset() {
 	*x = ChargeAnswer{}
-	mi := &file_weir_v1_peer_proto_msgTypes[13]
+	mi := &file_weir_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1465,7 +1557,7 @@ func (x *ChargeAnswer) String() string {
 func (*ChargeAnswer) ProtoMessage() {}
 
 func (x *ChargeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[13]
+	mi := &file_weir_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1478,7 +1570,7 @@ func (x *ChargeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeAnswer.ProtoReflect.Descriptor instead.
 func (*ChargeAnswer) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChargeAnswer) GetAllowed() bool {
@@ -1548,7 +1640,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[14]
+	mi := &file_weir_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1652,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[14]
+	mi := &file_weir_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1665,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -1594,7 +1686,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[15]
+	mi := &file_weir_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1698,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[15]
+	mi := &file_weir_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1711,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ProposeResponse) GetResult() []byte {
@@ -1644,7 +1736,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[16]
+	mi := &file_weir_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1748,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[16]
+	mi := &file_weir_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1761,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JoinRequest) GetNode() *NodeBoot {
@@ -1704,7 +1796,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[17]
+	mi := &file_weir_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1808,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[17]
+	mi := &file_weir_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1821,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -1757,7 +1849,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_weir_v1_peer_proto_msgTypes[18]
+	mi := &file_weir_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1861,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[18]
+	mi := &file_weir_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1874,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LeaveRequest) GetNode() *NodeBoot {
@@ -1824,7 +1916,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_weir_v1_peer_proto_msgTypes[19]
+	mi := &file_weir_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1928,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_peer_proto_msgTypes[19]
+	mi := &file_weir_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1941,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LeaveResponse) GetEpoch() uint64 {
@@ -1863,7 +1955,11 @@ var File_weir_v1_peer_proto protoreflect.FileDescriptor
 
 const file_weir_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x12weir/v1/peer.proto\x12\aweir.v1\x1a\x15weir/v1/limiter.proto\"A\n" +
+	"\x12weir/v1/peer.proto\x12\aweir.v1\x1a\x15weir/v1/limiter.proto\"6\n" +
+	"\x16ExportPartitionRequest\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\"/\n" +
+	"\x17ExportPartitionResponse\x12\x14\n" +
+	"\x05chunk\x18\x01 \x01(\fR\x05chunk\"A\n" +
 	"\rGatherRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
 	"\bquestion\x18\x02 \x01(\fR\bquestion\"(\n" +
@@ -2026,13 +2122,14 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06remove\x18\x03 \x01(\bR\x06remove\x12\x16\n" +
 	"\x06resign\x18\x04 \x01(\bR\x06resign\"%\n" +
 	"\rLeaveResponse\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch2\xa1\x02\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch2\xf9\x02\n" +
 	"\x04Peer\x123\n" +
 	"\x04Ping\x12\x14.weir.v1.PingRequest\x1a\x15.weir.v1.PingResponse\x12<\n" +
 	"\aPropose\x12\x17.weir.v1.ProposeRequest\x1a\x18.weir.v1.ProposeResponse\x123\n" +
 	"\x04Join\x12\x14.weir.v1.JoinRequest\x1a\x15.weir.v1.JoinResponse\x126\n" +
 	"\x05Leave\x12\x15.weir.v1.LeaveRequest\x1a\x16.weir.v1.LeaveResponse\x129\n" +
-	"\x06Gather\x12\x16.weir.v1.GatherRequest\x1a\x17.weir.v1.GatherResponseB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\x06Gather\x12\x16.weir.v1.GatherRequest\x1a\x17.weir.v1.GatherResponse\x12V\n" +
+	"\x0fExportPartition\x12\x1f.weir.v1.ExportPartitionRequest\x1a .weir.v1.ExportPartitionResponse0\x01B.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_peer_proto_rawDescOnce sync.Once
@@ -2047,62 +2144,66 @@ func file_weir_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_weir_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_weir_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_weir_v1_peer_proto_goTypes = []any{
-	(Item_Kind)(0),          // 0: weir.v1.Item.Kind
-	(ItemAnswer_Outcome)(0), // 1: weir.v1.ItemAnswer.Outcome
-	(*GatherRequest)(nil),   // 2: weir.v1.GatherRequest
-	(*GatherResponse)(nil),  // 3: weir.v1.GatherResponse
-	(*NodeBoot)(nil),        // 4: weir.v1.NodeBoot
-	(*HelloRequest)(nil),    // 5: weir.v1.HelloRequest
-	(*HelloResponse)(nil),   // 6: weir.v1.HelloResponse
-	(*PingRequest)(nil),     // 7: weir.v1.PingRequest
-	(*PingResponse)(nil),    // 8: weir.v1.PingResponse
-	(*FramesRequest)(nil),   // 9: weir.v1.FramesRequest
-	(*LimitNumbers)(nil),    // 10: weir.v1.LimitNumbers
-	(*Item)(nil),            // 11: weir.v1.Item
-	(*ItemCharge)(nil),      // 12: weir.v1.ItemCharge
-	(*FramesResponse)(nil),  // 13: weir.v1.FramesResponse
-	(*ItemAnswer)(nil),      // 14: weir.v1.ItemAnswer
-	(*ChargeAnswer)(nil),    // 15: weir.v1.ChargeAnswer
-	(*ProposeRequest)(nil),  // 16: weir.v1.ProposeRequest
-	(*ProposeResponse)(nil), // 17: weir.v1.ProposeResponse
-	(*JoinRequest)(nil),     // 18: weir.v1.JoinRequest
-	(*JoinResponse)(nil),    // 19: weir.v1.JoinResponse
-	(*LeaveRequest)(nil),    // 20: weir.v1.LeaveRequest
-	(*LeaveResponse)(nil),   // 21: weir.v1.LeaveResponse
-	(Algorithm)(0),          // 22: weir.v1.Algorithm
-	(DegradedReason)(0),     // 23: weir.v1.DegradedReason
+	(Item_Kind)(0),                  // 0: weir.v1.Item.Kind
+	(ItemAnswer_Outcome)(0),         // 1: weir.v1.ItemAnswer.Outcome
+	(*ExportPartitionRequest)(nil),  // 2: weir.v1.ExportPartitionRequest
+	(*ExportPartitionResponse)(nil), // 3: weir.v1.ExportPartitionResponse
+	(*GatherRequest)(nil),           // 4: weir.v1.GatherRequest
+	(*GatherResponse)(nil),          // 5: weir.v1.GatherResponse
+	(*NodeBoot)(nil),                // 6: weir.v1.NodeBoot
+	(*HelloRequest)(nil),            // 7: weir.v1.HelloRequest
+	(*HelloResponse)(nil),           // 8: weir.v1.HelloResponse
+	(*PingRequest)(nil),             // 9: weir.v1.PingRequest
+	(*PingResponse)(nil),            // 10: weir.v1.PingResponse
+	(*FramesRequest)(nil),           // 11: weir.v1.FramesRequest
+	(*LimitNumbers)(nil),            // 12: weir.v1.LimitNumbers
+	(*Item)(nil),                    // 13: weir.v1.Item
+	(*ItemCharge)(nil),              // 14: weir.v1.ItemCharge
+	(*FramesResponse)(nil),          // 15: weir.v1.FramesResponse
+	(*ItemAnswer)(nil),              // 16: weir.v1.ItemAnswer
+	(*ChargeAnswer)(nil),            // 17: weir.v1.ChargeAnswer
+	(*ProposeRequest)(nil),          // 18: weir.v1.ProposeRequest
+	(*ProposeResponse)(nil),         // 19: weir.v1.ProposeResponse
+	(*JoinRequest)(nil),             // 20: weir.v1.JoinRequest
+	(*JoinResponse)(nil),            // 21: weir.v1.JoinResponse
+	(*LeaveRequest)(nil),            // 22: weir.v1.LeaveRequest
+	(*LeaveResponse)(nil),           // 23: weir.v1.LeaveResponse
+	(Algorithm)(0),                  // 24: weir.v1.Algorithm
+	(DegradedReason)(0),             // 25: weir.v1.DegradedReason
 }
 var file_weir_v1_peer_proto_depIdxs = []int32{
-	4,  // 0: weir.v1.HelloRequest.sender:type_name -> weir.v1.NodeBoot
-	4,  // 1: weir.v1.HelloRequest.receiver:type_name -> weir.v1.NodeBoot
-	4,  // 2: weir.v1.HelloResponse.receiver:type_name -> weir.v1.NodeBoot
-	4,  // 3: weir.v1.PingRequest.sender:type_name -> weir.v1.NodeBoot
-	4,  // 4: weir.v1.PingResponse.receiver:type_name -> weir.v1.NodeBoot
-	10, // 5: weir.v1.FramesRequest.limits:type_name -> weir.v1.LimitNumbers
-	11, // 6: weir.v1.FramesRequest.items:type_name -> weir.v1.Item
-	22, // 7: weir.v1.LimitNumbers.algorithm:type_name -> weir.v1.Algorithm
+	6,  // 0: weir.v1.HelloRequest.sender:type_name -> weir.v1.NodeBoot
+	6,  // 1: weir.v1.HelloRequest.receiver:type_name -> weir.v1.NodeBoot
+	6,  // 2: weir.v1.HelloResponse.receiver:type_name -> weir.v1.NodeBoot
+	6,  // 3: weir.v1.PingRequest.sender:type_name -> weir.v1.NodeBoot
+	6,  // 4: weir.v1.PingResponse.receiver:type_name -> weir.v1.NodeBoot
+	12, // 5: weir.v1.FramesRequest.limits:type_name -> weir.v1.LimitNumbers
+	13, // 6: weir.v1.FramesRequest.items:type_name -> weir.v1.Item
+	24, // 7: weir.v1.LimitNumbers.algorithm:type_name -> weir.v1.Algorithm
 	0,  // 8: weir.v1.Item.kind:type_name -> weir.v1.Item.Kind
-	12, // 9: weir.v1.Item.charges:type_name -> weir.v1.ItemCharge
-	14, // 10: weir.v1.FramesResponse.items:type_name -> weir.v1.ItemAnswer
+	14, // 9: weir.v1.Item.charges:type_name -> weir.v1.ItemCharge
+	16, // 10: weir.v1.FramesResponse.items:type_name -> weir.v1.ItemAnswer
 	1,  // 11: weir.v1.ItemAnswer.outcome:type_name -> weir.v1.ItemAnswer.Outcome
-	15, // 12: weir.v1.ItemAnswer.charges:type_name -> weir.v1.ChargeAnswer
-	23, // 13: weir.v1.ChargeAnswer.degraded_reason:type_name -> weir.v1.DegradedReason
-	4,  // 14: weir.v1.JoinRequest.node:type_name -> weir.v1.NodeBoot
-	4,  // 15: weir.v1.LeaveRequest.node:type_name -> weir.v1.NodeBoot
-	7,  // 16: weir.v1.Peer.Ping:input_type -> weir.v1.PingRequest
-	16, // 17: weir.v1.Peer.Propose:input_type -> weir.v1.ProposeRequest
-	18, // 18: weir.v1.Peer.Join:input_type -> weir.v1.JoinRequest
-	20, // 19: weir.v1.Peer.Leave:input_type -> weir.v1.LeaveRequest
-	2,  // 20: weir.v1.Peer.Gather:input_type -> weir.v1.GatherRequest
-	8,  // 21: weir.v1.Peer.Ping:output_type -> weir.v1.PingResponse
-	17, // 22: weir.v1.Peer.Propose:output_type -> weir.v1.ProposeResponse
-	19, // 23: weir.v1.Peer.Join:output_type -> weir.v1.JoinResponse
-	21, // 24: weir.v1.Peer.Leave:output_type -> weir.v1.LeaveResponse
-	3,  // 25: weir.v1.Peer.Gather:output_type -> weir.v1.GatherResponse
-	21, // [21:26] is the sub-list for method output_type
-	16, // [16:21] is the sub-list for method input_type
+	17, // 12: weir.v1.ItemAnswer.charges:type_name -> weir.v1.ChargeAnswer
+	25, // 13: weir.v1.ChargeAnswer.degraded_reason:type_name -> weir.v1.DegradedReason
+	6,  // 14: weir.v1.JoinRequest.node:type_name -> weir.v1.NodeBoot
+	6,  // 15: weir.v1.LeaveRequest.node:type_name -> weir.v1.NodeBoot
+	9,  // 16: weir.v1.Peer.Ping:input_type -> weir.v1.PingRequest
+	18, // 17: weir.v1.Peer.Propose:input_type -> weir.v1.ProposeRequest
+	20, // 18: weir.v1.Peer.Join:input_type -> weir.v1.JoinRequest
+	22, // 19: weir.v1.Peer.Leave:input_type -> weir.v1.LeaveRequest
+	4,  // 20: weir.v1.Peer.Gather:input_type -> weir.v1.GatherRequest
+	2,  // 21: weir.v1.Peer.ExportPartition:input_type -> weir.v1.ExportPartitionRequest
+	10, // 22: weir.v1.Peer.Ping:output_type -> weir.v1.PingResponse
+	19, // 23: weir.v1.Peer.Propose:output_type -> weir.v1.ProposeResponse
+	21, // 24: weir.v1.Peer.Join:output_type -> weir.v1.JoinResponse
+	23, // 25: weir.v1.Peer.Leave:output_type -> weir.v1.LeaveResponse
+	5,  // 26: weir.v1.Peer.Gather:output_type -> weir.v1.GatherResponse
+	3,  // 27: weir.v1.Peer.ExportPartition:output_type -> weir.v1.ExportPartitionResponse
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
 	16, // [16:16] is the sub-list for extension type_name
 	16, // [16:16] is the sub-list for extension extendee
 	0,  // [0:16] is the sub-list for field type_name
@@ -2114,14 +2215,14 @@ func file_weir_v1_peer_proto_init() {
 		return
 	}
 	file_weir_v1_limiter_proto_init()
-	file_weir_v1_peer_proto_msgTypes[6].OneofWrappers = []any{}
+	file_weir_v1_peer_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_peer_proto_rawDesc), len(file_weir_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,11 +19,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Peer_Ping_FullMethodName    = "/weir.v1.Peer/Ping"
-	Peer_Propose_FullMethodName = "/weir.v1.Peer/Propose"
-	Peer_Join_FullMethodName    = "/weir.v1.Peer/Join"
-	Peer_Leave_FullMethodName   = "/weir.v1.Peer/Leave"
-	Peer_Gather_FullMethodName  = "/weir.v1.Peer/Gather"
+	Peer_Ping_FullMethodName            = "/weir.v1.Peer/Ping"
+	Peer_Propose_FullMethodName         = "/weir.v1.Peer/Propose"
+	Peer_Join_FullMethodName            = "/weir.v1.Peer/Join"
+	Peer_Leave_FullMethodName           = "/weir.v1.Peer/Leave"
+	Peer_Gather_FullMethodName          = "/weir.v1.Peer/Gather"
+	Peer_ExportPartition_FullMethodName = "/weir.v1.Peer/ExportPartition"
 )
 
 // PeerClient is the client API for Peer service.
@@ -44,6 +45,8 @@ type PeerClient interface {
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
 	// Gather asks a node for its own answer to a question that is put to all members.
 	Gather(ctx context.Context, in *GatherRequest, opts ...grpc.CallOption) (*GatherResponse, error)
+	// ExportPartition asks the owner of a partition for all its counts.
+	ExportPartition(ctx context.Context, in *ExportPartitionRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportPartitionResponse], error)
 }
 
 type peerClient struct {
@@ -104,6 +107,25 @@ func (c *peerClient) Gather(ctx context.Context, in *GatherRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *peerClient) ExportPartition(ctx context.Context, in *ExportPartitionRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportPartitionResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[0], Peer_ExportPartition_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ExportPartitionRequest, ExportPartitionResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_ExportPartitionClient = grpc.ServerStreamingClient[ExportPartitionResponse]
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -122,6 +144,8 @@ type PeerServer interface {
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
 	// Gather asks a node for its own answer to a question that is put to all members.
 	Gather(context.Context, *GatherRequest) (*GatherResponse, error)
+	// ExportPartition asks the owner of a partition for all its counts.
+	ExportPartition(*ExportPartitionRequest, grpc.ServerStreamingServer[ExportPartitionResponse]) error
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -146,6 +170,9 @@ func (UnimplementedPeerServer) Leave(context.Context, *LeaveRequest) (*LeaveResp
 }
 func (UnimplementedPeerServer) Gather(context.Context, *GatherRequest) (*GatherResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Gather not implemented")
+}
+func (UnimplementedPeerServer) ExportPartition(*ExportPartitionRequest, grpc.ServerStreamingServer[ExportPartitionResponse]) error {
+	return status.Error(codes.Unimplemented, "method ExportPartition not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -258,6 +285,17 @@ func _Peer_Gather_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_ExportPartition_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ExportPartitionRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(PeerServer).ExportPartition(m, &grpc.GenericServerStream[ExportPartitionRequest, ExportPartitionResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_ExportPartitionServer = grpc.ServerStreamingServer[ExportPartitionResponse]
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -286,6 +324,12 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Peer_Gather_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "ExportPartition",
+			Handler:       _Peer_ExportPartition_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "weir/v1/peer.proto",
 }

@@ -10,59 +10,19 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
+	"github.com/weir-io/weir/internal/localcopy"
+	"github.com/weir-io/weir/internal/recall"
 	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/datadir"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/snapshot/chunk"
 )
-
-type saveCmd struct {
-	snapshotFlags
-	To string `required:"" placeholder:"PLACE" help:"Where to copy it."`
-}
-
-// Help is shown by --help.
-func (saveCmd) Help() string {
-	return `Copies policies and counts while the cluster runs or is off. Each partition is copied as it was last written, a second or two ago while the cluster runs. Partitions that cannot be used are left out, and the command exits 1 then.
-
-It reads the snapshot that the nodes write, so they need --snapshot. --from defaults to that setting in the environment or the --config file.
-
-The copy holds the secret that spreads keys over the cluster: keep it as you keep the data directories.
-
-Example:
-
-  weir snapshot save --from redis://127.0.0.1:6379/0 --to file:/backup/weir`
-}
-
-// Run copies.
-func (c *saveCmd) Run(ctx context.Context, s *console.Streams) (err error) {
-	from, id, err := c.find(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = from.Close() }()             // nothing was written
-	if _, err := saved(ctx, from, id); err != nil { // damaged policies must not replace good ones
-		return err
-	}
-	to, err := c.open("to", c.To)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, to.Close()) }()
-	sum, err := snapshot.Copy(ctx, from, to, id)
-	if err != nil {
-		return err
-	}
-	if s.JSON {
-		return errors.Join(s.PrintJSON(map[string]any{"cluster": id, "counts": countsOf(&sum)}), refusal(&sum))
-	}
-	s.Printf("cluster   %s\n", id)
-	printCounts(s, &sum)
-	return refusal(&sum)
-}
 
 type restoreCmd struct {
 	nodes.Flags
@@ -78,7 +38,7 @@ type restoreCmd struct {
 
 // Help is shown by --help.
 func (restoreCmd) Help() string {
-	return `With --data-dir, a cluster that is gone begins again on this machine: same id, policies and history. Start a node on the directory with the same --snapshot, and it gives keys their counts back; more nodes join it. The old cluster must be off for good.
+	return `With --data-dir, a cluster that is gone begins again on this machine: same id, policies, history and counts. Start a node on the directory; more nodes join it. The old cluster must be off for good.
 
 Without it, the policies of the snapshot are applied to a running cluster, as by weir policy apply. Domains that the snapshot does not have stay as they are, and so do clients, lists and all counts. Restore --records lists before policies that name them, and --records clients after the policies whose limits they change.
 
@@ -87,7 +47,7 @@ With --counts, hits that the snapshot has are counted in a running cluster on to
 Examples:
 
   weir snapshot restore --from file:/backup/weir --data-dir /var/lib/weir --node-id a
-  weir serve --data-dir /var/lib/weir --snapshot file:/backup/weir
+  weir serve --data-dir /var/lib/weir
 
   weir snapshot restore --from file:/backup/weir --reason "undo the change of 09:10"
   weir snapshot restore --from file:/backup/weir --counts --dry-run`
@@ -208,13 +168,23 @@ func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store sn
 
 // begin makes a data directory.
 func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapshot.Store, st *savedState) error {
-	sum, err := snapshot.Examine(ctx, store, st.Identity.Cluster)
+	var mu sync.Mutex // guards copies
+	var copies []recall.Copy
+	sum, err := snapshot.Chunks(ctx, store, st.Identity.Cluster, func(chunks []*chunk.Chunk) error {
+		mu.Lock()
+		defer mu.Unlock()
+		copies = append(copies, copyOf(chunks))
+		return nil
+	})
 	if err != nil {
 		return err
 	}
 	if !c.DryRun {
 		if err := policystore.Restore(c.DataDir, c.NodeID, st.State, sum.Epoch); err != nil {
 			return err
+		}
+		if err := restoreCounts(c.DataDir, st.Identity.Cluster, copies); err != nil {
+			return fmt.Errorf("write the counts: %w: remove %s and try again", err, c.DataDir)
 		}
 	}
 	if s.JSON {
@@ -223,7 +193,26 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 	s.Printf("cluster   %s\npolicies  version %d, %d domains\n", st.Identity.Cluster, st.Version, len(st.Documents))
 	printCounts(s, &sum)
 	if !c.DryRun {
-		s.Printf("%s is the data directory of node %s now: start it with --data-dir %s and this snapshot as --snapshot\n", c.DataDir, c.NodeID, c.DataDir)
+		s.Printf("%s is the data directory of node %s now: start it with --data-dir %s\n", c.DataDir, c.NodeID, c.DataDir)
 	}
 	return nil
+}
+
+// copyOf returns the copy that the chunks of a partition make.
+func copyOf(chunks []*chunk.Chunk) recall.Copy {
+	var buckets []byte
+	for _, c := range chunks {
+		buckets = append(buckets, c.Buckets...)
+	}
+	last := chunks[len(chunks)-1]
+	return recall.NewCopy(recall.Stamp{Partition: last.Partition, Since: last.ID.Since, AsOf: last.Time, Header: bucket.Header{ColdSince: last.Lost}}, buckets)
+}
+
+// restoreCounts makes copies the local copy of a data directory.
+func restoreCounts(path, cluster string, copies []recall.Copy) error {
+	dir, err := datadir.Open(path, "")
+	if err != nil {
+		return err
+	}
+	return errors.Join(localcopy.Restore(dir.CountsFile(), cluster, copies), dir.Close())
 }

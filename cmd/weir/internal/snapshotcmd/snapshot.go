@@ -22,7 +22,7 @@ type Snapshot struct {
 	List    listCmd    `cmd:"" help:"List the clusters that a place has snapshots of."`
 	Inspect inspectCmd `cmd:"" help:"Show what the snapshot of a cluster has."`
 	Verify  verifyCmd  `cmd:"" help:"Read a snapshot as a whole and say whether it can be used."`
-	Save    saveCmd    `cmd:"" help:"Copy a snapshot to another place."`
+	Save    saveCmd    `cmd:"" set:"timeout=10m" help:"Back up a running cluster, or copy a snapshot to another place."`
 	Restore restoreCmd `cmd:"" set:"timeout=60s" help:"Start a cluster again from a snapshot, or apply its policies."`
 }
 
@@ -55,7 +55,7 @@ func (f *snapshotFlags) open(flag, text string) (snapshot.Store, error) {
 func (f *snapshotFlags) source() (snapshot.Store, error) {
 	if f.From == "" {
 		return nil, console.Usage("no snapshot is named: give --from with the place that the nodes write to, or their settings as --config; " +
-			"if they write none, restart them one after the other with --snapshot file:DIR or redis://HOST:PORT/DB")
+			"if they run without --snapshot, make one with weir snapshot save --addr NODE --to file:DIR")
 	}
 	return f.open("from", f.From)
 }

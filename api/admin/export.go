@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/bucket"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const (
+	// maxExports is how many calls of ExportSnapshot a node serves at once. Each holds a partition or the
+	// policies in memory until its caller has read them.
+	maxExports = 32
+	stateBytes = 1 << 20 // of the policies in one message
+)
+
+// ExportSnapshot sends one part of a backup: the counts of a partition, or all that raft's log holds.
+func (a *Admin) ExportSnapshot(in *weirv1.ExportSnapshotRequest, out grpc.ServerStreamingServer[weirv1.ExportSnapshotResponse]) error {
+	defer a.exports.Add(-1)
+	send := func(data []byte) error { return out.Send(&weirv1.ExportSnapshotResponse{Data: data}) }
+	switch {
+	case a.exports.Add(1) > maxExports:
+		return status.Errorf(codes.Unavailable, "this node serves %d exports already: try again", maxExports)
+	case a.cfg.Export == nil:
+		return status.Error(codes.Unimplemented, "this node exports nothing")
+	case in.GetPartition() >= bucket.Partitions:
+		return status.Errorf(codes.InvalidArgument, "partition %d is not below %d", in.GetPartition(), bucket.Partitions)
+	case in.Partition != nil:
+		return a.cfg.Export(out.Context(), int(in.GetPartition()), send)
+	}
+	st := a.cfg.Policies.State()
+	if !st.Founded() {
+		return status.Error(codes.Unavailable, "this node has not joined a cluster yet")
+	}
+	data, err := st.Encode()
+	if err != nil {
+		return status.Errorf(codes.Internal, "encode the policies: %v", err)
+	}
+	for part := range slices.Chunk(data, stateBytes) {
+		if err := send(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,18 @@
+package localcopy
+
+import "github.com/weir-io/weir/internal/recall"
+
+// Restore writes the file of a node that does not run, with copies that its next process hands to their owners.
+func Restore(path, cluster string, copies []recall.Copy) error {
+	o := output{cfg: &Config{Path: path, Cluster: func() string { return cluster }}}
+	defer o.close()
+	if err := o.begin(); err != nil {
+		return err
+	}
+	for _, c := range copies {
+		if err := o.record(spare, c); err != nil {
+			return err
+		}
+	}
+	return o.commit()
+}
