@@ -30,7 +30,7 @@ func (s *Store) adjustFull(status *Status, now int64, c *Charge) {
 	if c.Rule.FailMode == FailLocal {
 		r := &s.reserve
 		r.mu.Lock()
-		s.adjustIn(status, r, c.Rule.Reserve(), now, c)
+		s.adjustIn(status, r, s.reserveOf(c), now, c)
 		r.mu.Unlock()
 	}
 	status.Degraded = Memory
@@ -51,13 +51,16 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	sl := &p.slots[i]
 	at := max(now, sl.last)
 	l := s.limitAt(p, sl, i, s.adapted(c.Rule), at)
-	m := limit.Place{Heap: &p.heap}
+	defer p.reweigh(sl, p.weight(sl))
+	m := limit.Place{Heap: &p.heap, Stunted: p.stunted(sl, l)}
 	if c.Intent == Return {
 		l.GiveBack(&sl.state, &m, at, c.Hits)
 	} else if !l.Report(&sl.state, &m, at, c.Hits) {
 		return false
 	}
-	sl.last = at
+	if sl.last < at { // else it may have begun just now
+		sl.used(at)
+	}
 	p.changed(i)
 	l.Step(status, &sl.state, &m, at, 0, false)
 	status.Cold = sl.gen&startedCold != 0
@@ -72,7 +75,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 func (s *Store) begin(p *partition, name Hash, now int64, rule *Rule) int {
 	p.sweep(now, looks)
 	var st limit.State
-	if !p.room(now) || !s.start(p, &st, rule, now) {
+	if !p.admit(rule, now) || !s.start(p, &st, rule, now) {
 		return -1
 	}
 	i := p.add(name, s.rules.acquire(rule))

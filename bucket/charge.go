@@ -18,7 +18,7 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 		at = p.time(now)
 	}
 	if !s.ask(status, p, c.Bucket(), at, c.Rule, n, take) {
-		s.full(status, now, c.Rule, n, take)
+		s.full(status, now, c, n, take)
 	}
 	if c.Rule.Signal != 0 {
 		c.Rule.retryScaled(status, n)
@@ -41,14 +41,16 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 	l := s.limitAt(p, sl, i, rule, at)
 	blocked := sl.until > at
 	m := s.memory(p, l, n, take)
-	if !l.Step(status, &sl.state, &m, at, n, take && !blocked) {
+	if !l.Holds() {
+		l.Step(status, &sl.state, &m, at, n, take && !blocked)
+	} else if !p.stepHeld(status, sl, l, &m, at, n, take && !blocked) {
 		return false
 	}
 	status.Cold = sl.gen&startedCold != 0
 	if blocked {
 		status.Block(sl.until - at)
 	} else if take && status.Allowed {
-		sl.last = at
+		sl.used(at)
 		s.receipt(status, p, l, sl.gen)
 		p.changed(i)
 	} else if take && l.Block > 0 && p != &s.reserve { // which is many keys'
@@ -72,9 +74,9 @@ func (s *Store) askNew(status *Status, p *partition, name Hash, now int64, rule 
 	l.Step(status, &st, &m, at, n, false)
 	if status.Allowed && n > 0 { // something is to be remembered
 		if take {
-			p.tidy(now)
+			p.sweep(now, looks)
 		}
-		if !p.room(now) {
+		if !p.admit(rule, now) {
 			l.Clear(&st, &p.heap.Arena)
 			return false
 		}
@@ -87,7 +89,7 @@ func (s *Store) askNew(status *Status, p *partition, name Hash, now int64, rule 
 	at = max(now, p.row.begin) // else what was forgotten could be had again
 	if !l.Step(status, &st, &m, at, n, true) {
 		l.Clear(&st, &p.heap.Arena)
-		return false
+		return p.commons.refuse()
 	}
 	i := p.add(name, s.rules.acquire(rule))
 	sl := &p.slots[i]
@@ -137,9 +139,16 @@ func (s *Store) limitAt(p *partition, sl *slot, i int, rule *Rule, at int64) *Li
 	if current.rule.Version > rule.Version || current.same(rule) {
 		return &current.rule.Limit
 	}
-	m := limit.Place{Heap: &p.heap}
+	return s.convert(p, sl, i, rule, at)
+}
+
+// convert is limitAt for a rule that is newer than the slot's.
+func (s *Store) convert(p *partition, sl *slot, i int, rule *Rule, at int64) *Limit {
+	current, m := p.rules.get(sl.rule), limit.Place{Heap: &p.heap}
 	sl.last = at // convert forgets what is over by then
 	p.changed(i)
+	p.bill(sl, -p.weight(sl))
+	defer func() { p.bill(sl, p.weight(sl)) }() // under the rule that it has by then
 	if !rule.rescales(current.rule) && !rule.Limit.Convert(&current.rule.Limit, rule.carryFrom(current.rule.Version), &sl.state, &m, at, s.NewPermit) {
 		return &current.rule.Limit
 	}

@@ -32,7 +32,7 @@ func (p *partition) copyOut(e *entry, s *slot, at int64, cells []limit.Cell) []l
 	if p.forgettable(s, at) {
 		return cells
 	}
-	e.rule, e.gen, e.last, e.until, e.state = p.rules.get(s.rule).rule, s.gen, s.last, s.until, s.state
+	e.rule, e.gen, e.last, e.until, e.state = p.rules.get(s.rule).rule, s.gen, s.last, max(s.until, 0), s.state
 	l := &e.rule.Limit
 	if !l.Holds() {
 		return cells

@@ -235,6 +235,8 @@ func (x *exporter) append(b []byte, e *entry, at int64) []byte {
 // change the partition.
 func (s *Store) Digest(partition int, at int64) (buckets int, sum uint64) {
 	p, rules := &s.partitions[partition], map[uint32]uint64{}
+	s.sweeper.mu.RLock()
+	defer s.sweeper.mu.RUnlock()
 	var buf []byte
 	var cells []limit.Cell
 	for from, more := 0, true; more; from += batchCells {

@@ -56,7 +56,7 @@ func TestFullStore(t *testing.T) {
 			}
 		}
 		if tt.mode == bucket.FailLocal {
-			tt.want = 10 // all share one bucket
+			tt.want = 16 * 10 // they share the 16 buckets that a limit has in the reserve of so small a store
 		}
 		if admitted != tt.want {
 			t.Errorf("mode %v: %d of 1000 new keys admitted, want %d", tt.mode, admitted, tt.want)
@@ -136,8 +136,11 @@ func TestFullStoreTakesAllOrNothing(t *testing.T) {
 	if serving(s.Take(at, charges, status)) || status[2].Allowed || status[2].Degraded != bucket.Memory {
 		t.Errorf("taken though one is closed: %+v", status)
 	}
-	// Two keys without a slot share the reserve: each would fit, not both.
+	// Two keys without a slot share a bucket of the reserve: each would fit, not both.
 	other := homeless(s, local, last+100)
+	for i := last + 101; s.ReserveOf(other, local) != s.ReserveOf(k, local); i++ {
+		other = homeless(s, local, i)
+	}
 	charges = []bucket.Charge{{Hash: key(0), Rule: known, Hits: 2}, {Hash: k, Rule: local, Hits: 3}, {Hash: other, Rule: local, Hits: 3}}
 	if serving(s.Take(at, charges, status)) || status[2].Allowed || status[2].RetryAfter <= 0 {
 		t.Errorf("6 of the reserve's 5 were taken: %+v", status)
@@ -155,12 +158,10 @@ func TestLogWithoutRoomCountsOn(t *testing.T) {
 	s := bucket.NewStore(bucket.Config{Memory: 1 << 20})
 	l := rule(1, bucket.Limit{Algorithm: bucket.SlidingLog, Count: 10, Period: time.Minute}, 1, bucket.FailOpen)
 	take(s, at, key(1<<50), l, 1)
-	fill(s, rule(2, tenAnHour, 1, bucket.FailOpen), 1)
-	for i := uint64(0); s.Usage().Bytes < 1<<20-1<<20/100-64; i++ { // use up what is left, in small pieces
-		if i > 1<<16 {
-			break
+	for i, known := uint64(0), fill(s, l, 1); i < known; i++ { // other logs grow into what is left
+		for hit := range int64(4) {
+			take(s, at+hit+1, key(i), l, 1)
 		}
-		take(s, at, key(1<<41+i), l, 1)
 	}
 	degraded := false
 	for i := range int64(9) {

@@ -153,5 +153,6 @@ func (s *Store) addTally(p *partition, now, shift int64, t *Tally) bool {
 	sl.last = max(now, sl.last)
 	l := s.limitAt(p, sl, i, rule, sl.last)
 	p.changed(i)
+	defer p.reweigh(sl, p.weight(sl))
 	return l.Add(&rule.Limit, &sl.state, &limit.Place{Heap: &p.heap}, sl.last, shift, t.Tally)
 }

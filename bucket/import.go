@@ -132,16 +132,23 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 		return true
 	}
 	next := slot{bucket: e.bucket, state: e.state, last: e.last, gen: e.gen, until: e.until}
-	if i < 0 {
+	fresh := i < 0
+	if fresh {
 		p.sweep(at, looks)
+	}
+	if !p.admitsCopy(i, e) {
+		return false
+	}
+	if fresh {
 		if !p.spareRoom(at) {
-			return false
+			return p.commons.refuse()
 		}
 		i = p.vacant(e.bucket)
 		p.live++
 	} else {
 		s := &p.slots[i]
 		was := p.rules.get(s.rule)
+		p.bill(s, -p.weight(s))
 		was.rule.Limit.Clear(&s.state, &p.heap.Arena)
 		if e.rule.known.Load() == was {
 			next.rule = s.rule // all partitions share the count of its slots, which is slow to change
@@ -154,6 +161,10 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 	}
 	held := cells[e.first:e.end]
 	room := len(held) == 0 || e.rule.Limit.Hold(&next.state, held, &p.heap)
+	p.bill(&next, p.weight(&next))
+	if fresh {
+		p.try(&next)
+	}
 	p.slots[i].put(&next)
 	p.changed(i)
 	if !room {

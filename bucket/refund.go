@@ -30,7 +30,7 @@ func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt 
 	r := &s.reserve
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.refund(now, c.Rule.Reserve(), c.Hits, by, receipt)
+	return r.refund(now, s.reserveOf(c), c.Hits, by, receipt)
 }
 
 // refund gives n hits back to one bucket.
@@ -44,6 +44,7 @@ func (p *partition) refund(now int64, name Hash, n int64, by *Limit, receipt Rec
 	if l.Algorithm != Concurrency && !stampedBy(receipt, sl.gen) {
 		return false
 	}
+	defer p.reweigh(sl, p.weight(sl))
 	at := max(now, sl.last)
 	ok := l.Refund(by, &sl.state, &p.heap.Arena, at, sl.last, n, receipt)
 	if ok {
@@ -74,8 +75,8 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 }
 
 // releaseReserve frees permits of the reserve, of one of the limits with the same upper
-// half of their own hash. It looks at all slots, which are few: one for each limit that
-// was short of memory.
+// half of their own hash. It looks at all slots, which are few: some for each limit that
+// is short of memory.
 func (s *Store) releaseReserve(now int64, hi uint64, receipt Receipt) int64 {
 	r := &s.reserve
 	r.mu.Lock()
@@ -95,10 +96,13 @@ func (s *Store) releaseReserve(now int64, hi uint64, receipt Receipt) int64 {
 // release frees permits of one slot.
 func (p *partition) release(now int64, i int, receipt Receipt) int64 {
 	sl := &p.slots[i]
-	if p.rules.get(sl.rule).rule.Limit.Algorithm != Concurrency {
+	l := &p.rules.get(sl.rule).rule.Limit
+	if l.Algorithm != Concurrency {
 		return 0
 	}
+	was := l.ChunkBytes(&sl.state)
 	n := limit.ReleasePermits(&sl.state, &p.heap.Arena, max(now, sl.last), receipt)
+	p.bill(sl, l.ChunkBytes(&sl.state)-was)
 	if n > 0 {
 		p.changed(i)
 	}
@@ -125,6 +129,7 @@ func (s *Store) Reset(now int64, c *Charge) PartitionState {
 		i = p.add(c.Bucket(), p.rules.acquire(c.Rule)) // or it would start cold
 	}
 	sl := &p.slots[i]
+	defer p.reweigh(sl, p.weight(sl))
 	p.rules.get(sl.rule).rule.Limit.Clear(&sl.state, &p.heap.Arena)
 	sl.gen = (sl.gen + 1) &^ startedCold
 	sl.until, sl.last = 0, max(sl.last, now)

@@ -116,6 +116,7 @@ func (s *Store) recall(p *partition, i int, e *entry, cells []limit.Cell, at int
 // stays.
 func (s *Store) amend(p *partition, i int, of *Limit, was *limit.State, at int64) {
 	sl := &p.slots[i]
+	defer p.reweigh(sl, p.weight(sl))
 	rule := p.rules.get(sl.rule).rule
 	l, m := &rule.Limit, limit.Place{Heap: &p.heap}
 	at = max(at, sl.last)

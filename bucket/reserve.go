@@ -9,7 +9,8 @@ import (
 const fullRetry = time.Second
 
 // full decides hits for which memory has no room, by their rule's fail mode.
-func (s *Store) full(status *Status, now int64, rule *Rule, n int64, take bool) {
+func (s *Store) full(status *Status, now int64, c *Charge, n int64, take bool) {
+	rule := c.Rule
 	most := rule.Limit.Most()
 	switch rule.FailMode {
 	case FailOpen:
@@ -20,7 +21,7 @@ func (s *Store) full(status *Status, now int64, rule *Rule, n int64, take bool) 
 		r := &s.reserve
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if s.ask(status, r, rule.Reserve(), now, rule, n, take) {
+		if s.ask(status, r, s.reserveOf(c), now, rule, n, take) {
 			status.Degraded = Memory
 			return
 		}
@@ -28,7 +29,16 @@ func (s *Store) full(status *Status, now int64, rule *Rule, n int64, take bool) 
 	*status = Status{Degraded: Memory, Limit: most, RetryAfter: fullRetry}
 }
 
-// Reserve returns the name of a rule's bucket in the reserve. Limits of other policies may
+// reserveWays returns over how many buckets of the reserve the keys of one limit are spread in a store of so
+// many bytes. The reserve has room for those of five limits at least.
+func reserveWays(memory int64) int { return int(min(max(memory>>16, 16), 256)) }
+
+// reserveOf returns the name of the bucket in the reserve that the key of c shares with others.
+func (s *Store) reserveOf(c *Charge) Hash {
+	return c.Rule.Reserve().Xor(Hash{Lo: uint64(homeOf(c.Hash, s.reserveWays))})
+}
+
+// Reserve returns the name of a rule's first bucket in the reserve. Limits of other policies may
 // have the same own hash, which comes from the limit's name alone: the numbers tell them
 // apart. The upper half stays, for Release, which knows no numbers.
 func (r *Rule) Reserve() Hash {

@@ -28,6 +28,7 @@ func (s *Store) SetState(partition int, to PartitionState) {
 	p := &s.partitions[partition]
 	p.mu.Lock()
 	p.state = to
+	p.repool()
 	p.mu.Unlock()
 }
 

@@ -8,20 +8,22 @@ import (
 // rules numbers the rules that a store's slots use: four bytes in a slot instead of a
 // hundred. A rule has a number while a slot uses it.
 type rules struct {
-	mu      sync.Mutex
-	byValue map[ruleKey]*numbered                      // guarded by mu
-	free    []uint32                                   // guarded by mu: numbers no slot uses
-	next    uint32                                     // guarded by mu: the first number never used
-	list    atomic.Pointer[[]atomic.Pointer[numbered]] // by number; elements and slice are stored under mu
+	mu       sync.Mutex
+	byValue  map[ruleKey]*numbered                      // guarded by mu
+	accounts map[uint64]*account                        // guarded by mu: by domain
+	free     []uint32                                   // guarded by mu: numbers no slot uses
+	next     uint32                                     // guarded by mu: the first number never used
+	list     atomic.Pointer[[]atomic.Pointer[numbered]] // by number; elements and slice are stored under mu
 }
 
 // numbered is a rule under its number. A Rule remembers the one it was last known by,
 // which may belong to another store or be out of use: owner and refs tell.
 type numbered struct {
-	rule   *Rule
-	owner  *rules
-	number uint32
-	refs   atomic.Int64 // slots that use it; once 0 for ever 0
+	rule    *Rule
+	owner   *rules
+	account *account // of its domain
+	number  uint32
+	refs    atomic.Int64 // slots that use it; once 0 for ever 0
 }
 
 // retain counts one more slot, unless there is none left.
@@ -63,7 +65,7 @@ func (r *Rule) key() ruleKey {
 }
 
 func newRules() *rules {
-	r := &rules{byValue: map[ruleKey]*numbered{}, next: 1} // number 0 is none
+	r := &rules{byValue: map[ruleKey]*numbered{}, accounts: map[uint64]*account{}, next: 1} // number 0 is none
 	r.list.Store(new(make([]atomic.Pointer[numbered], 8)))
 	return r
 }
@@ -90,7 +92,12 @@ func (r *rules) acquire(rule *Rule) uint32 {
 
 // add gives a rule a number of its own, with one slot that uses it. mu is held.
 func (r *rules) add(rule *Rule, key ruleKey) *numbered {
-	n := &numbered{rule: rule, owner: r}
+	n := &numbered{rule: rule, owner: r, account: r.accounts[rule.Domain]}
+	if n.account == nil {
+		n.account = new(account)
+		r.accounts[rule.Domain] = n.account
+	}
+	n.account.rules++
 	if last := len(r.free) - 1; last >= 0 {
 		n.number, r.free = r.free[last], r.free[:last]
 	} else {
@@ -124,8 +131,21 @@ func (r *rules) release(number uint32) {
 	if r.byValue[key] == n {
 		delete(r.byValue, key)
 	}
+	if n.account.rules--; n.account.rules == 0 {
+		delete(r.accounts, n.rule.Domain)
+	}
 	(*r.list.Load())[number].Store(nil)
 	r.free = append(r.free, number)
+}
+
+// account returns the account of a rule's domain, nil if no slot uses a rule of it.
+func (r *rules) account(rule *Rule) *account {
+	if n := rule.known.Load(); n != nil && n.owner == r && n.refs.Load() > 0 {
+		return n.account
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.accounts[rule.Domain]
 }
 
 // same reports whether a rule is the one that a slot uses, by value.

@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"sync"
 	"sync/atomic"
-	"time"
 	"unsafe"
 
 	"github.com/weir-io/weir/bucket/limit"
@@ -17,13 +16,13 @@ type slot struct {
 	last   int64       // latest charge, nanoseconds since the Unix epoch; time does not go back behind it
 	rule   uint32      // number of its rule; 0 = the slot is empty; written atomically where touch may see it
 	gen    uint32      // raised by a reset; its highest bit is startedCold
-	until  int64       // the bucket refuses everything before this time; 0 = it does not
+	until  int64       // the bucket refuses everything before this time; 0 or onTrial = it does not
 }
 
 // slotBytes is the size of a slot.
 const slotBytes = 64
 
-// firstSlots is how many slots a partition starts with.
+// firstSlots is how many slots a partition starts with while memory is plentiful.
 const firstSlots = 8
 
 // looks is how many slots the clock hand passes for each new bucket: with more than one it
@@ -40,8 +39,8 @@ const resetHold = int64(10e9)
 
 // A partition is the buckets of one slice of the key space, in open addressing with
 // linear probing. An empty slot ends a probe, so freeing one moves its followers up.
-// All fields but seen, rules and budget are guarded by mu, and all methods but touch are
-// called with mu held. It fills whole cache lines, so that partitions share none.
+// All fields but seen, rules, commons and budget are guarded by mu, and all methods but touch and
+// sweepAll are called with mu held. It fills whole cache lines, so that partitions share none.
 type partition struct {
 	mu      sync.Mutex
 	slots   []slot
@@ -57,7 +56,9 @@ type partition struct {
 	capture capture
 	heap    limit.Heap
 	row     row
-	_       [48]byte
+	commons *commons
+	pool    pool // of its buckets in their accounts
+	_       [32]byte
 }
 
 // home returns where the probe for a bucket begins.
@@ -79,9 +80,11 @@ type touchable struct {
 
 // publish shows touch the present slots and marks.
 func (p *partition) publish() {
-	if len(p.slots) > 0 {
-		p.seen.Store(&touchable{p.slots, p.capture.marks})
+	if len(p.slots) == 0 {
+		p.seen.Store(nil)
+		return
 	}
+	p.seen.Store(&touchable{p.slots, p.capture.marks})
 }
 
 // touch brings the first two slots of a bucket's probe, and their marks, into the cache. It needs no lock: it
@@ -127,7 +130,7 @@ func (p *partition) find(b Hash) int {
 // and the clock hand found none to free.
 func (p *partition) room(now int64) bool {
 	for p.crowded() {
-		size := max(firstSlots, len(p.slots)+len(p.slots)/2)
+		size := len(p.slots) + p.spare(len(p.slots))
 		if p.heap.Budget.Reserve(int64(size-len(p.slots)) * slotBytes) {
 			p.resize(size)
 		} else if p.sweep(now, fullLooks); p.crowded() {
@@ -177,12 +180,15 @@ func (p *partition) add(b Hash, rule uint32) int {
 	i := p.vacant(b)
 	p.slots[i].put(&slot{bucket: b, rule: rule})
 	p.live++
+	p.bill(&p.slots[i], p.weight(&p.slots[i]))
+	p.try(&p.slots[i])
 	return i
 }
 
 // remove empties a slot and moves up the buckets whose probe passes it.
 func (p *partition) remove(i int) {
 	s := &p.slots[i]
+	p.bill(s, -p.weight(s))
 	p.rules.get(s.rule).rule.Limit.Clear(&s.state, &p.heap.Arena)
 	p.rules.release(s.rule)
 	p.live--
@@ -207,13 +213,13 @@ func (p *partition) remove(i int) {
 }
 
 // sweep moves the clock hand over the next slots, at most once round, and frees those
-// that say nothing a fresh key would not. A bucket whose last change a receiver has yet
-// to get stays. When the hand has come round, memory that is no longer needed is given
-// back. Slots move: no place found before a sweep is good after it.
+// that say nothing a fresh key would not. A bucket stays if it was used lately, or if a
+// receiver has yet to get its last change. When the hand has come round, memory that is no
+// longer needed is given back. Slots move: no place found before a sweep is good after it.
 func (p *partition) sweep(now int64, looks int) {
 	for looks = min(looks, len(p.slots)); looks > 0; looks-- {
 		s := &p.slots[p.hand]
-		if s.rule != 0 && !p.capture.pending(int(p.hand)) && p.forgettable(s, now) {
+		if s.rule != 0 && !p.keeps(s, now) && !p.capture.pending(int(p.hand)) && p.forgettable(s, now) {
 			p.row.begin = max(p.row.begin, now)
 			p.remove(int(p.hand)) // another may have moved here: look again
 			continue
@@ -225,37 +231,20 @@ func (p *partition) sweep(now int64, looks int) {
 	}
 }
 
-// A partition of at most fewBuckets keeps those that were used within recently, even if they are neutral.
-const (
-	fewBuckets = 16
-	recently   = int64(time.Second)
-)
-
-// tidy is the sweep for a new bucket. A busy key that is far below its limit is neutral again at once. If
-// few such keys freed each other's slots, nearly every check would remove a bucket and add one.
-func (p *partition) tidy(now int64) {
-	if p.live <= fewBuckets && len(p.slots) <= 2*fewBuckets && p.live > 0 {
-		for p.slots[p.hand].rule == 0 {
-			p.hand = (p.hand + 1) % int32(len(p.slots))
-		}
-		if now-p.slots[p.hand].last < recently {
-			p.hand = (p.hand + 1) % int32(len(p.slots))
-			return
-		}
-	}
-	p.sweep(now, looks)
-}
-
-// shrink gives back slots if two thirds of them would do, and the memory of an arena that
-// holds nothing: else a flood of keys of one kind would keep the memory of all others for
+// shrink gives back the slots that the partition would not grow to, and the memory of an arena
+// that holds nothing: else a flood of keys of one kind would keep the memory of all others for
 // good.
 func (p *partition) shrink() {
 	p.heap.Arena.Trim(p.heap.Budget)
-	if size := max(firstSlots, 2*int(p.live)); size < len(p.slots)*2/3 {
-		p.heap.Budget.Release(int64(len(p.slots)-size) * slotBytes)
-		p.resize(size)
+	need := (int(p.live)*8 + 6) / 7
+	if spare := p.spare(need); len(p.slots) > need+2*spare || p.live == 0 && len(p.slots) > spare {
+		p.heap.Budget.Release(int64(len(p.slots)-need-spare) * slotBytes)
+		p.resize(need + spare)
 	}
 }
+
+// spare returns by how many slots a partition of so many grows.
+func (p *partition) spare(slots int) int { return p.heap.Budget.Spare(slots, firstSlots, slotBytes) }
 
 // forgettable reports whether a bucket says nothing that a key without a slot would not
 // say from now on.
@@ -270,6 +259,7 @@ func (p *partition) forgettable(s *slot, now int64) bool {
 
 // clear empties the partition and gives back its memory.
 func (p *partition) clear() {
+	p.billAll(-1)
 	for i := range p.slots {
 		if number := p.slots[i].rule; number != 0 {
 			p.rules.release(number)

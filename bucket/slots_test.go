@@ -49,7 +49,7 @@ func holdsPointer(typ reflect.Type) bool {
 }
 
 func newPartition(most int64) *partition {
-	return &partition{rules: newRules(), heap: limit.Heap{Budget: limit.NewBudget(most)}}
+	return &partition{rules: newRules(), commons: new(commons), heap: limit.Heap{Budget: limit.NewBudget(most)}}
 }
 
 // The table finds what a map finds, however buckets come, go and share a home.
@@ -108,6 +108,9 @@ func TestSweepFreesNeutralOnly(t *testing.T) {
 		for i := range int64(100) {
 			c := []Charge{{Hash: Hash{Hi: rand.Uint64()}, Rule: r, Hits: 5}}
 			s.Take(start+i*int64(10*time.Millisecond), c, make([]Status, 1))
+		}
+		for i := range p.slots {
+			p.slots[i].until = onTrial // or they would stay for having been used lately
 		}
 		for _, after := range []time.Duration{0, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond, 3 * time.Second} {
 			now := start + int64(after)
@@ -183,6 +186,7 @@ func TestResetIsRemembered(t *testing.T) {
 	s.Take(start, c, make([]Status, 1))
 	s.Reset(start, &c[0])
 	p := s.of(&c[0])
+	p.slots[p.find(c[0].Bucket())].until = onTrial // or it would stay for having been used lately
 	if p.sweep(start+resetHold-1, math.MaxInt); p.live != 1 {
 		t.Error("forgotten at once")
 	}

@@ -9,8 +9,8 @@ import (
 // Config sizes a Store.
 type Config struct {
 	// Memory bounds the bytes of all buckets, logs and permits together. One percent of
-	// it is the reserve that new keys share when the rest is full. Too low, and new keys
-	// are decided by their fail mode. Memory that is not needed is not taken.
+	// it is the reserve that new keys share if their domain has had its part of the rest.
+	// Too low, and new keys are decided by their fail mode. Memory that is not needed is not taken.
 	Memory int64
 	// Seed keys the hash that names permits. Anybody who knows it can guess them. Two
 	// stores with the same seed give the same names.
@@ -21,9 +21,10 @@ type Config struct {
 type Store struct {
 	partitions [Partitions]partition
 
-	// reserve holds one bucket a limit for the keys that found no room. It always serves,
+	// reserve holds reserveWays buckets a limit for the keys that found no room. It always serves,
 	// by the caller's time. Its lock is taken after those of partitions.
-	reserve partition
+	reserve     partition
+	reserveWays int
 
 	budget, reserveBudget *limit.Budget
 	rules                 *rules
@@ -34,6 +35,8 @@ type Store struct {
 
 	exporter exporter // its lock is taken before those of partitions, as is importer's
 	importer importer
+	sweeper  sweeper // likewise
+	commons  commons
 }
 
 // NewStore returns an empty store.
@@ -43,8 +46,10 @@ func NewStore(cfg Config) *Store {
 	s.importer.reader.Intern = s.Intern
 	for i := range s.partitions {
 		s.partitions[i].rules, s.partitions[i].heap.Budget = s.rules, s.budget
+		s.partitions[i].commons = &s.commons
 	}
 	s.reserve.rules, s.reserve.heap.Budget = s.rules, s.reserveBudget
+	s.reserve.commons, s.reserve.pool, s.reserveWays = &s.commons, poolReserve, reserveWays(cfg.Memory)
 	return s
 }
 

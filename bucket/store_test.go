@@ -152,10 +152,12 @@ func TestNeutralBucketsAreForgotten(t *testing.T) {
 	s := newStore()
 	r := rule(1, bucket.Limit{Algorithm: bucket.SlidingLog, Count: 5, Period: time.Second}, 1, bucket.FailLocal)
 	for i := range uint64(200_000) {
-		take(s, at+int64(i)*int64(100*time.Microsecond), key(i), r, 1)
+		if got := take(s, at+int64(i)*int64(100*time.Microsecond), key(i), r, 1); got.Degraded != 0 {
+			t.Fatalf("key %d found no room: %+v", i, got)
+		}
 	}
-	// 10,000 keys a second live a second each; the sweep keeps the rest from piling up.
-	if u := s.Usage(); u.Buckets > 40_000 || u.Rules != 1 {
+	// 10,000 keys a second live a second each. The rest stay for a minute, in at most half of the memory.
+	if u := s.Usage(); u.Buckets > 100_000 || u.Rules != 1 {
 		t.Errorf("%d buckets and %d rules after 200,000 keys of which 10,000 count", u.Buckets, u.Rules)
 	}
 }

@@ -115,9 +115,10 @@ func (t *inlineLimits) add(id inlineID, own bucket.Hash) *inlineLimit {
 		t.sweep()
 	}
 	id.domain, id.name = strings.Clone(id.domain), strings.Clone(id.name) // a front end may reuse them
+	rule := &bucket.Rule{Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, ColdStart: bucket.ColdFresh, Domain: bucket.DomainID(id.domain)}
 	l := &inlineLimit{policy: policy.CompiledPolicy{
 		Domain: id.domain, Name: InlinePolicy, Mode: document.Enforce, Ordinal: -1,
-		Limits: []policy.CompiledLimit{{Name: id.name, Rule: &bucket.Rule{Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, ColdStart: bucket.ColdFresh}}},
+		Limits: []policy.CompiledLimit{{Name: id.name, Rule: rule}},
 	}}
 	t.known[id] = l
 	return l
@@ -131,6 +132,19 @@ func (t *inlineLimits) sweep() {
 			delete(t.known, id)
 		}
 	}
+}
+
+// InlineDomain returns the name of the domain whose rules have an id, if a request of it has lately brought a limit
+// along to this node.
+func (l *Limiter) InlineDomain(id uint64) (name string, ok bool) {
+	l.inline.mu.RLock()
+	defer l.inline.mu.RUnlock()
+	for _, known := range l.inline.known {
+		if known.policy.Limits[0].Rule.Domain == id {
+			return known.policy.Domain, true
+		}
+	}
+	return "", false
 }
 
 // inline makes the limit that a request brings along the only one of b.choice.

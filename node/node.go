@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/geo"
 	"github.com/weir-io/weir/internal/localcopy"
+	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/ring"
@@ -60,6 +61,7 @@ type Node struct {
 	cluster  *cluster.Node
 	reach    atomic.Pointer[cluster.Node] // cluster, for the log, which begins before it
 	rollouts *rollout.Steerer
+	limiter  *limiter.Limiter
 	grpc     *grpcapi.Server
 	http     *httpapi.Server
 	resp     *resp.Server // nil = off
@@ -117,6 +119,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.wg.Go(func() { n.followClock(run, system) })
 	}
 	n.wg.Go(func() { n.rollouts.Run(run) })
+	n.wg.Go(func() { n.tendMemory(run) })
 	n.seeded.Store(len(seed) == 0)
 	if len(seed) > 0 {
 		n.wg.Go(func() { n.seed(run, seed) })

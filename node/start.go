@@ -284,6 +284,7 @@ func (n *Node) makeServers() error {
 		Geography: places, Policies: n.store.Policies, Records: n.records, Decider: n.cluster, Keys: n.cluster, CheckTimeout: n.cfg.CheckTimeout, Clock: n.cfg.Clock,
 		InlineLimits: n.cfg.InlineLimits, Signals: n.regulator, Metrics: n.cfg.Registry, Logger: n.log, Protocol: n.cluster.Protocol,
 	})
+	n.limiter = l
 	gate, budget := admission.New(n.answers), admission.NewBudget(n.cfg.RequestMemory)
 	n.grpc = grpcapi.New(grpcapi.Config{Limiter: l, Gate: gate, Budget: budget, Ready: n.Ready})
 	n.http = httpapi.New(httpapi.Config{Limiter: l, Gate: gate, Budget: budget, Ready: n.Ready, Warning: n.cluster.Warning, Metrics: n.cfg.Registry, Insecure: n.beyondLoopback(), Logger: n.log})

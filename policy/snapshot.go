@@ -184,6 +184,7 @@ func compileDomain(d *document.Document, key sipKey) (*domainPolicies, document.
 			hash := key.limitHash(d.Domain, p.ID, l.Name)
 			cp.Limits[j] = CompiledLimit{Name: l.Name, Cost: l.Cost, Rule: &bucket.Rule{
 				Limit: l.Numbers, Hash: hash, Version: past[i][j].Version, Carry: past[i][j].Carry, AfreshSince: past[i][j].AfreshSince, FailMode: p.FailMode, PartitionMode: p.PartitionMode, ColdStart: p.ColdStart,
+				Domain: bucket.DomainID(d.Domain),
 			}}
 		}
 	}

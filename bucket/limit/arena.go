@@ -51,10 +51,10 @@ func (a *Arena) alloc(class int, budget *Budget) int64 {
 	return place
 }
 
-// grow makes room for need more cells: half as many again, or where memory is short
-// just what is needed.
+// grow makes room for need more cells: as many as the budget can spare, or if memory is
+// short just what is needed.
 func (a *Arena) grow(need int, budget *Budget) bool {
-	size := max(cap(a.cells)+cap(a.cells)/2, len(a.cells)+need)
+	size := max(cap(a.cells)+budget.Spare(cap(a.cells), 0, cellBytes), len(a.cells)+need)
 	if !budget.Reserve(int64(size-cap(a.cells)) * cellBytes) {
 		size = len(a.cells) + need
 		if !budget.Reserve(int64(size-cap(a.cells)) * cellBytes) {

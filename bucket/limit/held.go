@@ -75,18 +75,18 @@ func (h *held) drop(a *Arena) {
 }
 
 // room makes place for one more cell; it reports false where memory has none.
-func (h *held) room(a *Arena, budget *Budget) bool {
-	class := minClass
+func (h *held) room(m *Place) bool {
+	a, class := &m.Arena, minClass
 	if h.place != 0 {
 		if h.size < 1<<h.class {
 			return true
 		}
 		class = h.class + 1
 	}
-	if class > maxClass {
+	if class > maxClass || class > minClass && m.Stunted {
 		return false
 	}
-	place := a.alloc(class, budget)
+	place := a.alloc(class, m.Budget)
 	if place == 0 {
 		return false
 	}
@@ -169,14 +169,14 @@ func (l *Limit) hold(h *held, m *Place, now, n int64) (receipt Receipt, ok bool)
 	} else if h.size > 0 {
 		last := h.at(&m.Arena, h.size-1)
 		full := last.At != now && int64(h.size) >= l.Count // of reports beyond the limit
-		if m.Short = last.At != now && !full && !h.room(&m.Arena, m.Budget); m.Short || full || last.At == now {
+		if m.Short = last.At != now && !full && !h.room(m); m.Short || full || last.At == now {
 			last.At = now
 			last.Val += uint64(n)
 			h.sum += n
 			return Receipt(now), true
 		}
 	}
-	if !h.room(&m.Arena, m.Budget) {
+	if !h.room(m) {
 		return 0, false
 	}
 	h.insert(&m.Arena, c, n)

@@ -17,6 +17,8 @@ type Place struct {
 	*Heap
 	Permit Receipt // the receipt that names the permits, unused by other limits
 	Short  bool    // set if hits had to be remembered too long for want of room
+	// Stunted keeps a log or a list of permits from moving to a larger chunk, as if memory had none.
+	Stunted bool
 }
 
 // Step asks one bucket's state for n hits at now, by its limit's algorithm, and takes

@@ -66,7 +66,7 @@ func (l *Limit) supposeHeld(st, was *State, m *Place, now, taken, n int64) {
 				continue
 			}
 		}
-		if !all.room(&m.Arena, m.Budget) {
+		if !all.room(m) {
 			all.write(was)
 			return
 		}

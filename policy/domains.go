@@ -1,0 +1,24 @@
+package policy
+
+import "github.com/weir-io/weir/bucket"
+
+// Domains returns how many domains have a document. "*" counts as one.
+func (s *Snapshot) Domains() int {
+	if s.global != nil {
+		return len(s.domains) + 1
+	}
+	return len(s.domains)
+}
+
+// DomainByID returns the name of the domain with a document whose rules have an id as their Domain.
+func (s *Snapshot) DomainByID(id uint64) (name string, ok bool) {
+	if s.global != nil && bucket.DomainID(s.global.name) == id {
+		return s.global.name, true
+	}
+	for name := range s.domains {
+		if bucket.DomainID(name) == id {
+			return name, true
+		}
+	}
+	return "", false
+}
