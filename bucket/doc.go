@@ -18,6 +18,11 @@
 // epoch. A now before an earlier one counts as no time passed. The package starts no
 // goroutine and does no I/O; random numbers come in through [Config].
 //
+// # Memory
+//
+// Each [Rule.Domain] has an account, and gets slots only while it leaves memory free for others: see
+// [Store.SetSharing]. Keys that get none are decided by their fail mode. The caller repeats [Store.Sweep].
+//
 // # Moving partitions
 //
 // A partition can be copied to another store while it decides: [Store.Capture] remembers

@@ -14,7 +14,7 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// The node looks at sweepSlots buckets' slots every sweepEvery: at all of a full GiB in about a minute.
+// The node looks at sweepSlots slots every sweepEvery, and so at all of a full GiB in about a minute.
 const (
 	sweepEvery = 250 * time.Millisecond
 	sweepSlots = 1 << 17

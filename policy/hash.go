@@ -31,8 +31,8 @@ func (k sipKey) hash(b []byte) bucket.Hash {
 }
 
 // limitHash is a limit's own hash: a bucket's name is its key's hash xor this. It names the
-// policy too: when memory is full, the keys of one limit share the bucket of this name,
-// and other policies' limits of the same name must not share it with them.
+// policy too: when memory is full, the keys of one limit share buckets of this name,
+// and other policies' limits of the same name must not share those with them.
 func (k sipKey) limitHash(domain, policyID, name string) bucket.Hash {
 	return k.hash(appendText(appendText(appendText([]byte{hashLimit}, domain), policyID), name))
 }

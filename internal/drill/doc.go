@@ -1,5 +1,5 @@
 // Package drill rehearses what operators fear, with the weir binary: total stops, moves to other
-// machines, and disks that hang or are full. Its benchmarks measure what snapshots cost.
+// machines, floods of keys, and disks that hang or are full. Its benchmarks measure what snapshots cost.
 //
 // The package has only tests. They take minutes, so they run with `make drills` and skip otherwise.
 // They judge counts and messages, and log the times.

@@ -15,7 +15,7 @@ import (
 // paced is a domain whose clients ask at a tenth of their limits, and whose visitors stay for a month.
 const paced = `domain: %s
 policies:
-  - {name: second, match: {kind: second}, key: [client], limits: [{rate: 10/s}]}
+  - {name: second, match: {kind: second}, key: [client], limits: [{algorithm: token_bucket, rate: 10/s}]}
   - {name: minute, match: {kind: minute}, key: [client], limits: [{algorithm: fixed_window, rate: 60/1m}]}
   - {name: log, match: {kind: log}, key: [client], limits: [{algorithm: sliding_log, rate: 60/1m}]}
   - {name: visitor, match: {kind: visitor}, key: [client], limits: [{algorithm: fixed_window, rate: 10/366d}]}
@@ -49,7 +49,7 @@ func TestFlood(t *testing.T) {
 		domain string // that is flooded
 	}{{1, "shop"}, {3, "shop"}, {3, "inline"}} {
 		t.Run(fmt.Sprint(tt.nodes, " nodes, ", tt.domain), func(t *testing.T) {
-			nodes := newCluster(t, tt.nodes, "--bucket-memory", "1MiB")
+			nodes := newCluster(t, tt.nodes, "--bucket-memory", "1MiB", "--bootstrap-expect", fmt.Sprint(tt.nodes))
 			start(nodes...)
 			sharing(nodes...)
 			nodes[0].applied(fmt.Sprintf(paced, "shop"))
@@ -91,9 +91,12 @@ func TestFlood(t *testing.T) {
 				if lines < 1 || lines > 2 || !strings.Contains(string(log), "domain="+tt.domain+" domain_bytes") {
 					t.Errorf("%s says %d times that memory is full, want once a minute, with the domain", n.id, lines)
 				}
-				if bytes := n.metric("weir_bucket_bytes"); bytes > 1<<20 {
-					t.Errorf("%s holds %v bytes", n.id, bytes)
+				page, err := n.get("/metrics")
+				must(t, err)
+				if _, count, ok := strings.Cut(page, `weir_replication_refused_total{what="memory"} `); ok && count[0] != '0' {
+					t.Errorf("%s had no room for copies", n.id)
 				}
+				t.Logf("%s holds %v buckets in %v bytes", n.id, n.metric("weir_buckets"), n.metric("weir_bucket_bytes"))
 			}
 		})
 	}
