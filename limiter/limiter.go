@@ -169,6 +169,8 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	v.Err, v.Deciding, v.first = b.checked.validate(r), -1, int32(len(b.limits))
 	if v.Err == nil && r.Inline != nil {
 		v.Err = b.inline(l, snapshot, r)
+	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
+		v.Err = lacks(snapshot, r.Domain)
 	} else if v.Err == nil {
 		snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
 		if !b.choice.Known {

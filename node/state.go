@@ -3,12 +3,15 @@ package node
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"runtime/debug"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/weir-io/weir/cluster"
+	"github.com/weir-io/weir/policystore/probation"
 	"github.com/weir-io/weir/policystore/state"
 )
 
@@ -36,7 +39,23 @@ func (n *Node) Ready() error {
 	if err := n.countsBack(); err != nil {
 		return err
 	}
-	return n.inForce()
+	if err := n.inForce(); err != nil {
+		return err
+	}
+	if lacking := n.store.Policies().Lacking; lacking != nil {
+		return lacking[slices.Min(slices.Collect(maps.Keys(lacking)))]
+	}
+	return nil
+}
+
+// ReportCrashes has the Go runtime write the report of a crash to the data directory too, if there is one. By
+// that file the next start tells a crash during the first use of a policy version from a kill. It replaces the
+// crash output of the whole process, so it is for programs that run one node.
+func (n *Node) ReportCrashes() error {
+	if n.dir == nil {
+		return nil
+	}
+	return probation.ReportCrashes(n.dir.ProbationFile())
 }
 
 // inForce returns nil once the node decides by the cluster's policies. Before that a check

@@ -18,6 +18,9 @@ type Snapshot struct {
 	Version  bucket.PolicyVersion
 	Hash     string            // of all documents; equal if they are
 	Policies []*CompiledPolicy // by Ordinal
+	// Lacking says why, for each domain that should have a document here and has none; nil as a rule. It is set by
+	// the owner of a compiled Snapshot. Checks of such a domain must be refused, and all checks if it is "*".
+	Lacking map[string]error
 
 	signals []Signal
 	secret  Secret

@@ -22,7 +22,7 @@ func (s *Store) startInForce() error {
 	}
 	s.force.Store(empty)
 	s.compiler = inforce.NewCompiler(inforce.Config{
-		NodeID: s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Protocol: s.cfg.Protocol,
+		NodeID: s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
 		BeforeCompile: s.cfg.beforeCompile, Log: s.log,
 	})
 	if s.cfg.Dir == nil {
@@ -51,10 +51,17 @@ func (s *Store) admit(version bucket.PolicyVersion) error {
 	switch {
 	case s.probation == nil:
 		return nil
-	case !s.applied.Load().Founded(): // it comes from the bundle, and has had its probation
-		return s.probation.Check(version)
+	case !s.applied.Load().Founded(): // it comes from the bundle
+		return s.probation.Readmit(version)
 	default:
 		return s.probation.Admit(version)
+	}
+}
+
+// compiled notes that a kill of the process does not count against any version from here on.
+func (s *Store) compiled() {
+	if s.probation != nil {
+		s.probation.Compiled()
 	}
 }
 
@@ -140,9 +147,14 @@ func (s *Store) enforce(was *inforce.Set, st *state.State) {
 	}
 	s.log.Log(context.Background(), level, "policies in force", "policy_version", st.Version, "documents", len(now.Docs), "policy_hash", now.Snapshot.Hash)
 	for _, q := range now.Quarantined {
-		if !slices.Contains(was.Quarantined, q) {
-			s.log.Error("a document cannot be put in force here: the domain keeps its last good one", "domain", q.Domain, "version", q.Version, "err", q.Reason)
+		if slices.Contains(was.Quarantined, q) {
+			continue
 		}
+		follows := "the domain keeps its last good one"
+		if now.Snapshot.Lacking[q.Domain] != nil {
+			follows = "the node is not ready, and refuses checks of the domain"
+		}
+		s.log.Error("a document cannot be put in force here: "+follows, "domain", q.Domain, "version", q.Version, "err", q.Reason)
 	}
 	for _, e := range was.Emergencies {
 		if !slices.Contains(now.Emergencies, e) {

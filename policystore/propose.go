@@ -238,6 +238,9 @@ func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
 		return Result{}, fmt.Errorf("apply policies: version %d is committed but not in force here yet: %w", res.PolicyVersion, err)
 	}
 	for _, q := range s.Quarantined() {
+		if err := s.Policies().Lacking[q.Domain]; err != nil && q.Version == res.PolicyVersion {
+			return Result{}, fmt.Errorf("apply policies: version %d is committed, but %w", q.Version, err)
+		}
 		if q.Version == res.PolicyVersion && change.Rollout == nil { // a rollout reports it by its abort
 			return Result{}, fmt.Errorf("apply policies: version %d is committed, but this node keeps the last good document of domain %s: %s", q.Version, q.Domain, q.Reason)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -102,21 +103,32 @@ func (n *testNode) wantInForce(names, reason string) {
 func TestCrashLoopEnds(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t)
-	n := c.lone(t.TempDir())
+	path := t.TempDir()
+	var left atomic.Pointer[[]byte] // the list of versions on probation, as it was during the last compilation
+	c.beforeCompile = func([]*document.Document) {
+		list, _ := os.ReadFile(filepath.Join(path, "activating"))
+		left.Store(&list)
+	}
+	n := c.lone(path)
 	n.mustApply(change(documentOf("shop", "good")))
 	n.mustApply(change(documentOf("shop", "poison")))
-	crash := func() { // leaves the file as it was while the node ran
-		var left []byte
-		eventually(t, "version 2 is noted", func() bool {
-			left, _ = os.ReadFile(n.dir.ProbationFile())
-			return bytes.Contains(left, []byte(`"activating":2`))
-		})
+	restart := func(list []byte) {
 		n.stop()
-		if err := os.WriteFile(n.dir.ProbationFile(), left, 0o600); err != nil {
+		if err := os.WriteFile(n.dir.ProbationFile(), list, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n = c.start("n1", n.path)
 	}
+	for range 3 { // kills after the compilation
+		var list []byte
+		eventually(t, "version 2 is noted as compiled", func() bool {
+			list, _ = os.ReadFile(n.dir.ProbationFile())
+			return bytes.Contains(list, []byte(`"activating":2`)) && !bytes.Contains(list, []byte("compiling"))
+		})
+		restart(list)
+		n.wantInForce("poison", "")
+	}
+	crash := func() { restart(*left.Load()) }
 	crash()
 	n.wantInForce("poison", "")
 	crash()

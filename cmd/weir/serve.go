@@ -112,6 +112,9 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err != nil {
 		return err
 	}
+	if err := n.ReportCrashes(); err != nil {
+		logger.Warn("a policy version that crashes this node after its compilation will not be quarantined", "err", err)
+	}
 	if err := c.announce(s, n.Addresses()); err != nil {
 		return errors.Join(err, stop(n))
 	}

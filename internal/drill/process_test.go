@@ -96,6 +96,21 @@ func newCluster(t testing.TB, size int, args ...string) []*node {
 
 // start starts nodes and waits until all are ready.
 func start(nodes ...*node) {
+	launch(nodes...)
+	for _, n := range nodes {
+		poll.Eventually(n.t, n.id+" to be ready", n.ready)
+		n.connect()
+	}
+}
+
+// connect makes the clients of a node.
+func (n *node) connect() {
+	conn := nodetest.Dial(n.t, n.grpc)
+	n.LimiterClient, n.AdminClient = weirv1.NewLimiterClient(conn), weirv1.NewAdminClient(conn)
+}
+
+// launch starts the processes of nodes.
+func launch(nodes ...*node) {
 	for _, n := range nodes {
 		log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		must(n.t, err)
@@ -104,11 +119,6 @@ func start(nodes ...*node) {
 		must(n.t, errors.Join(cmd.Start(), log.Close()))
 		n.cmd = cmd
 		n.t.Cleanup(func() { stop(syscall.SIGKILL, n) })
-	}
-	for _, n := range nodes {
-		poll.Eventually(n.t, n.id+" to be ready", n.ready)
-		conn := nodetest.Dial(n.t, n.grpc)
-		n.LimiterClient, n.AdminClient = weirv1.NewLimiterClient(conn), weirv1.NewAdminClient(conn)
 	}
 }
 

@@ -37,6 +37,7 @@ type attempt struct {
 // Build returns the set of a state at a time, in nanoseconds since the Unix epoch. It takes over
 // from was what has not changed.
 func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
+	defer cp.work()()
 	cp.drafts.dropPlan()
 	b := &builder{compiler: cp, budgets: map[bucket.PolicyVersion]budget{}, was: was, to: st, now: &Set{State: st}}
 	b.now.Emergencies, b.now.Until = running(st, now)
@@ -83,6 +84,7 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 func (b *builder) finish(s *policy.Snapshot, hash string) {
 	named := *s
 	named.Version, named.Hash = b.to.Version, hash
+	named.Lacking = b.now.lacking()
 	b.now.Snapshot = &named
 }
 

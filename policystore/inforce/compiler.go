@@ -24,6 +24,8 @@ type Config struct {
 	// Admit is called before a stored document of a version is parsed. An error quarantines the
 	// document. nil = all are admitted.
 	Admit func(bucket.PolicyVersion) error
+	// Compiled is called when no Build and no compilation runs any more, also none that was given up. May be nil.
+	Compiled func()
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
 	// BeforeCompile is called at the start of each compilation, so that tests can make it fail.
@@ -37,6 +39,23 @@ type Compiler struct {
 	cfg       Config
 	drafts    drafts
 	compiling sync.WaitGroup // compilations, including those that took too long
+
+	mu   sync.Mutex
+	busy int // guarded by mu; calls of Build and compilations that run
+}
+
+// work notes that a Build or a compilation runs, until done is called.
+func (cp *Compiler) work() (done func()) {
+	cp.mu.Lock()
+	defer cp.mu.Unlock()
+	cp.busy++
+	return func() {
+		cp.mu.Lock() // held during the call, so that no Build admits a version meanwhile
+		defer cp.mu.Unlock()
+		if cp.busy--; cp.busy == 0 && cp.cfg.Compiled != nil {
+			cp.cfg.Compiled()
+		}
+	}
 }
 
 // NewCompiler returns a Compiler.
@@ -69,9 +88,11 @@ func (cp *Compiler) guarded(docs []*document.Document, compile func() (*policy.S
 		err      error
 	}
 	done := make(chan result, 1)
+	ended := cp.work()
 	cp.compiling.Go(func() {
 		var r result
 		defer func() { done <- r }()
+		defer ended()
 		defer recovered("compile policies", &r.err)
 		if cp.cfg.BeforeCompile != nil {
 			cp.cfg.BeforeCompile(docs)

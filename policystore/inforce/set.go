@@ -49,6 +49,23 @@ func (set *Set) Newest(applied *state.State) *state.State {
 	return applied
 }
 
+// lacking returns the domains whose newest document is quarantined and that have no earlier one in force,
+// each with the reason and the remedy. It returns nil if there are none.
+func (set *Set) lacking() (domains map[string]error) {
+	for _, q := range set.Quarantined {
+		d := set.State.Domain(q.Domain) // its newest version is not q's if q is the candidate of a rollout
+		if d == nil || d.Newest().Version != q.Version || documentIn(set.Docs, q.Domain) != nil {
+			continue
+		}
+		if domains == nil {
+			domains = map[string]error{}
+		}
+		domains[q.Domain] = fmt.Errorf("this node has no good version of domain %s, and refuses its checks until "+
+			"weir policy apply brings a mended document: version %d is quarantined: %s", q.Domain, q.Version, q.Reason)
+	}
+	return domains
+}
+
 // quarantine returns why a version of a domain is quarantined, and whether it is.
 func (set *Set) quarantine(domain string, version bucket.PolicyVersion) (Quarantined, bool) {
 	for _, q := range set.Quarantined {

@@ -2,8 +2,11 @@
 //
 // Some failures cannot be recovered from, such as running out of memory. A node therefore notes a
 // version in a file before it parses it, and removes the note after a minute or when it stops in
-// order. If two starts in a row find the note, the version is not admitted any more. Of several such
-// versions the newest is blamed first, and the others after two more starts.
+// order. The end of a process counts against a noted version in two cases: the version was being
+// compiled, or the Go runtime has reported a crash. A kill at any other time does not count.
+//
+// After two such ends in a row, the version is not admitted any more. Of several such versions the
+// newest is blamed first, and the others after two more.
 //
 // A [List] is safe for concurrent use. It has one goroutine, which alone writes the file, and uses
 // the runtime's clock. The file is not synced: it has to outlive the process, not the machine.
@@ -28,20 +31,22 @@ import (
 const period = time.Minute
 
 const (
-	maxBoots = 2                      // starts that find a note before its version is refused
+	maxBoots = 2                      // crashes in a row before a version is refused
 	maxNotes = 1024                   // beyond that, the oldest version is trusted early
-	diskWait = 250 * time.Millisecond // how long Admit waits for the disk
+	diskWait = 250 * time.Millisecond // how long a call waits for the disk
 )
 
 // errCrashed is returned by Admit for a version that the node did not survive.
-var errCrashed = errors.New("the node crashed twice within a minute of activating this version: apply a new one, or stop and start the node to try again")
+var errCrashed = errors.New("the node crashed twice while it compiled or first used this version: " +
+	"apply a new one, or stop the node with SIGTERM and start it to try again")
 
 // A note says that a version is being activated.
 type note struct {
-	Version bucket.PolicyVersion `json:"activating"`
-	Boots   int                  `json:"boots"` // starts that found the note
-	Refused bool                 `json:"refused,omitempty"`
-	since   time.Time            // in this process
+	Version   bucket.PolicyVersion `json:"activating"`
+	Boots     int                  `json:"boots"` // starts in a row that followed a crash
+	Compiling bool                 `json:"compiling,omitempty"`
+	Refused   bool                 `json:"refused,omitempty"`
+	since     time.Time            // in this process
 }
 
 // A List is the versions that are on probation or have failed it.
@@ -56,8 +61,8 @@ type List struct {
 	notes []note // guarded by mu; the oldest first
 }
 
-// Open reads the list in a file and counts one more start. A file that cannot be read or written is
-// logged and stops nothing.
+// Open reads the list in a file, and counts the end of the previous process if that was a crash. A file
+// that cannot be read or written is logged and stops nothing.
 func Open(path string, log *slog.Logger) *List {
 	l := &List{path: path, log: log, saves: make(chan chan struct{}, 1)}
 	raw, err := os.ReadFile(path)
@@ -69,10 +74,13 @@ func Open(path string, log *slog.Logger) *List {
 		log.Warn("the list of activating policy versions cannot be read: all are trusted", "file", path, "err", err)
 	}
 	slices.SortFunc(l.notes, func(a, b note) int { return cmp.Compare(a.Version, b.Version) })
-	blamed := false
+	blamed, crashed := false, takeCrashReport(path)
 	for i := range slices.Backward(l.notes) {
 		n := &l.notes[i]
-		n.Boots, n.since = n.Boots+1, time.Now()
+		if n.Boots++; !crashed && !n.Compiling {
+			n.Boots = 0
+		}
+		n.Compiling, n.since = false, time.Now()
 		n.Refused = n.Refused || n.Boots >= maxBoots && !blamed || n.Boots >= 2*maxBoots
 		blamed = blamed || n.Refused
 	}
@@ -93,38 +101,69 @@ func (l *List) Check(version bucket.PolicyVersion) error {
 	return nil
 }
 
-// Admit is Check, and puts a version on probation that is not on the list. It waits at most 250 ms
-// for the disk, and not at all if the disk is behind already.
-func (l *List) Admit(version bucket.PolicyVersion) error {
-	if !l.add(version) {
-		return l.Check(version)
+// Admit is Check, and notes that a version is being compiled, until Compiled is called. A version that
+// is not on the list is put on probation.
+func (l *List) Admit(version bucket.PolicyVersion) error { return l.admit(version, true) }
+
+// Readmit is Admit for a version that was in force before. If it is not on the list, it stays trusted.
+func (l *List) Readmit(version bucket.PolicyVersion) error { return l.admit(version, false) }
+
+func (l *List) admit(version bucket.PolicyVersion, add bool) error {
+	if l.begin(version, add) {
+		l.flush()
 	}
-	saved := make(chan struct{})
-	select {
-	case l.saves <- saved:
-	default: // the request that waits will write this note too
-		return nil
-	}
-	select {
-	case <-saved:
-	case <-time.After(diskWait):
-	}
-	return nil
+	return l.Check(version)
 }
 
-// add reports whether a version is new on the list.
-func (l *List) add(version bucket.PolicyVersion) bool {
+// begin marks a version as being compiled, and reports whether that has changed the list.
+func (l *List) begin(version bucket.PolicyVersion, add bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if slices.ContainsFunc(l.notes, func(n note) bool { return n.Version == version }) {
+	if i := slices.IndexFunc(l.notes, func(n note) bool { return n.Version == version }); i >= 0 {
+		n := &l.notes[i]
+		if n.Refused || n.Compiling {
+			return false
+		}
+		n.Compiling, n.since = true, time.Now()
+		return true
+	}
+	if !add {
 		return false
 	}
 	if len(l.notes) >= maxNotes {
 		oldest := max(slices.IndexFunc(l.notes, func(n note) bool { return !n.Refused }), 0)
 		l.notes = slices.Delete(l.notes, oldest, oldest+1)
 	}
-	l.notes = append(l.notes, note{Version: version, since: time.Now()})
+	l.notes = append(l.notes, note{Version: version, Compiling: true, since: time.Now()})
 	return true
+}
+
+// Compiled notes that no version is being compiled.
+func (l *List) Compiled() {
+	l.mu.Lock()
+	changed := false
+	for i := range l.notes {
+		changed = changed || l.notes[i].Compiling
+		l.notes[i].Compiling = false
+	}
+	l.mu.Unlock()
+	if changed {
+		l.flush()
+	}
+}
+
+// flush has the file written. It waits at most 250 ms for the disk, and not at all if the disk is behind already.
+func (l *List) flush() {
+	saved := make(chan struct{})
+	select {
+	case l.saves <- saved:
+	default: // the request that waits will write this change too
+		return
+	}
+	select {
+	case <-saved:
+	case <-time.After(diskWait):
+	}
 }
 
 // trust removes the versions that have been on probation for a time, and reports whether there were any.
@@ -171,7 +210,7 @@ func (l *List) save() {
 }
 
 // Close notes that the node stops in order. Versions on probation are trusted, and those that failed it
-// get one more try at the next start.
+// are tried again at the next start.
 func (l *List) Close() {
 	l.stop()
 	l.wg.Wait()
