@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/founding"
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/lineage"
 )
 
 // askTimeout bounds one request for admission.
@@ -40,7 +41,7 @@ type founder struct {
 	mu     sync.Mutex
 	waits  string // guarded by mu; for what
 	chosen string // guarded by mu; see [founding.Effects.Chosen]
-	pinned string // guarded by mu; see [founding.View.Pinned]; set once
+	pinned string // guarded by mu; see [founding.View.Pinned]
 }
 
 func newFounder(cfg founderConfig) *founder {
@@ -118,11 +119,11 @@ func (f *founder) step(m *founding.Machine) founding.Effects {
 }
 
 // pin reports whether a cluster may write to the log of this node. Only the chosen one may, and once
-// it was let, no other one is chosen. cluster is not empty.
+// it was let, no other one is chosen but the same cluster after a recovery. cluster is not empty.
 func (f *founder) pin(cluster string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.pinned == "" && cluster == f.chosen {
+	if cluster == f.chosen && (f.pinned == "" || lineage.Supersedes(cluster, f.pinned)) {
 		f.pinned = cluster
 	}
 	return cluster == f.pinned

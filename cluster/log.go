@@ -41,7 +41,8 @@ type Founder interface {
 	Fresh() bool
 	// Bootstrap starts a new log of these voters; all of them are given the same list.
 	Bootstrap(voters []ring.Server) error
-	// ClusterID returns the id of the log's cluster, empty before its first entry.
+	// ClusterID returns the id of the log's cluster, empty before its first entry. For a cluster that was
+	// recovered it is the name of package lineage, which former members do not have.
 	ClusterID() string
 }
 

@@ -132,7 +132,8 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) Start() error {
 	self := nodeinfo.Info{Member: n.cfg.Self, Durable: n.cfg.Durable, Fresh: n.cfg.Founder.Fresh(), Expect: n.cfg.Expect, ClusterID: n.cfg.Founder.ClusterID()}
 	g, err := gossip.Start(gossip.Config{
-		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join, Changed: n.changed, Ends: n.cfg.Ends, Logger: n.log,
+		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join, Changed: n.changed, Ends: n.cfg.Ends,
+		Met: n.cfg.Identity.Met, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -199,17 +200,16 @@ func (n *Node) Ready() error {
 	case len(v.Table.Members) == 0:
 		return errors.New("the cluster has no table yet")
 	}
-	leader := n.leader()
-	if leader == "" {
-		return errors.New("the table does not name this start of the node yet, and there is no leader to change it: start the other voters")
+	if err := n.noLeader(); err != nil {
+		return fmt.Errorf("the table does not name this start of the node yet, and %w", err)
 	}
-	return fmt.Errorf("the table does not name this node yet: its log may be behind, or the leader %q does not see it", leader)
+	return fmt.Errorf("the table does not name this node yet: its log may be behind, or the leader %q does not see it", n.leader())
 }
 
 // Warning returns what an operator should know of a node that is ready, nil if there is nothing.
 func (n *Node) Warning() error {
 	if g := n.gossip.Load(); g != nil {
-		return cmp.Or(g.Stranded(), g.Misled())
+		return cmp.Or(g.Stranded(), g.Misled(), n.noLeader())
 	}
 	return nil
 }

@@ -49,6 +49,7 @@ func (n *Node) report(ctx context.Context) {
 		r.hear(n.silent)
 		r.compare(n.survey())
 		r.lead(now, n.leader())
+		n.tellResigned()
 		others, _ := n.conflicting()
 		r.agree(others, n.cfg.Policies().Version)
 		select {

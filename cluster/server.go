@@ -113,6 +113,9 @@ func (n *Node) atLeader(ctx context.Context, here func() error, there func(conte
 		return here()
 	}
 	id, _ := n.cfg.Proposer.Leader()
+	if id == "" {
+		return status.Errorf(codes.Unavailable, "%s knows no leader: %s", n.cfg.Self.ID, n.WhyNoLeader())
+	}
 	p := n.peer(id)
 	if md, ok := metadata.FromIncomingContext(ctx); p == nil || ok && len(md.Get(relayedKey)) > 0 {
 		return status.Errorf(codes.Unavailable, "%s does not lead; it takes %q for the leader", n.cfg.Self.ID, id)
@@ -173,13 +176,13 @@ func (n *Node) askJoin(ctx context.Context, member string) error {
 	}
 	p := n.peer(member)
 	if known, _ := n.gossip.Load().Find(member); p == nil || p.Process() != known.Process() { // p may be of another cluster
-		return fmt.Errorf("ask %s to join: it cannot be dialled", member)
+		return errors.New("it cannot be dialled")
 	}
 	_, err := p.Control().Join(ctx, &weirv1.JoinRequest{
 		Node: n.nodeBoot(), PeerAddr: n.cfg.Self.PeerAddr, Durable: n.cfg.Durable,
 	})
 	if err != nil {
-		return fmt.Errorf("ask %s to join: %w", member, err)
+		return errors.New(status.Convert(err).Message()) // founding says who was asked
 	}
 	return nil
 }

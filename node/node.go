@@ -75,11 +75,12 @@ type Node struct {
 	closing sync.Once
 	done    chan struct{} // closed when nothing of the node runs any more
 
-	draining atomic.Bool   // Close has begun
-	settled  atomic.Bool   // policies were in force once
-	recalled atomic.Bool   // counts that were expected at the start have come back
-	seeded   atomic.Bool   // the log has taken or refused the documents that were to seed it
-	broken   chan struct{} // closed when a server of clients stopped by itself
+	draining atomic.Bool           // Close has begun
+	settled  atomic.Bool           // policies were in force once
+	recalled atomic.Bool           // counts that were expected at the start have come back
+	seeded   atomic.Bool           // the log has taken or refused the documents that were to seed it
+	former   atomic.Pointer[error] // the cluster was recovered without this node; see met
+	broken   chan struct{}         // closed when a server of clients stopped by itself
 
 	mu  sync.Mutex
 	err error // guarded by mu: why it did

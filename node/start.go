@@ -132,7 +132,7 @@ func (n *Node) bind() (grpc, http net.Listener, err error) {
 		return nil, nil, errors.Join(err, grpc.Close())
 	}
 	n.identity = &peer.Identity{
-		Process: event.Process{ID: n.self.ID, Boot: n.self.Boot}, ClusterID: n.clusterID, Refuse: n.refuse,
+		Process: event.Process{ID: n.self.ID, Boot: n.self.Boot}, ClusterID: n.clusterName, Refuse: n.refuse, Met: n.met,
 		Member: func(a netip.Addr) bool {
 			c := n.reach.Load()
 			return c != nil && c.IsMember(a)
@@ -162,17 +162,6 @@ func (n *Node) identify() error {
 		*a.dial = dialled(host, a.bound)
 	}
 	return nil
-}
-
-// clusterID returns the id of the node's cluster, empty as long as it has none.
-func (n *Node) clusterID() string {
-	switch s := n.opened.Load(); {
-	case s != nil:
-		return s.ClusterID()
-	case n.dir != nil:
-		return n.dir.ClusterID()
-	}
-	return ""
 }
 
 // refuse returns why another process may not connect. While the node starts it knows nothing
@@ -212,6 +201,12 @@ func (n *Node) openLog() (err error) {
 			}
 			return 0
 		},
+		Abstains: func(id string) (emptied, resigned bool) {
+			if c := n.reach.Load(); c != nil {
+				return c.Abstains(id)
+			}
+			return false, false
+		},
 		Address: func(id string) string {
 			if c := n.reach.Load(); c != nil {
 				return c.PeerAddr(id)
@@ -244,7 +239,7 @@ func (n *Node) makeCluster() (err error) {
 		Store:         n.buckets,
 		OverlayMemory: rights,
 		Clock:         n.cfg.Clock, Identity: n.identity, Listener: n.peers,
-		Log: n.store, Quorum: n.store, Founder: n.store, Proposer: n.store,
+		Log: n.store, Quorum: n.store, Founder: namedLog{n.store}, Proposer: n.store,
 		SnapshotLag: n.snapshotLag(), Version: n.cfg.Version,
 		Policies: n.policies,
 		Ends:     n.fail,

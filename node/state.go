@@ -24,14 +24,14 @@ func (n *Node) ID() string { return n.self.ID }
 // Ready returns nil while the node decides as a member of its cluster, else what is
 // missing.
 func (n *Node) Ready() error {
+	if err := n.failure(); err != nil {
+		return err
+	}
 	if n.draining.Load() {
 		return errors.New("the node is draining")
 	}
-	switch s := n.store.Status(); {
-	case s.Err != nil:
-		return s.Err
-	case s.Disk != nil:
-		return s.Disk
+	if err := n.store.Status().Disk; err != nil {
+		return err
 	}
 	if err := n.cluster.Ready(); err != nil {
 		return err
@@ -79,8 +79,8 @@ func (n *Node) inForce() error {
 // answers returns nil while checks are answered, which is sooner than Ready where the
 // cluster has no leader to make the node ready.
 func (n *Node) answers() error {
-	if s := n.store.Status(); s.Err != nil {
-		return s.Err
+	if err := n.failure(); err != nil {
+		return err
 	}
 	if n.inForce() != nil {
 		return n.Ready()
@@ -101,8 +101,8 @@ func (n *Node) policies() cluster.Policies {
 	return p
 }
 
-// Done is closed if the node cannot go on, because one of its servers broke, its log is damaged or
-// another node has its id: Err says why, and Close is still to be called.
+// Done is closed if the node cannot go on, because one of its servers broke, its log is damaged, another
+// node has its id or its cluster was recovered without it: Err says why, and Close is still to be called.
 func (n *Node) Done() <-chan struct{} { return n.broken }
 
 // Err returns why the node cannot go on, nil while it can.

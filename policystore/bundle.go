@@ -24,8 +24,8 @@ func readBundle(d *datadir.Dir) (*state.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the last-good bundle %s: %w", d.BundleFile(), err)
 	}
-	if id := st.Identity.Cluster; id != d.ClusterID() {
-		return nil, fmt.Errorf("the last-good bundle is of cluster %q, the data dir of %q", id, d.ClusterID())
+	if id := st.Identity.Name(); id != d.ClusterName() {
+		return nil, fmt.Errorf("the last-good bundle is of cluster %q, the data dir of %q", id, d.ClusterName())
 	}
 	return st, nil
 }

@@ -178,7 +178,7 @@ func (s *Store) keep() {
 		if s.cfg.Dir == nil || !st.Founded() {
 			continue
 		}
-		if err := s.cfg.Dir.SetClusterID(st.Identity.Cluster); err != nil {
+		if err := s.cfg.Dir.SetClusterID(st.Identity.Name()); err != nil {
 			s.log.Error("the cluster's id is not saved: a restart would not notice another cluster's log", "err", err)
 			continue
 		}
@@ -207,10 +207,10 @@ func (s *Store) keep() {
 // ours reports whether the log is that of the cluster whose data directory this is. If not,
 // the store stops where it is.
 func (s *Store) ours(log state.Identity) bool {
-	if s.home == "" || log.Cluster == "" || log.Cluster == s.home {
+	if s.home == "" || log.Cluster == "" || log.Name() == s.home {
 		return true
 	}
-	err := fmt.Errorf("the data dir belongs to cluster %s, but the members that this node met to cluster %s: join members of %s or give another --data-dir", s.home, log.Cluster, s.home)
+	err := fmt.Errorf("the data dir belongs to cluster %s, but the members that this node met to cluster %s: join members of %s or give another --data-dir", s.home, log.Name(), s.home)
 	if s.foreign.Swap(&err) == nil {
 		s.log.Error("nothing of this log is applied", "err", err)
 		s.news.Send()

@@ -84,7 +84,7 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	}
 	before := m.applied.Load()
 	if before.Founded() && before.Identity != st.Identity {
-		return fmt.Errorf("refuse a snapshot of cluster %s: this node belongs to %s", st.Identity.Cluster, before.Identity.Cluster)
+		return fmt.Errorf("refuse a snapshot of cluster %s: this node belongs to %s", st.Identity.Name(), before.Identity.Name())
 	}
 	m.publish(before, st)
 	return nil

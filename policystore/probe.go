@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/quorum"
 	"github.com/weir-io/weir/policystore/raftnet"
 	"github.com/weir-io/weir/ring"
 )
@@ -77,18 +78,30 @@ func (s *Store) noLeader(ctx context.Context, cause error) error {
 		return fmt.Errorf("%w: this node follows no log yet: bootstrap it or let it join a cluster", ErrNoLeader)
 	}
 	silent, err := s.probe.missing(ctx, func() []string { return s.silentOf(voters) })
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("%w: %w: %w", ErrNoLeader, cause, err)
-	case len(silent) == 1:
-		return fmt.Errorf("%w: voter %s does not answer", ErrNoLeader, silent[0])
-	case len(silent) > 1:
-		return fmt.Errorf("%w: voters %s do not answer", ErrNoLeader, strings.Join(silent, ", "))
-	case errors.Is(cause, errUnknownLeader):
-		return fmt.Errorf("%w: all voters answer, but they have not elected one: try again", ErrNoLeader)
-	default:
+	}
+	seen := s.sortVoters(servers, silent)
+	if len(seen.Unreachable)+len(seen.Emptied) == 0 && !errors.Is(cause, errUnknownLeader) {
 		return fmt.Errorf("%w that takes the change: %w", ErrNoLeader, cause)
 	}
+	return fmt.Errorf("%w: %s", ErrNoLeader, seen.NoLeader())
+}
+
+// sortVoters returns the voters among servers by whether they can vote.
+func (s *Store) sortVoters(servers []ring.Server, silent []string) *quorum.Voters {
+	var seen quorum.Voters
+	for _, v := range servers {
+		if !v.Voter {
+			continue
+		}
+		sight := quorum.Sight{Unreachable: slices.Contains(silent, v.ID)}
+		if s.cfg.Abstains != nil && v.ID != s.cfg.NodeID {
+			sight.Emptied, sight.Resigned = s.cfg.Abstains(v.ID)
+		}
+		seen.Add(v.ID, sight)
+	}
+	return &seen
 }
 
 // silentOf asks each voter for a vote of a term long gone, which changes nothing but is

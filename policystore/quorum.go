@@ -52,11 +52,14 @@ func (s *Store) Servers() ([]ring.Server, error) {
 	if err := f.Error(); err != nil {
 		return nil, fmt.Errorf("read raft's configuration: %w", err)
 	}
-	var servers []ring.Server
-	for _, v := range f.Configuration().Servers {
+	return serversOf(f.Configuration()), nil
+}
+
+func serversOf(c raft.Configuration) (servers []ring.Server) {
+	for _, v := range c.Servers {
 		servers = append(servers, ring.Server{ID: string(v.ID), Addr: raftnet.Unnamed(v.Address), Voter: v.Suffrage == raft.Voter})
 	}
-	return servers, nil
+	return servers
 }
 
 // AddServer adds a non-voter, or makes one a voter; a server that is there already gets

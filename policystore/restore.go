@@ -41,7 +41,7 @@ func Restore(path, nodeID string, st *state.State, index ring.Epoch) (err error)
 	if err := writeSnapshot(dir, nodeID, &restored); err != nil {
 		return err
 	}
-	if err := dir.SetClusterID(st.Identity.Cluster); err != nil {
+	if err := dir.SetClusterID(st.Identity.Name()); err != nil {
 		return err
 	}
 	return writeBundle(dir, &restored)

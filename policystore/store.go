@@ -15,7 +15,6 @@ import (
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/migrate"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -88,6 +87,9 @@ type Config struct {
 	// Protocol returns the newest peer protocol that all members speak. A document that the nodes of an
 	// older one would misread is refused. nil = that of this release.
 	Protocol func() uint32
+	// Abstains reports whether another node that answers is known to give no vote, because it has lost its log, or
+	// because its log says that it has passed its vote on. It must not block. nil = none is known.
+	Abstains func(nodeID string) (emptied, resigned bool)
 	// OnTable is called with every table in the order of the log, before Table
 	// returns it. It must not block.
 	OnTable func(*ring.Table)
@@ -144,7 +146,7 @@ type Store struct {
 	log   *slog.Logger
 	group *group // raft and what it stands on
 	fresh bool
-	home  string // id of the directory's cluster when it was opened; empty = none yet
+	home  string // name of the directory's cluster when it was opened; empty = none yet
 
 	applied     atomic.Pointer[state.State] // stored by the state machine only
 	quarantined atomic.Uint64               // entries whose application panicked
@@ -195,14 +197,13 @@ func Open(cfg Config) (*Store, error) {
 		watch: make(chan raft.Observation, 16), propose: make(chan struct{}, 1),
 	}
 	if cfg.Dir != nil {
-		s.home = cfg.Dir.ClusterID()
-		snapshots, err := openSnapshots(cfg.Dir, cfg.Log)
-		if err == nil {
-			err = migrate.Dir(cfg.Dir, snapshots, cfg.Log)
+		if name := cfg.Dir.Superseded(); name != "" {
+			return nil, FormerMember(name)
 		}
-		if err != nil {
+		if err := prepareDir(cfg.Dir, cfg.Log); err != nil {
 			return nil, err
 		}
+		s.home = cfg.Dir.ClusterName()
 	}
 	s.applied.Store(state.New())
 	s.table.Store(state.New().Table)
@@ -328,6 +329,15 @@ func (s *Store) ClusterID() string {
 		return id
 	}
 	return s.cfg.Dir.ClusterID()
+}
+
+// ClusterName is ClusterID for the name that the cluster has among its nodes. A recovery changes the name, and
+// keeps the id.
+func (s *Store) ClusterName() string {
+	if name := s.applied.Load().Identity.Name(); name != "" || s.cfg.Dir == nil {
+		return name
+	}
+	return s.cfg.Dir.ClusterName()
 }
 
 // A Status describes the state of a store.

@@ -377,10 +377,12 @@ func (a *Admin) ListMembers(context.Context, *weirv1.ListMembersRequest) (*weirv
 		}
 	}
 	leader, _ := a.cfg.Log.Leader()
-	return &weirv1.ListMembersResponse{
+	out := &weirv1.ListMembersResponse{
 		Members: members, NodeId: a.cfg.NodeID, Leader: leader, ClusterId: a.cfg.Log.ClusterID(),
 		TableEpoch: uint64(table.Epoch), PolicyVersion: uint64(snapshot.Version), PolicyHash: snapshot.Hash,
-	}, nil
+	}
+	a.addQuorum(out)
+	return out, nil
 }
 
 var errFixedMembers = status.Error(codes.Unimplemented, "the members of this server cannot be changed")

@@ -11,7 +11,17 @@ type Members struct {
 	PolicyHash    string   `json:"policy_hash"`
 	PolicyVersion uint64   `json:"policy_version"`
 	TableEpoch    uint64   `json:"table_epoch"`
+	// Others are nodes that the table does not list: voters, nodes that are joining, and the one that answers.
+	Others []Member `json:"others,omitempty"`
+	// QuorumWarning says why there is no leader, or that one more failure would lose the quorum.
+	QuorumWarning string `json:"quorum_warning,omitempty"`
 }
+
+// The values of [Member.Absence].
+const (
+	Unreachable = "unreachable" // it does not answer the asked node
+	Joining     = "joining"     // a process answers that the table does not name yet
+)
 
 // A Member is one member.
 type Member struct {
@@ -34,6 +44,8 @@ type Member struct {
 	SnapshotLag *uint32 `json:"snapshot_lag_seconds,omitempty"`
 	// Skew is by how many seconds the node's clock is ahead of the median; nil = it does not answer.
 	Skew *float64 `json:"clock_skew_seconds,omitempty"`
+	// Absence is empty if the process that the table names answers. State is what the table says.
+	Absence string `json:"absence,omitempty"`
 }
 
 // OfMembers returns the body of a list of members.
@@ -41,14 +53,24 @@ func OfMembers(r *weirv1.ListMembersResponse) Members {
 	out := Members{
 		ClusterID: r.GetClusterId(), Leader: r.GetLeader(), NodeID: r.GetNodeId(), TableEpoch: r.GetTableEpoch(),
 		PolicyHash: r.GetPolicyHash(), PolicyVersion: r.GetPolicyVersion(), Members: make([]Member, 0, len(r.GetMembers())),
+		QuorumWarning: r.GetQuorumWarning(),
 	}
 	for _, m := range r.GetMembers() {
-		out.Members = append(out.Members, Member{
-			NodeID: m.GetNodeId(), Boot: m.GetBoot(), State: weirv1.Word(m.GetState()), Version: m.GetVersion(),
-			GRPCAddr: m.GetGrpcAddr(), HTTPAddr: m.GetHttpAddr(), PeerAddr: m.GetPeerAddr(), Zone: m.GetZone(),
-			Owned: m.GetOwned(), Replicated: m.GetReplicated(), Raft: m.GetRaftSuffrage(), Leader: m.GetNodeId() == r.GetLeader(),
-			Quarantined: m.GetQuarantined(), SnapshotLag: m.SnapshotLagSeconds, Skew: m.ClockSkewSeconds,
-		})
+		out.Members = append(out.Members, ofMember(m, r.GetLeader()))
+	}
+	for _, m := range r.GetOthers() {
+		other := ofMember(m, r.GetLeader())
+		other.State = "none"
+		out.Others = append(out.Others, other)
 	}
 	return out
+}
+
+func ofMember(m *weirv1.Member, leader string) Member {
+	return Member{
+		NodeID: m.GetNodeId(), Boot: m.GetBoot(), State: weirv1.Word(m.GetState()), Version: m.GetVersion(),
+		GRPCAddr: m.GetGrpcAddr(), HTTPAddr: m.GetHttpAddr(), PeerAddr: m.GetPeerAddr(), Zone: m.GetZone(),
+		Owned: m.GetOwned(), Replicated: m.GetReplicated(), Raft: m.GetRaftSuffrage(), Leader: m.GetNodeId() == leader,
+		Quarantined: m.GetQuarantined(), SnapshotLag: m.SnapshotLagSeconds, Skew: m.ClockSkewSeconds, Absence: m.GetAbsence(),
+	}
 }

@@ -758,6 +758,8 @@ components:
         policy_hash: {type: string}
         policy_version: {type: integer, minimum: 0}
         table_epoch: {type: integer, minimum: 0}
+        others: {type: array, items: {$ref: "#/components/schemas/Member"}, description: "Voters and live nodes that the table does not list."}
+        quorum_warning: {type: string, description: "Why there is no leader, or that one more failure would lose the quorum."}
     Member:
       type: object
       additionalProperties: false
@@ -778,6 +780,7 @@ components:
         quarantined: {type: array, items: {type: string}, description: Documents that it cannot put in force.}
         snapshot_lag_seconds: {type: integer, minimum: 0}
         clock_skew_seconds: {type: number}
+        absence: {type: string, enum: [unreachable, joining], description: Absent if the process that the table names answers.}
     Drain:
       type: object
       additionalProperties: false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/lineage"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -20,7 +21,7 @@ const (
 	logPoll      = 50 * time.Millisecond // between two looks at a log that should name its cluster
 	idle         = 500 * time.Millisecond
 	soloWait     = 5 * time.Second // a node that expects only itself, but has seeds, waits so long for them
-	maxReason    = 160             // bytes of an error that are shown to an operator
+	maxReason    = 512             // bytes of an error that are shown to an operator
 )
 
 // A Config says what a node is started with.
@@ -124,7 +125,7 @@ func (m *Machine) step(now time.Duration, v View, e *Effects) {
 		m.bootstrap(now, e)
 		return
 	}
-	id, err := m.clusterToJoin(nodes, cmp.Or(m.before, v.Pinned))
+	id, err := m.clusterToJoin(nodes, cmp.Or(m.before, newestName(nodes, v.Pinned)))
 	if !v.Searching {
 		e.Chosen = id
 	}
@@ -198,6 +199,7 @@ func (m *Machine) clusterToJoin(nodes []nodeinfo.Info, only string) (string, err
 		switch {
 		case n.ID == m.cfg.Self || n.ClusterID == "" || slices.Contains(ids, n.ClusterID):
 		case only != "" && n.ClusterID != only:
+		case only == "" && newestName(nodes, n.ClusterID) != n.ClusterID: // a former member
 		case m.founded && n.Founders != m.current.hash && !m.current.hasVoter(n):
 		case !m.founded && m.promised() && n.Founders != m.current.hash && n.ID != m.current.proposer.ID: // the proposer may count on this node
 		default:
@@ -212,6 +214,16 @@ func (m *Machine) clusterToJoin(nodes []nodeinfo.Info, only string) (string, err
 	}
 	slices.Sort(ids)
 	return "", fmt.Errorf("nodes of several clusters answer, %s: give seeds of one only", strings.Join(ids, " and "))
+}
+
+// newestName returns the name that a cluster has after the latest of its recoveries that nodes know.
+func newestName(nodes []nodeinfo.Info, name string) string {
+	for i := range nodes {
+		if lineage.Supersedes(nodes[i].ClusterID, name) {
+			name = nodes[i].ClusterID
+		}
+	}
+	return name
 }
 
 // join asks the members of a cluster for admission, one after the other.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/lineage"
 )
 
 // A delegate is a Gossip as memberlist calls it: under the library's lock, so it only
@@ -28,6 +29,9 @@ var (
 
 // errForeign is returned for nodes of other clusters.
 var errForeign = errors.New("it belongs to another cluster")
+
+// errFormer is returned for nodes that this node's cluster had before it was recovered.
+var errFormer = errors.New("it is a former member: the cluster was recovered without it")
 
 // NodeMeta returns what is published of this node.
 func (e *delegate) NodeMeta(int) []byte {
@@ -63,6 +67,7 @@ func (e *delegate) NotifyAlive(n *memberlist.Node) error {
 	if !foreign {
 		return nil
 	}
+	e.cfg.Met(told.ClusterID)
 	if seen {
 		e.cfg.Changed()
 	}
@@ -92,6 +97,11 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	}
 	if foreign == nil {
 		return nil
+	}
+	e.cfg.Met(cluster)
+	if lineage.Supersedes(e.self.ClusterID, cluster) { // no sign of wrong seeds or a wrong directory
+		e.foreign.Warn("former member refused: start it with an empty --data-dir", "cluster", cluster, "addr", foreign.Address())
+		return errFormer
 	}
 	e.foreignErr = fmt.Errorf("this node belongs to cluster %s, and the nodes that it meets to cluster %s, as %s does: check --join, or give this node its own --data-dir", e.self.ClusterID, cluster, foreign.Address())
 	e.met = time.Now()

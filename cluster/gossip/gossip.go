@@ -49,7 +49,10 @@ type Config struct {
 	Changed   func()        // called after every change of Alive; must not block or call the Gossip back
 	// Ends is called once if this process must end, because another node with its id lives. It
 	// must not block or call the Gossip back.
-	Ends   func(why error)
+	Ends func(why error)
+	// Met is called with the id of another cluster whenever one of its nodes is met. It must not block or call
+	// the Gossip back. May be nil.
+	Met    func(clusterID string)
 	Logger *slog.Logger // nil = discard
 }
 
@@ -113,6 +116,9 @@ func Start(cfg Config) (*Gossip, error) {
 	}
 	if cfg.Ends == nil {
 		cfg.Ends = func(error) {}
+	}
+	if cfg.Met == nil {
+		cfg.Met = func(string) {}
 	}
 	g := &Gossip{
 		cfg: cfg, log: cfg.Logger, name: nodeinfo.Name(cfg.Self.Process()), self: cfg.Self,

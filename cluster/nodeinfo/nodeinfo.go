@@ -25,6 +25,7 @@ type Info struct {
 	ClusterID   string // empty before it is in a cluster
 	Founders    uint64 // hash of the list of founders it proposes or has promised; 0 = none
 	Round       uint32 // how often it has withdrawn a list it proposed
+	Resigned    bool   // it knows no leader, and its log gives it no vote
 }
 
 // The name of a node in gossip is its id and boot; the rest travels as memberlist's
@@ -38,6 +39,7 @@ const (
 	flagFresh     = 1 << 1
 	flagGRPCHost  = 1 << 2 // the host of GRPCAddr is not PeerAddr's and is spelled out
 	flagHTTPHost  = 1 << 3
+	flagResigned  = 1 << 4
 	nameSeparator = "#"
 )
 
@@ -98,6 +100,7 @@ func Encode(n *Info) ([]byte, error) {
 	}
 	set(flagDurable, n.Durable)
 	set(flagFresh, n.Fresh)
+	set(flagResigned, n.Resigned)
 	set(flagGRPCHost, grpcHost != peerHost)
 	set(flagHTTPHost, httpHost != peerHost)
 	b := []byte{layout, flags}
@@ -129,7 +132,7 @@ func Decode(b []byte) (Info, error) {
 		return Info{}, errMalformed
 	}
 	flags := b[1]
-	n.Durable, n.Fresh = flags&flagDurable != 0, flags&flagFresh != 0
+	n.Durable, n.Fresh, n.Resigned = flags&flagDurable != 0, flags&flagFresh != 0, flags&flagResigned != 0
 	r := reader{rest: b[2:]}
 	expect := r.number()
 	n.Founders = r.fixed()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/lineage"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -51,6 +52,9 @@ type Identity struct {
 	// Member reports whether a member of the cluster has an address: its connections have a
 	// share of their own while many are being opened. It must not block. nil = none is known.
 	Member func(netip.Addr) bool
+	// Met is called with the cluster that the other end of a greeting names, if it is another one. It must not
+	// block. May be nil.
+	Met    func(clusterID string)
 	Logger *slog.Logger // nil = discard; a node that is refused comes again several times a second
 	// Protocols are the versions of the peer protocol that this node speaks. Zero = those of this release.
 	Protocols Protocols
@@ -162,6 +166,7 @@ func (i *Identity) greet(c net.Conn, to event.Process, p purpose) (theirs string
 		return "", 0, err
 	}
 	there := process(out.GetReceiver())
+	i.meet(cluster, out.GetClusterId())
 	switch {
 	case out.GetRefused() != "":
 		return "", 0, fmt.Errorf("%w: %s", errRefused, out.GetRefused())
@@ -182,6 +187,7 @@ func (i *Identity) answer(c net.Conn, p purpose) (from Caller, err error) {
 	from = Caller{Process: process(in.GetSender()), ClusterID: in.GetClusterId(), Raft: p == forRaft}
 	out := &weirv1.HelloResponse{Receiver: nodeBoot(i.Process), ClusterId: i.ClusterID()}
 	out.Protocol = i.Speaks().agree(offered(&in))
+	i.meet(out.GetClusterId(), in.GetClusterId())
 	refusal := i.refusal(&in, out)
 	if refusal != nil {
 		i.log().Warn("connection of another node refused", "peer", from.Process.ID, "addr", host(c), "reason", refusal)
@@ -195,6 +201,13 @@ func (i *Identity) answer(c net.Conn, p purpose) (from Caller, err error) {
 		out.Refused = refusal.Error()
 	}
 	return from, errors.Join(refusal, writeMessage(c, nil, out))
+}
+
+// meet calls Met if the other end of a greeting is of another cluster.
+func (i *Identity) meet(ours, theirs string) {
+	if i.Met != nil && differ(ours, theirs) {
+		i.Met(theirs)
+	}
 }
 
 // refusal returns why the node that dialled does not belong here, nil if it does.
@@ -242,6 +255,13 @@ func means(meant, is event.Process) bool {
 
 // clusterMismatch returns the error text for two nodes of different clusters, with what to do.
 func clusterMismatch(a, clusterA, b, clusterB string) string {
+	const former = "the cluster was recovered without %[1]s: start %[1]s with an empty --data-dir and with %[2]s in --join"
+	switch {
+	case lineage.Supersedes(clusterA, clusterB):
+		return fmt.Sprintf(former, b, a)
+	case lineage.Supersedes(clusterB, clusterA):
+		return fmt.Sprintf(former, a, b)
+	}
 	return fmt.Sprintf("%s belongs to cluster %s, %s to cluster %s: check --join, the addresses and --data-dir of the node that is in the wrong place", a, clusterA, b, clusterB)
 }
 

@@ -35,7 +35,7 @@ type cli struct {
 	Policy      policycmd.Policy     `cmd:"" group:"Operate" help:"Validate, apply and read policies."`
 	Clients     recordcmd.Clients    `cmd:"" group:"Operate" help:"Say who a client is: tier, access, limits of its own."`
 	Lists       recordcmd.Lists      `cmd:"" group:"Operate" help:"Keep lists of values that policies name, or that block and allow."`
-	Cluster     clustercmd.Cluster   `cmd:"" group:"Operate" help:"Show members and table."`
+	Cluster     clustercmd.Cluster   `cmd:"" group:"Operate" help:"Show, change and recover the members."`
 	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Look at snapshots of counts and policies, copy and restore them."`
 	Healthcheck healthcheckCmd       `cmd:"" group:"Operate" help:"Ask a node whether it is ready."`
 	Simulate    simulateCmd          `cmd:"" group:"Try" help:"Replay access logs through policies, offline."`

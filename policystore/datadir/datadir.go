@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/lineage"
 )
 
 // The files of a data directory.
@@ -47,7 +48,7 @@ type Dir struct {
 type meta struct {
 	Format    uint64 `json:"format,omitzero"` // 0 in directories of 0215ba2 and 6bfe06e
 	NodeID    string `json:"node_id"`
-	ClusterID string `json:"cluster_id"`
+	ClusterID string `json:"cluster_id"`       // see ClusterName
 	Boot      uint64 `json:"boot"`             // of the newest process
 	NoVote    bool   `json:"no_vote,omitzero"` // see SetVotes
 
@@ -202,12 +203,12 @@ func (d *Dir) SetNodeID(id string) error {
 // ClusterID returns the id of the cluster whose log the directory holds, empty before
 // the first entry was applied.
 func (d *Dir) ClusterID() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.meta.ClusterID
+	id, _ := lineage.Split(d.ClusterName())
+	return id
 }
 
-// SetClusterID ties the directory to a cluster. A directory of another one refuses.
+// SetClusterID ties the directory to a cluster, which is given as [Dir.ClusterName] returns it. A
+// directory of another one refuses.
 func (d *Dir) SetClusterID(id string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -311,7 +312,12 @@ func replaceFile(path string, content []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	dir, err := os.Open(filepath.Dir(path))
+	return syncFolder(filepath.Dir(path))
+}
+
+// syncFolder makes the names in a folder durable.
+func syncFolder(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}

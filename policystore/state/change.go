@@ -66,7 +66,12 @@ type Document struct {
 type Identity struct {
 	Cluster string // id, empty before the first entry
 	Secret  policy.Secret
+	// Recovery is the suffix that the newest recovery has given the cluster's name, empty if there was none.
+	Recovery string
 }
+
+// Name returns what the cluster is called among its nodes: see package lineage.
+func (i Identity) Name() string { return i.Cluster + i.Recovery }
 
 // Proto returns the document as the protocol writes it.
 func (d *Document) Proto() *weirv1.Document {

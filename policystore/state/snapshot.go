@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/lineage"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -28,7 +29,7 @@ const magic = "weir state 1\n"
 // The kinds of records.
 const (
 	recordPosition  = 1  // two uint64, big-endian: index of the newest entry, policy version
-	recordIdentity  = 2  // an InitCluster
+	recordIdentity  = 2  // an InitCluster, with the cluster's name as its id
 	recordDomain    = 3  // a StoredDomain, one each, sorted by name
 	recordRevision  = 4  // a StoredRevision, the oldest first
 	recordTable     = 5  // a StoredTable
@@ -68,7 +69,7 @@ func (st *State) Encode() ([]byte, error) {
 		put(kind, payload)
 	}
 	if st.Founded() {
-		message(recordIdentity, &weirv1.InitCluster{ClusterId: st.Identity.Cluster, Secret: st.Identity.Secret[:]})
+		message(recordIdentity, &weirv1.InitCluster{ClusterId: st.Identity.Name(), Secret: st.Identity.Secret[:]})
 	}
 	for _, d := range st.Domains {
 		message(recordDomain, d.proto())
@@ -199,7 +200,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		if len(c.GetSecret()) != secretSize {
 			return errDamaged
 		}
-		st.Identity = Identity{Cluster: c.GetClusterId(), Secret: policy.Secret(c.GetSecret())}
+		st.Identity = Identity{Secret: policy.Secret(c.GetSecret())}
+		st.Identity.Cluster, st.Identity.Recovery = lineage.Split(c.GetClusterId())
 	case recordDomain:
 		var d weirv1.StoredDomain
 		if err := proto.Unmarshal(payload, &d); err != nil {

@@ -3288,7 +3288,13 @@ type ListMembersResponse struct {
 	// Hash of the policies this node applies.
 	PolicyHash string `protobuf:"bytes,6,opt,name=policy_hash,json=policyHash,proto3" json:"policy_hash,omitempty"`
 	// Id of the cluster.
-	ClusterId     string `protobuf:"bytes,7,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,7,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Without a leader: which voters are missing, whether waiting will help, and what to do. With one: that one
+	// more failure would lose the quorum, if it would. In words for an operator.
+	QuorumWarning string `protobuf:"bytes,8,opt,name=quorum_warning,json=quorumWarning,proto3" json:"quorum_warning,omitempty"`
+	// Nodes that the table does not list: voters, nodes that are joining, and the one that answered. They have no
+	// state. Sorted by node id.
+	Others        []*Member `protobuf:"bytes,9,rep,name=others,proto3" json:"others,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3372,6 +3378,20 @@ func (x *ListMembersResponse) GetClusterId() string {
 	return ""
 }
 
+func (x *ListMembersResponse) GetQuorumWarning() string {
+	if x != nil {
+		return x.QuorumWarning
+	}
+	return ""
+}
+
+func (x *ListMembersResponse) GetOthers() []*Member {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
 // One node of the cluster.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3410,7 +3430,10 @@ type Member struct {
 	// does not answer.
 	ClockSkewSeconds *float64 `protobuf:"fixed64,20,opt,name=clock_skew_seconds,json=clockSkewSeconds,proto3,oneof" json:"clock_skew_seconds,omitempty"`
 	// The first 16 documents that it cannot put in force, each as DOMAIN@VERSION.
-	Quarantined   []string `protobuf:"bytes,30,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
+	Quarantined []string `protobuf:"bytes,30,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
+	// In a list of members: "unreachable" if it does not answer the asked node, "joining" if a process answers that
+	// the table does not name yet, else empty. Without a leader the table, and so state, stands still.
+	Absence       string `protobuf:"bytes,31,opt,name=absence,proto3" json:"absence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3555,6 +3578,13 @@ func (x *Member) GetQuarantined() []string {
 		return x.Quarantined
 	}
 	return nil
+}
+
+func (x *Member) GetAbsence() string {
+	if x != nil {
+		return x.Absence
+	}
+	return ""
 }
 
 // Asks for the table.
@@ -4776,7 +4806,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\alatency\x18\x06 \x01(\x01R\alatency\x12\x16\n" +
 	"\x06errors\x18\a \x01(\x01R\x06errors\x12\x10\n" +
 	"\x03cpu\x18\b \x01(\x01R\x03cpu\"\x14\n" +
-	"\x12ListMembersRequest\"\xf9\x01\n" +
+	"\x12ListMembersRequest\"\xc9\x02\n" +
 	"\x13ListMembersResponse\x12)\n" +
 	"\amembers\x18\x01 \x03(\v2\x0f.weir.v1.MemberR\amembers\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x16\n" +
@@ -4787,7 +4817,9 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\vpolicy_hash\x18\x06 \x01(\tR\n" +
 	"policyHash\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\a \x01(\tR\tclusterId\"\xc9\x05\n" +
+	"cluster_id\x18\a \x01(\tR\tclusterId\x12%\n" +
+	"\x0equorum_warning\x18\b \x01(\tR\rquorumWarning\x12'\n" +
+	"\x06others\x18\t \x03(\v2\x0f.weir.v1.MemberR\x06others\"\xe3\x05\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x04R\x04boot\x12\x1b\n" +
@@ -4807,7 +4839,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\afilling\x18\x0e \x01(\rH\x01R\afilling\x88\x01\x01\x123\n" +
 	"\x13replica_lag_seconds\x18\x0f \x01(\x01H\x02R\x11replicaLagSeconds\x88\x01\x01\x121\n" +
 	"\x12clock_skew_seconds\x18\x14 \x01(\x01H\x03R\x10clockSkewSeconds\x88\x01\x01\x12 \n" +
-	"\vquarantined\x18\x1e \x03(\tR\vquarantined\"Q\n" +
+	"\vquarantined\x18\x1e \x03(\tR\vquarantined\x12\x18\n" +
+	"\aabsence\x18\x1f \x01(\tR\aabsence\"Q\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bSTATE_UP\x10\x01\x12\x10\n" +
@@ -5018,68 +5051,69 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	60, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
 	43, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
 	46, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
-	2,  // 33: weir.v1.Member.state:type_name -> weir.v1.Member.State
-	46, // 34: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
-	49, // 35: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
-	3,  // 36: weir.v1.Row.state:type_name -> weir.v1.Row.State
-	62, // 37: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
-	69, // 38: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
-	63, // 39: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
-	58, // 40: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
-	64, // 41: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
-	7,  // 42: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
-	7,  // 43: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
-	27, // 44: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
-	31, // 45: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
-	33, // 46: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
-	35, // 47: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
-	10, // 48: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
-	70, // 49: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
-	71, // 50: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
-	21, // 51: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
-	23, // 52: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
-	23, // 53: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
-	11, // 54: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
-	13, // 55: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
-	15, // 56: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
-	36, // 57: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
-	39, // 58: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
-	41, // 59: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
-	44, // 60: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
-	47, // 61: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
-	50, // 62: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
-	52, // 63: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
-	54, // 64: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
-	4,  // 65: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
-	8,  // 66: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 67: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
-	28, // 68: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
-	32, // 69: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
-	34, // 70: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
-	8,  // 71: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 72: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
-	72, // 73: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
-	73, // 74: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
-	22, // 75: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
-	24, // 76: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
-	24, // 77: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
-	12, // 78: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
-	14, // 79: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
-	16, // 80: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
-	37, // 81: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
-	40, // 82: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
-	42, // 83: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
-	45, // 84: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
-	48, // 85: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
-	51, // 86: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
-	53, // 87: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
-	55, // 88: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
-	5,  // 89: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
-	66, // [66:90] is the sub-list for method output_type
-	42, // [42:66] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	46, // 33: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
+	2,  // 34: weir.v1.Member.state:type_name -> weir.v1.Member.State
+	46, // 35: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
+	49, // 36: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
+	3,  // 37: weir.v1.Row.state:type_name -> weir.v1.Row.State
+	62, // 38: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
+	69, // 39: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
+	63, // 40: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
+	58, // 41: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
+	64, // 42: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
+	7,  // 43: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
+	7,  // 44: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
+	27, // 45: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
+	31, // 46: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
+	33, // 47: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
+	35, // 48: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
+	10, // 49: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
+	70, // 50: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
+	71, // 51: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
+	21, // 52: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
+	23, // 53: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
+	23, // 54: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
+	11, // 55: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
+	13, // 56: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
+	15, // 57: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
+	36, // 58: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
+	39, // 59: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
+	41, // 60: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
+	44, // 61: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
+	47, // 62: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
+	50, // 63: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
+	52, // 64: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
+	54, // 65: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
+	4,  // 66: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
+	8,  // 67: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 68: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
+	28, // 69: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
+	32, // 70: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
+	34, // 71: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
+	8,  // 72: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 73: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
+	72, // 74: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
+	73, // 75: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
+	22, // 76: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
+	24, // 77: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
+	24, // 78: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
+	12, // 79: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
+	14, // 80: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
+	16, // 81: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
+	37, // 82: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
+	40, // 83: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
+	42, // 84: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
+	45, // 85: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
+	48, // 86: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
+	51, // 87: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
+	53, // 88: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
+	55, // 89: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
+	5,  // 90: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
+	67, // [67:91] is the sub-list for method output_type
+	43, // [43:67] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_admin_proto_init() }

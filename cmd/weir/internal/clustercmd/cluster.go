@@ -1,8 +1,10 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +20,8 @@ type Cluster struct {
 	Table   tableCmd   `cmd:"" help:"Show which node owns how much of the key space."`
 	Drain   drainCmd   `cmd:"" help:"Move all partitions of a node to others."`
 	Remove  removeCmd  `cmd:"" help:"Forget a node that will never come back."`
+	Wait    waitCmd    `cmd:"" set:"timeout=2m" help:"Wait until no partition moves and every one has its replica."`
+	Recover recoverCmd `cmd:"" help:"Make a stopped node the only voter, after most voters are lost for good."`
 }
 
 type membersCmd struct{ nodes.Flags }
@@ -25,6 +29,8 @@ type membersCmd struct{ nodes.Flags }
 // Help is shown by --help.
 func (membersCmd) Help() string {
 	return `Shows the cluster as one node sees it: every member with its state and addresses, how many of the 1024 partitions it owns and shadows, and its place in raft. The leader has a star. A node shadows the partitions whose replica it is: it has a copy of them, and takes over if their owner dies. SKEW is how far its clock is ahead of the median: beyond 0.5s either way it gets no further partitions, beyond 2s it is drained.
+
+A node is unreachable if it does not answer the asked one, silent once the leader has moved its partitions for that, and joining until the table names its process. The last line says why there is no leader, or that one more failure would lose the quorum.
 
 Example:
 
@@ -59,7 +65,7 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	all := body.OfMembers(r)
-	members := all.Members
+	members := slices.Concat(all.Members, all.Others)
 	t := console.Table{Head: []string{"NODE", "STATE", "GRPC", "HTTP", "PEER", "ZONE", "OWNS", "SHADOWS", "RAFT", "SKEW", "VERSION"}}
 	for _, j := range members {
 		name := j.NodeID
@@ -70,7 +76,7 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 		if j.Skew != nil {
 			skew = fmt.Sprintf("%gs", *j.Skew)
 		}
-		t.Add(name, j.State, j.GRPCAddr, j.HTTPAddr, j.PeerAddr, j.Zone, fmt.Sprint(j.Owned), fmt.Sprint(j.Replicated), j.Raft, skew, j.Version)
+		t.Add(name, stateOf(&j), j.GRPCAddr, j.HTTPAddr, j.PeerAddr, j.Zone, fmt.Sprint(j.Owned), fmt.Sprint(j.Replicated), j.Raft, skew, j.Version)
 	}
 	if s.JSON {
 		return s.PrintJSON(all)
@@ -87,9 +93,24 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 		s.Printf("no policies yet: every request is allowed until weir policy apply\n")
 	}
 	if r.GetLeader() == "" {
-		s.Printf("no leader: policies and table stand still until most voters see each other\n")
+		s.Printf("%s\n", noLeader(r))
+	} else if r.GetQuorumWarning() != "" {
+		s.Printf("%s\n", r.GetQuorumWarning())
 	}
 	return nil
+}
+
+// stateOf returns the state of a member in the table, unless the asked node knows better.
+func stateOf(m *body.Member) string {
+	if m.Absence == "" || m.Absence == body.Unreachable && m.State == "silent" {
+		return m.State
+	}
+	return m.Absence
+}
+
+// noLeader says why a node knows no leader. One of an earlier release gives no reason.
+func noLeader(r *weirv1.ListMembersResponse) string {
+	return "no leader: " + cmp.Or(r.GetQuorumWarning(), "policies and table stand still until most voters see each other")
 }
 
 type tableCmd struct{ nodes.Flags }

@@ -1,2 +1,3 @@
-// Package clustercmd implements weir cluster: showing members and the table, draining and removing nodes.
+// Package clustercmd implements weir cluster: showing members and the table, draining and removing nodes,
+// waiting for moves, and recovering a lost quorum.
 package clustercmd
