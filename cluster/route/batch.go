@@ -43,48 +43,6 @@ type phase func(*Batch)
 // takePhases decide the items of a batch, as package charge says it.
 var takePhases = []phase{(*Batch).decideShadows, (*Batch).merge, (*Batch).finish}
 
-// A portionState is how far a portion has come.
-type portionState uint8
-
-const (
-	undecided   portionState = iota
-	deferred                 // a shadow's: waits for the verdict
-	stopped                  // this node owns it and may not decide now: its partition is being handed over
-	behind                   // another node named its owner by a table that this one does not have yet
-	decided                  // by its owner, on rights, or by a fail mode
-	unanswered               // the node that was tried did not decide: see fallBack
-	undecidable              // no node decided, and it is no take or peek
-	failed                   // err says why
-)
-
-// A portion is the charges of one item at one owner: decided together, there.
-type portion struct {
-	item       int32
-	first, end int32 // its charges are those at order[first:end]
-	kind       wire.Kind
-	owner      int16 // place in the view it was split by; none once it was turned
-	state      portionState
-	shadow     bool // charges that deny nothing, apart from those that do
-	via        wire.Via
-	step       step // how far it has fallen back
-	reached    bool // its owner was reached, and did not decide
-	doubtful   bool // a node that did not answer may have applied it
-	redirects  uint8
-	askedAgain bool // of a receiver that was behind, or that the item reached late
-	refunding  bool // it was taken, and the item refused
-	peer       Peer // that is asked, or was asked last
-	epoch      ring.Epoch
-
-	told      string     // id of the owner that the last answer named
-	toldEpoch ring.Epoch // of the table by which it did
-
-	here     bool  // this node decided it
-	basis    basis // on which it did, until that is confirmed
-	allowed  bool
-	released uint64
-	err      error
-}
-
 // Take begins to decide the items at some places of a batch, and returns what to do first. Allowed,
 // Err and the statuses of those items are set once the Batch is done.
 func (b *Batch) Take(cfg *Config, m Moment, batch *charge.Batch, places []int32) Todo {
@@ -110,7 +68,8 @@ func (b *Batch) Each(cfg *Config, m Moment, kind wire.Kind, charges []bucket.Cha
 	for i := range charges {
 		at := int32(i)
 		b.order = append(b.order, at)
-		b.portions = append(b.portions, portion{item: at, kind: kind, owner: m.View.ownerOf(&charges[i]), first: at, end: at + 1})
+		owner := m.View.ownerOf(&charges[i])
+		b.portions = append(b.portions, portion{item: at, kind: kind, owner: owner, state: undecided, first: at, end: at + 1})
 	}
 	b.ready()
 	copy(b.receipts, receipts)
@@ -216,12 +175,13 @@ func (b *Batch) decideHere(p *portion) {
 	p.reached = !b.m.replaced()
 	switch {
 	case d.wait || d.Outcome == wire.NotOwner:
-		p.state = stopped
+		p.on(held)
 	case d.Outcome == wire.Decided:
-		p.here, p.basis, p.state, p.allowed, p.released = true, d.basis, decided, d.Allowed, d.Released
+		p.on(settled)
+		p.here, p.basis, p.allowed, p.released = true, d.basis, d.Allowed, d.Released
 		b.unconfirmed = b.unconfirmed || d.basis != basis{}
 	default:
-		p.state = unanswered
+		p.on(missed)
 	}
 }
 
@@ -235,7 +195,8 @@ func (b *Batch) confirm() {
 	for i := range b.portions {
 		p := &b.portions[i]
 		if p.basis != (basis{}) && !p.basis.holds(&b.m, b.chargesOf(p)) {
-			p.here, p.state = false, unanswered
+			p.on(withheld)
+			p.here = false
 			b.doubt(p)
 		}
 		p.basis = basis{}

@@ -27,10 +27,10 @@ func (b *Batch) fallBack(i int) {
 	checks := p.kind == wire.Take || p.kind == wire.Peek
 	switch {
 	case p.refunding || !checks && p.step >= byReplica:
-		p.state = undecidable
+		p.on(givenUp)
 		return
 	case b.m.Ended != nil:
-		p.state, p.err = failed, b.m.Ended
+		p.fail(b.m.Ended)
 		return
 	}
 	if p.doubtful && p.kind == wire.Take {
@@ -57,13 +57,15 @@ func (b *Batch) fallBack(i int) {
 		}
 	case byFailMode:
 		p = b.separate(i, failsOpen) // those stay here if the others need a member's right
+		p.on(turned)
 		p.step, p.via, p.peer = next, via, nil
 		b.decideHere(p)
 		return
 	case byMember:
 		member = v.memberWithRight(charges, b.statusesOf(p))
 	default:
-		p.state, p.allowed = decided, refuse(charges, b.statusesOf(p))
+		p.on(noneLeft)
+		p.allowed = refuse(charges, b.statusesOf(p))
 	}
 	if p.step = next; member != ring.None {
 		b.turn(p, member, via)

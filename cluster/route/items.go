@@ -32,7 +32,7 @@ func (b *Batch) split(item int32, it *charge.Item) {
 		if slices.ContainsFunc(b.portions[from:], func(p portion) bool { return p.owner == owner(c) && p.shadow == apart(c) }) {
 			continue
 		}
-		p := portion{item: item, kind: kind, owner: owner(c), shadow: apart(c), first: int32(len(b.order))}
+		p := portion{item: item, kind: kind, owner: owner(c), state: undecided, shadow: apart(c), first: int32(len(b.order))}
 		if p.shadow && wait {
 			p.state = deferred
 		}
@@ -86,7 +86,7 @@ func (b *Batch) decideShadows() {
 		if p.state != deferred {
 			continue
 		}
-		if p.state = undecided; refused[p.item] {
+		if p.on(verdictKnown); refused[p.item] {
 			p.kind = wire.Peek
 		}
 	}
@@ -102,7 +102,7 @@ func (b *Batch) merge() {
 		for end = first; end < len(b.portions) && b.portions[end].item == b.portions[first].item; end++ {
 			p := &b.portions[end]
 			if p.state == failed && p.shadow { // it denies nothing
-				p.state = decided
+				p.on(noneLeft)
 				refuse(b.chargesOf(p), b.statusesOf(p))
 			}
 			it.Allowed = it.Allowed && p.state == decided && (p.allowed || p.shadow)
@@ -129,7 +129,8 @@ func (b *Batch) refund(p *portion) {
 	if kind == 0 {
 		return
 	}
-	p.kind, p.state, p.refunding, p.askedAgain = kind, undecided, true, false
+	p.on(givenBack)
+	p.kind, p.refunding, p.askedAgain = kind, true, false
 	b.patience, b.catchUp = 0, 0
 	if p.here {
 		b.decideHere(p)

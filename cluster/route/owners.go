@@ -29,14 +29,12 @@ const (
 // retry turns portions that waited to their owners by the newest table, and gives up those that
 // have waited long enough.
 func (b *Batch) retry() {
-	for i := 0; i < len(b.portions); i++ { // follow may append portions
+	for i := 0; i < len(b.portions); i++ { // reroute may append portions
 		switch p := &b.portions[i]; {
 		case p.state == stopped && (b.m.Ended != nil || b.patience != 0 && b.m.Since >= b.patience):
-			p.state = unanswered
+			p.on(missed)
 		case p.state == stopped:
-			p.state = undecided
-			p.redirects-- // this is none
-			b.follow(i)
+			b.reroute(i)
 		case p.state == behind:
 			b.redirect(i)
 		}
@@ -72,7 +70,7 @@ func (b *Batch) gather() {
 		}
 		p := &b.portions[i]
 		if p.end-p.first > wire.MaxLimits {
-			p.state, p.err = failed, fmt.Errorf("%w: at most %d", charge.ErrTooMany, wire.MaxLimits)
+			p.fail(fmt.Errorf("%w: at most %d", charge.ErrTooMany, wire.MaxLimits))
 			continue
 		}
 		c := b.calls.to(to, p.refunding)
@@ -116,7 +114,7 @@ func (b *Batch) destination(i int) Peer {
 			return nil
 		}
 	}
-	p.state = unanswered
+	p.on(missed)
 	return nil
 }
 
@@ -125,16 +123,21 @@ func (p *portion) mayTurn() bool {
 	return p.via == wire.Direct && p.kind != wire.Withdraw && p.kind != wire.Refund && p.redirects < maxRedirects
 }
 
-// follow reroutes the i-th portion by the newest table. If its charges have several owners, the portion
-// keeps those with the same owner as its first charge, and new portions take the others.
+// follow reroutes the i-th portion, and counts that as a redirect.
 func (b *Batch) follow(i int) {
+	b.portions[i].redirects++
+	b.reroute(i)
+}
+
+// reroute turns the i-th portion to its owner by the newest table. If its charges have several owners, the
+// portion keeps those with the same owner as its first charge, and new portions take the others.
+func (b *Batch) reroute(i int) {
 	v := b.m.View
 	owner, rest := b.divide(i, v.ownerOf)
 	if rest {
-		b.follow(len(b.portions) - 1)
+		b.reroute(len(b.portions) - 1)
 	}
 	p := &b.portions[i]
-	p.redirects++
 	p.epoch, p.reached = max(p.epoch, v.Table.Epoch), false
 	b.turn(p, owner, wire.Direct)
 }
@@ -167,7 +170,8 @@ func (b *Batch) divide(i int, memberOf func(*bucket.Charge) int16) (member int16
 
 // turn has a member of the newest table decide a portion next: another one, this node, or ring.None.
 func (b *Batch) turn(p *portion, member int16, via wire.Via) {
-	p.state, p.via, p.owner, p.peer = undecided, via, none, b.m.View.peerAt(member)
+	p.on(turned)
+	p.via, p.owner, p.peer = via, none, b.m.View.peerAt(member)
 	if member != ring.None && member == b.m.View.Self {
 		b.decideHere(p)
 	}
@@ -178,7 +182,7 @@ func (b *Batch) collect() {
 	for _, c := range b.calls.open {
 		if c.End == Left {
 			for i := range c.Items {
-				b.portions[c.Items[i].Ref].state = unanswered
+				b.portions[c.Items[i].Ref].on(missed)
 			}
 			continue
 		}
@@ -187,9 +191,9 @@ func (b *Batch) collect() {
 			p := &b.portions[it.Ref]
 			switch {
 			case c.End == Abandoned && !c.Queued():
-				p.state, p.err = failed, charge.ErrShed // there was no room for it, however long it waited
+				p.fail(charge.ErrShed) // there was no room for it, however long it waited
 			case it.Outcome == 0 && b.m.Ended != nil:
-				p.state, p.err = failed, b.m.Ended
+				p.fail(b.m.Ended)
 				b.doubt(p)
 			default:
 				b.recordOutcome(int(it.Ref), c, it)
@@ -204,24 +208,30 @@ func (b *Batch) recordOutcome(i int, c *Call, it *exchange.Item) {
 	p := &b.portions[i]
 	switch it.Outcome {
 	case wire.Decided:
-		p.state, p.allowed, p.released = decided, it.Allowed, it.Released
+		p.on(settled)
+		p.allowed, p.released = it.Allowed, it.Released
 		copy(b.statusesOf(p), c.Statuses[it.First:it.End])
 	case wire.NotOwner:
-		if p.state = unanswered; p.mayTurn() {
-			p.told, p.toldEpoch = it.Owner, it.Epoch
-			b.redirect(i)
+		if !p.mayTurn() {
+			p.on(missed)
+			return
 		}
+		p.told, p.toldEpoch = it.Owner, it.Epoch
+		b.redirect(i)
 	case wire.Behind, wire.Late: // it was not applied
 		if p.askedAgain {
-			p.state, p.reached = unanswered, true
+			p.on(missed)
+			p.reached = true
 		}
 		p.askedAgain = true
 	case wire.Shed:
-		p.state, p.err = failed, charge.ErrShed
+		p.fail(charge.ErrShed)
 	case wire.NoRight:
-		p.state, p.reached = unanswered, true
+		p.on(missed)
+		p.reached = true
 	default: // Silent, Stale, or no answer
-		p.state, p.reached = unanswered, it.Outcome != 0 && !it.Lost
+		p.on(missed)
+		p.reached = it.Outcome != 0 && !it.Lost
 		b.doubt(p)
 	}
 }
@@ -237,23 +247,23 @@ func (b *Batch) redirect(i int) {
 			b.catchUp = b.m.Since + max(min(CatchUpTime, b.m.hop(b.cfg.Hop)), 1)
 		}
 		if b.m.Since < b.catchUp && b.m.Ended == nil {
-			p.state = behind
+			p.on(outdated)
 			return
 		}
 	}
-	p.state = undecided
+	p.on(turned)
 	if v.Table.Epoch >= p.toldEpoch {
 		was, end := p.peer, p.end
 		b.follow(i)
 		if p = &b.portions[i]; p.state == undecided && p.peer == was && p.end == end && v.Table.Epoch == p.toldEpoch {
-			p.state = unanswered // it said that it does not own these charges, and its table is this node's
+			p.on(missed) // it said that it does not own these charges, and its table is this node's
 		}
 		return
 	}
 	p.redirects++
 	p.epoch = p.toldEpoch
 	if to == nil {
-		p.state = unanswered
+		p.on(missed)
 		return
 	}
 	p.peer = to
