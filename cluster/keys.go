@@ -24,7 +24,7 @@ func (n *Node) Refund(ctx context.Context, charges []bucket.Charge, receipts []b
 }
 
 // Release frees permits at their owners and returns how many were held. Those that were given on
-// rights, and that no owner knows yet, are freed at this node or at the replica.
+// rights, and that no owner knows yet, are freed at the member that gave them.
 func (n *Node) Release(ctx context.Context, permits []charge.Permit) (int, error) {
 	charges, receipts := make([]bucket.Charge, 0, len(permits)), make([]bucket.Receipt, 0, len(permits))
 	own := 0

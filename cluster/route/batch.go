@@ -176,6 +176,8 @@ func (b *Batch) decideHere(p *portion) {
 	switch {
 	case d.wait || d.Outcome == wire.NotOwner:
 		p.on(held)
+	case d.Outcome == wire.Decided && !d.Allowed && b.outOfShare(p):
+		p.overdraw()
 	case d.Outcome == wire.Decided:
 		p.on(settled)
 		p.here, p.basis, p.allowed, p.released = true, d.basis, d.Allowed, d.Released

@@ -8,15 +8,18 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// A step is the last way in which a portion was tried. Each is tried once, in this order.
+// A step is the last way in which a portion was tried. They come in this order. byStandIn and bySide
+// try one member after the other, and the others one node.
 type step uint8
 
 const (
 	byOwner    step = iota
 	byBridge        // the owner, through a member that reaches it: exact
 	byReplica       // on the rights that it holds, knowing the owner's counts
+	byStandIn       // open limits: at the one member that decides them for the side
 	byFailMode      // at this node
 	byMember        // on its right, since this node has none
+	bySide          // on the shares of the other members that reach neither owner nor replica
 	exhausted
 )
 
@@ -26,7 +29,7 @@ func (b *Batch) fallBack(i int) {
 	p, v := &b.portions[i], b.m.View
 	checks := p.kind == wire.Take || p.kind == wire.Peek
 	switch {
-	case p.refunding || !checks && p.step >= byReplica:
+	case p.refunding || !checks && p.nextStep() == exhausted:
 		p.on(givenUp)
 		return
 	case b.m.Ended != nil:
@@ -39,7 +42,7 @@ func (b *Batch) fallBack(i int) {
 			p.kind = wire.Peek
 		}
 	}
-	charges, next := b.chargesOf(p), p.step+1
+	charges, next := b.chargesOf(p), p.nextStep()
 	member, via := ring.None, wire.OnRights
 	switch next {
 	case byBridge:
@@ -55,6 +58,9 @@ func (b *Batch) fallBack(i int) {
 			member, _ = b.divide(i, v.replicaOf) // gather comes to the rest later
 			p = &b.portions[i]
 		}
+	case byStandIn:
+		member = b.standIn(i)
+		p = &b.portions[i]
 	case byFailMode:
 		p = b.separate(i, failsOpen) // those stay here if the others need a member's right
 		p.on(turned)
@@ -62,14 +68,33 @@ func (b *Batch) fallBack(i int) {
 		b.decideHere(p)
 		return
 	case byMember:
-		member = v.memberWithRight(charges, b.statusesOf(p))
+		if !p.overdrawn {
+			member = v.memberWithRight(charges, b.statusesOf(p))
+		}
+	case bySide:
+		member = b.sideMember(p)
 	default:
 		p.on(noneLeft)
-		p.allowed = refuse(charges, b.statusesOf(p))
+		p.allowed = !p.overdrawn && refuse(charges, b.statusesOf(p))
 	}
-	if p.step = next; member != ring.None {
-		b.turn(p, member, via)
+	if p.step = next; member == ring.None {
+		p.walked = 0
+		return
 	}
+	b.turn(p, member, via)
+}
+
+// nextStep returns the step to try, exhausted if there is none.
+func (p *portion) nextStep() step {
+	switch {
+	case p.walked > 0:
+		return p.step
+	case p.kind == wire.Take || p.kind == wire.Peek || p.step < byReplica:
+		return p.step + 1
+	case p.kind == wire.Release && p.step == byReplica:
+		return bySide
+	}
+	return exhausted
 }
 
 // strict reports whether a charge denies its item unless an owner with a lease decides it.

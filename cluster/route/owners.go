@@ -208,9 +208,13 @@ func (b *Batch) recordOutcome(i int, c *Call, it *exchange.Item) {
 	p := &b.portions[i]
 	switch it.Outcome {
 	case wire.Decided:
+		copy(b.statusesOf(p), c.Statuses[it.First:it.End])
+		if !it.Allowed && b.outOfShare(p) {
+			p.overdraw()
+			return
+		}
 		p.on(settled)
 		p.allowed, p.released = it.Allowed, it.Released
-		copy(b.statusesOf(p), c.Statuses[it.First:it.End])
 	case wire.NotOwner:
 		if !p.mayTurn() {
 			p.on(missed)

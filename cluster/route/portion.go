@@ -26,6 +26,7 @@ const (
 	turned       portionEvent = iota // it has a node to try next
 	settled                          // a node decided it
 	missed                           // the node was out of reach, late or without a right, or a wait is over
+	overdrawn                        // a member denied it on its own share, and others may have room
 	held                             // it met a hand-over at this node
 	outdated                         // an answer named an owner by a newer table
 	broke                            // it was shed or too large, or its caller has gone
@@ -40,7 +41,10 @@ const (
 // transitions has the next state of a portion, by its state and an event. No other event happens in a state. A
 // portion begins undecided or deferred, and ends decided, undecidable or failed.
 var transitions = [...][portionEvents]portionState{
-	undecided:   {turned: undecided, settled: decided, missed: unanswered, held: stopped, outdated: behind, broke: failed},
+	undecided: {
+		turned: undecided, settled: decided, missed: unanswered, overdrawn: unanswered,
+		held: stopped, outdated: behind, broke: failed,
+	},
 	deferred:    {verdictKnown: undecided},
 	stopped:     {turned: undecided, missed: unanswered},
 	behind:      {turned: undecided, outdated: behind},
@@ -59,9 +63,11 @@ type portion struct {
 	state      portionState // changed by on alone
 	shadow     bool         // charges that deny nothing, apart from those that do
 	via        wire.Via
-	step       step // how far it has fallen back
-	reached    bool // its owner was reached, and did not decide
-	doubtful   bool // a node that did not answer may have applied it
+	step       step  // how far it has fallen back
+	walked     int16 // members that this step has passed, if it tries several; see walk
+	overdrawn  bool  // a member has denied it on its share, and the statuses say so
+	reached    bool  // its owner was reached, and did not decide
+	doubtful   bool  // a node that did not answer may have applied it
 	redirects  uint8
 	askedAgain bool // of a receiver that was behind, or that the item reached late
 	refunding  bool // it was taken, and the item refused
@@ -83,6 +89,12 @@ func (p *portion) on(e portionEvent) {
 	if p.state = transitions[p.state][e]; p.state == 0 {
 		panic("route: a portion met an event that its state does not allow")
 	}
+}
+
+// overdraw has a portion go on to another member's share, and keeps the denial in case none has room.
+func (p *portion) overdraw() {
+	p.on(overdrawn)
+	p.overdrawn = true
 }
 
 // fail ends a portion with an error.
