@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/reach"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
@@ -42,13 +43,14 @@ const (
 	clocksNotCompared   mutant = "pings do not compare clocks"
 	rowTimeNotKept      mutant = "a partition takes the time of its new owner"
 	slowNotReported     mutant = "open breakers are not reported to the leader"
+	sideNotReported     mutant = "members do not tell each other who is silent"
 )
 
 // mutants lists every mutant.
 var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
-	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm,
+	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported,
 }
 
 // message breaks what a node sends, and reports whether it is sent.
@@ -81,6 +83,8 @@ func (m mutant) message(n *node, s core.Send) bool {
 		if pair := [2]string{n.self.ID, s.To.ID}; m == staleAck && len(message.Complete) > 0 {
 			n.w.oldAcks[pair] = append(n.w.oldAcks[pair], *message)
 		}
+	case *reach.Report:
+		return m != sideNotReported
 	case *rights.Borrow:
 		if m == rightLentTwice { // only rights that are lent already
 			lender, lent := n.w.find(s.To.ID), &rights.Lent{Round: message.Round}

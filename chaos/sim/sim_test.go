@@ -78,6 +78,9 @@ func trials() []trial {
 			if nodes := map[string]int{"one-node": 1, "two-nodes": 2}[name]; nodes != 0 {
 				cfg.Nodes, cfg.Voters = nodes, 1
 			}
+			if name == "side" { // it judges verdicts alone, and by the second
+				cfg.Nodes, cfg.Drift, cfg.Every = 5, 0, 0
+			}
 			w := newWorld(cfg)
 			if *oneSeed != 0 {
 				w.Trace(func(line string) { fmt.Println(line) })
@@ -95,6 +98,7 @@ func trials() []trial {
 	}
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
+	add("side", runSide)
 	add("re-elected", runReelected)
 	add("full", runFull)
 	for _, f := range faults {
@@ -163,7 +167,7 @@ func summary(all []runResult) string {
 		least, sum.Worst, sum.WorstStrict = min(least, v.Worst), max(sum.Worst, v.Worst), max(sum.WorstStrict, v.WorstStrict)
 	}
 	return fmt.Sprintf("%d runs, %d checks, %.2f %% degraded; %d keys used up, %.2f %% over; the worst key of a run got %d to %d %% of its limit, a strict one at most %d %%",
-		len(all), sum.Answered, 100*float64(sum.Degraded)/float64(sum.Answered), sum.Full, 100*float64(sum.Over)/float64(max(sum.Full, 1)*tightLimit), least, sum.Worst, sum.WorstStrict)
+		len(all), sum.Answered, 100*float64(sum.Degraded)/float64(max(sum.Answered, 1)), sum.Full, 100*float64(sum.Over)/float64(max(sum.Full, 1)*tightLimit), least, sum.Worst, sum.WorstStrict)
 }
 
 // enough is how many seeds of each kind come to every point.
@@ -190,6 +194,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		newBootIsTheOld: "kills", rightLentTwice: "cuts", minMerge: "split", lastWriterMerge: "split", chunkCountedTwice: "clogs",
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
+		sideNotReported: "side",
 	}
 	all := trials()
 	for _, m := range mutants {
