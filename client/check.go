@@ -38,6 +38,7 @@ func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (re
 		resp, err = c.await(ctx, n, q, last)
 		switch {
 		case err == nil:
+			c.heard(n, r, resp)
 			return itemError(resp.GetError()) // shed or out of reach: another node may do better
 		case q.unrepeatable():
 			return unrepeated(err)
@@ -156,8 +157,12 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 	if len(places) == 0 {
 		return verdicts, nil
 	}
-	err := c.do(ctx, "check a batch", unary(func(ctx context.Context, conn *grpc.ClientConn) error {
-		resp, err := weirv1.NewLimiterClient(conn).CheckBatch(ctx, batch)
+	err := c.do(ctx, "check a batch", func(ctx context.Context, n *node, last bool) error {
+		var resp *weirv1.CheckBatchResponse
+		err := unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+			resp, err = weirv1.NewLimiterClient(conn).CheckBatch(ctx, batch)
+			return err
+		})(ctx, n, last)
 		if err != nil {
 			return err
 		}
@@ -165,10 +170,11 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 			return status.Errorf(codes.Internal, "%d verdicts for %d requests", got, len(places))
 		}
 		for i, r := range resp.GetResponses() {
+			c.heard(n, batch.Requests[i], r)
 			verdicts[places[i]] = verdict(r)
 		}
 		return nil
-	}))
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,8 @@
 // cluster, so addresses are alternatives, not shards: a call goes to the node that answered
 // last and, if that one cannot be reached, says UNAVAILABLE or says nothing, to the next, each
 // once, all within the caller's deadline. A node that was silent is passed over until it
-// answers a probe.
+// answers a probe. If a node's verdicts say that it is cut off from the cluster, its calls go
+// to a node that answers exactly, until it has healed.
 //
 // [Client.Check] returns the [Verdict] on one request, [Client.Allow] only its yes or no,
 // [Client.CheckBatch] many verdicts for one round trip, [Client.CheckTogether] all or none. A

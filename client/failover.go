@@ -75,7 +75,7 @@ func NodeErrors(err error) []*NodeError {
 }
 
 // do has one node answer call. Nodes are tried in their order, beginning with the one whose
-// turn it is, each once; those that keep silent are passed over.
+// turn it is or its detour, each once; those that keep silent are passed over.
 func (c *Client) do(ctx context.Context, op string, call func(ctx context.Context, n *node, last bool) error) error {
 	if _, ok := ctx.Deadline(); !ok {
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
@@ -86,7 +86,7 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrNoNode, op, err)
 	}
-	first := c.pool.turn(nodes)
+	first := around(nodes, c.pool.turn(nodes))
 	failed := &noAnswer{op: op}
 	for i := range nodes {
 		n := nodes[(first+i)%len(nodes)]

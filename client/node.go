@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc/connectivity"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const (
@@ -33,6 +35,11 @@ type node struct {
 	// nothing to any other call meanwhile. Calls pass the node over until it answers a
 	// probe, so that a frozen node costs the calls of one moment some time, and no more.
 	silent atomic.Bool
+
+	// While the node may be cut off from the cluster: the latest request whose verdict said so, and the node that
+	// takes its calls, if one does. See compare.
+	degraded atomic.Pointer[weirv1.CheckRequest]
+	detour   atomic.Pointer[node]
 }
 
 func newNode(addr string, conn *grpc.ClientConn) *node {
