@@ -19,17 +19,9 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	v, tenure := n.view.Load(), n.control.Tenure()
 	b.Scratch = slices.Grow(b.Scratch[:0], len(b.Items))
 	rest := n.stores.TakeOwn(&v.View, tenure != 0, n.clock.Now(), b, b.Scratch)
-	if tenure != 0 && len(rest) < len(b.Items) && n.control.Tenure() != tenure {
-		// The lease ended meanwhile, and another node may own the rows. Hits that were taken
-		// here stay taken, but these decisions do not count as the owner's: all items are
-		// decided again.
-		rest = rest[:0]
-		for i := range b.Items {
-			if it := &b.Items[i]; it.Allowed && !it.Peek {
-				n.metrics.refundsUnsure.Inc()
-			}
-			rest = append(rest, int32(i))
-		}
+	withheld := 0
+	if len(rest) < len(b.Items) {
+		rest, withheld = route.ConfirmOwn(tenure, n.control.Tenure(), b, rest)
 	}
 	if len(rest) == 0 {
 		return
@@ -37,7 +29,7 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)
 	n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, rest))
-	if unsure := r.Unsure(); unsure > 0 {
+	if unsure := withheld + r.Unsure(); unsure > 0 {
 		n.metrics.refundsUnsure.Add(float64(unsure))
 	}
 }

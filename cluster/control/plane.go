@@ -144,7 +144,7 @@ func (p *Plane) run() {
 		if now.Raft.Leading {
 			now.Candidates = p.cfg.Candidates()
 		}
-		p.alone.Store(now.Raft.Leading && len(now.Raft.Voters) == 1)
+		p.alone.Store(now.Raft.Alone())
 		p.step(now)
 		select {
 		case <-clock.Beat(tickEvery):

@@ -50,6 +50,9 @@ type Leadership struct {
 	Voters  []string // of the newest configuration
 }
 
+// Alone reports whether this node gives itself its leases.
+func (l *Leadership) Alone() bool { return l.Leading && len(l.Voters) == 1 }
+
 // Candidates are the processes that may be members, sorted by id: they live and follow the
 // log. Gone are ids of nodes that are given up: they are no members any more once they own
 // nothing.

@@ -15,8 +15,8 @@ type Stores struct {
 }
 
 // TakeOwn decides the items of a batch of which this process owns every charge, without a [Batch],
-// and appends the places of all others to rest. leased is read before now is, and the caller reads it
-// again afterwards: if the lease has had a break, no item counts as decided.
+// and appends the places of all others to rest. leased is read before now is. If it has decided an item,
+// the caller calls [ConfirmOwn].
 func (s *Stores) TakeOwn(v *View, leased bool, now int64, b *charge.Batch, rest []int32) []int32 {
 	touched := 0 // charges so far
 	for i := range b.Items {
@@ -40,6 +40,23 @@ func (s *Stores) TakeOwn(v *View, leased bool, now int64, b *charge.Batch, rest 
 		}
 	}
 	return rest
+}
+
+// ConfirmOwn returns the places of the items that are left to decide after [Stores.TakeOwn]. before and after are
+// the tenures of the lease around that call, 0 for none. If they differ, another node may own the partitions, and
+// all items are left. The hits that were taken stay taken: unsure is the number of those items.
+func ConfirmOwn(before, after lease.Tenure, b *charge.Batch, rest []int32) (left []int32, unsure int) {
+	if before == after {
+		return rest, 0
+	}
+	rest = rest[:0]
+	for i := range b.Items {
+		if it := &b.Items[i]; it.Allowed && !it.Peek {
+			unsure++
+		}
+		rest = append(rest, int32(i))
+	}
+	return rest, unsure
 }
 
 // A request is an item, or a portion of one, that this node is to decide.
