@@ -2,9 +2,9 @@ package sim
 
 import (
 	"errors"
+	"slices"
 	"time"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/wire"
@@ -20,8 +20,9 @@ var errGone = errors.New("the caller has gone")
 
 // A caller waits for a machine of package route, as a goroutine with its context does.
 type caller struct {
-	ended error
-	wake  func() // ends the wait at hand; nil if there is none
+	deadline time.Duration // on the clock of node.since; 0 = none
+	ended    error
+	wake     func() // ends the wait at hand; nil if there is none
 }
 
 // leave makes the caller stop waiting, as a cancelled context does.
@@ -34,48 +35,41 @@ func (c *caller) leave() {
 // moment returns the node's current route.Moment.
 func (n *node) moment() route.Moment {
 	now := n.clock()
-	return route.Moment{Time: now, View: n.view, Since: n.since(), Leased: n.leased(), Tenure: n.published.Tenure, Rights: n.published.Rights, Reach: n.published.Reach}
+	return route.Moment{
+		Time: now, View: n.view, Since: n.since(), Leased: n.leased(), Tenure: n.published.Tenure, Alone: n.alone,
+		Rights: n.published.Rights, Reach: n.published.Reach,
+	}
 }
 
-// momentAfter returns the moment that confirms what the node decided of some charges at an earlier one.
-// It fails the run if the node would answer as the owner of a partition that another one decides for.
-func (n *node) momentAfter(before *route.Moment, charges []bucket.Charge) route.Moment {
-	w, m := n.w, n.moment()
-	if before.Leased && (!m.Leased || m.Tenure != before.Tenure) {
-		w.reach(leaseBroke)
-		m.Leased, m.Tenure = w.cfg.Broken == leaseReadOnce, before.Tenure
-	}
-	for i := 0; i < len(charges) && before.Leased && m.Leased; i++ {
-		p := charges[i].Hash.Partition()
-		for _, o := range w.nodes {
-			if o != n && n.store.serving.Has(p) && o.store.serving.Has(p) && o.decides() {
-				w.fail("%v answered for partition %d, which %v owns", n.self, p, o.self)
-			}
-		}
+// momentOf returns the node's current route.Moment for a caller.
+func (n *node) momentOf(c *caller) route.Moment {
+	m := n.moment()
+	if m.Deadline, m.Ended = c.deadline, c.ended; c.deadline != 0 && m.Since >= c.deadline {
+		m.Ended = errGone
 	}
 	return m
 }
 
-// decide decides a batch of one item, as cluster.Node does. done gets how many takes may stay counted
-// without a verdict that rests on them.
+// decide decides a batch, as cluster.Node does. done gets how many takes may stay counted without a verdict
+// that rests on them.
 func (n *node) decide(b *charge.Batch, c *caller, done func(unsure int)) {
 	first, done := n.moment(), n.inTime(done)
-	end := first.Since + deadline
-	moment := func() route.Moment {
-		m := n.moment()
-		if m.Deadline, m.Ended = end, c.ended; m.Since >= end {
-			m.Ended = errGone
-		}
-		return m
-	}
-	n.preempt(func() {
+	c.deadline = first.Since + deadline
+	var rest []int32
+	n.interrupt(func() { rest = n.routing.TakeOwn(first.View, first.Leased, first.Now, b, nil) }, func() {
 		withheld := 0
-		if len(n.routing.TakeOwn(first.View, first.Leased, first.Now, b, nil)) == 0 {
-			if n.momentAfter(&first, b.Charges).Leased {
-				done(0)
-				return
+		if len(rest) < len(b.Items) {
+			later := n.momentAfter(&first)
+			rest, withheld = route.ConfirmOwn(tenure(&first), tenure(&later), b, rest)
+		}
+		for i, it := range b.Items {
+			if !slices.Contains(rest, int32(i)) {
+				n.judgeOwner(&first, b.Charges[it.First:it.End])
 			}
-			withheld++
+		}
+		if len(rest) == 0 {
+			done(0)
+			return
 		}
 		r := new(route.Batch)
 		var carryOut func(route.Todo)
@@ -84,9 +78,9 @@ func (n *node) decide(b *charge.Batch, c *caller, done func(unsure int)) {
 				done(withheld + r.Unsure())
 				return
 			}
-			n.do(todo, c, func() { carryOut(r.Step(moment())) })
+			n.do(todo, c, func() { carryOut(r.Step(n.momentOf(c))) })
 		}
-		carryOut(r.Take(&n.routing, moment(), b, []int32{0}))
+		carryOut(r.Take(&n.routing, n.momentOf(c), b, rest))
 	})
 }
 
@@ -128,9 +122,16 @@ func (n *node) do(todo route.Todo, c *caller, next func()) {
 		until = 0
 	}
 	n.after(max(until-n.since(), 0), func() {
+		m := n.momentOf(c)
 		for _, call := range todo.Calls {
-			if !over && c.ended == nil && call.End != route.Answered && call.Extend(call.To.(*peer).out.Due(&call.Call)) {
+			if over || c.ended != nil || call.End == route.Answered {
+				continue
+			}
+			if call.Extend(call.To.(*peer).out.Due(&call.Call)) {
 				until = max(until, call.Patience)
+			}
+			if grace := call.Grace(&m, until); grace > 0 && !call.Goes {
+				until = m.Since + grace
 			}
 		}
 		if left := until - n.since(); left > 0 {

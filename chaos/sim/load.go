@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -21,6 +22,7 @@ type load struct {
 	tight    [12]*key
 	roomy    [12]*key
 	adjusted [5]*key      // roomy ones of each algorithm but permits, to which hits are reported and given back
+	shadow   *key         // a tight one that denies nothing
 	passing  *bucket.Rule // of keys that are forgotten at once, and keep the stores' clock hands moving
 	stopped  bool
 	verdict  runResult
@@ -73,6 +75,16 @@ func (w *world) tightKey() *key {
 	return *k
 }
 
+// shadowKey returns the shadow key that clients ask for now.
+func (w *world) shadowKey() *key {
+	k := &w.load.shadow
+	if *k == nil || (*k).offered >= 3*tightLimit {
+		*k = w.newKey(tightLimit)
+		(*k).charge.Shadow = true
+	}
+	return *k
+}
+
 // ask sends the next client's check to a node that is ready.
 func (w *world) ask() {
 	l := &w.load
@@ -90,7 +102,7 @@ func (w *world) ask() {
 			roomy = k
 		}
 	}
-	switch kind := w.rand.IntN(20); {
+	switch kind := w.rand.IntN(23); {
 	case kind < 11:
 		n.check(c, w.tightKey())
 	case kind < 14: // all or nothing
@@ -102,6 +114,12 @@ func (w *world) ask() {
 	case kind < 19:
 		n.after(w.between(0, 4*time.Millisecond), c.leave)
 		n.check(c, roomy)
+	case kind < 20:
+		n.peek(w.tightKey())
+	case kind < 21:
+		n.check(c, w.tightKey(), w.shadowKey())
+	case kind < 22: // each for itself
+		n.checkEach(c, []*key{w.tightKey()}, []*key{roomy})
 	default:
 		neighbour := bucket.Charge{Hash: bucket.Hash{Hi: w.rand.Uint64(), Lo: roomy.charge.Hash.Lo}, Rule: l.passing, Hits: 1}
 		n.decide(batchOf(neighbour), c, func(int) {})
@@ -144,31 +162,75 @@ func (n *node) adjust(k *key) {
 	})
 }
 
-// check asks a node for one hit of each key, and enters the verdict in the ledger.
-func (n *node) check(c *caller, keys ...*key) {
-	w, asked := n.w, n.w.now
-	var charges []bucket.Charge
-	for _, k := range keys {
-		charges = append(charges, k.charge)
-		k.offered++
-		k.open++
+// peek asks a node whether a hit of a key would fit. It fails the run if that consumes the hit, or if an owner
+// finds room in a key that was used up before.
+func (n *node) peek(k *key) {
+	w, b, used := n.w, batchOf(k.charge), len(k.exact)
+	b.Items[0].Peek = true
+	n.decide(b, new(caller), func(int) {
+		switch it := &b.Items[0]; {
+		case it.Err != nil || b.Statuses[0].Degraded != 0:
+		case !it.Allowed:
+			w.reach(peekDenied)
+		case used >= k.limit()+k.lost:
+			w.fail("a peek finds room in %v", k)
+		}
+		if err := w.checkCount(k); err != nil {
+			w.fail("after a peek: %w", err)
+		}
+	})
+}
+
+// check asks a node for one hit of each key, all or none, and enters the verdict in the ledger.
+func (n *node) check(c *caller, keys ...*key) { n.checkEach(c, keys) }
+
+// checkEach is check for a batch of several items.
+func (n *node) checkEach(c *caller, items ...[]*key) {
+	w, asked, b := n.w, n.w.now, new(charge.Batch)
+	for _, keys := range items {
+		first := int32(len(b.Charges))
+		b.Items = append(b.Items, charge.Item{First: first, End: first + int32(len(keys))})
+		for _, k := range keys {
+			b.Charges = append(b.Charges, k.charge)
+			k.offered++
+			k.open++
+		}
 	}
-	b := batchOf(charges...)
+	b.Statuses = make([]bucket.Status, len(b.Charges))
 	n.decide(b, c, func(unsure int) {
-		it, v := &b.Items[0], &w.load.verdict
+		v := &w.load.verdict
 		if took := time.Duration(w.now - asked); n.woke < asked {
 			if v.Slowest = max(v.Slowest, took); took >= hop {
 				w.load.lastSlow = max(w.load.lastSlow, asked)
 			}
 		}
-		exact := it.Err == nil || c.ended != nil
-		for i, k := range keys {
-			exact = exact && b.Statuses[i].Degraded == 0
-			w.enter(k, it, &b.Statuses[i], unsure)
-		}
-		if v.Answered++; !exact {
-			v.Degraded++
-			w.load.lastDegraded = max(w.load.lastDegraded, asked)
+		for i, keys := range items {
+			it := &b.Items[i]
+			statuses := b.Statuses[it.First:it.End]
+			w.enterItem(keys, it, statuses, unsure)
+			degraded := slices.ContainsFunc(statuses, func(s bucket.Status) bool { return s.Degraded != 0 })
+			if v.Answered++; degraded || it.Err != nil && c.ended == nil {
+				v.Degraded++
+				w.load.lastDegraded = max(w.load.lastDegraded, asked)
+			}
 		}
 	})
+}
+
+// enterItem enters the verdict of an item for each of its keys. A shadow denies nothing, and counts a hit only if
+// it has room and the item is allowed.
+func (w *world) enterItem(keys []*key, it *charge.Item, statuses []bucket.Status, unsure int) {
+	room := true
+	for i, k := range keys {
+		own := *it
+		if !k.charge.Shadow {
+			room = room && statuses[i].Allowed
+		} else if own.Allowed = it.Allowed && statuses[i].Allowed; own.Allowed != it.Allowed {
+			w.reach(shadowOverLimit)
+		}
+		w.enter(k, &own, &statuses[i], unsure)
+	}
+	if room && it.Err == nil && !it.Allowed {
+		w.fail("a check was denied although every enforcing limit had room: %v", keys)
+	}
 }

@@ -18,15 +18,16 @@ const (
 // A log is raft as the machines see it: one order of entries for all, a leader that changes,
 // commits that take time.
 type log struct {
-	index  ring.Epoch
-	table  *ring.Table
-	tables []*ring.Table
-	times  []int64 // virtual time at which each was committed
-	voters []string
-	leader string    // empty during an election
-	boot   ring.Boot // of the leader's process
-	term   uint64
-	lone   int // watches in a row that found the leader without a majority
+	index   ring.Epoch
+	table   *ring.Table
+	tables  []*ring.Table
+	times   []int64 // virtual time at which each was committed
+	voters  []string
+	givenUp []string  // ids of nodes that an operator has removed
+	leader  string    // empty during an election
+	boot    ring.Boot // of the leader's process
+	term    uint64
+	lone    int // watches in a row that found the leader without a majority
 }
 
 // elect makes the voter that has applied most, and reaches a majority, the leader.
@@ -117,16 +118,18 @@ func (l *log) leadership(n *node) core.Leadership {
 	return ls
 }
 
-// candidates returns the processes that follow the log.
-func (l *log) candidates(w *world) []ring.Member {
-	var list []ring.Member
+// candidates returns the processes that follow the log, and the nodes that are absent or given up.
+func (l *log) candidates(w *world) core.Candidates {
+	c := core.Candidates{Gone: l.givenUp}
 	for _, n := range w.nodes {
-		if !n.dead {
-			list = append(list, ring.Member{ID: n.self.ID, Boot: n.self.Boot, State: ring.Up})
+		if n.dead {
+			c.Absent = append(c.Absent, n.self.ID)
+		} else {
+			c.List = append(c.List, ring.Member{ID: n.self.ID, Boot: n.self.Boot, State: ring.Up})
 		}
 	}
-	slices.SortFunc(list, func(a, b ring.Member) int { return strings.Compare(a.ID, b.ID) })
-	return list
+	slices.SortFunc(c.List, func(a, b ring.Member) int { return strings.Compare(a.ID, b.ID) })
+	return c
 }
 
 // propose commits a change after a delay, if the proposing node still leads with a quorum then.

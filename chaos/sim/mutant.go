@@ -44,13 +44,15 @@ const (
 	rowTimeNotKept      mutant = "a partition takes the time of its new owner"
 	slowNotReported     mutant = "open breakers are not reported to the leader"
 	sideNotReported     mutant = "members do not tell each other who is silent"
+	tenureNotCompared   mutant = "a new lease taken for the one that a decision began with"
+	stopNotAnnounced    mutant = "a process that stops accepts hand-overs"
 )
 
 // mutants lists every mutant.
 var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
-	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported,
+	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
 }
 
 // message breaks what a node sends, and reports whether it is sent.

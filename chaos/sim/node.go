@@ -51,6 +51,7 @@ type node struct {
 	closing  bool    // it is about to stop, and takes no checks
 	stopping bool    // it is paused in the middle of its next decision
 	paused   bool
+	alone    bool     // it gives itself its leases
 	ticking  bool     // its core is being stepped with a tick
 	woke     int64    // virtual time at which its last pause ended
 	slept    int64    // for how long its monotonic clock stood still
@@ -174,8 +175,8 @@ func (n *node) tick() {
 	if n.applied < len(n.w.log.tables) {
 		n.w.after(n.w.between(0, 20*time.Millisecond), n.catchUp)
 	}
-	if tick.Raft.Leading {
-		tick.Candidates.List = n.w.log.candidates(n.w)
+	if n.alone = tick.Raft.Alone(); tick.Raft.Leading {
+		tick.Candidates = n.w.log.candidates(n.w)
 	}
 	n.ticking = true
 	n.step(tick)

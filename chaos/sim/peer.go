@@ -163,11 +163,11 @@ func (p *peer) round(r *route.Receiver, f *wire.Frame, received *exchange.Receiv
 	}
 	m := n.moment()
 	w.cfg.Broken.frame(n, f, &m)
-	n.preempt(func() {
-		r.Decide(&m, nil)
-		later := n.momentAfter(&m, f.Charges)
+	n.interrupt(func() { r.Decide(&m, nil) }, func() {
+		later := n.momentAfter(&m)
 		part, todo := r.Confirm(&later)
 		if part != nil {
+			n.judgePart(&m, f, part)
 			w.watchParked(part, parked)
 			p.in.Add(received, part)
 			p.answer(part, received.Stream.(int))

@@ -44,6 +44,10 @@ const (
 	fillTakenBack      point = "a target lost its place before it was filled"
 	takenOutOfSync     point = "a replica that was out of sync took a partition over"
 	flushPaced         point = "a flush cost so much that the next one came later"
+	leaseCameBack      point = "a lease ended and another began between decision and answer"
+	stoppedInHandOver  point = "a process began to stop while a partition was handed over to it"
+	peekDenied         point = "a peek found a key used up"
+	shadowOverLimit    point = "a check was allowed although its shadow had no room"
 )
 
 // points lists every point.
@@ -51,7 +55,7 @@ var points = []point{
 	itemParked, cutTakenBack, rowSentAnew, takenWarm, takenCold, leaseBroke, nodeBehind, changeRefused, lateLeader, wallClockBack,
 	itemRedirected, receiverBehind, answeredFromMemory, cancelLost, cancelBeforeTake, loanRefused, borrowerSilent, actedWithoutQuorum,
 	passedOn, chunkResent, healedBothSides, overlayFull, rowTimeBehind, askedTwice, fillTakenBack, takenOutOfSync, flushPaced,
-	ownerFull, replicaFull,
+	ownerFull, replicaFull, leaseCameBack, stoppedInHandOver, peekDenied, shadowOverLimit,
 }
 
 func (w *world) reach(p point) { w.reached[p]++ }

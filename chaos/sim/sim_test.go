@@ -99,6 +99,8 @@ func trials() []trial {
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
 	add("side", runSide)
+	add("stopped", runStopped)
+	add("removal", runRemoval)
 	add("re-elected", runReelected)
 	add("full", runFull)
 	for _, f := range faults {
@@ -194,7 +196,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		newBootIsTheOld: "kills", rightLentTwice: "cuts", minMerge: "split", lastWriterMerge: "split", chunkCountedTwice: "clogs",
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
-		sideNotReported: "side",
+		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped",
 	}
 	all := trials()
 	for _, m := range mutants {

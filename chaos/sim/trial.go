@@ -63,15 +63,9 @@ func (w *world) planned() error {
 // restart stops a node as SIGTERM does, and starts it again.
 func (w *world) restart(n *node) error {
 	id := n.self.ID
-	w.Drain(id, true)
-	if err := w.until(id+" is drained", patience, func() bool { return w.Drained(id) }); err != nil {
+	if err := w.leave(n); err != nil {
 		return err
 	}
-	n.closing = true
-	if err := w.Run(hop); err != nil {
-		return err
-	}
-	w.Kill(id)
 	if err := w.Run(w.between(0, 2*time.Second)); err != nil {
 		return err
 	}
