@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/lineage"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot/chunk"
@@ -63,8 +64,9 @@ func (n *Node) exportOwn(partition int, send func(chunk []byte) error) error {
 	if len(sections) == 0 { // a chunk without buckets says that no key has used anything
 		sections = [][]byte{nil}
 	}
+	id, _ := lineage.Split(n.cfg.Founder.ClusterID())
 	c := chunk.Chunk{
-		Cluster: n.cfg.Founder.ClusterID(), Partition: partition, Time: h.Time, Lost: h.Lost(),
+		Cluster: id, Partition: partition, Time: h.Time, Lost: h.Lost(),
 		ID: chunk.ID{Since: row.Since, Copy: uint32(now / int64(time.Second))}, // a later export replaces this one
 	}
 	for i, section := range sections {

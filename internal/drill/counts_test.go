@@ -57,8 +57,9 @@ func exact(n *node) error {
 // chargeCustomers lets the customers use their quotas, once every partition is in its place.
 func chargeCustomers(n *node) {
 	n.applied(quotas)
-	time.Sleep(8 * time.Second) // TODO wait
-	_, err := askCustomers(n, false)
+	_, err := weir(n.t, "cluster", "wait", "--addr", n.grpc)
+	must(n.t, err)
+	_, err = askCustomers(n, false)
 	must(n.t, err)
 	must(n.t, exact(n))
 }
