@@ -46,13 +46,17 @@ func (c Copies) Held(partition int) (s recall.Stamp, ok bool) {
 	return recall.Stamp{Partition: partition, Since: h.Since, AsOf: h.AsOf, Header: p.cfg.Store.Header(now.Now, partition)}, ok
 }
 
-// logRecalledLocked tells operators of the counts that have come back, once no more are expected. mu is held.
+// logRecalledLocked tells operators of the counts that have come back and of those that have not, once no
+// more are expected. mu is held.
 func (p *Plane) logRecalledLocked() {
 	was, is := p.recalled, p.recall.Stats()
-	if is == was || p.recall.Busy(p.Now()) {
+	if is == was && p.unlogged == 0 || p.recall.Busy(p.Now()) {
 		return
 	}
-	p.recalled = is
+	if cold := min(p.unlogged, p.recall.Cold()); cold > 0 {
+		p.log.Warn("partitions start cold: no node in reach has their counts, so cold_start applies until a copy comes back", "partitions", cold)
+	}
+	p.recalled, p.unlogged = is, 0
 	if is.Restored > was.Restored {
 		p.log.Info("cold partitions have their counts back", "partitions", is.Restored-was.Restored, "buckets", is.Buckets-was.Buckets)
 	}

@@ -66,6 +66,7 @@ type Plane struct {
 
 	recall   *recall.Machine // guarded by mu: core's
 	recalled recall.Stats    // guarded by mu: what was logged of it
+	unlogged int             // guarded by mu: partitions that have started cold since then
 
 	published atomic.Pointer[core.Published] // stored under mu
 	alone     atomic.Bool                    // stored by run
@@ -230,11 +231,9 @@ func (p *Plane) step(ev core.Event) {
 	}
 }
 
-// logLosses tells operators of counts that a step has lost, or has left without a copy.
+// logLosses notes the counts that a step has lost, and tells operators of those that it has left without a copy.
 func (p *Plane) logLosses(before, after rows.Stats) {
-	if taken := after.Cold - before.Cold; taken > 0 {
-		p.log.Warn("partitions start cold: no replica had their counts, so cold_start applies until a copy comes back", "partitions", taken)
-	}
+	p.unlogged += int(after.Cold - before.Cold)
 	if after.NoRoom > before.NoRoom {
 		p.noRoom.Do(func() {
 			p.log.Warn("this node has no memory for the copies of other nodes' partitions, so a crash of their owner loses counts: raise bucket_memory")

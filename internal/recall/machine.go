@@ -80,6 +80,9 @@ func (m *Machine) Busy(now event.Time) bool {
 	})
 }
 
+// Cold returns how many partitions of this process have lost counts that no copy has given back.
+func (m *Machine) Cold() int { return len(m.rows) }
+
 // peer returns the peer of a process, nil if it takes no part.
 func (m *Machine) peer(process event.Process) *peer {
 	if i := slices.IndexFunc(m.peers, func(p *peer) bool { return p.process == process }); i >= 0 {

@@ -39,5 +39,5 @@ const MaxSize = 1 << 30
 // How many bytes of pieces an Answer has at most. Their replay holds the control plane up.
 const (
 	maxSent  = 256 << 10 // to another node
-	maxLocal = 2 << 20   // to this process
+	maxLocal = 8 << 20   // to this process
 )
