@@ -1,12 +1,6 @@
 package bucket
 
-import (
-	"slices"
-	"sort"
-	"time"
-
-	"github.com/weir-io/weir/bucket/limit"
-)
+import "github.com/weir-io/weir/bucket/limit"
 
 // A ColdStart says what an unknown key counts as used when a partition has lost keys.
 type ColdStart uint8
@@ -35,10 +29,13 @@ func (r *Rule) coldHits() int64 {
 // trustsCopy reports whether a key that a complete copy lacks had used nothing of the rule.
 func (r *Rule) trustsCopy() bool { return r.ColdStart == ColdReplay || r.ColdStart == ColdFresh }
 
-// misses reports whether hits of the rule that were lost at a time, 0 for never, may count at now.
-func (r *Rule) misses(lost, now int64) bool {
-	return lost > r.WarmSince && r.Limit.Count != 0 && now < r.Limit.Forgets(lost)
+// remembers reports whether hits that were lost at a time, 0 for never, may count at now.
+func (r *Rule) remembers(lost, now int64) bool {
+	return lost != 0 && r.Limit.Count != 0 && now < r.Limit.Forgets(lost)
 }
+
+// misses reports whether the rule is cold at now because of a loss at a time.
+func (r *Rule) misses(lost, now int64) bool { return lost > r.WarmSince && r.remembers(lost, now) }
 
 // lost returns when the partition last lost keys of a rule, 0 if it never did.
 func (r *row) lost(rule *Rule) int64 {
@@ -56,38 +53,20 @@ func (r *row) coldAt(rule *Rule, now int64) bool {
 
 // keepsNeutral reports whether a neutral bucket says more at now than a key without a slot: that nothing
 // is supposed of it, or that its count is known.
-func (r *row) keepsNeutral(s *slot, rule *Rule, now int64) bool {
-	return r.coldAt(rule, now) && (s.gen&startedCold == 0 || rule.coldHits() > 0)
-}
-
-// leastCold is for how long a partition counts as cold at least: a store knows only the limits that have keys.
-const leastCold = int64(time.Minute)
-
-// Cold returns how many partitions of which the store is the owner have lost keys that no cold copy gave back,
-// so recently that one of the limits in use still starts its unknown keys as charged.
-func (s *Store) Cold(now int64) int {
-	now = limit.Clamp(now)
-	var ages []int64
-	for i := range s.partitions {
-		p := &s.partitions[i]
-		p.mu.Lock()
-		if p.state != Shadow && p.row.cold != 0 && !p.row.replayed {
-			ages = append(ages, p.time(now)-p.row.cold)
-		}
-		p.mu.Unlock()
+func (p *partition) keepsNeutral(s *slot, rule *Rule, now int64) bool {
+	if p.row.cold == 0 {
+		return false
 	}
-	slices.Sort(ages)
-	rules := *s.rules.list.Load()
-	return sort.Search(len(ages), func(i int) bool {
-		lost := row{cold: now - ages[i]}
-		for j := range rules {
-			if n := rules[j].Load(); n != nil && n.rule.Hash != s.counted.Hash && lost.coldAt(n.rule, now) {
-				return false
-			}
-		}
-		return ages[i] >= leastCold
-	})
+	if p.rules.oldPeers.Load() {
+		return rule.remembers(p.row.lost(rule), now)
+	}
+	return p.row.coldAt(rule, now) && (s.gen&startedCold == 0 || rule.coldHits() > 0)
 }
+
+// SetOldPeers says whether partitions may be handed to nodes of release 6bfe06e. These know neither
+// [ColdFresh] nor WarmSince, and keep all neutral buckets of a cold partition. The store then does so
+// too, or their digests would differ.
+func (s *Store) SetOldPeers(some bool) { s.rules.oldPeers.Store(some) }
 
 // start makes st the state that a key without a slot has at now: a fresh one, unless the
 // partition lost keys a short time ago. ok is false if memory has no room for it.

@@ -14,6 +14,8 @@ type rules struct {
 	free     []uint32                                   // guarded by mu: numbers no slot uses
 	next     uint32                                     // guarded by mu: the first number never used
 	list     atomic.Pointer[[]atomic.Pointer[numbered]] // by number; elements and slice are stored under mu
+
+	oldPeers atomic.Bool // see Store.SetOldPeers
 }
 
 // numbered is a rule under its number. A Rule remembers the one it was last known by,

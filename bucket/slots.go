@@ -254,7 +254,7 @@ func (p *partition) forgettable(s *slot, now int64) bool {
 		return false
 	}
 	rule := p.rules.get(s.rule).rule
-	return rule.Limit.Neutral(&s.state, &p.heap.Arena, now) && !p.row.keepsNeutral(s, rule, now)
+	return rule.Limit.Neutral(&s.state, &p.heap.Arena, now) && !p.keepsNeutral(s, rule, now)
 }
 
 // clear empties the partition and gives back its memory.

@@ -32,6 +32,7 @@ type Store struct {
 	seed                  uint64
 	counted               *Rule                             // see newCountedRule
 	factors               atomic.Pointer[map[Signal]Factor] // nil before SetFactors
+	inForce               atomic.Pointer[func() InForce]    // nil before SetInForce
 
 	exporter exporter // its lock is taken before those of partitions, as is importer's
 	importer importer

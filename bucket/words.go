@@ -56,6 +56,7 @@ const (
 	Open     = limit.Open
 	Closed   = limit.Closed
 	Memory   = limit.Memory
+	Cold     = limit.Cold
 )
 
 // Never is the RetryAfter of hits that fit at no time.

@@ -17,6 +17,8 @@ const (
 	Open                         // fail_mode open, counting nothing
 	Closed                       // fail_mode closed, or no reachable node has a right
 	Memory                       // no room for a new bucket
+	// Cold is the reason that clients see for [Status.Cold]. The owner decided, so no store gives it.
+	Cold
 )
 
 // A Status is what a bucket says to a charge. Durations are rounded up to the
