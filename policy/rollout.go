@@ -57,9 +57,9 @@ func (s *Snapshot) WithRollout(prev *Snapshot, r Rollout) (*Snapshot, error) {
 		return &next, nil
 	}
 	c := prev.candidate(r.Domain)
-	if !c.compiledFrom(r.Candidate) {
+	if !c.compiledFrom(r.Candidate, s.warm) {
 		var problems document.Problems
-		if c, problems = compileDomain(r.Candidate, s.key); len(problems) > 0 {
+		if c, problems = compileDomain(r.Candidate, s.key, s.warm); len(problems) > 0 {
 			return nil, problems
 		}
 		for i := range c.policies {

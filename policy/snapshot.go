@@ -23,6 +23,7 @@ type Snapshot struct {
 	Lacking map[string]error
 
 	signals []Signal
+	warm    Warm
 	secret  Secret
 	key     sipKey
 	domains map[string]*domainPolicies // without "*"
@@ -36,6 +37,7 @@ type domainPolicies struct {
 	doc      *document.Document
 	version  bucket.PolicyVersion // of doc, when it was compiled
 	sum      [sha256.Size]byte    // of the document's text
+	warm     int64                // since when the domain was warm then
 	warnings []string
 	signals  []Signal // in the order of their names
 	*index
@@ -47,11 +49,20 @@ type domainPolicies struct {
 // Compile turns documents, one a domain, as [document.Parse] returns them, into a Snapshot. prev may
 // be nil; what has not changed since is taken over from it, so that a change of one
 // domain among many costs what that domain costs. Warnings do not stop it. An error is
-// of type [document.Problems].
+// of type [document.Problems]. Domains are as warm as in prev.
 func Compile(prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret Secret) (s *Snapshot, warnings []string, err error) {
+	var warm Warm
+	if prev != nil {
+		warm = prev.warm
+	}
+	return CompileWarm(prev, docs, version, secret, warm)
+}
+
+// CompileWarm is [Compile] for domains that are as warm as warm says.
+func CompileWarm(prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret Secret, warm Warm) (s *Snapshot, warnings []string, err error) {
 	docs = slices.Clone(docs)
 	slices.SortStableFunc(docs, func(a, b *document.Document) int { return cmp.Compare(a.Domain, b.Domain) })
-	s = &Snapshot{Version: version, secret: secret, key: secret.key(), domains: make(map[string]*domainPolicies, len(docs))}
+	s = &Snapshot{Version: version, warm: warm, secret: secret, key: secret.key(), domains: make(map[string]*domainPolicies, len(docs))}
 	count := 0
 	for _, d := range docs {
 		count += len(d.Policies)
@@ -66,10 +77,10 @@ func Compile(prev *Snapshot, docs []*document.Document, version bucket.PolicyVer
 				Message: fmt.Sprintf("domain %q is in %s too: a document is one domain, whole; put both into one", d.Domain, cmp.Or(docs[i-1].File, "another document"))})
 			continue
 		}
-		c := prev.unchanged(d, secret)
+		c := prev.unchanged(d, secret, warm)
 		if c == nil {
 			var ps document.Problems
-			if c, ps = compileDomain(d, s.key); len(ps) > 0 {
+			if c, ps = compileDomain(d, s.key, warm); len(ps) > 0 {
 				problems = append(problems, ps...)
 				continue
 			}
@@ -145,24 +156,24 @@ func (d *domainPolicies) clientAttribute() string {
 
 // unchanged returns what a snapshot has compiled of a document, nil if that is not
 // the same.
-func (s *Snapshot) unchanged(d *document.Document, secret Secret) *domainPolicies {
+func (s *Snapshot) unchanged(d *document.Document, secret Secret, warm Warm) *domainPolicies {
 	if s == nil || s.secret != secret {
 		return nil
 	}
 	c := s.domain(d.Domain)
-	if !c.compiledFrom(d) {
+	if !c.compiledFrom(d, warm) {
 		return nil
 	}
 	return c
 }
 
 // compiledFrom reports whether d, which may be nil, is the compiled form of a document.
-func (d *domainPolicies) compiledFrom(doc *document.Document) bool {
-	return d != nil && d.version == doc.Version && (d.doc == doc || bytes.Equal(d.doc.Text, doc.Text))
+func (d *domainPolicies) compiledFrom(doc *document.Document, warm Warm) bool {
+	return d != nil && d.version == doc.Version && d.warm == warm.Since(d.name) && (d.doc == doc || bytes.Equal(d.doc.Text, doc.Text))
 }
 
 // compileDomain compiles one document.
-func compileDomain(d *document.Document, key sipKey) (*domainPolicies, document.Problems) {
+func compileDomain(d *document.Document, key sipKey, warm Warm) (*domainPolicies, document.Problems) {
 	c := &domainPolicies{name: d.Domain, doc: d, version: d.Version, sum: sha256.Sum256(d.Text), index: newIndex(d, key)}
 	warnings, problems := c.ties(d.File)
 	problems = append(problems, c.guards(d.File)...)
@@ -175,7 +186,8 @@ func compileDomain(d *document.Document, key sipKey) (*domainPolicies, document.
 	c.warnings = append(append(c.warnings, warnings...), c.hidden(d.File)...)
 	c.policies = make([]CompiledPolicy, len(d.Policies))
 	c.named = make(map[string]int32, len(d.Policies))
-	past := d.Past()
+	past, births := d.Past(), d.Births()
+	c.warm = warm.Since(d.Domain)
 	for i := range d.Policies {
 		p := &d.Policies[i]
 		cp := &c.policies[i]
@@ -187,7 +199,8 @@ func compileDomain(d *document.Document, key sipKey) (*domainPolicies, document.
 			hash := key.limitHash(d.Domain, p.ID, l.Name)
 			cp.Limits[j] = CompiledLimit{Name: l.Name, Cost: l.Cost, Rule: &bucket.Rule{
 				Limit: l.Numbers, Hash: hash, Version: past[i][j].Version, Carry: past[i][j].Carry, AfreshSince: past[i][j].AfreshSince, FailMode: p.FailMode, PartitionMode: p.PartitionMode, ColdStart: p.ColdStart,
-				Domain: bucket.DomainID(d.Domain),
+				Domain:    bucket.DomainID(d.Domain),
+				WarmSince: max(births[i][j], c.warm),
 			}}
 		}
 	}

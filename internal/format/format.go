@@ -40,6 +40,7 @@ const (
 	SignedPermits = 4 // they release signed permits
 	ColonsInNames = 4 // they end a name of YAML at a colon only before a blank
 	HandIn        = 4 // they ask for copies of cold partitions, and hand theirs in
+	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

@@ -49,6 +49,8 @@ type Document struct {
 	// LimitHistory says of each limit when its numbers last changed: see [NextHistory]. Set by
 	// the log; none if it keeps none.
 	LimitHistory []byte
+	// LimitBirths says of each limit when its counts began: see [NextBirths]. Set by the log too.
+	LimitBirths []byte
 
 	Warnings Problems // what is valid and probably not meant
 	Notes    Problems // what a reader may not expect of it

@@ -3,6 +3,7 @@ package inforce
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -42,7 +43,7 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 	b := &builder{compiler: cp, budgets: map[bucket.PolicyVersion]budget{}, was: was, to: st, now: &Set{State: st}}
 	b.now.Emergencies, b.now.Until = running(st, now)
 	if was.State.Identity == st.Identity && slices.Equal(was.State.Domains, st.Domains) && slices.Equal(was.State.Rollouts, st.Rollouts) &&
-		slices.Equal(was.Emergencies, b.now.Emergencies) { // a change of records
+		slices.Equal(was.Emergencies, b.now.Emergencies) && maps.Equal(was.State.Warm, st.Warm) { // a change of records
 		*b.now = *was
 		b.now.State = st
 		b.finish(was.Snapshot, was.Snapshot.Hash)
@@ -200,7 +201,9 @@ func (b *builder) compile(docs []*document.Document) *policy.Snapshot {
 // compile together.
 func (b *builder) laid(docs []*document.Document) (*policy.Snapshot, error) {
 	compile := func(docs []*document.Document) (*policy.Snapshot, error) {
-		snapshot, _, err := b.compiler.compile(b.was.Snapshot, docs, b.to.Version, b.to.Identity.Secret)
+		snapshot, _, err := b.compiler.guarded(docs, func() (*policy.Snapshot, []string, error) {
+			return policy.CompileWarm(b.was.Snapshot, docs, b.to.Version, b.to.Identity.Secret, b.to.Warm)
+		})
 		return snapshot, err
 	}
 	if len(b.now.Emergencies) == 0 {

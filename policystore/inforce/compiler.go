@@ -121,7 +121,7 @@ func (cp *Compiler) parsed(domain string, v *state.Version) (*document.Document,
 			return nil, err
 		}
 	}
-	doc.LimitHistory = []byte(v.LimitHistory)
+	doc.LimitHistory, doc.LimitBirths = []byte(v.LimitHistory), []byte(v.LimitBirths)
 	doc.Version, doc.File = v.Version, v.File // a draft has a name for messages where it came without one
 	return doc, nil
 }
@@ -140,7 +140,7 @@ func parseChange(file string, text []byte) (doc *document.Document, err error) {
 
 // checkOldNodes refuses a document that is to be stored while a member may read it in another way.
 func (cp *Compiler) checkOldNodes(doc *document.Document) error {
-	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= format.ColonsInNames {
+	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.FreshStarts) {
 		return nil
 	}
 	return doc.CheckOldNodes()

@@ -189,7 +189,7 @@ func (d *draft) plan(was *Set) (plan []document.PlanEntry) {
 // what only the leader knows. Its result carries the refusal if the change must not be
 // appended.
 func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) state.Result {
-	if change.Move != nil {
+	if change.Move != nil || change.Warm != nil {
 		return st.Check(change)
 	}
 	if change.Emergency != nil {
@@ -208,6 +208,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		in := &change.Documents[i]
 		in.Domain = doc.Domain
 		in.LimitHistory = string(document.NextHistory(documentIn(was.Docs, doc.Domain), doc, change.Usage))
+		in.LimitBirths = string(document.NextBirths(documentIn(was.Docs, doc.Domain), doc, change.Usage, change.Time))
 		if len(doc.Policies) == 0 {
 			in.Text = "" // in the log, no text empties a domain: the state machine parses nothing
 		}

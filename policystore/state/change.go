@@ -42,6 +42,8 @@ type Change struct {
 	Rollout *weirv1.RolloutTerms
 	// Move, in place of documents, steps, promotes or aborts a rollout.
 	Move *weirv1.MoveRollout
+	// Warm, in place of documents, ends the cold state of a domain or of all.
+	Warm *weirv1.Warm
 }
 
 // A Document is the policies of one domain as they were written.
@@ -60,6 +62,8 @@ type Document struct {
 	LimitHistory string
 	// AbortHistory, of a candidate, is the result of document.AbortHistory. The leader sets it.
 	AbortHistory string
+	// LimitBirths is that of document.Document. The leader sets it, the state only keeps it.
+	LimitBirths string
 }
 
 // An Identity is what the first entry of a log gives its cluster.
@@ -85,6 +89,9 @@ func (c *Change) command() *weirv1.Command {
 	if c.Emergency != nil {
 		return &weirv1.Command{Kind: &weirv1.Command_Emergency{Emergency: c.Emergency}, Origin: c.proto()}
 	}
+	if c.Warm != nil {
+		return &weirv1.Command{Kind: &weirv1.Command_Warm{Warm: c.Warm}, Origin: c.proto()}
+	}
 	if c.Move != nil {
 		return &weirv1.Command{Kind: &weirv1.Command_MoveRollout{MoveRollout: c.Move}, Origin: c.proto()}
 	}
@@ -95,6 +102,7 @@ func (c *Change) command() *weirv1.Command {
 	for _, d := range c.Documents {
 		m.Documents = append(m.Documents, &weirv1.StoredDocument{
 			Domain: d.Domain, Packed: []byte(Pack(d.Text).packed), File: d.File, LimitHistory: []byte(d.LimitHistory), AbortHistory: []byte(d.AbortHistory),
+			LimitBirths: []byte(d.LimitBirths),
 		})
 	}
 	if c.Rollout != nil {
@@ -123,12 +131,13 @@ func DecodeChange(entry []byte) (*Change, error) {
 		return nil, fmt.Errorf("decode a change: %w", err)
 	}
 	policies := cmp.Or(m.GetPolicies(), m.GetStartRollout().GetPolicies())
-	if m.GetOrigin() == nil || policies == nil && m.GetEmergency() == nil && m.GetRecords() == nil && m.GetMoveRollout() == nil {
+	if m.GetOrigin() == nil || policies == nil && m.GetEmergency() == nil && m.GetRecords() == nil && m.GetMoveRollout() == nil && m.GetWarm() == nil {
 		return nil, fmt.Errorf("the entry is of kind %T, not a change of policies", m.GetKind())
 	}
 	c := &Change{
 		Origin: originOf(m.GetOrigin()), Records: m.GetRecords().GetChanges(), Emergency: m.GetEmergency(), Rollout: m.GetStartRollout().GetTerms(), Move: m.GetMoveRollout(),
 		Seed: policies.GetSeed(), RollbackTo: bucket.PolicyVersion(policies.GetRollbackTo()), Usage: bucket.Carry(min(policies.GetUsage(), uint32(bucket.Afresh))),
+		Warm: m.GetWarm(),
 	}
 	for _, d := range policies.GetDocuments() {
 		text, err := TextOf(d).Unpack()

@@ -35,6 +35,7 @@ type Version struct {
 	Time    int64 // nanoseconds since the Unix epoch, by the leader's clock
 
 	LimitHistory string // that of Document
+	LimitBirths  string // likewise
 	// Untracked marks an empty text that was migrated from release 0215ba2, whose snapshots kept no trace
 	// of emptied domains. Only some nodes may have it, so it counts for neither if_version nor the hash.
 	Untracked bool
@@ -63,7 +64,8 @@ func (v *Version) Document(domain string) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Document{Domain: domain, Text: text, File: v.File, Version: v.Version, Actor: v.Actor, Reason: v.Reason, Time: v.Time, LimitHistory: v.LimitHistory}, nil
+	return &Document{Domain: domain, Text: text, File: v.File, Version: v.Version, Actor: v.Actor, Reason: v.Reason, Time: v.Time, LimitHistory: v.LimitHistory,
+		LimitBirths: v.LimitBirths}, nil
 }
 
 // Domain returns what is known of a domain, nil if it never had a document.
@@ -133,7 +135,7 @@ func (st *State) put(texts []*weirv1.StoredDocument, version bucket.PolicyVersio
 		text := TextOf(in)
 		made := &Version{
 			Text: text, File: in.GetFile(), Version: version, Actor: o.Actor, Reason: o.Reason, Time: o.Time,
-			LimitHistory: string(in.GetLimitHistory()), Untracked: in.GetUntracked(),
+			LimitHistory: string(in.GetLimitHistory()), LimitBirths: string(in.GetLimitBirths()), Untracked: in.GetUntracked(),
 		}
 		i, there := next.find(in.GetDomain())
 		if there {

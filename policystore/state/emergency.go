@@ -34,6 +34,7 @@ func (st *State) changeEmergency(o Origin, c *weirv1.ChangeEmergency) Result {
 		return e.GetEmergency().GetUntilNanos() <= o.Time || e.GetEmergency().GetName() == c.GetName()
 	})
 	for _, d := range c.GetDocuments() {
+		d.TimeNanos = o.Time
 		r.Domains = append(r.Domains, d.GetDomain())
 	}
 	for _, b := range c.GetBypass() {

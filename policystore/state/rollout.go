@@ -155,5 +155,6 @@ func (st *State) restore(r *weirv1.StoredRollout, o *Origin) {
 		return
 	}
 	current := &weirv1.StoredDocument{Domain: d.Name, Packed: d.Newest().Text.Bytes(), File: d.Newest().File, LimitHistory: r.GetCandidate().GetAbortHistory()}
+	current.LimitBirths = []byte(d.Newest().LimitBirths)
 	st.put([]*weirv1.StoredDocument{current}, st.Version+1, o)
 }

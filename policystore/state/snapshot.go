@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -38,6 +40,7 @@ const (
 	recordList      = 8  // a list as JSON, by domain and name
 	recordEmergency = 9  // a StoredEmergency, by name
 	recordRollout   = 10 // a StoredRollout, by domain
+	recordWarm      = 16 // a Warm, by domain
 )
 
 // A record is one of a kind that this version does not know.
@@ -86,6 +89,9 @@ func (st *State) Encode() ([]byte, error) {
 	for _, r := range st.Rollouts {
 		message(recordRollout, r)
 	}
+	for _, domain := range slices.Sorted(maps.Keys(st.Warm)) {
+		message(recordWarm, &weirv1.Warm{Domain: domain, TimeNanos: st.Warm[domain]})
+	}
 	text := func(kind byte, v any) {
 		payload, err := json.Marshal(v)
 		if err != nil {
@@ -116,7 +122,7 @@ func (d *Domain) proto() *weirv1.StoredDomain {
 	for i, t := range d.Texts {
 		m.Texts[i] = &weirv1.StoredDocument{
 			Domain: d.Name, Packed: []byte(t.Text.packed), File: t.File, Version: uint64(t.Version), Actor: t.Actor, ChangeReason: t.Reason, TimeNanos: t.Time, LimitHistory: []byte(t.LimitHistory),
-			Untracked: t.Untracked,
+			LimitBirths: []byte(t.LimitBirths), Untracked: t.Untracked,
 		}
 	}
 	return m
@@ -141,7 +147,7 @@ func (st *State) addDomain(m *weirv1.StoredDomain) error {
 func versionOf(t *weirv1.StoredDocument) *Version {
 	return &Version{
 		Text: TextOf(t), File: t.GetFile(), Version: bucket.PolicyVersion(t.GetVersion()), Actor: t.GetActor(), Reason: t.GetChangeReason(), Time: t.GetTimeNanos(), LimitHistory: string(t.GetLimitHistory()),
-		Untracked: t.GetUntracked(),
+		LimitBirths: string(t.GetLimitBirths()), Untracked: t.GetUntracked(),
 	}
 }
 
@@ -232,6 +238,15 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 			return err
 		}
 		st.putRollout(r)
+	case recordWarm:
+		var w weirv1.Warm
+		if err := proto.Unmarshal(payload, &w); err != nil {
+			return err
+		}
+		if st.Warm == nil {
+			st.Warm = policy.Warm{}
+		}
+		st.Warm[w.GetDomain()] = w.GetTimeNanos()
 	case recordClient:
 		c, err := records.ParseClient(payload)
 		if err != nil {

@@ -36,6 +36,7 @@ type State struct {
 	Records     *records.Table            // clients and lists; nil = none
 	Emergencies []*weirv1.StoredEmergency // sorted by name; some may have ended
 	Rollouts    []*weirv1.StoredRollout   // the newest of each domain, sorted by domain
+	Warm        policy.Warm               // when the cold state of domains was ended
 	Table       *ring.Table               // never nil
 
 	textBytes int      // of the texts in Domains, with what they cost beside
@@ -87,6 +88,8 @@ func (st *State) Apply(at Position, entry []byte) (*State, Result) {
 		return &next, next.startRollout(originOf(c.GetOrigin()), kind.StartRollout)
 	case *weirv1.Command_MoveRollout:
 		return &next, next.moveRollout(originOf(c.GetOrigin()), kind.MoveRollout)
+	case *weirv1.Command_Warm:
+		return &next, next.warm(originOf(c.GetOrigin()), kind.Warm)
 	case *weirv1.Command_Table:
 		return &next, next.changeTable(at, kind.Table)
 	default:
@@ -167,6 +170,9 @@ func domainsOf(c *weirv1.ChangePolicies) []string {
 // Check returns the refusal of a change that is malformed or not for this state, else a
 // result without error.
 func (st *State) Check(c *Change) Result {
+	if c.Warm != nil {
+		return st.checkWarm(&c.Origin, c.Warm)
+	}
 	if c.Move != nil {
 		return st.checkMove(&c.Origin, c.Move)
 	}

@@ -41,18 +41,21 @@ const (
 	ChangeKind_CHANGE_KIND_EMERGENCY ChangeKind = 5
 	// A rollout.
 	ChangeKind_CHANGE_KIND_ROLLOUT ChangeKind = 6
+	// The end of a cold state.
+	ChangeKind_CHANGE_KIND_WARM ChangeKind = 12
 )
 
 // Enum value maps for ChangeKind.
 var (
 	ChangeKind_name = map[int32]string{
-		0: "CHANGE_KIND_UNSPECIFIED",
-		1: "CHANGE_KIND_POLICIES",
-		2: "CHANGE_KIND_ROLLBACK",
-		3: "CHANGE_KIND_CLIENTS",
-		4: "CHANGE_KIND_LISTS",
-		5: "CHANGE_KIND_EMERGENCY",
-		6: "CHANGE_KIND_ROLLOUT",
+		0:  "CHANGE_KIND_UNSPECIFIED",
+		1:  "CHANGE_KIND_POLICIES",
+		2:  "CHANGE_KIND_ROLLBACK",
+		3:  "CHANGE_KIND_CLIENTS",
+		4:  "CHANGE_KIND_LISTS",
+		5:  "CHANGE_KIND_EMERGENCY",
+		6:  "CHANGE_KIND_ROLLOUT",
+		12: "CHANGE_KIND_WARM",
 	}
 	ChangeKind_value = map[string]int32{
 		"CHANGE_KIND_UNSPECIFIED": 0,
@@ -62,6 +65,7 @@ var (
 		"CHANGE_KIND_LISTS":       4,
 		"CHANGE_KIND_EMERGENCY":   5,
 		"CHANGE_KIND_ROLLOUT":     6,
+		"CHANGE_KIND_WARM":        12,
 	}
 )
 
@@ -203,7 +207,7 @@ func (x Member_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Member_State.Descriptor instead.
 func (Member_State) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44, 0}
 }
 
 // The states of a row.
@@ -260,7 +264,7 @@ func (x Row_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Row_State.Descriptor instead.
 func (Row_State) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47, 0}
 }
 
 // Asks for one part of a backup.
@@ -1079,6 +1083,134 @@ func (x *EndEmergencyResponse) GetPolicyVersion() uint64 {
 	return 0
 }
 
+// Says whose cold state ends.
+type WarmRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The domain; empty if all is set.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// All domains.
+	All bool `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	// Author of the request, for the history.
+	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The reason, for the history.
+	ChangeReason  string `protobuf:"bytes,4,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WarmRequest) Reset() {
+	*x = WarmRequest{}
+	mi := &file_weir_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WarmRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WarmRequest) ProtoMessage() {}
+
+func (x *WarmRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WarmRequest.ProtoReflect.Descriptor instead.
+func (*WarmRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *WarmRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *WarmRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *WarmRequest) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *WarmRequest) GetChangeReason() string {
+	if x != nil {
+		return x.ChangeReason
+	}
+	return ""
+}
+
+// A cold state that was ended.
+type WarmResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The policy version that the change took.
+	PolicyVersion uint64 `protobuf:"varint,1,opt,name=policy_version,json=policyVersion,proto3" json:"policy_version,omitempty"`
+	// Remarks that did not stop the change.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WarmResponse) Reset() {
+	*x = WarmResponse{}
+	mi := &file_weir_v1_admin_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WarmResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WarmResponse) ProtoMessage() {}
+
+func (x *WarmResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WarmResponse.ProtoReflect.Descriptor instead.
+func (*WarmResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *WarmResponse) GetPolicyVersion() uint64 {
+	if x != nil {
+		return x.PolicyVersion
+	}
+	return 0
+}
+
+func (x *WarmResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // Asks for the emergencies.
 type ListEmergenciesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1088,7 +1220,7 @@ type ListEmergenciesRequest struct {
 
 func (x *ListEmergenciesRequest) Reset() {
 	*x = ListEmergenciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[11]
+	mi := &file_weir_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1232,7 @@ func (x *ListEmergenciesRequest) String() string {
 func (*ListEmergenciesRequest) ProtoMessage() {}
 
 func (x *ListEmergenciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[11]
+	mi := &file_weir_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1245,7 @@ func (x *ListEmergenciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEmergenciesRequest.ProtoReflect.Descriptor instead.
 func (*ListEmergenciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 // The emergencies that have not ended.
@@ -1127,7 +1259,7 @@ type ListEmergenciesResponse struct {
 
 func (x *ListEmergenciesResponse) Reset() {
 	*x = ListEmergenciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[12]
+	mi := &file_weir_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1271,7 @@ func (x *ListEmergenciesResponse) String() string {
 func (*ListEmergenciesResponse) ProtoMessage() {}
 
 func (x *ListEmergenciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[12]
+	mi := &file_weir_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1284,7 @@ func (x *ListEmergenciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEmergenciesResponse.ProtoReflect.Descriptor instead.
 func (*ListEmergenciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListEmergenciesResponse) GetEmergencies() []*Emergency {
@@ -1185,7 +1317,7 @@ type Emergency struct {
 
 func (x *Emergency) Reset() {
 	*x = Emergency{}
-	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	mi := &file_weir_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1329,7 @@ func (x *Emergency) String() string {
 func (*Emergency) ProtoMessage() {}
 
 func (x *Emergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	mi := &file_weir_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1342,7 @@ func (x *Emergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Emergency.ProtoReflect.Descriptor instead.
 func (*Emergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Emergency) GetName() string {
@@ -1281,7 +1413,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	mi := &file_weir_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1425,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	mi := &file_weir_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1438,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RecordChange) GetWhat() isRecordChange_What {
@@ -1413,7 +1545,7 @@ type RecordName struct {
 
 func (x *RecordName) Reset() {
 	*x = RecordName{}
-	mi := &file_weir_v1_admin_proto_msgTypes[15]
+	mi := &file_weir_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1557,7 @@ func (x *RecordName) String() string {
 func (*RecordName) ProtoMessage() {}
 
 func (x *RecordName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[15]
+	mi := &file_weir_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1570,7 @@ func (x *RecordName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordName.ProtoReflect.Descriptor instead.
 func (*RecordName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RecordName) GetDomain() string {
@@ -1470,7 +1602,7 @@ type EntriesChange struct {
 
 func (x *EntriesChange) Reset() {
 	*x = EntriesChange{}
-	mi := &file_weir_v1_admin_proto_msgTypes[16]
+	mi := &file_weir_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1614,7 @@ func (x *EntriesChange) String() string {
 func (*EntriesChange) ProtoMessage() {}
 
 func (x *EntriesChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[16]
+	mi := &file_weir_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1627,7 @@ func (x *EntriesChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesChange.ProtoReflect.Descriptor instead.
 func (*EntriesChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EntriesChange) GetList() *RecordName {
@@ -1534,7 +1666,7 @@ type ChangeRecordsRequest struct {
 
 func (x *ChangeRecordsRequest) Reset() {
 	*x = ChangeRecordsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[17]
+	mi := &file_weir_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1678,7 @@ func (x *ChangeRecordsRequest) String() string {
 func (*ChangeRecordsRequest) ProtoMessage() {}
 
 func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[17]
+	mi := &file_weir_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1691,7 @@ func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ChangeRecordsRequest) GetChanges() []*RecordChange {
@@ -1594,7 +1726,7 @@ type ChangeRecordsResponse struct {
 
 func (x *ChangeRecordsResponse) Reset() {
 	*x = ChangeRecordsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[18]
+	mi := &file_weir_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1738,7 @@ func (x *ChangeRecordsResponse) String() string {
 func (*ChangeRecordsResponse) ProtoMessage() {}
 
 func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[18]
+	mi := &file_weir_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1751,7 @@ func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ChangeRecordsResponse) GetPolicyVersion() uint64 {
@@ -1655,7 +1787,7 @@ type GetRecordsRequest struct {
 
 func (x *GetRecordsRequest) Reset() {
 	*x = GetRecordsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[19]
+	mi := &file_weir_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1799,7 @@ func (x *GetRecordsRequest) String() string {
 func (*GetRecordsRequest) ProtoMessage() {}
 
 func (x *GetRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[19]
+	mi := &file_weir_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1812,7 @@ func (x *GetRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordsRequest.ProtoReflect.Descriptor instead.
 func (*GetRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetRecordsRequest) GetDomain() string {
@@ -1754,7 +1886,7 @@ type GetRecordsResponse struct {
 
 func (x *GetRecordsResponse) Reset() {
 	*x = GetRecordsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[20]
+	mi := &file_weir_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1898,7 @@ func (x *GetRecordsResponse) String() string {
 func (*GetRecordsResponse) ProtoMessage() {}
 
 func (x *GetRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[20]
+	mi := &file_weir_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1911,7 @@ func (x *GetRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordsResponse.ProtoReflect.Descriptor instead.
 func (*GetRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetRecordsResponse) GetRecords() [][]byte {
@@ -1816,7 +1948,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_weir_v1_admin_proto_msgTypes[21]
+	mi := &file_weir_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1960,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[21]
+	mi := &file_weir_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1973,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Conflict) GetTheirs() []*PlanEntry {
@@ -1877,7 +2009,7 @@ type DocumentProblem struct {
 
 func (x *DocumentProblem) Reset() {
 	*x = DocumentProblem{}
-	mi := &file_weir_v1_admin_proto_msgTypes[22]
+	mi := &file_weir_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1889,7 +2021,7 @@ func (x *DocumentProblem) String() string {
 func (*DocumentProblem) ProtoMessage() {}
 
 func (x *DocumentProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[22]
+	mi := &file_weir_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1902,7 +2034,7 @@ func (x *DocumentProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentProblem.ProtoReflect.Descriptor instead.
 func (*DocumentProblem) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DocumentProblem) GetFile() string {
@@ -1955,7 +2087,7 @@ type GetPoliciesRequest struct {
 
 func (x *GetPoliciesRequest) Reset() {
 	*x = GetPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[23]
+	mi := &file_weir_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1967,7 +2099,7 @@ func (x *GetPoliciesRequest) String() string {
 func (*GetPoliciesRequest) ProtoMessage() {}
 
 func (x *GetPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[23]
+	mi := &file_weir_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1980,7 +2112,7 @@ func (x *GetPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*GetPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetPoliciesRequest) GetDomain() string {
@@ -2023,7 +2155,7 @@ type GetPoliciesResponse struct {
 
 func (x *GetPoliciesResponse) Reset() {
 	*x = GetPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[24]
+	mi := &file_weir_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2167,7 @@ func (x *GetPoliciesResponse) String() string {
 func (*GetPoliciesResponse) ProtoMessage() {}
 
 func (x *GetPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[24]
+	mi := &file_weir_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2180,7 @@ func (x *GetPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*GetPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetPoliciesResponse) GetDocuments() []*Document {
@@ -2101,7 +2233,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_weir_v1_admin_proto_msgTypes[25]
+	mi := &file_weir_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2245,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[25]
+	mi := &file_weir_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2258,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Quarantined) GetDomain() string {
@@ -2177,7 +2309,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_weir_v1_admin_proto_msgTypes[26]
+	mi := &file_weir_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2321,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[26]
+	mi := &file_weir_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2334,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Revision) GetVersion() uint64 {
@@ -2285,7 +2417,7 @@ type GetHistoryRequest struct {
 
 func (x *GetHistoryRequest) Reset() {
 	*x = GetHistoryRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[27]
+	mi := &file_weir_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2429,7 @@ func (x *GetHistoryRequest) String() string {
 func (*GetHistoryRequest) ProtoMessage() {}
 
 func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[27]
+	mi := &file_weir_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2442,7 @@ func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetHistoryRequest) GetDomain() string {
@@ -2354,7 +2486,7 @@ type GetHistoryResponse struct {
 
 func (x *GetHistoryResponse) Reset() {
 	*x = GetHistoryResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[28]
+	mi := &file_weir_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2366,7 +2498,7 @@ func (x *GetHistoryResponse) String() string {
 func (*GetHistoryResponse) ProtoMessage() {}
 
 func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[28]
+	mi := &file_weir_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2379,7 +2511,7 @@ func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetHistoryResponse) GetChanges() []*Revision {
@@ -2411,7 +2543,7 @@ type DiffPoliciesRequest struct {
 
 func (x *DiffPoliciesRequest) Reset() {
 	*x = DiffPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[29]
+	mi := &file_weir_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2555,7 @@ func (x *DiffPoliciesRequest) String() string {
 func (*DiffPoliciesRequest) ProtoMessage() {}
 
 func (x *DiffPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[29]
+	mi := &file_weir_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2568,7 @@ func (x *DiffPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*DiffPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DiffPoliciesRequest) GetDomain() string {
@@ -2473,7 +2605,7 @@ type DiffPoliciesResponse struct {
 
 func (x *DiffPoliciesResponse) Reset() {
 	*x = DiffPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[30]
+	mi := &file_weir_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2617,7 @@ func (x *DiffPoliciesResponse) String() string {
 func (*DiffPoliciesResponse) ProtoMessage() {}
 
 func (x *DiffPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[30]
+	mi := &file_weir_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2630,7 @@ func (x *DiffPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*DiffPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DiffPoliciesResponse) GetPlan() []*PlanEntry {
@@ -2538,7 +2670,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[31]
+	mi := &file_weir_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +2682,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[31]
+	mi := &file_weir_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +2695,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RollbackRequest) GetDomain() string {
@@ -2630,7 +2762,7 @@ type InspectKeyRequest struct {
 
 func (x *InspectKeyRequest) Reset() {
 	*x = InspectKeyRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[32]
+	mi := &file_weir_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2642,7 +2774,7 @@ func (x *InspectKeyRequest) String() string {
 func (*InspectKeyRequest) ProtoMessage() {}
 
 func (x *InspectKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[32]
+	mi := &file_weir_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2655,7 +2787,7 @@ func (x *InspectKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectKeyRequest.ProtoReflect.Descriptor instead.
 func (*InspectKeyRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *InspectKeyRequest) GetDomain() string {
@@ -2692,7 +2824,7 @@ type InspectKeyResponse struct {
 
 func (x *InspectKeyResponse) Reset() {
 	*x = InspectKeyResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[33]
+	mi := &file_weir_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2836,7 @@ func (x *InspectKeyResponse) String() string {
 func (*InspectKeyResponse) ProtoMessage() {}
 
 func (x *InspectKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[33]
+	mi := &file_weir_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2849,7 @@ func (x *InspectKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectKeyResponse.ProtoReflect.Descriptor instead.
 func (*InspectKeyResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InspectKeyResponse) GetBuckets() []*BucketStatus {
@@ -2749,7 +2881,7 @@ type BucketStatus struct {
 
 func (x *BucketStatus) Reset() {
 	*x = BucketStatus{}
-	mi := &file_weir_v1_admin_proto_msgTypes[34]
+	mi := &file_weir_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2893,7 @@ func (x *BucketStatus) String() string {
 func (*BucketStatus) ProtoMessage() {}
 
 func (x *BucketStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[34]
+	mi := &file_weir_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2906,7 @@ func (x *BucketStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketStatus.ProtoReflect.Descriptor instead.
 func (*BucketStatus) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BucketStatus) GetStatus() *LimitStatus {
@@ -2819,7 +2951,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[35]
+	mi := &file_weir_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2963,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[35]
+	mi := &file_weir_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2976,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ExplainRequest) GetDomain() string {
@@ -2922,7 +3054,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[36]
+	mi := &file_weir_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3066,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[36]
+	mi := &file_weir_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3079,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ExplainResponse) GetPolicyVersion() uint64 {
@@ -3043,7 +3175,7 @@ type ListFactorsRequest struct {
 
 func (x *ListFactorsRequest) Reset() {
 	*x = ListFactorsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[37]
+	mi := &file_weir_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3187,7 @@ func (x *ListFactorsRequest) String() string {
 func (*ListFactorsRequest) ProtoMessage() {}
 
 func (x *ListFactorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[37]
+	mi := &file_weir_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3200,7 @@ func (x *ListFactorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFactorsRequest.ProtoReflect.Descriptor instead.
 func (*ListFactorsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 // The factors on one node.
@@ -3084,7 +3216,7 @@ type ListFactorsResponse struct {
 
 func (x *ListFactorsResponse) Reset() {
 	*x = ListFactorsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[38]
+	mi := &file_weir_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3228,7 @@ func (x *ListFactorsResponse) String() string {
 func (*ListFactorsResponse) ProtoMessage() {}
 
 func (x *ListFactorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[38]
+	mi := &file_weir_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +3241,7 @@ func (x *ListFactorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFactorsResponse.ProtoReflect.Descriptor instead.
 func (*ListFactorsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListFactorsResponse) GetRound() uint64 {
@@ -3151,7 +3283,7 @@ type Factor struct {
 
 func (x *Factor) Reset() {
 	*x = Factor{}
-	mi := &file_weir_v1_admin_proto_msgTypes[39]
+	mi := &file_weir_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3295,7 @@ func (x *Factor) String() string {
 func (*Factor) ProtoMessage() {}
 
 func (x *Factor) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[39]
+	mi := &file_weir_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3308,7 @@ func (x *Factor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Factor.ProtoReflect.Descriptor instead.
 func (*Factor) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Factor) GetDomain() string {
@@ -3244,7 +3376,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[40]
+	mi := &file_weir_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3388,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[40]
+	mi := &file_weir_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3401,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 // The members as this node sees them.
@@ -3301,7 +3433,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[41]
+	mi := &file_weir_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3313,7 +3445,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[41]
+	mi := &file_weir_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3326,7 +3458,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -3433,14 +3565,16 @@ type Member struct {
 	Quarantined []string `protobuf:"bytes,30,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
 	// In a list of members: "unreachable" if it does not answer the asked node, "joining" if a process answers that
 	// the table does not name yet, else empty. Without a leader the table, and so state, stands still.
-	Absence       string `protobuf:"bytes,31,opt,name=absence,proto3" json:"absence,omitempty"`
+	Absence string `protobuf:"bytes,31,opt,name=absence,proto3" json:"absence,omitempty"`
+	// Partitions that it owns and in which a limit supposes lost counts. Unset if it does not say.
+	Cold          *uint32 `protobuf:"varint,36,opt,name=cold,proto3,oneof" json:"cold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_weir_v1_admin_proto_msgTypes[42]
+	mi := &file_weir_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3586,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[42]
+	mi := &file_weir_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3599,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Member) GetNodeId() string {
@@ -3587,6 +3721,13 @@ func (x *Member) GetAbsence() string {
 	return ""
 }
 
+func (x *Member) GetCold() uint32 {
+	if x != nil && x.Cold != nil {
+		return *x.Cold
+	}
+	return 0
+}
+
 // Asks for the table.
 type GetTableRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3596,7 +3737,7 @@ type GetTableRequest struct {
 
 func (x *GetTableRequest) Reset() {
 	*x = GetTableRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[43]
+	mi := &file_weir_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3749,7 @@ func (x *GetTableRequest) String() string {
 func (*GetTableRequest) ProtoMessage() {}
 
 func (x *GetTableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[43]
+	mi := &file_weir_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3762,7 @@ func (x *GetTableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTableRequest.ProtoReflect.Descriptor instead.
 func (*GetTableRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 // The table a node routes by.
@@ -3639,7 +3780,7 @@ type GetTableResponse struct {
 
 func (x *GetTableResponse) Reset() {
 	*x = GetTableResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[44]
+	mi := &file_weir_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3651,7 +3792,7 @@ func (x *GetTableResponse) String() string {
 func (*GetTableResponse) ProtoMessage() {}
 
 func (x *GetTableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[44]
+	mi := &file_weir_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +3805,7 @@ func (x *GetTableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTableResponse.ProtoReflect.Descriptor instead.
 func (*GetTableResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetTableResponse) GetEpoch() uint64 {
@@ -3713,7 +3854,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_weir_v1_admin_proto_msgTypes[45]
+	mi := &file_weir_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3866,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[45]
+	mi := &file_weir_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3879,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Row) GetOwner() int32 {
@@ -3810,7 +3951,7 @@ type DrainMemberRequest struct {
 
 func (x *DrainMemberRequest) Reset() {
 	*x = DrainMemberRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[46]
+	mi := &file_weir_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3963,7 @@ func (x *DrainMemberRequest) String() string {
 func (*DrainMemberRequest) ProtoMessage() {}
 
 func (x *DrainMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[46]
+	mi := &file_weir_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3976,7 @@ func (x *DrainMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMemberRequest.ProtoReflect.Descriptor instead.
 func (*DrainMemberRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DrainMemberRequest) GetNodeId() string {
@@ -3863,7 +4004,7 @@ type DrainMemberResponse struct {
 
 func (x *DrainMemberResponse) Reset() {
 	*x = DrainMemberResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[47]
+	mi := &file_weir_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3875,7 +4016,7 @@ func (x *DrainMemberResponse) String() string {
 func (*DrainMemberResponse) ProtoMessage() {}
 
 func (x *DrainMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[47]
+	mi := &file_weir_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3888,7 +4029,7 @@ func (x *DrainMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMemberResponse.ProtoReflect.Descriptor instead.
 func (*DrainMemberResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DrainMemberResponse) GetEpoch() uint64 {
@@ -3909,7 +4050,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[48]
+	mi := &file_weir_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3921,7 +4062,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[48]
+	mi := &file_weir_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3934,7 +4075,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RemoveMemberRequest) GetNodeId() string {
@@ -3955,7 +4096,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[49]
+	mi := &file_weir_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3967,7 +4108,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[49]
+	mi := &file_weir_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3980,7 +4121,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RemoveMemberResponse) GetEpoch() uint64 {
@@ -4007,7 +4148,7 @@ type AddCountsRequest struct {
 
 func (x *AddCountsRequest) Reset() {
 	*x = AddCountsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[50]
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4019,7 +4160,7 @@ func (x *AddCountsRequest) String() string {
 func (*AddCountsRequest) ProtoMessage() {}
 
 func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[50]
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4032,7 +4173,7 @@ func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsRequest.ProtoReflect.Descriptor instead.
 func (*AddCountsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AddCountsRequest) GetClusterId() string {
@@ -4078,7 +4219,7 @@ type AddCountsResponse struct {
 
 func (x *AddCountsResponse) Reset() {
 	*x = AddCountsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[51]
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4090,7 +4231,7 @@ func (x *AddCountsResponse) String() string {
 func (*AddCountsResponse) ProtoMessage() {}
 
 func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[51]
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4103,7 +4244,7 @@ func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsResponse.ProtoReflect.Descriptor instead.
 func (*AddCountsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AddCountsResponse) GetBuckets() uint32 {
@@ -4146,7 +4287,7 @@ type ExplainResponse_Client struct {
 
 func (x *ExplainResponse_Client) Reset() {
 	*x = ExplainResponse_Client{}
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4158,7 +4299,7 @@ func (x *ExplainResponse_Client) String() string {
 func (*ExplainResponse_Client) ProtoMessage() {}
 
 func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4171,7 +4312,7 @@ func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Client.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Client) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *ExplainResponse_Client) GetId() string {
@@ -4224,7 +4365,7 @@ type ExplainResponse_ListValue struct {
 
 func (x *ExplainResponse_ListValue) Reset() {
 	*x = ExplainResponse_ListValue{}
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4377,7 @@ func (x *ExplainResponse_ListValue) String() string {
 func (*ExplainResponse_ListValue) ProtoMessage() {}
 
 func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4390,7 @@ func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_ListValue.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_ListValue) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 1}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 1}
 }
 
 func (x *ExplainResponse_ListValue) GetList() string {
@@ -4290,7 +4431,7 @@ type ExplainResponse_Contender struct {
 
 func (x *ExplainResponse_Contender) Reset() {
 	*x = ExplainResponse_Contender{}
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4443,7 @@ func (x *ExplainResponse_Contender) String() string {
 func (*ExplainResponse_Contender) ProtoMessage() {}
 
 func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4456,7 @@ func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Contender.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Contender) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 2}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 2}
 }
 
 func (x *ExplainResponse_Contender) GetPolicy() string {
@@ -4361,7 +4502,7 @@ type ExplainResponse_Group struct {
 
 func (x *ExplainResponse_Group) Reset() {
 	*x = ExplainResponse_Group{}
-	mi := &file_weir_v1_admin_proto_msgTypes[55]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4514,7 @@ func (x *ExplainResponse_Group) String() string {
 func (*ExplainResponse_Group) ProtoMessage() {}
 
 func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[55]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4527,7 @@ func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Group.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Group) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 3}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 3}
 }
 
 func (x *ExplainResponse_Group) GetDomain() string {
@@ -4437,7 +4578,7 @@ type ExplainResponse_Charge struct {
 
 func (x *ExplainResponse_Charge) Reset() {
 	*x = ExplainResponse_Charge{}
-	mi := &file_weir_v1_admin_proto_msgTypes[56]
+	mi := &file_weir_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4590,7 @@ func (x *ExplainResponse_Charge) String() string {
 func (*ExplainResponse_Charge) ProtoMessage() {}
 
 func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[56]
+	mi := &file_weir_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4603,7 @@ func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Charge.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Charge) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36, 4}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 4}
 }
 
 func (x *ExplainResponse_Charge) GetPolicy() string {
@@ -4605,7 +4746,15 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +
 	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"=\n" +
 	"\x14EndEmergencyResponse\x12%\n" +
-	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\"\x18\n" +
+	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\"r\n" +
+	"\vWarmRequest\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x10\n" +
+	"\x03all\x18\x02 \x01(\bR\x03all\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12#\n" +
+	"\rchange_reason\x18\x04 \x01(\tR\fchangeReason\"Q\n" +
+	"\fWarmResponse\x12%\n" +
+	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x18\n" +
 	"\x16ListEmergenciesRequest\"O\n" +
 	"\x17ListEmergenciesResponse\x124\n" +
 	"\vemergencies\x18\x01 \x03(\v2\x12.weir.v1.EmergencyR\vemergencies\"\xc7\x01\n" +
@@ -4819,7 +4968,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\a \x01(\tR\tclusterId\x12%\n" +
 	"\x0equorum_warning\x18\b \x01(\tR\rquorumWarning\x12'\n" +
-	"\x06others\x18\t \x03(\v2\x0f.weir.v1.MemberR\x06others\"\xe3\x05\n" +
+	"\x06others\x18\t \x03(\v2\x0f.weir.v1.MemberR\x06others\"\x85\x06\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x04R\x04boot\x12\x1b\n" +
@@ -4840,7 +4989,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x13replica_lag_seconds\x18\x0f \x01(\x01H\x02R\x11replicaLagSeconds\x88\x01\x01\x121\n" +
 	"\x12clock_skew_seconds\x18\x14 \x01(\x01H\x03R\x10clockSkewSeconds\x88\x01\x01\x12 \n" +
 	"\vquarantined\x18\x1e \x03(\tR\vquarantined\x12\x18\n" +
-	"\aabsence\x18\x1f \x01(\tR\aabsence\"Q\n" +
+	"\aabsence\x18\x1f \x01(\tR\aabsence\x12\x17\n" +
+	"\x04cold\x18$ \x01(\rH\x04R\x04cold\x88\x01\x01\"Q\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bSTATE_UP\x10\x01\x12\x10\n" +
@@ -4850,7 +5000,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\b_fillingB\x16\n" +
 	"\x14_replica_lag_secondsB\x15\n" +
-	"\x13_clock_skew_seconds\"\x11\n" +
+	"\x13_clock_skew_secondsB\a\n" +
+	"\x05_cold\"\x11\n" +
 	"\x0fGetTableRequest\"u\n" +
 	"\x10GetTableResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12)\n" +
@@ -4888,7 +5039,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x11AddCountsResponse\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\rR\abuckets\x12\x12\n" +
 	"\x04hits\x18\x02 \x01(\x04R\x04hits\x12\x18\n" +
-	"\apermits\x18\x03 \x01(\rR\apermits*\xc1\x01\n" +
+	"\apermits\x18\x03 \x01(\rR\apermits*\xd7\x01\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
@@ -4897,7 +5048,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x13CHANGE_KIND_CLIENTS\x10\x03\x12\x15\n" +
 	"\x11CHANGE_KIND_LISTS\x10\x04\x12\x19\n" +
 	"\x15CHANGE_KIND_EMERGENCY\x10\x05\x12\x17\n" +
-	"\x13CHANGE_KIND_ROLLOUT\x10\x062\x95\x0e\n" +
+	"\x13CHANGE_KIND_ROLLOUT\x10\x06\x12\x14\n" +
+	"\x10CHANGE_KIND_WARM\x10\f2\xca\x0e\n" +
 	"\x05Admin\x12N\n" +
 	"\rApplyPolicies\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse\x12W\n" +
 	"\x14ApplyPoliciesInParts\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse(\x01\x12H\n" +
@@ -4915,7 +5067,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\bGetLists\x12\x1a.weir.v1.GetRecordsRequest\x1a\x1b.weir.v1.GetRecordsResponse\x12Q\n" +
 	"\x0eStartEmergency\x12\x1e.weir.v1.StartEmergencyRequest\x1a\x1f.weir.v1.StartEmergencyResponse\x12K\n" +
 	"\fEndEmergency\x12\x1c.weir.v1.EndEmergencyRequest\x1a\x1d.weir.v1.EndEmergencyResponse\x12T\n" +
-	"\x0fListEmergencies\x12\x1f.weir.v1.ListEmergenciesRequest\x1a .weir.v1.ListEmergenciesResponse\x12E\n" +
+	"\x0fListEmergencies\x12\x1f.weir.v1.ListEmergenciesRequest\x1a .weir.v1.ListEmergenciesResponse\x123\n" +
+	"\x04Warm\x12\x14.weir.v1.WarmRequest\x1a\x15.weir.v1.WarmResponse\x12E\n" +
 	"\n" +
 	"InspectKey\x12\x1a.weir.v1.InspectKeyRequest\x1a\x1b.weir.v1.InspectKeyResponse\x12<\n" +
 	"\aExplain\x12\x17.weir.v1.ExplainRequest\x1a\x18.weir.v1.ExplainResponse\x12H\n" +
@@ -4940,7 +5093,7 @@ func file_weir_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_weir_v1_admin_proto_goTypes = []any{
 	(ChangeKind)(0),                   // 0: weir.v1.ChangeKind
 	(PlanEntry_Action)(0),             // 1: weir.v1.PlanEntry.Action
@@ -4957,65 +5110,67 @@ var file_weir_v1_admin_proto_goTypes = []any{
 	(*StartEmergencyResponse)(nil),    // 12: weir.v1.StartEmergencyResponse
 	(*EndEmergencyRequest)(nil),       // 13: weir.v1.EndEmergencyRequest
 	(*EndEmergencyResponse)(nil),      // 14: weir.v1.EndEmergencyResponse
-	(*ListEmergenciesRequest)(nil),    // 15: weir.v1.ListEmergenciesRequest
-	(*ListEmergenciesResponse)(nil),   // 16: weir.v1.ListEmergenciesResponse
-	(*Emergency)(nil),                 // 17: weir.v1.Emergency
-	(*RecordChange)(nil),              // 18: weir.v1.RecordChange
-	(*RecordName)(nil),                // 19: weir.v1.RecordName
-	(*EntriesChange)(nil),             // 20: weir.v1.EntriesChange
-	(*ChangeRecordsRequest)(nil),      // 21: weir.v1.ChangeRecordsRequest
-	(*ChangeRecordsResponse)(nil),     // 22: weir.v1.ChangeRecordsResponse
-	(*GetRecordsRequest)(nil),         // 23: weir.v1.GetRecordsRequest
-	(*GetRecordsResponse)(nil),        // 24: weir.v1.GetRecordsResponse
-	(*Conflict)(nil),                  // 25: weir.v1.Conflict
-	(*DocumentProblem)(nil),           // 26: weir.v1.DocumentProblem
-	(*GetPoliciesRequest)(nil),        // 27: weir.v1.GetPoliciesRequest
-	(*GetPoliciesResponse)(nil),       // 28: weir.v1.GetPoliciesResponse
-	(*Quarantined)(nil),               // 29: weir.v1.Quarantined
-	(*Revision)(nil),                  // 30: weir.v1.Revision
-	(*GetHistoryRequest)(nil),         // 31: weir.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),        // 32: weir.v1.GetHistoryResponse
-	(*DiffPoliciesRequest)(nil),       // 33: weir.v1.DiffPoliciesRequest
-	(*DiffPoliciesResponse)(nil),      // 34: weir.v1.DiffPoliciesResponse
-	(*RollbackRequest)(nil),           // 35: weir.v1.RollbackRequest
-	(*InspectKeyRequest)(nil),         // 36: weir.v1.InspectKeyRequest
-	(*InspectKeyResponse)(nil),        // 37: weir.v1.InspectKeyResponse
-	(*BucketStatus)(nil),              // 38: weir.v1.BucketStatus
-	(*ExplainRequest)(nil),            // 39: weir.v1.ExplainRequest
-	(*ExplainResponse)(nil),           // 40: weir.v1.ExplainResponse
-	(*ListFactorsRequest)(nil),        // 41: weir.v1.ListFactorsRequest
-	(*ListFactorsResponse)(nil),       // 42: weir.v1.ListFactorsResponse
-	(*Factor)(nil),                    // 43: weir.v1.Factor
-	(*ListMembersRequest)(nil),        // 44: weir.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),       // 45: weir.v1.ListMembersResponse
-	(*Member)(nil),                    // 46: weir.v1.Member
-	(*GetTableRequest)(nil),           // 47: weir.v1.GetTableRequest
-	(*GetTableResponse)(nil),          // 48: weir.v1.GetTableResponse
-	(*Row)(nil),                       // 49: weir.v1.Row
-	(*DrainMemberRequest)(nil),        // 50: weir.v1.DrainMemberRequest
-	(*DrainMemberResponse)(nil),       // 51: weir.v1.DrainMemberResponse
-	(*RemoveMemberRequest)(nil),       // 52: weir.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),      // 53: weir.v1.RemoveMemberResponse
-	(*AddCountsRequest)(nil),          // 54: weir.v1.AddCountsRequest
-	(*AddCountsResponse)(nil),         // 55: weir.v1.AddCountsResponse
-	(*ExplainResponse_Client)(nil),    // 56: weir.v1.ExplainResponse.Client
-	(*ExplainResponse_ListValue)(nil), // 57: weir.v1.ExplainResponse.ListValue
-	(*ExplainResponse_Contender)(nil), // 58: weir.v1.ExplainResponse.Contender
-	(*ExplainResponse_Group)(nil),     // 59: weir.v1.ExplainResponse.Group
-	(*ExplainResponse_Charge)(nil),    // 60: weir.v1.ExplainResponse.Charge
-	nil,                               // 61: weir.v1.ExplainResponse.DerivedEntry
-	nil,                               // 62: weir.v1.ExplainResponse.Client.LabelsEntry
-	nil,                               // 63: weir.v1.ExplainResponse.Contender.LabelsEntry
-	nil,                               // 64: weir.v1.ExplainResponse.Charge.KeyEntry
-	(*Attribute)(nil),                 // 65: weir.v1.Attribute
-	(*LimitStatus)(nil),               // 66: weir.v1.LimitStatus
-	(*timestamppb.Timestamp)(nil),     // 67: google.protobuf.Timestamp
-	(*CheckResponse)(nil),             // 68: weir.v1.CheckResponse
-	(*structpb.Struct)(nil),           // 69: google.protobuf.Struct
-	(*MoveRolloutRequest)(nil),        // 70: weir.v1.MoveRolloutRequest
-	(*ListRolloutsRequest)(nil),       // 71: weir.v1.ListRolloutsRequest
-	(*MoveRolloutResponse)(nil),       // 72: weir.v1.MoveRolloutResponse
-	(*ListRolloutsResponse)(nil),      // 73: weir.v1.ListRolloutsResponse
+	(*WarmRequest)(nil),               // 15: weir.v1.WarmRequest
+	(*WarmResponse)(nil),              // 16: weir.v1.WarmResponse
+	(*ListEmergenciesRequest)(nil),    // 17: weir.v1.ListEmergenciesRequest
+	(*ListEmergenciesResponse)(nil),   // 18: weir.v1.ListEmergenciesResponse
+	(*Emergency)(nil),                 // 19: weir.v1.Emergency
+	(*RecordChange)(nil),              // 20: weir.v1.RecordChange
+	(*RecordName)(nil),                // 21: weir.v1.RecordName
+	(*EntriesChange)(nil),             // 22: weir.v1.EntriesChange
+	(*ChangeRecordsRequest)(nil),      // 23: weir.v1.ChangeRecordsRequest
+	(*ChangeRecordsResponse)(nil),     // 24: weir.v1.ChangeRecordsResponse
+	(*GetRecordsRequest)(nil),         // 25: weir.v1.GetRecordsRequest
+	(*GetRecordsResponse)(nil),        // 26: weir.v1.GetRecordsResponse
+	(*Conflict)(nil),                  // 27: weir.v1.Conflict
+	(*DocumentProblem)(nil),           // 28: weir.v1.DocumentProblem
+	(*GetPoliciesRequest)(nil),        // 29: weir.v1.GetPoliciesRequest
+	(*GetPoliciesResponse)(nil),       // 30: weir.v1.GetPoliciesResponse
+	(*Quarantined)(nil),               // 31: weir.v1.Quarantined
+	(*Revision)(nil),                  // 32: weir.v1.Revision
+	(*GetHistoryRequest)(nil),         // 33: weir.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),        // 34: weir.v1.GetHistoryResponse
+	(*DiffPoliciesRequest)(nil),       // 35: weir.v1.DiffPoliciesRequest
+	(*DiffPoliciesResponse)(nil),      // 36: weir.v1.DiffPoliciesResponse
+	(*RollbackRequest)(nil),           // 37: weir.v1.RollbackRequest
+	(*InspectKeyRequest)(nil),         // 38: weir.v1.InspectKeyRequest
+	(*InspectKeyResponse)(nil),        // 39: weir.v1.InspectKeyResponse
+	(*BucketStatus)(nil),              // 40: weir.v1.BucketStatus
+	(*ExplainRequest)(nil),            // 41: weir.v1.ExplainRequest
+	(*ExplainResponse)(nil),           // 42: weir.v1.ExplainResponse
+	(*ListFactorsRequest)(nil),        // 43: weir.v1.ListFactorsRequest
+	(*ListFactorsResponse)(nil),       // 44: weir.v1.ListFactorsResponse
+	(*Factor)(nil),                    // 45: weir.v1.Factor
+	(*ListMembersRequest)(nil),        // 46: weir.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),       // 47: weir.v1.ListMembersResponse
+	(*Member)(nil),                    // 48: weir.v1.Member
+	(*GetTableRequest)(nil),           // 49: weir.v1.GetTableRequest
+	(*GetTableResponse)(nil),          // 50: weir.v1.GetTableResponse
+	(*Row)(nil),                       // 51: weir.v1.Row
+	(*DrainMemberRequest)(nil),        // 52: weir.v1.DrainMemberRequest
+	(*DrainMemberResponse)(nil),       // 53: weir.v1.DrainMemberResponse
+	(*RemoveMemberRequest)(nil),       // 54: weir.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),      // 55: weir.v1.RemoveMemberResponse
+	(*AddCountsRequest)(nil),          // 56: weir.v1.AddCountsRequest
+	(*AddCountsResponse)(nil),         // 57: weir.v1.AddCountsResponse
+	(*ExplainResponse_Client)(nil),    // 58: weir.v1.ExplainResponse.Client
+	(*ExplainResponse_ListValue)(nil), // 59: weir.v1.ExplainResponse.ListValue
+	(*ExplainResponse_Contender)(nil), // 60: weir.v1.ExplainResponse.Contender
+	(*ExplainResponse_Group)(nil),     // 61: weir.v1.ExplainResponse.Group
+	(*ExplainResponse_Charge)(nil),    // 62: weir.v1.ExplainResponse.Charge
+	nil,                               // 63: weir.v1.ExplainResponse.DerivedEntry
+	nil,                               // 64: weir.v1.ExplainResponse.Client.LabelsEntry
+	nil,                               // 65: weir.v1.ExplainResponse.Contender.LabelsEntry
+	nil,                               // 66: weir.v1.ExplainResponse.Charge.KeyEntry
+	(*Attribute)(nil),                 // 67: weir.v1.Attribute
+	(*LimitStatus)(nil),               // 68: weir.v1.LimitStatus
+	(*timestamppb.Timestamp)(nil),     // 69: google.protobuf.Timestamp
+	(*CheckResponse)(nil),             // 70: weir.v1.CheckResponse
+	(*structpb.Struct)(nil),           // 71: google.protobuf.Struct
+	(*MoveRolloutRequest)(nil),        // 72: weir.v1.MoveRolloutRequest
+	(*ListRolloutsRequest)(nil),       // 73: weir.v1.ListRolloutsRequest
+	(*MoveRolloutResponse)(nil),       // 74: weir.v1.MoveRolloutResponse
+	(*ListRolloutsResponse)(nil),      // 75: weir.v1.ListRolloutsResponse
 }
 var file_weir_v1_admin_proto_depIdxs = []int32{
 	6,  // 0: weir.v1.ApplyPoliciesRequest.documents:type_name -> weir.v1.Document
@@ -5023,94 +5178,96 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	1,  // 2: weir.v1.PlanEntry.action:type_name -> weir.v1.PlanEntry.Action
 	6,  // 3: weir.v1.StartRolloutRequest.documents:type_name -> weir.v1.Document
 	6,  // 4: weir.v1.StartEmergencyRequest.documents:type_name -> weir.v1.Document
-	17, // 5: weir.v1.ListEmergenciesResponse.emergencies:type_name -> weir.v1.Emergency
-	19, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
-	19, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
-	20, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
-	19, // 9: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
-	18, // 10: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
+	19, // 5: weir.v1.ListEmergenciesResponse.emergencies:type_name -> weir.v1.Emergency
+	21, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
+	21, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
+	22, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
+	21, // 9: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
+	20, // 10: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
 	9,  // 11: weir.v1.Conflict.theirs:type_name -> weir.v1.PlanEntry
 	9,  // 12: weir.v1.Conflict.yours:type_name -> weir.v1.PlanEntry
 	6,  // 13: weir.v1.GetPoliciesResponse.documents:type_name -> weir.v1.Document
-	29, // 14: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
+	31, // 14: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
 	0,  // 15: weir.v1.Revision.kind:type_name -> weir.v1.ChangeKind
-	30, // 16: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
+	32, // 16: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
 	9,  // 17: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
-	65, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
-	38, // 19: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
-	66, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
-	65, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
-	67, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
+	67, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
+	40, // 19: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
+	68, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
+	67, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
+	69, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
 	6,  // 23: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
-	67, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
-	68, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
-	61, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
-	56, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
-	57, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
-	59, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
-	60, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
-	43, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
-	46, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
-	46, // 33: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
+	69, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
+	70, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
+	63, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
+	58, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
+	59, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
+	61, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
+	62, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
+	45, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
+	48, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
+	48, // 33: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
 	2,  // 34: weir.v1.Member.state:type_name -> weir.v1.Member.State
-	46, // 35: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
-	49, // 36: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
+	48, // 35: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
+	51, // 36: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
 	3,  // 37: weir.v1.Row.state:type_name -> weir.v1.Row.State
-	62, // 38: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
-	69, // 39: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
-	63, // 40: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
-	58, // 41: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
-	64, // 42: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
+	64, // 38: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
+	71, // 39: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
+	65, // 40: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
+	60, // 41: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
+	66, // 42: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
 	7,  // 43: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
 	7,  // 44: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
-	27, // 45: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
-	31, // 46: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
-	33, // 47: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
-	35, // 48: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
+	29, // 45: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
+	33, // 46: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
+	35, // 47: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
+	37, // 48: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
 	10, // 49: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
-	70, // 50: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
-	71, // 51: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
-	21, // 52: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
-	23, // 53: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
-	23, // 54: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
+	72, // 50: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
+	73, // 51: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
+	23, // 52: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
+	25, // 53: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
+	25, // 54: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
 	11, // 55: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
 	13, // 56: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
-	15, // 57: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
-	36, // 58: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
-	39, // 59: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
-	41, // 60: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
-	44, // 61: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
-	47, // 62: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
-	50, // 63: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
-	52, // 64: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
-	54, // 65: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
-	4,  // 66: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
-	8,  // 67: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 68: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
-	28, // 69: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
-	32, // 70: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
-	34, // 71: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
-	8,  // 72: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 73: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
-	72, // 74: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
-	73, // 75: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
-	22, // 76: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
-	24, // 77: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
-	24, // 78: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
-	12, // 79: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
-	14, // 80: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
-	16, // 81: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
-	37, // 82: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
-	40, // 83: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
-	42, // 84: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
-	45, // 85: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
-	48, // 86: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
-	51, // 87: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
-	53, // 88: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
-	55, // 89: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
-	5,  // 90: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
-	67, // [67:91] is the sub-list for method output_type
-	43, // [43:67] is the sub-list for method input_type
+	17, // 57: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
+	15, // 58: weir.v1.Admin.Warm:input_type -> weir.v1.WarmRequest
+	38, // 59: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
+	41, // 60: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
+	43, // 61: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
+	46, // 62: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
+	49, // 63: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
+	52, // 64: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
+	54, // 65: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
+	56, // 66: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
+	4,  // 67: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
+	8,  // 68: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 69: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
+	30, // 70: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
+	34, // 71: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
+	36, // 72: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
+	8,  // 73: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 74: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
+	74, // 75: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
+	75, // 76: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
+	24, // 77: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
+	26, // 78: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
+	26, // 79: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
+	12, // 80: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
+	14, // 81: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
+	18, // 82: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
+	16, // 83: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
+	39, // 84: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
+	42, // 85: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
+	44, // 86: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
+	47, // 87: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
+	50, // 88: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
+	53, // 89: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
+	55, // 90: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
+	57, // 91: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
+	5,  // 92: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
+	68, // [68:93] is the sub-list for method output_type
+	43, // [43:68] is the sub-list for method input_type
 	43, // [43:43] is the sub-list for extension type_name
 	43, // [43:43] is the sub-list for extension extendee
 	0,  // [0:43] is the sub-list for field type_name
@@ -5126,23 +5283,23 @@ func file_weir_v1_admin_proto_init() {
 	file_weir_v1_admin_proto_msgTypes[0].OneofWrappers = []any{}
 	file_weir_v1_admin_proto_msgTypes[3].OneofWrappers = []any{}
 	file_weir_v1_admin_proto_msgTypes[6].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[14].OneofWrappers = []any{
+	file_weir_v1_admin_proto_msgTypes[16].OneofWrappers = []any{
 		(*RecordChange_Client)(nil),
 		(*RecordChange_List)(nil),
 		(*RecordChange_RemoveClient)(nil),
 		(*RecordChange_RemoveList)(nil),
 		(*RecordChange_Entries)(nil),
 	}
-	file_weir_v1_admin_proto_msgTypes[23].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[31].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[42].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[25].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[33].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_admin_proto_rawDesc), len(file_weir_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   61,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,6 +34,7 @@ const (
 	Admin_StartEmergency_FullMethodName       = "/weir.v1.Admin/StartEmergency"
 	Admin_EndEmergency_FullMethodName         = "/weir.v1.Admin/EndEmergency"
 	Admin_ListEmergencies_FullMethodName      = "/weir.v1.Admin/ListEmergencies"
+	Admin_Warm_FullMethodName                 = "/weir.v1.Admin/Warm"
 	Admin_InspectKey_FullMethodName           = "/weir.v1.Admin/InspectKey"
 	Admin_Explain_FullMethodName              = "/weir.v1.Admin/Explain"
 	Admin_ListFactors_FullMethodName          = "/weir.v1.Admin/ListFactors"
@@ -87,6 +88,9 @@ type AdminClient interface {
 	EndEmergency(ctx context.Context, in *EndEmergencyRequest, opts ...grpc.CallOption) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(ctx context.Context, in *ListEmergenciesRequest, opts ...grpc.CallOption) (*ListEmergenciesResponse, error)
+	// Warm ends the cold state of a domain or of all: keys whose counts were lost keep the hits that
+	// they have had since, and nothing is supposed of them any more.
+	Warm(ctx context.Context, in *WarmRequest, opts ...grpc.CallOption) (*WarmResponse, error)
 	// InspectKey shows the buckets a request would charge and their owners.
 	InspectKey(ctx context.Context, in *InspectKeyRequest, opts ...grpc.CallOption) (*InspectKeyResponse, error)
 	// Explain says what a request meets, and why.
@@ -269,6 +273,16 @@ func (c *adminClient) ListEmergencies(ctx context.Context, in *ListEmergenciesRe
 	return out, nil
 }
 
+func (c *adminClient) Warm(ctx context.Context, in *WarmRequest, opts ...grpc.CallOption) (*WarmResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WarmResponse)
+	err := c.cc.Invoke(ctx, Admin_Warm_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) InspectKey(ctx context.Context, in *InspectKeyRequest, opts ...grpc.CallOption) (*InspectKeyResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(InspectKeyResponse)
@@ -410,6 +424,9 @@ type AdminServer interface {
 	EndEmergency(context.Context, *EndEmergencyRequest) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(context.Context, *ListEmergenciesRequest) (*ListEmergenciesResponse, error)
+	// Warm ends the cold state of a domain or of all: keys whose counts were lost keep the hits that
+	// they have had since, and nothing is supposed of them any more.
+	Warm(context.Context, *WarmRequest) (*WarmResponse, error)
 	// InspectKey shows the buckets a request would charge and their owners.
 	InspectKey(context.Context, *InspectKeyRequest) (*InspectKeyResponse, error)
 	// Explain says what a request meets, and why.
@@ -483,6 +500,9 @@ func (UnimplementedAdminServer) EndEmergency(context.Context, *EndEmergencyReque
 }
 func (UnimplementedAdminServer) ListEmergencies(context.Context, *ListEmergenciesRequest) (*ListEmergenciesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListEmergencies not implemented")
+}
+func (UnimplementedAdminServer) Warm(context.Context, *WarmRequest) (*WarmResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Warm not implemented")
 }
 func (UnimplementedAdminServer) InspectKey(context.Context, *InspectKeyRequest) (*InspectKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method InspectKey not implemented")
@@ -791,6 +811,24 @@ func _Admin_ListEmergencies_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_Warm_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WarmRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).Warm(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_Warm_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).Warm(ctx, req.(*WarmRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_InspectKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(InspectKeyRequest)
 	if err := dec(in); err != nil {
@@ -1008,6 +1046,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListEmergencies",
 			Handler:    _Admin_ListEmergencies_Handler,
+		},
+		{
+			MethodName: "Warm",
+			Handler:    _Admin_Warm_Handler,
 		},
 		{
 			MethodName: "InspectKey",

@@ -95,7 +95,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // One entry of the replicated log.
@@ -112,6 +112,7 @@ type Command struct {
 	//	*Command_Emergency
 	//	*Command_StartRollout
 	//	*Command_MoveRollout
+	//	*Command_Warm
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of the kinds that take a policy version, and only of these: whose change it is.
 	Origin        *Origin `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -219,6 +220,15 @@ func (x *Command) GetMoveRollout() *MoveRollout {
 	return nil
 }
 
+func (x *Command) GetWarm() *Warm {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Warm); ok {
+			return x.Warm
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetOrigin() *Origin {
 	if x != nil {
 		return x.Origin
@@ -265,6 +275,11 @@ type Command_MoveRollout struct {
 	MoveRollout *MoveRollout `protobuf:"bytes,7,opt,name=move_rollout,json=moveRollout,proto3,oneof"`
 }
 
+type Command_Warm struct {
+	// Ends the cold state.
+	Warm *Warm `protobuf:"bytes,13,opt,name=warm,proto3,oneof"`
+}
+
 func (*Command_Init) isCommand_Kind() {}
 
 func (*Command_Policies) isCommand_Kind() {}
@@ -278,6 +293,8 @@ func (*Command_Emergency) isCommand_Kind() {}
 func (*Command_StartRollout) isCommand_Kind() {}
 
 func (*Command_MoveRollout) isCommand_Kind() {}
+
+func (*Command_Warm) isCommand_Kind() {}
 
 // Whose change an entry is, and on what condition it is made.
 type Origin struct {
@@ -500,6 +517,61 @@ func (x *ChangePolicies) GetUsage() uint32 {
 	return 0
 }
 
+// Ends the cold state: cold_start does not apply to counts that were lost before.
+type Warm struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The domain; empty for all.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// When, nanoseconds since the Unix epoch, by the leader's clock; unset in changes.
+	TimeNanos     int64 `protobuf:"varint,2,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Warm) Reset() {
+	*x = Warm{}
+	mi := &file_weir_v1_log_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Warm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Warm) ProtoMessage() {}
+
+func (x *Warm) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Warm.ProtoReflect.Descriptor instead.
+func (*Warm) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Warm) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *Warm) GetTimeNanos() int64 {
+	if x != nil {
+		return x.TimeNanos
+	}
+	return 0
+}
+
 // Starts a rollout for each document.
 type StartRollout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -513,7 +585,7 @@ type StartRollout struct {
 
 func (x *StartRollout) Reset() {
 	*x = StartRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[4]
+	mi := &file_weir_v1_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -525,7 +597,7 @@ func (x *StartRollout) String() string {
 func (*StartRollout) ProtoMessage() {}
 
 func (x *StartRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[4]
+	mi := &file_weir_v1_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -538,7 +610,7 @@ func (x *StartRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRollout.ProtoReflect.Descriptor instead.
 func (*StartRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StartRollout) GetPolicies() *ChangePolicies {
@@ -568,7 +640,7 @@ type MoveRollout struct {
 
 func (x *MoveRollout) Reset() {
 	*x = MoveRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[5]
+	mi := &file_weir_v1_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +652,7 @@ func (x *MoveRollout) String() string {
 func (*MoveRollout) ProtoMessage() {}
 
 func (x *MoveRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[5]
+	mi := &file_weir_v1_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +665,7 @@ func (x *MoveRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRollout.ProtoReflect.Descriptor instead.
 func (*MoveRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MoveRollout) GetMove() RolloutMove {
@@ -625,7 +697,7 @@ type StoredRollout struct {
 
 func (x *StoredRollout) Reset() {
 	*x = StoredRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[6]
+	mi := &file_weir_v1_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +709,7 @@ func (x *StoredRollout) String() string {
 func (*StoredRollout) ProtoMessage() {}
 
 func (x *StoredRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[6]
+	mi := &file_weir_v1_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +722,7 @@ func (x *StoredRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRollout.ProtoReflect.Descriptor instead.
 func (*StoredRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StoredRollout) GetRollout() *Rollout {
@@ -691,7 +763,7 @@ type ChangeEmergency struct {
 
 func (x *ChangeEmergency) Reset() {
 	*x = ChangeEmergency{}
-	mi := &file_weir_v1_log_proto_msgTypes[7]
+	mi := &file_weir_v1_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +775,7 @@ func (x *ChangeEmergency) String() string {
 func (*ChangeEmergency) ProtoMessage() {}
 
 func (x *ChangeEmergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[7]
+	mi := &file_weir_v1_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +788,7 @@ func (x *ChangeEmergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeEmergency.ProtoReflect.Descriptor instead.
 func (*ChangeEmergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangeEmergency) GetName() string {
@@ -760,7 +832,7 @@ type StoredEmergency struct {
 
 func (x *StoredEmergency) Reset() {
 	*x = StoredEmergency{}
-	mi := &file_weir_v1_log_proto_msgTypes[8]
+	mi := &file_weir_v1_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +844,7 @@ func (x *StoredEmergency) String() string {
 func (*StoredEmergency) ProtoMessage() {}
 
 func (x *StoredEmergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[8]
+	mi := &file_weir_v1_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +857,7 @@ func (x *StoredEmergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEmergency.ProtoReflect.Descriptor instead.
 func (*StoredEmergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StoredEmergency) GetEmergency() *Emergency {
@@ -813,7 +885,7 @@ type ChangeRecords struct {
 
 func (x *ChangeRecords) Reset() {
 	*x = ChangeRecords{}
-	mi := &file_weir_v1_log_proto_msgTypes[9]
+	mi := &file_weir_v1_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +897,7 @@ func (x *ChangeRecords) String() string {
 func (*ChangeRecords) ProtoMessage() {}
 
 func (x *ChangeRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[9]
+	mi := &file_weir_v1_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +910,7 @@ func (x *ChangeRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecords.ProtoReflect.Descriptor instead.
 func (*ChangeRecords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeRecords) GetChanges() []*RecordChange {
@@ -871,14 +943,16 @@ type StoredDocument struct {
 	AbortHistory []byte `protobuf:"bytes,9,opt,name=abort_history,json=abortHistory,proto3" json:"abort_history,omitempty"`
 	// Of an empty text: release 0215ba2 emptied the domain, and its snapshots kept no trace of such
 	// a domain. Only some nodes know of it, so it counts for neither if_version nor the policy hash.
-	Untracked     bool `protobuf:"varint,10,opt,name=untracked,proto3" json:"untracked,omitempty"`
+	Untracked bool `protobuf:"varint,10,opt,name=untracked,proto3" json:"untracked,omitempty"`
+	// When the counts of the limits began: written and read by package policy/document.
+	LimitBirths   []byte `protobuf:"bytes,16,opt,name=limit_births,json=limitBirths,proto3" json:"limit_births,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[10]
+	mi := &file_weir_v1_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +964,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[10]
+	mi := &file_weir_v1_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +977,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -976,6 +1050,13 @@ func (x *StoredDocument) GetUntracked() bool {
 	return false
 }
 
+func (x *StoredDocument) GetLimitBirths() []byte {
+	if x != nil {
+		return x.LimitBirths
+	}
+	return nil
+}
+
 // A domain, as a snapshot of the log holds it.
 type StoredDomain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -989,7 +1070,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1082,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1095,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -1046,7 +1127,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1139,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1152,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -1108,7 +1189,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1201,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1214,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -1167,7 +1248,7 @@ type StoredTable struct {
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1260,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1273,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -1244,7 +1325,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1337,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1350,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -1326,7 +1407,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1419,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1432,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -1406,7 +1487,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1499,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1512,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -1466,7 +1547,7 @@ var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xb2\x03\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xd7\x03\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -1474,7 +1555,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\arecords\x18\x04 \x01(\v2\x16.weir.v1.ChangeRecordsH\x00R\arecords\x128\n" +
 	"\temergency\x18\x05 \x01(\v2\x18.weir.v1.ChangeEmergencyH\x00R\temergency\x12<\n" +
 	"\rstart_rollout\x18\x06 \x01(\v2\x15.weir.v1.StartRolloutH\x00R\fstartRollout\x129\n" +
-	"\fmove_rollout\x18\a \x01(\v2\x14.weir.v1.MoveRolloutH\x00R\vmoveRollout\x12'\n" +
+	"\fmove_rollout\x18\a \x01(\v2\x14.weir.v1.MoveRolloutH\x00R\vmoveRollout\x12#\n" +
+	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
 	"\x04kind\"\xc6\x01\n" +
 	"\x06Origin\x12\x1b\n" +
@@ -1496,7 +1578,11 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x04seed\x18\x02 \x01(\bR\x04seed\x12\x1f\n" +
 	"\vrollback_to\x18\x03 \x01(\x04R\n" +
 	"rollbackTo\x12\x14\n" +
-	"\x05usage\x18\x04 \x01(\rR\x05usage\"p\n" +
+	"\x05usage\x18\x04 \x01(\rR\x05usage\"=\n" +
+	"\x04Warm\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x1d\n" +
+	"\n" +
+	"time_nanos\x18\x02 \x01(\x03R\ttimeNanos\"p\n" +
 	"\fStartRollout\x123\n" +
 	"\bpolicies\x18\x01 \x01(\v2\x17.weir.v1.ChangePoliciesR\bpolicies\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.weir.v1.RolloutTermsR\x05terms\"]\n" +
@@ -1516,7 +1602,7 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\temergency\x18\x01 \x01(\v2\x12.weir.v1.EmergencyR\temergency\x125\n" +
 	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"@\n" +
 	"\rChangeRecords\x12/\n" +
-	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\"\xb0\x02\n" +
+	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\"\xd3\x02\n" +
 	"\x0eStoredDocument\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06packed\x18\x02 \x01(\fR\x06packed\x12\x12\n" +
@@ -1529,7 +1615,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\rlimit_history\x18\b \x01(\fR\flimitHistory\x12#\n" +
 	"\rabort_history\x18\t \x01(\fR\fabortHistory\x12\x1c\n" +
 	"\tuntracked\x18\n" +
-	" \x01(\bR\tuntracked\"W\n" +
+	" \x01(\bR\tuntracked\x12!\n" +
+	"\flimit_births\x18\x10 \x01(\fR\vlimitBirths\"W\n" +
 	"\fStoredDomain\x12-\n" +
 	"\x05texts\x18\x01 \x03(\v2\x17.weir.v1.StoredDocumentR\x05texts\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\x04R\adropped\"S\n" +
@@ -1586,68 +1673,70 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
 	(*Origin)(nil),             // 2: weir.v1.Origin
 	(*InitCluster)(nil),        // 3: weir.v1.InitCluster
 	(*ChangePolicies)(nil),     // 4: weir.v1.ChangePolicies
-	(*StartRollout)(nil),       // 5: weir.v1.StartRollout
-	(*MoveRollout)(nil),        // 6: weir.v1.MoveRollout
-	(*StoredRollout)(nil),      // 7: weir.v1.StoredRollout
-	(*ChangeEmergency)(nil),    // 8: weir.v1.ChangeEmergency
-	(*StoredEmergency)(nil),    // 9: weir.v1.StoredEmergency
-	(*ChangeRecords)(nil),      // 10: weir.v1.ChangeRecords
-	(*StoredDocument)(nil),     // 11: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 12: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 13: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 14: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 15: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 16: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 17: weir.v1.RowChange
-	(*CommandResult)(nil),      // 18: weir.v1.CommandResult
-	(*RolloutTerms)(nil),       // 19: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 20: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 21: weir.v1.Rollout
-	(*Emergency)(nil),          // 22: weir.v1.Emergency
-	(*RecordChange)(nil),       // 23: weir.v1.RecordChange
-	(*Revision)(nil),           // 24: weir.v1.Revision
-	(*Member)(nil),             // 25: weir.v1.Member
-	(*Row)(nil),                // 26: weir.v1.Row
+	(*Warm)(nil),               // 5: weir.v1.Warm
+	(*StartRollout)(nil),       // 6: weir.v1.StartRollout
+	(*MoveRollout)(nil),        // 7: weir.v1.MoveRollout
+	(*StoredRollout)(nil),      // 8: weir.v1.StoredRollout
+	(*ChangeEmergency)(nil),    // 9: weir.v1.ChangeEmergency
+	(*StoredEmergency)(nil),    // 10: weir.v1.StoredEmergency
+	(*ChangeRecords)(nil),      // 11: weir.v1.ChangeRecords
+	(*StoredDocument)(nil),     // 12: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 13: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 14: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 15: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 16: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 17: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 18: weir.v1.RowChange
+	(*CommandResult)(nil),      // 19: weir.v1.CommandResult
+	(*RolloutTerms)(nil),       // 20: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 21: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 22: weir.v1.Rollout
+	(*Emergency)(nil),          // 23: weir.v1.Emergency
+	(*RecordChange)(nil),       // 24: weir.v1.RecordChange
+	(*Revision)(nil),           // 25: weir.v1.Revision
+	(*Member)(nil),             // 26: weir.v1.Member
+	(*Row)(nil),                // 27: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
 	4,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	16, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
-	10, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
-	8,  // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
-	5,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
-	6,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
-	2,  // 7: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	11, // 8: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	4,  // 9: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	19, // 10: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	20, // 11: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	21, // 12: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	21, // 13: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	11, // 14: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	11, // 15: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	22, // 16: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	11, // 17: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	23, // 18: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	11, // 19: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	24, // 20: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	25, // 21: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	26, // 22: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	25, // 23: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	17, // 24: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 25: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	17, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	11, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
+	9,  // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
+	6,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
+	7,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
+	5,  // 7: weir.v1.Command.warm:type_name -> weir.v1.Warm
+	2,  // 8: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	12, // 9: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	4,  // 10: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	20, // 11: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	21, // 12: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	22, // 13: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	22, // 14: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	12, // 15: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	12, // 16: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	23, // 17: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	12, // 18: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	24, // 19: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	12, // 20: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	25, // 21: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	26, // 22: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	27, // 23: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	26, // 24: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	18, // 25: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 26: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -1665,6 +1754,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_Emergency)(nil),
 		(*Command_StartRollout)(nil),
 		(*Command_MoveRollout)(nil),
+		(*Command_Warm)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
@@ -1673,7 +1763,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

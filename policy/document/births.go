@@ -1,0 +1,50 @@
+package document
+
+import (
+	"encoding/binary"
+
+	"github.com/weir-io/weir/bucket"
+)
+
+// Births reads LimitBirths: when the counts of each limit began, by policy and place, in nanoseconds since
+// the Unix epoch. It is 0 if that is not known, as for documents that release 6bfe06e stored.
+func (d *Document) Births() [][]int64 {
+	all, rest, last, ok := make([][]int64, len(d.Policies)), d.LimitBirths, int64(0), true
+	for i := range all {
+		all[i] = make([]int64, len(d.Policies[i].Limits))
+		for j := range all[i] {
+			later, used := binary.Varint(rest)
+			last, rest, ok = last+later, rest[max(used, 0):], ok && used > 0
+			all[i][j] = last
+		}
+	}
+	if !ok || len(rest) > 0 {
+		for i := range all {
+			clear(all[i])
+		}
+	}
+	return all
+}
+
+// NextBirths returns the LimitBirths of a document that takes the place of old at now; old may be nil.
+// The counts of a limit begin when it is new, or when its numbers change and carry is Afresh.
+func NextBirths(old, new *Document, carry bucket.Carry, now int64) (b []byte) {
+	before := limitsOf(old)
+	var births [][]int64
+	if old != nil {
+		births = old.Births()
+	}
+	last := int64(0) // each time is written as its difference to the one before, which is mostly 0
+	for i := range new.Policies {
+		for _, l := range new.Policies[i].Limits {
+			born := now
+			was, there := before[limitID{new.Policies[i].ID, l.Name}]
+			// Permits are held by clients, so no change resets them.
+			if there && (carry != bucket.Afresh || sameNumbers(*was.numbers, l.Numbers) || l.Numbers.Algorithm == bucket.Concurrency) {
+				born = births[was.policy][was.limit]
+			}
+			b, last = binary.AppendVarint(b, born-last), born
+		}
+	}
+	return b
+}
