@@ -149,7 +149,7 @@ func (b *Batch) compare(ctx context.Context, l *Limiter, snapshot *policy.Snapsh
 }
 
 // exact reports whether owners gave the verdict. Other verdicts say nothing about policies.
-func (v *Verdict) exact() bool { return v.Err == nil && v.Degraded == 0 }
+func (v *Verdict) exact() bool { return v.Err == nil && !ownerFailed(v.Degraded) }
 
 // shared reports whether both arms have an enforcing limit of the verdict.
 func (cs *comparisons) shared(c *comparison, s *LimitStatus) bool {

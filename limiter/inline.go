@@ -67,6 +67,7 @@ func InlineLimit(algorithm bucket.Algorithm, count uint64, period float64, burst
 type inlineID struct {
 	domain, name string
 	limit        bucket.Limit
+	warm         int64 // WarmSince of its rule
 }
 
 // An inlineLimit stands in for the policy of an inline limit.
@@ -89,7 +90,7 @@ type inlineLimits struct {
 
 // of returns the limit of a request.
 func (t *inlineLimits) of(domain string, in *Inline, snapshot *policy.Snapshot) *inlineLimit {
-	id := inlineID{domain, in.Name, in.Limit}
+	id := inlineID{domain, in.Name, in.Limit, snapshot.WarmSince(domain)}
 	t.mu.RLock()
 	l := t.known[id]
 	t.mu.RUnlock()
@@ -115,7 +116,10 @@ func (t *inlineLimits) add(id inlineID, own bucket.Hash) *inlineLimit {
 		t.sweep()
 	}
 	id.domain, id.name = strings.Clone(id.domain), strings.Clone(id.name) // a front end may reuse them
-	rule := &bucket.Rule{Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, ColdStart: bucket.ColdFresh, Domain: bucket.DomainID(id.domain)}
+	rule := &bucket.Rule{
+		Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, ColdStart: bucket.ColdFresh,
+		Domain: bucket.DomainID(id.domain), WarmSince: id.warm,
+	}
 	l := &inlineLimit{policy: policy.CompiledPolicy{
 		Domain: id.domain, Name: InlinePolicy, Mode: document.Enforce, Ordinal: -1,
 		Limits: []policy.CompiledLimit{{Name: id.name, Rule: rule}},

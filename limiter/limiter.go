@@ -264,7 +264,10 @@ func (b *Batch) decide(ctx context.Context, l *Limiter) {
 	l.decider.Decide(b.bound(ctx, l.timeout), &b.decision)
 	b.unbound()
 	for i := range b.limits {
-		b.limits[i].Status = b.decision.Statuses[i]
+		s := &b.limits[i]
+		if s.Status = b.decision.Statuses[i]; s.Cold && s.Degraded == 0 {
+			s.Degraded = bucket.Cold
+		}
 	}
 }
 

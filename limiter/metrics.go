@@ -78,7 +78,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	m.local, m.forwarded = durations.WithLabelValues("local"), durations.WithLabelValues("forwarded")
 	degradedTotal := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_degraded_total",
-		Help: "Verdicts that something else than the full owner decided, by what.",
+		Help: "Verdicts that something else than the full owner decided, by what; cold, those that rest on a supposed count.",
 	}, []string{"reason"})
 	m.when = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_when_errors_total",

@@ -71,7 +71,7 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 			continue
 		}
 		receipt := s.Receipt
-		if s.Degraded != 0 && s.Degraded != bucket.Memory {
+		if ownerFailed(s.Degraded) && s.Degraded != bucket.Memory {
 			receipt = 0 // taken elsewhere than at the owner, who could not give it back
 		}
 		dst = binary.BigEndian.AppendUint64(dst, s.Hash.Hi)
@@ -149,7 +149,7 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 	if !signed {
 		// Anyone may have written these numbers. Under version 0 they lose against those of every policy.
 		c.Rule = rule.With(rule.Limit)
-		c.Rule.Version, c.Rule.AfreshSince, c.Rule.Carry = 0, 0, bucket.Additive
+		c.Rule.Version, c.Rule.AfreshSince, c.Rule.Carry, c.Rule.WarmSince = 0, 0, bucket.Additive, 0
 		return bytes.Equal(b, bucket.AppendRule(nil, rule)) // further fields are left of a signature that is wrong
 	}
 	cost, _ := protowire.ConsumeBytes(b[fieldHead-1:])

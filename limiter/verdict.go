@@ -31,7 +31,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		if allowed {
 			v.Wait = max(v.Wait, s.Wait)
 		}
-		if v.Degraded == 0 {
+		if v.Degraded == 0 || ownerFailed(s.Degraded) && !ownerFailed(v.Degraded) {
 			v.Degraded = s.Degraded
 		}
 	}
@@ -40,7 +40,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 	}
 	v.Allowed, v.Reason = allowed, OK
 	deciding := &v.Limits[v.Deciding]
-	if deciding.Degraded != 0 {
+	if ownerFailed(deciding.Degraded) {
 		v.Degraded = deciding.Degraded
 	}
 	if !allowed {
@@ -53,6 +53,10 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		}
 	}
 }
+
+// ownerFailed reports whether a reason says that the full owner did not decide. Such a reason outranks
+// [bucket.Cold] in a verdict.
+func ownerFailed(d bucket.Degraded) bool { return d != 0 && d != bucket.Cold }
 
 // fits reports whether all enforcing limits of the verdict had room.
 func (v *Verdict) fits() bool {

@@ -179,6 +179,8 @@ const (
 	DegradedReason_DEGRADED_REASON_CLOSED DegradedReason = 5
 	// The owner had no memory for a new key.
 	DegradedReason_DEGRADED_REASON_MEMORY DegradedReason = 6
+	// The owner decided, but the key's count was lost: cold_start says what it is supposed to be.
+	DegradedReason_DEGRADED_REASON_COLD DegradedReason = 7
 )
 
 // Enum value maps for DegradedReason.
@@ -191,6 +193,7 @@ var (
 		4: "DEGRADED_REASON_OPEN",
 		5: "DEGRADED_REASON_CLOSED",
 		6: "DEGRADED_REASON_MEMORY",
+		7: "DEGRADED_REASON_COLD",
 	}
 	DegradedReason_value = map[string]int32{
 		"DEGRADED_REASON_UNSPECIFIED": 0,
@@ -200,6 +203,7 @@ var (
 		"DEGRADED_REASON_OPEN":        4,
 		"DEGRADED_REASON_CLOSED":      5,
 		"DEGRADED_REASON_MEMORY":      6,
+		"DEGRADED_REASON_COLD":        7,
 	}
 )
 
@@ -2002,7 +2006,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x16ALGORITHM_FIXED_WINDOW\x10\x03\x12\x1c\n" +
 	"\x18ALGORITHM_SLIDING_WINDOW\x10\x04\x12\x19\n" +
 	"\x15ALGORITHM_SLIDING_LOG\x10\x05\x12\x19\n" +
-	"\x15ALGORITHM_CONCURRENCY\x10\x06*\xdd\x01\n" +
+	"\x15ALGORITHM_CONCURRENCY\x10\x06*\xf7\x01\n" +
 	"\x0eDegradedReason\x12\x1f\n" +
 	"\x1bDEGRADED_REASON_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18DEGRADED_REASON_UNLEASED\x10\x01\x12\x1b\n" +
@@ -2010,7 +2014,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x19DEGRADED_REASON_OWN_RIGHT\x10\x03\x12\x18\n" +
 	"\x14DEGRADED_REASON_OPEN\x10\x04\x12\x1a\n" +
 	"\x16DEGRADED_REASON_CLOSED\x10\x05\x12\x1a\n" +
-	"\x16DEGRADED_REASON_MEMORY\x10\x06*M\n" +
+	"\x16DEGRADED_REASON_MEMORY\x10\x06\x12\x18\n" +
+	"\x14DEGRADED_REASON_COLD\x10\a*M\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fMODE_ENFORCE\x10\x01\x12\x0f\n" +

@@ -676,6 +676,8 @@ type PingResponse struct {
 	Quarantined string `protobuf:"bytes,31,opt,name=quarantined,proto3" json:"quarantined,omitempty"`
 	// The time by which it charges buckets, nanoseconds since the Unix epoch.
 	DecisionNanos int64 `protobuf:"varint,15,opt,name=decision_nanos,json=decisionNanos,proto3" json:"decision_nanos,omitempty"`
+	// Partitions that it owns and in which a limit supposes lost counts; unset by nodes of protocol 3.
+	Cold          *uint32 `protobuf:"varint,37,opt,name=cold,proto3,oneof" json:"cold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -790,6 +792,13 @@ func (x *PingResponse) GetQuarantined() string {
 func (x *PingResponse) GetDecisionNanos() int64 {
 	if x != nil {
 		return x.DecisionNanos
+	}
+	return 0
+}
+
+func (x *PingResponse) GetCold() uint32 {
+	if x != nil && x.Cold != nil {
+		return *x.Cold
 	}
 	return 0
 }
@@ -1539,8 +1548,11 @@ type ChargeAnswer struct {
 	Receipt uint64 `protobuf:"fixed64,7,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	// By what it was decided, when degraded.
 	DegradedReason DegradedReason `protobuf:"varint,8,opt,name=degraded_reason,json=degradedReason,proto3,enum=weir.v1.DegradedReason" json:"degraded_reason,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The key's count was lost, and is supposed. It is no degraded_reason here: the owner decided, and
+	// nodes of protocol 3 read every reason that they do not know as MEMORY.
+	Cold          bool `protobuf:"varint,9,opt,name=cold,proto3" json:"cold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChargeAnswer) Reset() {
@@ -1627,6 +1639,13 @@ func (x *ChargeAnswer) GetDegradedReason() DegradedReason {
 		return x.DegradedReason
 	}
 	return DegradedReason_DEGRADED_REASON_UNSPECIFIED
+}
+
+func (x *ChargeAnswer) GetCold() bool {
+	if x != nil {
+		return x.Cold
+	}
+	return false
 }
 
 // An entry for the leader's log.
@@ -1986,7 +2005,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06sender\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\x06sender\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
 	"\n" +
-	"wall_nanos\x18\x03 \x01(\x03R\twallNanos\"\xda\x03\n" +
+	"wall_nanos\x18\x03 \x01(\x03R\twallNanos\"\xfc\x03\n" +
 	"\fPingResponse\x12-\n" +
 	"\breceiver\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\breceiver\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
@@ -2001,8 +2020,10 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\aversion\x18\t \x01(\tR\aversion\x12#\n" +
 	"\rcommand_kinds\x18\x1e \x01(\x04R\fcommandKinds\x12 \n" +
 	"\vquarantined\x18\x1f \x01(\tR\vquarantined\x12%\n" +
-	"\x0edecision_nanos\x18\x0f \x01(\x03R\rdecisionNanosB\x17\n" +
-	"\x15_snapshot_lag_seconds\"\xe5\x01\n" +
+	"\x0edecision_nanos\x18\x0f \x01(\x03R\rdecisionNanos\x12\x17\n" +
+	"\x04cold\x18% \x01(\rH\x01R\x04cold\x88\x01\x01B\x17\n" +
+	"\x15_snapshot_lag_secondsB\a\n" +
+	"\x05_cold\"\xe5\x01\n" +
 	"\rFramesRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
@@ -2094,7 +2115,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0eOUTCOME_SILENT\x10\x05\x12\x10\n" +
 	"\fOUTCOME_SHED\x10\x06\x12\x10\n" +
 	"\fOUTCOME_LATE\x10\a\x12\x11\n" +
-	"\rOUTCOME_STALE\x10\b\"\xaf\x02\n" +
+	"\rOUTCOME_STALE\x10\b\"\xc3\x02\n" +
 	"\fChargeAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1c\n" +
@@ -2104,7 +2125,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\vwait_micros\x18\x06 \x01(\x04R\n" +
 	"waitMicros\x12\x18\n" +
 	"\areceipt\x18\a \x01(\x06R\areceipt\x12@\n" +
-	"\x0fdegraded_reason\x18\b \x01(\x0e2\x17.weir.v1.DegradedReasonR\x0edegradedReason\"*\n" +
+	"\x0fdegraded_reason\x18\b \x01(\x0e2\x17.weir.v1.DegradedReasonR\x0edegradedReason\x12\x12\n" +
+	"\x04cold\x18\t \x01(\bR\x04cold\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"/\n" +
 	"\x0fProposeResponse\x12\x16\n" +
