@@ -78,6 +78,7 @@ type Node struct {
 	view   atomic.Pointer[view] // stored under mu
 	tables broadcast.Broadcast  // a newer view is stored
 	gossip atomic.Pointer[gossip.Gossip]
+	cold   atomic.Pointer[uint32] // see watchCold
 
 	mu     sync.Mutex
 	peers  map[string]*peer.Peer // guarded by mu, by id
@@ -149,6 +150,7 @@ func (n *Node) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.control.Start()
+	n.wg.Go(func() { n.watchCold(ctx) })
 	n.wg.Go(func() { n.serve() })
 	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
 	n.wg.Go(func() { n.keeper.run(ctx) })

@@ -230,6 +230,7 @@ func (n *Node) makeCluster() (err error) {
 	}
 	rights := n.cfg.BucketMemory / rightsShare
 	n.buckets = bucket.NewStore(bucket.Config{Memory: n.cfg.BucketMemory - rights, Seed: binary.BigEndian.Uint64(seed[:])})
+	n.buckets.SetInForce(func() bucket.InForce { return n.store.Policies().InForce() })
 	if err := n.openSnapshots(); err != nil {
 		return err
 	}
@@ -288,7 +289,7 @@ func (n *Node) makeServers() error {
 	service := admin.New(admin.Config{
 		Rollouts: n.rollouts,
 		NodeID:   n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
-		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export,
+		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export, Cold: n.cluster.Cold,
 	})
 	weirv1.RegisterAdminServer(n.grpc, service)
 	service.Mount(n.http)

@@ -98,6 +98,8 @@ type Config struct {
 	WithoutGeo func(context.Context) []string
 	// Export passes the counts of a partition to send, as the chunks of a snapshot; nil = nothing is exported.
 	Export func(ctx context.Context, partition int, send func(chunk []byte) error) error
+	// Cold returns in how many partitions a member supposes lost counts, nil if it does not say; nil = none says.
+	Cold func(id string) *uint32
 }
 
 // Admin answers the calls of weir.v1.Admin and the requests below /v1/policies.
@@ -435,6 +437,9 @@ func (a *Admin) members(table *ring.Table) ([]*weirv1.Member, []*weirv1.Row) {
 		m.RaftSuffrage = "none"
 		if s, ok := suffrage[m.GetNodeId()]; ok {
 			m.RaftSuffrage = s
+		}
+		if a.cfg.Cold != nil {
+			m.Cold = a.cfg.Cold(m.GetNodeId())
 		}
 		if a.cfg.Members == nil {
 			continue

@@ -21,6 +21,7 @@ func (a *Admin) mountCluster(paths Paths) {
 	paths.Handle("/v1/keys/inspect", map[string]http.HandlerFunc{http.MethodPost: a.inspectHTTP})
 	paths.Handle("/v1/members", map[string]http.HandlerFunc{http.MethodGet: a.membersHTTP})
 	paths.Handle("/v1/members/{node}/drain", map[string]http.HandlerFunc{http.MethodPost: a.drainHTTP})
+	paths.Handle("/v1/warm", map[string]http.HandlerFunc{http.MethodPost: a.warmHTTP})
 }
 
 // inspectHTTP answers POST /v1/keys/inspect.

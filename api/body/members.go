@@ -37,6 +37,8 @@ type Member struct {
 	Raft       string `json:"raft_suffrage"`
 	Leader     bool   `json:"leader"`
 	Version    string `json:"version,omitempty"`
+	// Cold is in how many of its partitions the node supposes lost counts; nil = it does not say.
+	Cold *uint32 `json:"cold,omitempty"`
 	// Quarantined are documents that the node cannot put in force, each as DOMAIN@VERSION.
 	Quarantined []string `json:"quarantined,omitempty"`
 	// SnapshotLag is the age in seconds, in steps of 10, of the oldest change that the node's
@@ -71,6 +73,6 @@ func ofMember(m *weirv1.Member, leader string) Member {
 		NodeID: m.GetNodeId(), Boot: m.GetBoot(), State: weirv1.Word(m.GetState()), Version: m.GetVersion(),
 		GRPCAddr: m.GetGrpcAddr(), HTTPAddr: m.GetHttpAddr(), PeerAddr: m.GetPeerAddr(), Zone: m.GetZone(),
 		Owned: m.GetOwned(), Replicated: m.GetReplicated(), Raft: m.GetRaftSuffrage(), Leader: m.GetNodeId() == leader,
-		Quarantined: m.GetQuarantined(), SnapshotLag: m.SnapshotLagSeconds, Skew: m.ClockSkewSeconds, Absence: m.GetAbsence(),
+		Quarantined: m.GetQuarantined(), SnapshotLag: m.SnapshotLagSeconds, Skew: m.ClockSkewSeconds, Cold: m.Cold, Absence: m.GetAbsence(),
 	}
 }

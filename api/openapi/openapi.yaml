@@ -444,6 +444,16 @@ paths:
         "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/warm:
+    post:
+      operationId: warm
+      tags: [cluster]
+      summary: End the cold state of a domain or of all
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Warm"}}}}
+      responses:
+        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Warmed"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/members:
     get:
       operationId: listMembers
@@ -599,9 +609,9 @@ components:
         retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
         window: {type: number, description: Seconds in which limit hits come back.}
-        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory]}
+        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold]}
         permit: {type: string, contentEncoding: base64, description: Names the places that were taken in a concurrency limit.}
-        degraded: {type: boolean, description: The owner of the key did not decide in full.}
+        degraded: {type: boolean, description: "The owner of the key did not decide in full, or supposes a count that was lost."}
         policy_version: {type: integer, minimum: 0}
         others: {type: array, items: {$ref: "#/components/schemas/LimitStatus"}}
         reservation: {type: string, contentEncoding: base64}
@@ -623,7 +633,7 @@ components:
         retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
         window: {type: number, description: Seconds in which limit hits come back.}
-        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory]}
+        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold]}
         permit: {type: string, contentEncoding: base64, description: Names the places that were taken in a concurrency limit.}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
@@ -728,7 +738,7 @@ components:
         retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
         window: {type: number, description: Seconds in which limit hits come back.}
-        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory]}
+        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold]}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
         partition: {type: integer, minimum: 0}
@@ -777,10 +787,26 @@ components:
         raft_suffrage: {type: string, enum: [voter, non-voter, none]}
         leader: {type: boolean}
         version: {type: string}
+        cold: {type: integer, minimum: 0, description: Partitions in which it supposes lost counts.}
         quarantined: {type: array, items: {type: string}, description: Documents that it cannot put in force.}
         snapshot_lag_seconds: {type: integer, minimum: 0}
         clock_skew_seconds: {type: number}
         absence: {type: string, enum: [unreachable, joining], description: Absent if the process that the table names answers.}
+    Warm:
+      type: object
+      additionalProperties: false
+      properties:
+        domain: {type: string, description: Leave it out if all is set.}
+        all: {type: boolean, description: All domains.}
+        actor: {type: string}
+        change_reason: {type: string}
+    Warmed:
+      type: object
+      additionalProperties: false
+      required: [policy_version, warnings]
+      properties:
+        policy_version: {type: integer, minimum: 0}
+        warnings: {type: array, items: {type: string}}
     Drain:
       type: object
       additionalProperties: false
@@ -946,7 +972,7 @@ components:
       required: [version, kind, actor, change_reason, domains, plan, text_kept]
       properties:
         version: {type: integer, minimum: 0}
-        kind: {type: string, description: "policies, rollback, clients, lists, emergency or rollout; empty if the node does not know it."}
+        kind: {type: string, description: "policies, rollback, clients, lists, emergency, rollout or warm; empty if the node does not know it."}
         actor: {type: string}
         change_reason: {type: string}
         time: {type: string, format: date-time}

@@ -40,6 +40,8 @@ type State struct {
 	Kinds         uint64               // of log entries that it knows, a bit each
 	Quarantined   string               // documents that it cannot put in force, with spaces between
 	SnapshotLag   int64                // seconds, as its last answer has it; -1 = it writes no snapshots
+	Cold          uint32               // partitions in which it supposes lost counts
+	SaysCold      bool                 // it tells Cold
 	Filling       uint32               // copies of partitions that it has begun to get
 	ReplicaLag    uint32               // how old the newest counts are that its replicas have, in ms and steps of 500
 	Outages       int                  // how often it answered again after its connections had to be made anew
@@ -271,7 +273,7 @@ func (p *Peer) pingOnce(ctx context.Context) error {
 	}
 	p.learn(State{
 		Agrees: true, Answers: true, Epoch: ring.Epoch(res.GetEpoch()), PolicyVersion: bucket.PolicyVersion(res.GetPolicyVersion()), PolicyHash: res.GetPolicyHash(),
-		Kinds: res.GetCommandKinds(), Quarantined: res.GetQuarantined(),
+		Kinds: res.GetCommandKinds(), Quarantined: res.GetQuarantined(), Cold: res.GetCold(), SaysCold: res.Cold != nil,
 		SnapshotLag: lag, Filling: res.GetFilling(), ReplicaLag: res.GetReplicaLagMillis(), Version: res.GetVersion(), Outages: p.outages,
 	})
 	return nil

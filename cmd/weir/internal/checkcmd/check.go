@@ -2,6 +2,7 @@ package checkcmd
 
 import (
 	"context"
+	"strings"
 
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -94,6 +95,7 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 	s.Printf("%s (%s%s)\n", answer, reason, degraded)
 	var t console.Table
 	t.Head = []string{"POLICY", "LIMIT", "ALGORITHM", "OF", "LEFT", "FULL AGAIN", "RETRY", "WAIT", ""}
+	cold := r.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_COLD
 	row := func(l limitFields, remark string) {
 		retry := "-"
 		if v := l.GetRetryAfter(); v < 0 {
@@ -118,10 +120,16 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 				remark = "shadow: would deny"
 			}
 		}
+		if o.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_COLD {
+			remark, cold = strings.TrimPrefix(remark+", cold", ", "), true
+		}
 		row(o, remark)
 	}
 	if len(t.Rows) > 0 {
 		t.Print(s.Out, "  ")
+	}
+	if cold {
+		s.Printf("  cold: this key's earlier count was lost, and cold_start supposes it; weir cluster warm ends that\n")
 	}
 	if p := r.GetPermit(); len(p) > 0 {
 		s.Printf("  permit %x\n", p)

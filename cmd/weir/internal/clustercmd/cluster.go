@@ -18,6 +18,7 @@ import (
 type Cluster struct {
 	Members membersCmd `cmd:"" help:"List the nodes of the table."`
 	Table   tableCmd   `cmd:"" help:"Show which node owns how much of the key space."`
+	Warm    warmCmd    `cmd:"" help:"Stop supposing counts that were lost."`
 	Drain   drainCmd   `cmd:"" help:"Move all partitions of a node to others."`
 	Remove  removeCmd  `cmd:"" help:"Forget a node that will never come back."`
 	Wait    waitCmd    `cmd:"" set:"timeout=2m" help:"Wait until no partition moves and every one has its replica."`
@@ -82,6 +83,7 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 		return s.PrintJSON(all)
 	}
 	t.Print(s.Out, "")
+	printCold(s, members)
 	printSnapshotLag(s, members)
 	for _, m := range members {
 		if len(m.Quarantined) > 0 {
