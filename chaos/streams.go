@@ -90,7 +90,8 @@ func limits() map[string]oracle.Limit {
 	return all
 }
 
-// policies returns a document with one policy for each stream.
+// policies returns a document with one policy for each stream. The bounds of the scenarios are those of
+// keys that start half used if their counts are lost.
 func policies() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "domain: %s\npolicies:\n", domain)
@@ -101,10 +102,12 @@ func policies() string {
 		}
 		b.WriteString("}\n")
 		if s.Name == strictStream.Name {
-			b.WriteString("    partition_mode: strict\n")
+			b.WriteString("    partition_mode: strict\n    cold_start: empty\n")
+		} else {
+			b.WriteString("    cold_start: half\n")
 		}
 	}
-	fmt.Fprintf(&b, "  - {name: wide, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n", pairStream.Name, wideOnly)
+	fmt.Fprintf(&b, "  - {name: wide, cold_start: half, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n", pairStream.Name, wideOnly)
 	return b.String()
 }
 

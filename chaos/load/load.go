@@ -177,7 +177,9 @@ func (l *Load) call(home int, s *Stream, key string, due time.Time) Call {
 			}
 			continue
 		}
-		c.Allowed, e.Allowed, e.Degraded = r.GetAllowed(), r.GetAllowed(), r.GetDegraded()
+		c.Allowed, e.Allowed = r.GetAllowed(), r.GetAllowed()
+		// An owner gave a cold verdict, so it is judged as strictly as an exact one.
+		e.Degraded = r.GetDegraded() && r.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_COLD
 		if e.Degraded {
 			c.Reason = weirv1.Word(r.GetDegradedReason())
 		}

@@ -85,7 +85,7 @@ type Event struct {
 	Send     int64
 	Recv     int64
 	Allowed  bool
-	Degraded bool // the answer said so
+	Degraded bool // the answer said that no owner gave it
 	// Unknown marks a call that failed or timed out: the hits may have been taken.
 	Unknown bool
 	// ReleaseSend and ReleaseRecv frame the call that gave an allowed event's permits

@@ -44,6 +44,7 @@ func TestRollingUpgrade(t *testing.T) {
 				l.await(200)
 				if r == "6bfe06e" && binary == present {
 					colonsWaitForAll(t, p, p == nodes[len(nodes)-1])
+					freshWaitsForAll(t, p, p == nodes[len(nodes)-1])
 				}
 			}
 		}
@@ -68,6 +69,21 @@ func colonsWaitForAll(t *testing.T, p *process, all bool) {
 		_, err := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
 		if refused := err != nil && strings.Contains(err.Error(), "quote it"); all && err != nil || !all && !refused {
 			return fmt.Errorf("all nodes are new: %t; the error is %w", all, err)
+		}
+		return nil
+	})
+}
+
+// freshWaitsForAll checks that a new node takes cold_start fresh, and ends the cold state, only if all nodes are
+// new. The old release then opens a log that has such an end.
+func freshWaitsForAll(t *testing.T, p *process, all bool) {
+	const text = "domain: web\npolicies: [{name: a, key: [], cold_start: fresh, limits: unlimited}]\n"
+	poll.Eventually(t, "cold_start fresh, and the end of the cold state", func() error {
+		_, fresh := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
+		_, warm := p.admin().Warm(t.Context(), &weirv1.WarmRequest{All: true})
+		refused := strings.Contains(fmt.Sprint(fresh), "leave it out") && warm != nil
+		if err := errors.Join(fresh, warm); all && err != nil || !all && !refused {
+			return fmt.Errorf("all nodes are new: %t; the errors are %w", all, err)
 		}
 		return nil
 	})

@@ -66,7 +66,7 @@ func (g group) has(n *node, left uint64) {
 	n.t.Helper()
 	poll.Eventually(n.t, fmt.Sprintf("%v to have %d left", g, left), func() error {
 		for k, r := range g.ask(n, true) {
-			if r.GetRemaining() != left || r.GetDegraded() {
+			if r.GetRemaining() != left || r.GetDegraded() && r.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_COLD {
 				return fmt.Errorf("key %d: %v", k, r)
 			}
 		}
