@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"math/bits"
 	"sync/atomic"
 
 	"github.com/weir-io/weir/bucket/limit"
@@ -96,7 +97,10 @@ func (s *Store) coldRule(p *partition, i int, rule *Rule, at int64) *Rule {
 		return current
 	}
 	if rule.carryFrom(current.Version) == Proportional || rule.rescales(current) {
-		sup.hits = int64(min(float64(sup.hits)/float64(max(current.Limit.Most(), 1)), 1) * float64(rule.Limit.Most()))
+		of := max(current.Limit.Most(), sup.hits, 1)
+		hi, lo := bits.Mul64(uint64(sup.hits), uint64(rule.Limit.Most()))
+		scaled, _ := bits.Div64(hi, lo, uint64(of))
+		sup.hits = int64(scaled)
 	}
 	return rule.supposing(sup)
 }

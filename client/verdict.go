@@ -155,8 +155,8 @@ type LimitStatus struct {
 	// 0 when it does, Never when it cannot.
 	RetryAfter time.Duration
 	Wait       time.Duration // time to the request's turn at a leaky bucket
-	Degraded   bool          // something else than the full owner decided
-	// DegradedReason says what did: unleased, replica, own_right, open, closed or memory, and
+	Degraded   bool          // something else than the full owner decided, or the count is supposed
+	// DegradedReason says why: unleased, replica, own_right, open, closed, memory or cold, and
 	// no_answer of [WithNoAnswer].
 	DegradedReason string
 	Shadow         bool   // the policy only reports

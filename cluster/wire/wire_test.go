@@ -197,6 +197,7 @@ func drawStatus(t *rapid.T) bucket.Status {
 		Limit: rapid.Int64Min(0).Draw(t, "limit"), Remaining: rapid.Int64Min(0).Draw(t, "remaining"),
 		Reset: micros("reset"), RetryAfter: micros("retry"), Wait: micros("wait"), Receipt: bucket.Receipt(rapid.Uint64().Draw(t, "receipt")),
 	}
+	s.Cold = rapid.Bool().Draw(t, "cold")
 	if rapid.Bool().Draw(t, "never") {
 		s.RetryAfter = bucket.Never
 	}

@@ -28,13 +28,21 @@ groups:
       - alert: WeirDegraded
         # Part of all checks, by what decided them in the owner's place.
         expr: |
-          sum by (job, reason) (rate(weir_degraded_total{job="weir"}[2m]))
+          sum by (job, reason) (rate(weir_degraded_total{job="weir", reason!="cold"}[2m]))
             / on (job) group_left () sum by (job) (rate(weir_checks_total{job="weir"}[2m])) > 0.01
         for: 2m
         labels: {severity: warn}
         annotations:
           summary: "{{ $value | humanizePercentage }} of checks are degraded: {{ $labels.reason }}"
           description: The count of these checks is not one for all. Reasons memory and closed have remedies of their own (bucket_memory; the policy's fail_mode); for the others look for a node, or a way between nodes, that is gone.
+
+      - alert: WeirCold
+        expr: sum by (job) (weir_cold_rows{job="weir", state="half"}) > 0
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $value }} partitions have lost their counts"
+          description: Their keys start as their cold_start says. If no node will return with the counts, `weir cluster warm` ends this.
 
       - alert: WeirChecksFail
         # Errors, not denials: the asker got no verdict.
@@ -65,7 +73,7 @@ groups:
         labels: {severity: warn}
         annotations:
           summary: "snapshots of partitions are refused: {{ $labels.why }}"
-          description: Keys of these partitions count as half used, until their periods are over. `weir snapshot verify` names what is wrong.
+          description: Keys of these partitions start as their cold_start says, until their periods are over. `weir snapshot verify` names what is wrong.
 
       - alert: WeirNodesDisagree
         # Versions differ for a moment with every change; that they go on to is a node

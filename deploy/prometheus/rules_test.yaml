@@ -33,6 +33,7 @@ tests:
       - {eval_time: 14m, alertname: WeirNodeDown}
       - {eval_time: 14m, alertname: WeirNoLeader}
       - {eval_time: 14m, alertname: WeirDegraded}
+      - {eval_time: 14m, alertname: WeirCold}
       - {eval_time: 14m, alertname: WeirChecksFail}
       - {eval_time: 14m, alertname: WeirNodesDisagree}
       - {eval_time: 5m30s, alertname: WeirNodesDisagree}
@@ -55,6 +56,8 @@ tests:
       - {series: 'weir_checks_total{job="weir", instance="n1", domain="d", policy="p", outcome="allowed"}', values: 0+1000x60}
       - {series: 'weir_checks_total{job="weir", instance="n1", domain="d", policy="_none", outcome="error"}', values: 0+100x60}
       - {series: 'weir_degraded_total{job="weir", instance="n1", reason="memory"}', values: 0+550x60}
+      - {series: 'weir_degraded_total{job="weir", instance="n1", reason="cold"}', values: 0+100x60}
+      - {series: 'weir_cold_rows{job="weir", instance="n1", state="half"}', values: 7x60}
       - {series: 'weir_snapshot_lag_seconds{job="weir", instance="n1"}', values: 90x60}
       - {series: 'weir_snapshot_refused_total{job="weir", instance="n1", why="damaged"}', values: 0x30 7x30}
       - {series: 'weir_check_duration_seconds_bucket{job="weir", instance="n1", path="forwarded", le="0.05"}', values: 0+900x60}
@@ -81,7 +84,7 @@ tests:
           - exp_labels: {severity: warn, job: weir, why: damaged}
             exp_annotations:
               summary: "snapshots of partitions are refused: damaged"
-              description: Keys of these partitions count as half used, until their periods are over. `weir snapshot verify` names what is wrong.
+              description: Keys of these partitions start as their cold_start says, until their periods are over. `weir snapshot verify` names what is wrong.
       - eval_time: 14m
         alertname: WeirNoLeader
         exp_alerts:
@@ -96,6 +99,13 @@ tests:
             exp_annotations:
               summary: "50% of checks are degraded: memory"
               description: The count of these checks is not one for all. Reasons memory and closed have remedies of their own (bucket_memory; the policy's fail_mode); for the others look for a node, or a way between nodes, that is gone.
+      - eval_time: 14m
+        alertname: WeirCold
+        exp_alerts:
+          - exp_labels: {severity: warn, job: weir}
+            exp_annotations:
+              summary: 7 partitions have lost their counts
+              description: Their keys start as their cold_start says. If no node will return with the counts, `weir cluster warm` ends this.
       - eval_time: 14m
         alertname: WeirChecksFail
         exp_alerts:
@@ -141,9 +151,9 @@ tests:
           - exp_labels: {severity: warn, job: weir, why: damaged}
             exp_annotations:
               summary: "snapshots of partitions are refused: damaged"
-              description: Keys of these partitions count as half used, until their periods are over. `weir snapshot verify` names what is wrong.
+              description: Keys of these partitions start as their cold_start says, until their periods are over. `weir snapshot verify` names what is wrong.
           - exp_labels: {severity: warn, job: weir, why: version}
             exp_annotations:
               summary: "snapshots of partitions are refused: version"
-              description: Keys of these partitions count as half used, until their periods are over. `weir snapshot verify` names what is wrong.
+              description: Keys of these partitions start as their cold_start says, until their periods are over. `weir snapshot verify` names what is wrong.
       - {eval_time: 27m, alertname: WeirSnapshotRefused}
