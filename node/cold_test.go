@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -17,7 +18,7 @@ func TestColdUntilWarm(t *testing.T) {
 	}
 	const strict = ", partition_mode: strict"
 	shop := "domain: shop\npolicies:\n" + policy("fresh", "10", "") + policy("half", "10", ", cold_start: half") + policy("strict", "10", strict)
-	c := nodetest.Start(t, 1)
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.NoLocalCopy = true })
 	n := c.Nodes[0]
 	want := func(domain, policy string, left uint64, reason string) {
 		t.Helper()
@@ -31,7 +32,6 @@ func TestColdUntilWarm(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// No copy of the counts outlives a node that is killed before its first check.
 	lose := func() {
 		t.Helper()
 		c.Kill(n)
