@@ -14,7 +14,7 @@ import (
 
 type warmCmd struct {
 	nodes.Flags
-	Domain string `arg:"" optional:"" help:"The domain."`
+	Domain string `placeholder:"DOMAIN" help:"The domain."`
 	All    bool   `help:"All domains."`
 	Reason string `placeholder:"TEXT" help:"Why, for the history."`
 }
@@ -25,13 +25,13 @@ func (warmCmd) Help() string {
 
 Example:
 
-  weir cluster warm shop --reason "the disks of n1 and n2 are gone"`
+  weir cluster warm --domain shop --reason "the disks of n1 and n2 are gone"`
 }
 
 // Run ends a cold state.
 func (c *warmCmd) Run(ctx context.Context, s *console.Streams) error {
 	if c.All == (c.Domain != "") {
-		return console.Usage("give either a domain or --all")
+		return console.Usage("give either --domain or --all")
 	}
 	in := &weirv1.WarmRequest{Domain: c.Domain, All: c.All, Actor: input.Actor(), ChangeReason: c.Reason}
 	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.Warm, in)
