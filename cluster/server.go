@@ -114,9 +114,6 @@ func (n *Node) atLeader(ctx context.Context, here func() error, there func(conte
 		return here()
 	}
 	id, _ := n.cfg.Proposer.Leader()
-	if id == "" {
-		return status.Errorf(codes.Unavailable, "%s knows no leader: %s", n.cfg.Self.ID, n.WhyNoLeader())
-	}
 	p := n.peer(id)
 	if md, ok := metadata.FromIncomingContext(ctx); p == nil || ok && len(md.Get(relayedKey)) > 0 {
 		return status.Errorf(codes.Unavailable, "%s does not lead; it takes %q for the leader", n.cfg.Self.ID, id)
@@ -127,6 +124,9 @@ func (n *Node) atLeader(ctx context.Context, here func() error, there func(conte
 // Join lets a node follow the log.
 func (s *server) Join(ctx context.Context, in *weirv1.JoinRequest) (*weirv1.JoinResponse, error) {
 	n := s.node
+	if err := n.noLeader(); err != nil {
+		return nil, statusOf(err)
+	}
 	out := &weirv1.JoinResponse{}
 	err := n.atLeader(ctx, func() error {
 		out.ClusterId = n.cfg.Founder.ClusterID()

@@ -215,7 +215,7 @@ func TestOneNodeIsACluster(t *testing.T) {
 
 func TestRestartKeepsPoliciesAndIdentity(t *testing.T) {
 	var log lines
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Logger, cfg.NoLocalCopy = slog.New(slog.NewTextHandler(&log, nil)), true })
 	c.Apply(c.Nodes[0], threeADay)
 	before, err := c.Nodes[0].Admin.ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 	if err != nil {

@@ -10,7 +10,7 @@ func TestMembersShowWhoIsMissing(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", State: weirv1.Member_STATE_UP, Absence: "unreachable"}}
 	weir(t, "cluster", "members", "--addr", f.addr).want(t, exitOK, "unreachable")
-	weir(t, "cluster", "wait", "--timeout", "1ms", "--addr", f.addr).want(t, exitDenied, "not settled after 1ms: no leader")
+	weir(t, "cluster", "wait", "--timeout", "1ms", "--addr", f.addr).want(t, exitDenied, "not settled after 1ms: the cluster has no table")
 }
 
 func TestRecoverNeedsADataDir(t *testing.T) {

@@ -55,6 +55,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of checks get no verdict"
           description: Shed for overload, out of time, or asked of a node that is still starting. What clients do without a verdict is up to them.
 
+      - alert: WeirLocalCopyStale
+        expr: weir_local_copy_lag_seconds{job="weir"} > 60
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} has not written its local copy of counts for {{ $value | humanizeDuration }}"
+          description: Checks are not affected. If all nodes stopped now, counts since then could be lost. The log says what is wrong with the disk.
+
       - alert: WeirSnapshotStale
         expr: weir_snapshot_lag_seconds{job="weir"} > 60
         for: 5m

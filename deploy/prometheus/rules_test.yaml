@@ -24,6 +24,7 @@ tests:
       - {series: 'weir_checks_total{job="weir", instance="n2", domain="d", policy="p", outcome="denied"}', values: 0+1000x60}
       - {series: 'weir_checks_total{job="weir", instance="n2", domain="d", policy="_none", outcome="error"}', values: 0+1x60}
       - {series: 'weir_degraded_total{job="weir", instance="n1", reason="own_right"}', values: 0+10x60}
+      - {series: 'weir_local_copy_lag_seconds{job="weir", instance="n1"}', values: 1x20 70x10 1x30}
       - {series: 'weir_snapshot_lag_seconds{job="weir", instance="n1"}', values: 1x20 70x10 1x30}
       - {series: 'weir_snapshot_refused_total{job="weir", instance="n1", why="damaged"}', values: 7x60}
       - {series: 'weir_check_duration_seconds_bucket{job="weir", instance="n1", path="forwarded", le="0.001"}', values: 0+999x60}
@@ -39,6 +40,7 @@ tests:
       - {eval_time: 5m30s, alertname: WeirNodesDisagree}
       - {eval_time: 14m, alertname: WeirPoliciesDiffer}
       - {eval_time: 14m, alertname: WeirForwardsSlow}
+      - {eval_time: 7m, alertname: WeirLocalCopyStale}
       - {eval_time: 7m, alertname: WeirSnapshotStale}
       - {eval_time: 14m, alertname: WeirSnapshotRefused}
 
@@ -58,6 +60,7 @@ tests:
       - {series: 'weir_degraded_total{job="weir", instance="n1", reason="memory"}', values: 0+550x60}
       - {series: 'weir_degraded_total{job="weir", instance="n1", reason="cold"}', values: 0+100x60}
       - {series: 'weir_cold_rows{job="weir", instance="n1", state="half"}', values: 7x60}
+      - {series: 'weir_local_copy_lag_seconds{job="weir", instance="n1"}', values: 90x60}
       - {series: 'weir_snapshot_lag_seconds{job="weir", instance="n1"}', values: 90x60}
       - {series: 'weir_snapshot_refused_total{job="weir", instance="n1", why="damaged"}', values: 0x30 7x30}
       - {series: 'weir_check_duration_seconds_bucket{job="weir", instance="n1", path="forwarded", le="0.05"}', values: 0+900x60}
@@ -71,6 +74,13 @@ tests:
             exp_annotations:
               summary: n2 does not answer
               description: If most voters are up, the replicas of its partitions have taken over with their copies of the counts. See why it ended before more do; without a majority of voters, policies and table stand still.
+      - eval_time: 14m
+        alertname: WeirLocalCopyStale
+        exp_alerts:
+          - exp_labels: {severity: warn, job: weir, instance: n1}
+            exp_annotations:
+              summary: n1 has not written its local copy of counts for 1m 30s
+              description: Checks are not affected. If all nodes stopped now, counts since then could be lost. The log says what is wrong with the disk.
       - eval_time: 14m
         alertname: WeirSnapshotStale
         exp_alerts:

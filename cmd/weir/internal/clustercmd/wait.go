@@ -27,7 +27,7 @@ After --timeout it exits 3, or 1 if no node answers. After a restart, ask the re
 
 Example:
 
-  systemctl restart weir && weir cluster wait --timeout 5m`
+  weir cluster wait --members 3 --timeout 5m`
 }
 
 const (
