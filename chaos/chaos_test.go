@@ -14,7 +14,7 @@ import (
 // The policy document that is built from the streams, by whose limits the oracle judges,
 // is valid.
 func TestPoliciesAreTheStreams(t *testing.T) {
-	for _, text := range []string{policies(), otherPolicy(1)} {
+	for _, text := range []string{policies(), otherPolicy(1), quotaDocument} {
 		if _, err := document.Parse("chaos.yaml", []byte(text)); err != nil {
 			t.Errorf("%v in\n%s", err, text)
 		}
@@ -55,7 +55,7 @@ func TestScenariosAreComplete(t *testing.T) {
 			}
 		}
 		for i, step := range s.Steps {
-			if alone := slices.Contains([]Action{Settle, Mend, Lossy, Write, NoWrite}, step.Do); alone != (step.To == NoRole) || (step.Do == CutTo) != (step.And != NoRole) {
+			if alone := slices.Contains([]Action{Settle, Mend, Lossy, Halt, Ready, Count, Write, NoWrite}, step.Do); alone != (step.To == NoRole) || (step.Do == CutTo) != (step.And != NoRole) {
 				t.Errorf("scenario %d, step %d: %+v names too few nodes, or too many", s.Number, i, step)
 			}
 		}

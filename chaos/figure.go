@@ -43,6 +43,15 @@ var (
 	Shortfall            = report.Figure{Name: "hits admitted too little"}
 )
 
+// Figures of plain counting. See quota.go.
+var (
+	QuotasWrong   = report.Figure{Name: "quotas that are wrong 10 s after a repair, or in the end"}
+	QuotasAtFirst = report.Figure{Name: "quotas that are wrong at the first look after a repair"}
+	QuotasBack    = report.Figure{Name: "all quotas right after the repair", Unit: "s"}
+	ModestAsked   = report.Figure{Name: "checks at 30 % of the limit", Least: true}
+	ModestDenied  = report.Figure{Name: "checks at 30 % of the limit that were not allowed"}
+)
+
 // Figures of the clients' calls.
 var (
 	Availability       = report.Figure{Name: "answered within 500 ms", Unit: "%", Least: true}
@@ -90,6 +99,7 @@ var figures = []report.Figure{
 	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
 	FalseDenials, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
 	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Shortfall,
+	QuotasWrong, QuotasAtFirst, QuotasBack, ModestAsked, ModestDenied,
 	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,
 }

@@ -41,6 +41,12 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 	history, calls := r.load.History()
 	events, skew := history, clockSkew
 	r.watched()
+	if r.s.judges(QuotasWrong) {
+		r.spendQuotas(ctx)
+	}
+	if r.s.judges(ModestDenied) {
+		r.values[ModestAsked], r.values[ModestDenied] = float64(r.modest.asked), float64(r.modest.denied)
+	}
 	if r.s.HalfSpeed {
 		if _, err := r.decisions(ctx, events, skew); err != nil {
 			return nil, err
@@ -52,7 +58,7 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 	if err == nil && r.s.Pairs {
 		err = r.pairs(ctx, events)
 	}
-	if _, judged := r.s.Bounds[Uncounted]; err == nil && judged {
+	if err == nil && r.s.judges(Uncounted) {
 		err = r.addedUp(ctx, events)
 	}
 	if err := errors.Join(err, r.cluster.Close()); err != nil {

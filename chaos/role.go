@@ -135,7 +135,7 @@ const (
 	unknown  fate = iota // the key was not looked up
 	spared               // nothing is done to its owner
 	orphaned             // its owner is struck
-	cold                 // its owner and its replica are killed or cut off together, so its count is lost
+	cold                 // its owner and its replica are killed or cut off together, so its count is missing until they return
 )
 
 // foresee looks the fate of a key up, and notes it in r.fates.

@@ -45,8 +45,9 @@ type run struct {
 	fates map[key]fate
 
 	began    int64
-	marks    []mark // the steps, then the end of the run
-	looks    []look // written by watch, until it has ended
+	marks    []mark                      // the steps, then the end of the run
+	looks    []look                      // written by watch, until it has ended
+	modest   struct{ asked, denied int } // likewise, by askModestly
 	values   values
 	findings []string
 }
@@ -89,6 +90,11 @@ func (r *run) prepare(ctx context.Context) error {
 	if err := rig.Until(ctx, "the policies to be accepted", func() error { return r.apply(ctx, policies()) }); err != nil {
 		return err
 	}
+	if r.s.judges(QuotasWrong) {
+		if err := r.apply(ctx, quotaDocument); err != nil {
+			return err
+		}
+	}
 	err := rig.Until(ctx, "all nodes to have the policies and their roles", func() error { return errors.Join(r.cast(ctx), r.cluster.Agree(ctx)) })
 	if err != nil {
 		return err
@@ -118,6 +124,11 @@ func (r *run) happen(ctx context.Context) error {
 		warm, tail = shortWarmTime, shortTailTime
 	}
 	r.idle(idleBefore)
+	if r.s.judges(QuotasWrong) {
+		if err := r.chargeCustomers(ctx); err != nil {
+			return err
+		}
+	}
 	r.began = r.load.Now()
 	r.load.Start()
 	var watching sync.WaitGroup
@@ -125,6 +136,9 @@ func (r *run) happen(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	watching.Go(func() { r.watch(ctx) })
+	if r.s.judges(ModestDenied) {
+		watching.Go(func() { r.modest.asked, r.modest.denied = r.askModestly(ctx) })
+	}
 	if err := wait(ctx, warm); err != nil {
 		return err
 	}

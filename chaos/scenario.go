@@ -31,6 +31,12 @@ type Scenario struct {
 // Bounds are the most, or least, that figures may be, in their units.
 type Bounds map[report.Figure]float64
 
+// judges reports whether the scenario has a bound of its own for a figure.
+func (s *Scenario) judges(f report.Figure) bool {
+	_, bounded := s.Bounds[f]
+	return bounded
+}
+
 // needsProcesses reports whether the scenario has a fault that only the proc driver can make.
 func (s *Scenario) needsProcesses() bool {
 	return slices.ContainsFunc(s.Steps, func(step Step) bool { return slices.Contains([]Action{NoRaft, Lossy, Starve, Abort}, step.Do) })
@@ -179,6 +185,42 @@ var scenarios = []Scenario{
 		// A take whose answer is held up may have got the last place of a key. All requests for it are denied until the cancel arrives.
 		Bounds: Bounds{Forced: 2, BalancedDuring: 1.8, Availability: 99, FalseDenials: 0.3},
 	},
+	{
+		Number: 40, Title: "all nodes get SIGTERM at once, and start again",
+		Steps:  []Step{{Do: Halt}, {Do: Begin, To: Each}, {Do: Ready}, {Do: Count}, {Do: Settle}},
+		Bounds: Bounds{QuotasWrong: 0, QuotasAtFirst: 0, IdleExcess: 0, Availability: 0}, // no node answers meanwhile
+	},
+	{
+		Number: 41, Title: "all nodes are killed, and start again",
+		Steps:  []Step{{Do: Kill, To: Each}, {Do: Begin, To: Each}, {Do: Ready}, {Do: Count}, {Do: Settle}},
+		Bounds: Bounds{QuotasWrong: 0, QuotasAtFirst: 0, IdleExcess: 0, Availability: 0},
+	},
+	{
+		Number: 42, Title: "two nodes of five are cut off for 8 s", Clients: []Role{Leader, Voter, Other},
+		Steps:  []Step{{Do: CutOff, To: Minority}, {Wait: 8 * second, Do: Mend}, {Do: Count}, {Do: Settle}},
+		Bounds: Bounds{QuotasWrong: 0, QuotasBack: 10, IdleExcess: 0},
+	},
+	{
+		Number: 43, Title: "one node of five stands still or is cut off for 7 s, 20 times", Clients: []Role{Leader, Voter2, Other2},
+		Steps: slices.Repeat(slices.Concat(
+			silence(Pause, Other), silence(CutOff, Leading), silence(Pause, Voter), silence(CutOff, Other2),
+		), 5),
+		Bounds: Bounds{QuotasWrong: 0, QuotasBack: 10, IdleExcess: 0},
+	},
+	{
+		Number: 44, Title: "two nodes of five, whose clients ask at 30 % of their limit, are cut off for 20 s", Clients: []Role{Leader, Voter, Other},
+		Steps:  []Step{{Do: CutOff, To: Minority}, {Wait: 20 * second, Do: Mend}, {Do: Count}, {Do: Settle}},
+		Bounds: Bounds{ModestAsked: 2000, ModestDenied: 0, QuotasWrong: 0, QuotasBack: 10},
+	},
+}
+
+// silence returns steps that pause a node or cut it off until its partitions have moved, and then count the quotas.
+func silence(how Action, node Role) []Step {
+	repair := Step{Wait: 7 * second, Do: Mend}
+	if how == Pause {
+		repair.Do, repair.To = Continue, node
+	}
+	return []Step{{Do: how, To: node}, repair, {Do: Count}, {Do: Settle}}
 }
 
 // holdTime is less than a node waits for an answer.

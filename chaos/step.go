@@ -60,6 +60,9 @@ const (
 	Lossy   Action = "lose packets"
 	Mend    Action = "mend the network"
 	Settle  Action = "wait until no partition moves"
+	Halt    Action = "stop all nodes at once" // by SIGTERM
+	Ready   Action = "wait until all nodes are ready"
+	Count   Action = "count the quotas"
 	Write   Action = "change a policy"
 	NoWrite Action = "try to change a policy" // which must fail
 )
@@ -104,6 +107,12 @@ func (r *run) do(ctx context.Context, step Step) error {
 	case Settle:
 		defer r.took(Settled, time.Now())
 		return r.cluster.WaitSettled(ctx)
+	case Halt:
+		return r.cluster.Stop(ctx)
+	case Ready:
+		return r.cluster.WaitReady(ctx)
+	case Count:
+		return r.countQuotas(ctx)
 	case Write:
 		defer r.took(Written, time.Now())
 		return rig.Until(ctx, "a change of policies to be accepted", func() error { return r.write(ctx) })

@@ -240,6 +240,12 @@ func TestFailModes(t *testing.T) {
 	members[2].kill()
 	awaitSilence(t, members[0], "n3")
 	awaitSilence(t, members[1], "n3")
+	eventually(t, "n1 knows that n2 has lost n3", func() error {
+		if members[0].moment(t.Context()).Reach.Reaches("n2", "n3") {
+			return errors.New("n2 has not reported it")
+		}
+		return nil
+	})
 	ask := func(m *member, key bucket.Hash, rule *bucket.Rule, times int) (admitted int64, last bucket.Status) {
 		for range times {
 			b := decide(m, aWhile, false, []bucket.Charge{hit(key, rule)})
@@ -256,10 +262,12 @@ func TestFailModes(t *testing.T) {
 	t.Run("local", func(t *testing.T) {
 		for k := range 6 {
 			key := keyAt(1, k)
-			for i, m := range members[:2] {
+			both := ring.Right(3, 0, key.Hi, limit) + ring.Right(3, 1, key.Hi, limit)
+			for i, want := range []int64{both, 0} { // the first member's client gets both rights
+				m := members[i]
 				got, last := ask(m, key, window(limit, 1, bucket.FailLocal), limit)
-				if want := ring.Right(3, i, key.Hi, limit); got != want {
-					t.Errorf("key %d at %s: %d admitted, want its right %d", k, m.cfg.Self.ID, got, want)
+				if got != want {
+					t.Errorf("key %d at %s: %d admitted, want %d", k, m.cfg.Self.ID, got, want)
 				}
 				if last.Degraded != bucket.OwnRight || last.Limit != limit || last.RetryAfter <= 0 {
 					t.Errorf("key %d: the last answer says %+v", k, last)

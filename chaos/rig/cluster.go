@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/weir-io/weir/chaos/trace"
@@ -124,15 +125,37 @@ func Until(ctx context.Context, what string, check func() error) error {
 	return poll.Every(ctx, lookEvery, what, check)
 }
 
-// WaitSettled waits until every running node is ready and owns partitions, and every partition has an
-// owner and a replica and does not move.
-func (c *Cluster) WaitSettled(ctx context.Context) error {
+// Stop tells all running nodes to end at once, and waits for them. It is an error if an exit code is not 0.
+func (c *Cluster) Stop(ctx context.Context) (err error) {
 	running := c.Running()
 	for _, n := range running {
+		if err := n.signal(syscall.SIGTERM); err != nil {
+			return err
+		}
+	}
+	for _, n := range running {
+		err = errors.Join(err, n.Wait(ctx))
+	}
+	return err
+}
+
+// WaitReady waits until every running node is ready.
+func (c *Cluster) WaitReady(ctx context.Context) error {
+	for _, n := range c.Running() {
 		if err := n.WaitReady(ctx); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// WaitSettled waits until every running node is ready and owns partitions, and every partition has an
+// owner and a replica and does not move.
+func (c *Cluster) WaitSettled(ctx context.Context) error {
+	if err := c.WaitReady(ctx); err != nil {
+		return err
+	}
+	running := c.Running()
 	epoch, since := uint64(0), time.Now()
 	return Until(ctx, "every partition to be where it belongs", func() error {
 		if err := c.Agree(ctx); err != nil {

@@ -32,11 +32,17 @@ type key struct {
 	wiped    int // hits that were counted when a partition turned cold: lost, and covered by what it supposed
 	supposed int // hits that cold partitions assumed
 	left     int // the count at the last owner, when it gave the partition up
+
+	loss      loss
+	overdrawn int // hits that owners admitted above the limit before a replay gave lost ones back
 }
 
 func (k *key) limit() int    { return int(k.charge.Rule.Limit.Most()) }
 func (k *key) admitted() int { return len(k.exact) + k.degraded }
 func (k *key) strict() bool  { return k.charge.Rule.PartitionMode == bucket.PartitionStrict }
+
+// ceiling returns how many hits full owners may admit.
+func (k *key) ceiling() int { return k.limit() + k.lost + k.overdrawn }
 
 func (k *key) String() string {
 	return fmt.Sprintf("key %d (%v of %d in partition %d: %d exact, %d degraded, %d unsure, %d unhealed, %d lost, %d supposed)",
@@ -51,9 +57,11 @@ func (k *key) admittedBetween(from, to int64) int {
 }
 
 // countAt returns how much of its limit the key has used by a node's store.
-func (k *key) countAt(n *node) int {
+func (k *key) countAt(n *node) int { return k.countIn(n.store.Store, n.clock().Now) }
+
+func (k *key) countIn(s *bucket.Store, now int64) int {
 	var status bucket.Status
-	n.store.Base(&status, n.clock().Now, &k.charge, 0)
+	s.Base(&status, now, &k.charge, 0)
 	return int(status.Limit - status.Remaining)
 }
 
@@ -63,6 +71,8 @@ type ledger [ring.Partitions]struct {
 	owner *node      // the newest
 	since ring.Epoch // at which it became that
 	gone  bool       // it has given the partition up
+
+	header bucket.Header // at that owner
 }
 
 // open begins the account of a key.
@@ -70,6 +80,7 @@ func (l *ledger) open(k *key) {
 	row := &l[k.charge.Hash.Partition()]
 	if row.keys = append(row.keys, k); row.owner != nil {
 		k.supposed = k.countAt(row.owner)
+		k.loss.supposed = k.supposed
 	}
 }
 
@@ -93,11 +104,16 @@ func (l *ledger) takeOver(n *node, partition int) {
 		l.leave(row.owner, partition)
 		n.w.checkTime(row.owner, n, partition)
 	}
-	cold := n.store.Header(0, partition).ColdSince != 0
+	header := n.store.Header(0, partition)
+	cold := startedCold(row.header, header)
+	if row.header = header; cold {
+		n.w.reach(partitionCold)
+	}
 	for _, k := range row.keys {
 		count := k.countAt(n)
 		if k.lost += max(k.left-count, 0); cold {
 			k.supposed, k.wiped = k.supposed+count, k.wiped+k.left
+			k.loss = loss{left: k.left, lost: max(k.left-count, 0), supposed: count}
 		} else {
 			k.unsure += max(count-k.left, 0) // refunds that the replica missed
 		}
@@ -127,7 +143,7 @@ func (w *world) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 			k.denied++
 		}
 	case status.Degraded == 0, status.Degraded == bucket.Memory && k.strict() && w.mayBeShort(k): // a strict key has no reserve
-		if k.exact = append(k.exact, w.now); len(k.exact) > k.limit()+k.lost {
+		if k.exact = append(k.exact, w.now); len(k.exact) > k.ceiling() {
 			w.fail("owners admitted too much of %v", k)
 		}
 	case k.strict() && (status.Degraded != bucket.Memory || k.charge.Intent != bucket.Report): // a report is never refused

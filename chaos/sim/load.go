@@ -172,7 +172,7 @@ func (n *node) peek(k *key) {
 		case it.Err != nil || b.Statuses[0].Degraded != 0:
 		case !it.Allowed:
 			w.reach(peekDenied)
-		case used >= k.limit()+k.lost:
+		case used >= k.ceiling():
 			w.fail("a peek finds room in %v", k)
 		}
 		if err := w.checkCount(k); err != nil {

@@ -46,6 +46,7 @@ const (
 	sideNotReported     mutant = "members do not tell each other who is silent"
 	tenureNotCompared   mutant = "a new lease taken for the one that a decision began with"
 	stopNotAnnounced    mutant = "a process that stops accepts hand-overs"
+	noRecall            mutant = "copies of partitions that started cold are not handed in"
 )
 
 // mutants lists every mutant.
@@ -53,6 +54,7 @@ var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
 	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
+	noRecall,
 }
 
 // message breaks what a node sends, and reports whether it is sent.

@@ -73,6 +73,9 @@ func (w *world) start(id string) *node {
 	n.store.node, n.rules.Intern = n, n.store.Intern
 	n.routing = route.Config{Stores: route.Stores{Own: n.store.Store, Overlay: overlay.New(n.store.Store, cmp.Or(w.cfg.Overlay, 1<<26))}, Hop: hop}
 	n.core = core.New(n.self, w.cfg.Timings, n.store, n.routing.Overlay)
+	if w.cfg.Broken != noRecall {
+		n.core.Recall(n.store)
+	}
 	n.published = n.core.Published(n.clock())
 	if i := slices.IndexFunc(w.nodes, func(o *node) bool { return o.self.ID == id }); i >= 0 {
 		w.nodes[i].dead = true
@@ -172,6 +175,7 @@ func (n *node) tick() {
 			tick.Observed.Slow = append(tick.Observed.Slow, o.self)
 		}
 	}
+	tick.Observed.Recalls = tick.Alive
 	if n.applied < len(n.w.log.tables) {
 		n.w.after(n.w.between(0, 20*time.Millisecond), n.catchUp)
 	}

@@ -36,6 +36,8 @@ const (
 	passedOn           point = "a member passed a check on to an owner"
 	chunkResent        point = "a chunk was sent again"
 	healedBothSides    point = "a chunk was added to a key that its owner had counted too"
+	partitionCold      point = "a partition started cold"
+	countsCameBack     point = "a cold partition got its counts back"
 	overlayFull        point = "an overlay was full"
 	ownerFull          point = "a new key found no room in a store"
 	replicaFull        point = "a replica had no room for a bucket"
@@ -55,7 +57,7 @@ var points = []point{
 	itemParked, cutTakenBack, rowSentAnew, takenWarm, takenCold, leaseBroke, nodeBehind, changeRefused, lateLeader, wallClockBack,
 	itemRedirected, receiverBehind, answeredFromMemory, cancelLost, cancelBeforeTake, loanRefused, borrowerSilent, actedWithoutQuorum,
 	passedOn, chunkResent, healedBothSides, overlayFull, rowTimeBehind, askedTwice, fillTakenBack, takenOutOfSync, flushPaced,
-	ownerFull, replicaFull, leaseCameBack, stoppedInHandOver, peekDenied, shadowOverLimit,
+	ownerFull, replicaFull, leaseCameBack, stoppedInHandOver, peekDenied, shadowOverLimit, partitionCold, countsCameBack,
 }
 
 func (w *world) reach(p point) { w.reached[p]++ }

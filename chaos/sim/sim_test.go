@@ -78,7 +78,7 @@ func trials() []trial {
 			if nodes := map[string]int{"one-node": 1, "two-nodes": 2}[name]; nodes != 0 {
 				cfg.Nodes, cfg.Voters = nodes, 1
 			}
-			if name == "side" { // it judges verdicts alone, and by the second
+			if name == "side" || name == "recall" || name == "silences" { // they judge verdicts alone, and by the second
 				cfg.Nodes, cfg.Drift, cfg.Every = 5, 0, 0
 			}
 			w := newWorld(cfg)
@@ -99,6 +99,8 @@ func trials() []trial {
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
 	add("side", runSide)
+	add("recall", runRecall)
+	add("silences", runSilences)
 	add("stopped", runStopped)
 	add("removal", runRemoval)
 	add("re-elected", runReelected)
@@ -196,7 +198,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		newBootIsTheOld: "kills", rightLentTwice: "cuts", minMerge: "split", lastWriterMerge: "split", chunkCountedTwice: "clogs",
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
-		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped",
+		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped", noRecall: "recall",
 	}
 	all := trials()
 	for _, m := range mutants {

@@ -1,0 +1,63 @@
+package sim
+
+import "github.com/weir-io/weir/bucket"
+
+// A loss is what the latest cold start of its partition did to the account of a key. A replay takes it back.
+type loss struct {
+	left     int // the count before
+	lost     int
+	supposed int
+}
+
+// Replay implements recall.Store.
+func (s *store) Replay(now int64, p int, from *bucket.Store) (buckets int, err error) {
+	n, row := s.node, &s.node.w.ledger[p]
+	if row.owner != n || row.gone {
+		return s.Store.Replay(now, p, from)
+	}
+	before := make([]int, len(row.keys))
+	for i, k := range row.keys {
+		before[i] = k.countAt(n)
+	}
+	buckets, err = s.Store.Replay(now, p, from)
+	row.header = s.Header(0, p)
+	for i, k := range row.keys {
+		if err != nil { // full memory has taken a part of the copy
+			change := k.countAt(n) - before[i]
+			k.lost, k.supposed = k.lost+max(-change, 0), k.supposed+max(change, 0)
+			continue
+		}
+		k.replay(k.countIn(from, now), from.Header(0, p).ColdSince != 0)
+		if err := n.w.checkCount(k); err != nil {
+			n.w.fail("after a replay: %w", err)
+		}
+	}
+	if err == nil {
+		n.w.reach(countsCameBack)
+		n.w.note("%v replays partition %d", n.self, p)
+	}
+	return buckets, err
+}
+
+// replay notes that a copy's count has replaced what was supposed of the key. Only what the copy lacks stays
+// lost. supposes says that the copy has suppositions of an earlier loss.
+func (k *key) replay(copied int, supposes bool) {
+	was, allowed := k.loss, k.ceiling()
+	k.loss = loss{}
+	k.lost += max(was.left-copied, 0) - was.lost
+	k.overdrawn += max(min(len(k.exact)+k.open, allowed)-k.ceiling(), 0)
+	if copied > 0 { // the keys of the load distrust copies: one that a copy lacks stays as it was supposed
+		k.supposed -= was.supposed
+	}
+	if more := max(copied-was.left, 0); supposes {
+		k.supposed += more
+	} else {
+		k.unsure += more // refunds that the copy missed
+	}
+}
+
+// startedCold reports whether a partition's header shows a loss that an earlier header did not. A replica that
+// has missed a replay has lost the counts again.
+func startedCold(earlier, h bucket.Header) bool {
+	return h.ColdSince != 0 && (h.ColdSince != earlier.ColdSince || earlier.Replayed && !h.Replayed)
+}
