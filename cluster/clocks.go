@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/skew"
 	"github.com/weir-io/weir/internal/format"
 )
@@ -31,6 +32,12 @@ func (n *Node) observed() (o core.Observed) {
 	slices.SortFunc(o.Clocks, func(a, b skew.Sample) int { return cmp.Compare(a.Of.ID, b.Of.ID) })
 	return o
 }
+
+// RoundTrip returns the round trip to the furthest peer, as waits follow it. It is 0 on a fast network.
+func (n *Node) RoundTrip() time.Duration { return n.control.RoundTrip() }
+
+// CheckTime returns how much longer than on a fast network a check may take.
+func (n *Node) CheckTime() time.Duration { return route.CheckTime(n.RoundTrip()) }
 
 // survey compares the clocks of this node and of the peers that answer it.
 func (n *Node) survey() skew.Survey {

@@ -21,6 +21,8 @@ const (
 	handOnTime  = 2 * time.Second        // for raft's lead to go to another
 	hearAgainIn = 20 * time.Millisecond
 
+	leaveTrips = 8 // round trips on top of leaveTry and handOnTime: both may take new connections and commits
+
 	lookForTakers = 500 * time.Millisecond // while rows leave this node
 
 	// goneTime is how long all other members must be silent before this node treats them as gone. If
@@ -37,7 +39,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if n.view.Load().Self == ring.None || n.alone(ctx) {
 		return nil
 	}
-	handOn, cancel := context.WithTimeout(ctx, handOnTime)
+	handOn, cancel := context.WithTimeout(ctx, handOnTime+leaveTrips*n.RoundTrip())
 	if err := n.cfg.Proposer.TransferLead(handOn); err != nil {
 		n.log.Warn("leadership transfer failed before the drain", "err", err)
 	}
@@ -145,7 +147,7 @@ var errNoOtherMember = errors.New("no other member is up")
 func (n *Node) askLeaders(ctx context.Context, in *weirv1.LeaveRequest) error {
 	led := time.Now() // when a leader was known last
 	for {
-		try, cancel := context.WithTimeout(ctx, leaveTry)
+		try, cancel := context.WithTimeout(ctx, leaveTry+leaveTrips*n.RoundTrip())
 		_, err := n.leave(try, in)
 		cancel()
 		now := time.Now()

@@ -133,7 +133,7 @@ func (b *Batch) compare(ctx context.Context, l *Limiter, snapshot *policy.Snapsh
 	}
 	if len(d.Items) > 0 {
 		d.Statuses = slices.Grow(d.Statuses[:0], len(d.Charges))[:len(d.Charges)]
-		left := l.timeout // of CheckTimeout, which bounds both decisions together
+		left := l.checkTimeout() // of CheckTimeout, which bounds both decisions together
 		if left > 0 {
 			left = max(left-time.Duration(l.clock.Now()-b.At), 1)
 		}

@@ -43,7 +43,9 @@ type Config struct {
 	// checks fail that a slow owner would have answered; too high, and they hang on one
 	// that died. 0 = none.
 	CheckTimeout time.Duration
-	Clock        clock.Clock
+	// Distance returns what is added to CheckTimeout because other nodes are far away; nil = nothing.
+	Distance func() time.Duration
+	Clock    clock.Clock
 	// InlineLimits allows requests that bring their limit along. Clients then choose what
 	// they are held to, and how many buckets there are.
 	InlineLimits bool
@@ -64,6 +66,7 @@ type Limiter struct {
 	keys     Keys
 	signals  Signals
 	timeout  time.Duration
+	distance func() time.Duration
 	clock    clock.Clock
 	metrics  *metrics
 	meter    compare.Meter
@@ -80,7 +83,8 @@ type Limiter struct {
 func New(cfg Config) *Limiter {
 	l := &Limiter{
 		policies: cfg.Policies, records: cfg.Records, geo: cfg.Geography, decider: cfg.Decider, keys: cfg.Keys, timeout: cfg.CheckTimeout,
-		clock: cfg.Clock, metrics: newMetrics(cfg.Metrics), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
+		distance: cfg.Distance,
+		clock:    cfg.Clock, metrics: newMetrics(cfg.Metrics), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
 	}
 	if l.clock == nil {
 		l.clock = clock.NewSystem()
@@ -261,7 +265,7 @@ func (b *Batch) decide(ctx context.Context, l *Limiter) {
 		b.decision.Statuses = make([]bucket.Status, n, cap(b.decision.Charges))
 	}
 	b.decision.Statuses = b.decision.Statuses[:n]
-	l.decider.Decide(b.bound(ctx, l.timeout), &b.decision)
+	l.decider.Decide(b.bound(ctx, l.checkTimeout()), &b.decision)
 	b.unbound()
 	for i := range b.limits {
 		s := &b.limits[i]
@@ -287,10 +291,18 @@ func (b *Batch) compose() (forwarded bool) {
 	return forwarded
 }
 
+// checkTimeout returns the deadline of a check whose caller set none, 0 if there is none.
+func (l *Limiter) checkTimeout() time.Duration {
+	if l.distance == nil || l.timeout <= 0 {
+		return l.timeout
+	}
+	return l.timeout + l.distance()
+}
+
 // withTimeout gives other calls the default deadline of checks.
 func (l *Limiter) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok || l.timeout <= 0 {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, l.timeout)
+	return context.WithTimeout(ctx, l.checkTimeout())
 }

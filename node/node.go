@@ -119,6 +119,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if system != nil {
 		n.wg.Go(func() { n.followClock(run, system) })
 	}
+	n.wg.Go(func() { n.followDistance(run) })
 	n.wg.Go(func() { n.rollouts.Run(run) })
 	n.wg.Go(func() { n.tendMemory(run) })
 	n.seeded.Store(len(seed) == 0)

@@ -11,6 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/migrate"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
@@ -18,14 +19,14 @@ import (
 )
 
 // Raft's numbers. A leader that dies is replaced within 1.5 s; one that loses its
-// quorum knows it within 250 ms.
+// quorum knows it within 500 ms.
 const (
 	heartbeat        = 500 * time.Millisecond
-	leaderLease      = 250 * time.Millisecond
-	commitTimeout    = 3 * time.Millisecond // followers learn of a commit one or two of these late; see raftnet.Pacer
-	transportTimeout = 2 * time.Second
-	batch            = 16 // entries a message: a document may have 4 MiB
-	cachedEntries    = 64 // of the log on disk
+	leaderLease      = heartbeat - 10*time.Millisecond // answers come a round trip and up to 150 ms apart
+	commitTimeout    = 3 * time.Millisecond            // followers learn of a commit one or two of these late; see raftnet.Pacer
+	transportTimeout = 2 * time.Second                 // for a small message; see raftnet.Streams
+	batch            = 16                              // entries a message: a document may have 4 MiB
+	cachedEntries    = 64                              // of the log on disk
 	keptEntries      = 512
 	snapshotEntries  = 1024
 	snapshotEvery    = 30 * time.Second
@@ -86,6 +87,7 @@ func (s *Store) openGroup() (opened *group, fresh bool, err error) {
 	conf.Logger = logger
 	g.logs = logs
 	pacer := raftnet.NewPacer(g.voting, directory.Raft.Load)
+	pacer.Log = slog.New(collapse.New(cfg.Log.Handler(), "peer"))
 	r, err := raft.NewRaft(conf, (*machine)(s), pacer.Watch(guardedLog{logs, s, g.streams}), stable, snapshots, pacer)
 	if err != nil {
 		return nil, false, fmt.Errorf("start raft: %w", err)
@@ -113,6 +115,20 @@ func (g *group) electAlone(id string) error {
 		if err := g.raft.ReloadConfig(now); err != nil {
 			return fmt.Errorf("elect the only voter: %w", err)
 		}
+	}
+	return nil
+}
+
+// SetRoundTrip gives elections the time that they take at a round trip between the voters: two round trips to
+// connect, and one to ask. A transfer of the lead has as long.
+func (s *Store) SetRoundTrip(d time.Duration) error {
+	conf, election := s.group.raft.ReloadableConfig(), heartbeat+3*d
+	if conf.ElectionTimeout == election {
+		return nil
+	}
+	conf.HeartbeatTimeout, conf.ElectionTimeout = heartbeat, election
+	if err := s.group.raft.ReloadConfig(conf); err != nil {
+		return fmt.Errorf("set raft's election timeout to %v: %w", election, err)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// probeTime is how long a voter may take to answer before it counts as missing.
+// probeTime is how long a voter may take to answer before it counts as missing, on a fast network.
 const probeTime = 300 * time.Millisecond
 
 // A probe asks raft's voters whether they are there. One round runs at a time, and all
@@ -120,7 +120,8 @@ func (s *Store) silentOf(voters []ring.Server) []string {
 			answered[i] <- err == nil
 		})
 	}
-	late := time.NewTimer(probeTime)
+	distance := s.group.raft.ReloadableConfig().ElectionTimeout - heartbeat // see SetRoundTrip
+	late := time.NewTimer(probeTime + distance)
 	defer late.Stop()
 	var silent []string
 	over := false

@@ -2,8 +2,8 @@ package ring
 
 import "slices"
 
-// maxFilling is how many rows of one owner have a target at once.
-const maxFilling = 32
+// MaxFilling is how many rows of one owner have a target at once, by [Table.Next].
+const MaxFilling = 32
 
 // A Plan is the next step of a table towards where its rows belong.
 type Plan struct {
@@ -25,7 +25,12 @@ type Plan struct {
 // of one that is not a member any more, go to their replica at once: the caller makes sure
 // that the owner does not decide any more.
 func (t *Table) Next(members []Member, want *Table, avoid Avoid) Plan {
-	p := planner{t: t, members: members, want: want, avoid: avoid}
+	return t.NextFilling(members, want, avoid, MaxFilling)
+}
+
+// NextFilling is Next with another bound on the rows of one owner that have a target at once.
+func (t *Table) NextFilling(members []Member, want *Table, avoid Avoid, maxFilling int) Plan {
+	p := planner{t: t, members: members, want: want, avoid: avoid, maxFilling: maxFilling}
 	if !slices.Equal(t.Members, members) {
 		p.plan.Change = &Change{MembersEpoch: t.MembersEpoch, Members: members}
 	}
@@ -55,6 +60,8 @@ type planner struct {
 	filling []int  // rows with a target, by their owner
 	owns    []bool // whether a member owns any row
 	plan    Plan
+
+	maxFilling int
 }
 
 func (p *planner) alive(place int16) bool { return place != None && p.members[place].State != Silent }
@@ -107,7 +114,7 @@ func (p *planner) row(at int, r *Row) {
 		next.Replica, next.Target = need, None
 	case next.Target == None:
 		p.plan.Moving++
-		if p.filling[next.Owner] < maxFilling {
+		if p.filling[next.Owner] < p.maxFilling {
 			p.filling[next.Owner]++
 			next.Target = need
 		}

@@ -3,6 +3,7 @@ package network
 import (
 	"bytes"
 	"context"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -85,7 +86,8 @@ func (n *Network) join(from, to string, dialled net.Conn, bound netip.AddrPort) 
 		n.mu.Unlock()
 	}()
 	there, back := n.links[pair{from, to}], n.links[pair{to, from}]
-	if !s.hold(ctx, dialled) || there.wait(ctx) != nil || back.wait(ctx) != nil {
+	shape := n.shaped()
+	if !s.hold(ctx, dialled) || !sleep(ctx, shape.RoundTrip) || there.wait(ctx) != nil || back.wait(ctx) != nil {
 		return
 	}
 	d := net.Dialer{Timeout: dialTime, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(n.node(from).Advertised, 0))}
@@ -95,14 +97,14 @@ func (n *Network) join(from, to string, dialled net.Conn, bound netip.AddrPort) 
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		n.pass(ctx, s, there, taken, dialled, true)
+		n.pass(ctx, s, there, taken, n.carry(ctx, shape, there, dialled), true)
 	})
-	n.pass(ctx, s, back, dialled, taken, false)
+	n.pass(ctx, s, back, dialled, n.carry(ctx, shape, back, taken), false)
 	wg.Wait()
 }
 
 // pass copies one direction until it ends, and passes the end on.
-func (n *Network) pass(ctx context.Context, s *stream, l *link, dst, src net.Conn, first bool) {
+func (n *Network) pass(ctx context.Context, s *stream, l *link, dst net.Conn, src io.Reader, first bool) {
 	buf := make([]byte, bufferBytes)
 	for {
 		size, err := src.Read(buf)
@@ -172,8 +174,23 @@ func (n *Network) forward(to *Node, at netip.AddrPort) {
 		if from == nil || !n.links[pair{from.Name, to.Name}].works() || n.loses() {
 			continue
 		}
-		if out := n.datagrams[netip.AddrPortFrom(from.Advertised, addr.Port())]; out != nil {
-			_, _ = out.WriteToUDPAddrPort(buf[:size], netip.AddrPortFrom(to.Bound, at.Port())) // lost, as datagrams may be
+		out := n.datagrams[netip.AddrPortFrom(from.Advertised, addr.Port())]
+		if out == nil {
+			continue
 		}
+		send := func(b []byte) {
+			_, _ = out.WriteToUDPAddrPort(b, netip.AddrPortFrom(to.Bound, at.Port())) // lost, as datagrams may be
+		}
+		delay := n.shaped().RoundTrip / 2
+		if delay == 0 {
+			send(buf[:size])
+			continue
+		}
+		b := bytes.Clone(buf[:size])
+		n.wg.Go(func() {
+			if sleep(n.ctx, delay) {
+				send(b)
+			}
+		})
 	}
 }

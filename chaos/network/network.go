@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 )
 
 // A Node holds the bound and the advertised addresses of a node.
@@ -34,6 +35,7 @@ type Network struct {
 
 	mu      sync.Mutex
 	loss    float64              // guarded by mu: the share of packets that are lost
+	shape   Shape                // guarded by mu
 	streams map[*stream]struct{} // guarded by mu: the open ones
 	refused map[string][]byte    // guarded by mu: by node, how the connections begin that it cannot have
 }
@@ -167,6 +169,7 @@ type link struct {
 	mu   sync.Mutex
 	open chan struct{} // guarded by mu; closed while the link works
 	cut  bool          // guarded by mu
+	free time.Time     // guarded by mu; see occupy
 }
 
 func newLink() *link {

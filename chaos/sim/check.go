@@ -37,7 +37,7 @@ func (n *node) moment() route.Moment {
 	now := n.clock()
 	return route.Moment{
 		Time: now, View: n.view, Since: n.since(), Leased: n.leased(), Tenure: n.published.Tenure, Alone: n.alone,
-		Rights: n.published.Rights, Reach: n.published.Reach,
+		Rights: n.published.Rights, Reach: n.published.Reach, RoundTrip: n.published.RoundTrip,
 	}
 }
 
@@ -54,7 +54,7 @@ func (n *node) momentOf(c *caller) route.Moment {
 // that rests on them.
 func (n *node) decide(b *charge.Batch, c *caller, done func(unsure int)) {
 	first, done := n.moment(), n.inTime(done)
-	c.deadline = first.Since + deadline
+	c.deadline = first.Since + n.checkTime()
 	var rest []int32
 	n.interrupt(func() { rest = n.routing.TakeOwn(first.View, first.Leased, first.Now, b, nil) }, func() {
 		withheld := 0

@@ -134,7 +134,7 @@ func batchOf(charges ...bucket.Charge) *charge.Batch {
 // or paused meanwhile owes no verdict.
 func (n *node) inTime(done func(unsure int)) func(unsure int) {
 	asked, ended := n.w.now, false
-	n.w.after(deadline+1, func() {
+	n.w.after(n.checkTime()+1, func() {
 		if !ended && !n.dead && !n.paused && n.woke < asked {
 			n.w.fail("a check at %v has no verdict at its deadline", n.self)
 		}

@@ -82,7 +82,7 @@ func (l *log) gone(w *world, id string) {
 		return
 	}
 	l.leader = ""
-	w.after(w.between(electionLeast, electionMost), func() {
+	w.after(w.between(electionLeast, electionMost)+w.trips(2, 4), func() {
 		if l.leader == "" {
 			l.elect(w)
 		}
@@ -138,7 +138,7 @@ func (l *log) propose(n *node, p core.Propose) {
 	if p.Change.Term != 0 && w.cfg.Broken != planOfAnOldTerm {
 		term = p.Change.Term
 	}
-	late := w.between(2*time.Millisecond, max(w.cfg.Commit, 12*time.Millisecond))
+	late := w.between(2*time.Millisecond, max(w.cfg.Commit, 12*time.Millisecond)) + w.trips(1, 2)
 	if n.hangs {
 		late += w.between(0, time.Second)
 	}

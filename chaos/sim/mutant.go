@@ -47,6 +47,8 @@ const (
 	tenureNotCompared   mutant = "a new lease taken for the one that a decision began with"
 	stopNotAnnounced    mutant = "a process that stops accepts hand-overs"
 	noRecall            mutant = "copies of partitions that started cold are not handed in"
+
+	roundTripNotMeasured mutant = "waits do not follow the round trip"
 )
 
 // mutants lists every mutant.
@@ -54,7 +56,7 @@ var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
 	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
-	noRecall,
+	noRecall, roundTripNotMeasured,
 }
 
 // message breaks what a node sends, and reports whether it is sent.

@@ -270,7 +270,7 @@ func (n *node) catchUp() {
 		if n.applied < len(l.tables) && n.w.now-l.times[n.applied] > int64(n.w.cfg.Timings.Wait) {
 			n.w.reach(nodeBehind)
 		}
-		for n.applied < len(l.tables) {
+		for n.applied < len(l.tables) && n.knowsCommitted() {
 			before := n.table
 			n.table = l.tables[n.applied]
 			n.applied++

@@ -66,7 +66,7 @@ func (p *peer) ping() {
 		p.missed = 0
 		if cfg := &p.from.w.cfg; cfg.Drift == 0 && cfg.Broken != clocksNotCompared {
 			here, there := p.from.clock(), p.to.clock()
-			p.clocks = skew.Sample{Of: p.to.self, Sent: here, Received: here, Wall: there.Wall, Now: there.Now}
+			p.clocks = p.from.w.overTheWay(skew.Sample{Of: p.to.self, Sent: here, Received: here, Wall: there.Wall, Now: there.Now})
 		}
 	}
 }

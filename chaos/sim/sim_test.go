@@ -81,6 +81,9 @@ func trials() []trial {
 			if name == "side" || name == "recall" || name == "silences" { // they judge verdicts alone, and by the second
 				cfg.Nodes, cfg.Drift, cfg.Every = 5, 0, 0
 			}
+			if name == "far" { // it judges the defaults
+				cfg.RoundTrip, cfg.Timings, cfg.Drift, cfg.Every = farTrip, event.Defaults(), 0, 10*time.Millisecond
+			}
 			w := newWorld(cfg)
 			if *oneSeed != 0 {
 				w.Trace(func(line string) { fmt.Println(line) })
@@ -105,6 +108,7 @@ func trials() []trial {
 	add("removal", runRemoval)
 	add("re-elected", runReelected)
 	add("full", runFull)
+	add("far", runFar)
 	for _, f := range faults {
 		add(string(f), func(w *world) (runResult, error) { return runFaulty(w, f) })
 	}
@@ -199,6 +203,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
 		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped", noRecall: "recall",
+		roundTripNotMeasured: "far",
 	}
 	all := trials()
 	for _, m := range mutants {

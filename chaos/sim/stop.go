@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/route"
 )
 
 // finishTime is how long a process that stops waits for its hits to be counted and its hand-overs committed.
@@ -28,7 +29,7 @@ func (w *world) stop(n *node) error {
 		return err
 	}
 	owned := n.store.serving
-	if err := w.Run(hop); err != nil {
+	if err := w.Run(hop + route.CheckTime(w.cfg.RoundTrip)); err != nil {
 		return err
 	}
 	if gained := n.store.serving.Without(owned); !gained.Empty() {

@@ -30,6 +30,8 @@ type worldConfig struct {
 	Overlay int64
 	// Commit is the longest time that an entry takes to be committed; 0 = 12 ms.
 	Commit time.Duration
+	// RoundTrip is added to that of all links; 0 = they are those of one data centre.
+	RoundTrip time.Duration
 	// Every is the mean time between two checks of all clients together; 0 = no clients.
 	Every time.Duration
 	// Broken is a rule of the protocol that this run breaks on purpose; empty = none.
@@ -219,7 +221,7 @@ type link struct {
 // process the node has.
 func (w *world) send(from *node, to event.Process, on lane, deliver func(n *node)) {
 	l := link{from.self.ID, to.ID, on}
-	at := w.now + int64(w.between(100*time.Microsecond, 2*time.Millisecond))
+	at := w.now + int64(w.cfg.RoundTrip/2+w.between(100*time.Microsecond, 2*time.Millisecond))
 	if w.rand.IntN(200) == 0 {
 		at += int64(w.between(0, 20*time.Millisecond))
 	}

@@ -26,7 +26,7 @@ import (
 const (
 	tickEvery      = 50 * time.Millisecond
 	proposeTimeout = 5 * time.Second
-	finishTime     = time.Second // for Finish; a lost chunk is sent once more in it
+	finishTime     = time.Second // for Finish, with two round trips; a lost chunk is sent once more in it
 )
 
 // Config configures a Plane.
@@ -99,7 +99,7 @@ func (p *Plane) Start() { p.wg.Go(p.run) }
 // accepts no further hand-over. It waits, for finishTime at most, until the hits are counted and the rows
 // that it has accepted are its own. It logs what is left then. It sends nothing if ctx has ended.
 func (p *Plane) Finish(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, finishTime)
+	ctx, cancel := context.WithTimeout(ctx, finishTime+2*p.RoundTrip())
 	defer cancel()
 	if ctx.Err() == nil {
 		p.step(core.Stopping{})
@@ -178,9 +178,12 @@ func (p *Plane) Tenure() lease.Tenure {
 // decide. The time is read last, so a pause in between can only make leases and loans older.
 func (p *Plane) Moment(m *route.Moment) {
 	published := p.published.Load()
-	m.Time, m.Tenure = p.Now(), published.Tenure
+	m.Time, m.Tenure, m.RoundTrip = p.Now(), published.Tenure, published.RoundTrip
 	m.Leased, m.Alone, m.Rights, m.Reach = published.Lease.Good(m.Time, &p.cfg.Timings), p.alone.Load(), published.Rights, published.Reach
 }
+
+// RoundTrip returns the measured round trip to the furthest peer. See [event.Timings.RoundTrip].
+func (p *Plane) RoundTrip() time.Duration { return p.published.Load().RoundTrip }
 
 // Began returns the zero of the process's monotonic time.
 func (p *Plane) Began() time.Time { return p.start }

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"time"
+
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/heal"
 	"github.com/weir-io/weir/cluster/lease"
@@ -15,11 +17,15 @@ type Published struct {
 	Tenure lease.Tenure // the newest
 	Rights *rights.Held
 	Reach  reach.Map
+	// RoundTrip is [event.Timings.RoundTrip].
+	RoundTrip time.Duration
 }
 
 // Published returns what checks go by until the next step.
 func (n *Node) Published(now event.Time) *Published {
-	return &Published{Lease: n.Lease(now), Tenure: n.tenure, Rights: n.rights.Held(), Reach: n.reach.Map()}
+	return &Published{
+		Lease: n.Lease(now), Tenure: n.tenure, Rights: n.rights.Held(), Reach: n.reach.Map(), RoundTrip: n.t.RoundTrip,
+	}
 }
 
 // Rights returns the machine that borrows and lends rights, for its figures.

@@ -93,7 +93,7 @@ func (n *Node) answer(now event.Time) {
 func (n *Node) named(owner event.Process) []rows.RowAt {
 	var named []rows.RowAt
 	for _, p := range n.lead.handOver {
-		if o := n.table.Owner(p); o != nil && o.ID == owner.ID && o.Boot == owner.Boot && len(named) < maxNamed {
+		if o := n.table.Owner(p); o != nil && o.ID == owner.ID && o.Boot == owner.Boot && len(named) < n.t.AtOnce(maxNamed) {
 			named = append(named, rows.RowAt{Partition: p, Epoch: n.table.Rows[p].Epoch})
 		}
 	}
@@ -167,7 +167,7 @@ func (n *Node) plan(now event.Time) {
 	if l.steady == n.table && (early || !l.held) && avoid.Equal(l.avoid) && slices.Equal(members, n.table.Members) {
 		return
 	}
-	plan := n.table.Next(members, l.want, avoid)
+	plan := n.table.NextFilling(members, l.want, avoid, n.t.AtOnce(ring.MaxFilling))
 	l.handOver, l.moving, l.avoid, l.steady = plan.HandOver, plan.Moving, avoid, nil
 	if l.held = early && plan.Change != nil && plan.Change.Members == nil; l.held || plan.Change == nil {
 		l.steady = n.table

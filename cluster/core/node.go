@@ -17,7 +17,8 @@ import (
 )
 
 // handOverAge is how old the renewal behind the newest lease may be when rows are stopped
-// for a hand-over: there must be time to finish before the leader could move them by force.
+// for a hand-over: there must be time to finish before the leader could move them by force. The three
+// round trips that a renewal may take are added.
 const handOverAge = 700 * time.Millisecond
 
 // The time between two renewals while rows are being handed over, and while the node has no
@@ -53,6 +54,7 @@ type Node struct {
 	ending  bool // since Stopping
 	deposed int
 	seen    Observed
+	far     distance
 
 	local   []Received // messages to this node itself
 	effects []Effect
@@ -137,6 +139,7 @@ func (n *Node) tick(now event.Time, t Tick) {
 		n.rows.Heard(t.Observed.answered(now, p), p)
 	}
 	n.seen = t.Observed
+	n.t.RoundTrip = n.far.measure(now, n.seen.Clocks)
 	for i := range n.seen.Clocks {
 		s := &n.seen.Clocks[i]
 		n.rows.Compared(s.Of, s.Ahead(now))
@@ -215,7 +218,8 @@ func (n *Node) receive(now event.Time, r Received) {
 		n.lead.fitness.report(now, r.From, m)
 	case *Renewed:
 		n.holder.Answered(m.Number, m.Epoch)
-		if l := n.holder.Lease(); l.Good(now, &n.t) && now.Since(l.Sent) < handOverAge && len(m.HandOver) > 0 {
+		l := n.holder.Lease()
+		if l.Good(now, &n.t) && now.Since(l.Sent) < handOverAge+3*n.t.RoundTrip && len(m.HandOver) > 0 {
 			n.flush(n.rows.HandOver(now, m.HandOver))
 		}
 	case *Confirm:

@@ -10,8 +10,8 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 )
 
-// openTimeout bounds how long a stream may take to open.
-const openTimeout = 500 * time.Millisecond
+// openTimeout bounds how long a stream may take to open: it takes two round trips.
+const openTimeout = 2*event.MaxRoundTrip + 200*time.Millisecond
 
 // OpenStream opens a stream to a process of another node.
 func (i *Identity) OpenStream(ctx context.Context, to event.Process, addr string) (*Stream, error) {

@@ -18,7 +18,7 @@ const maxRedirects = 2
 // at most half of the caller's time, so some is left to decide without an answer.
 const queuedHops = 1.7
 
-// How long an item waits at one node.
+// How long an item waits at one node, on a fast network.
 const (
 	stoppedTime  = 200 * time.Millisecond // for a partition that is being handed over
 	stoppedShare = 0.8                    // of its hop's time, at most
@@ -45,7 +45,7 @@ func (b *Batch) retry() {
 func (b *Batch) waits() (until time.Duration) {
 	if b.some(stopped) {
 		if b.patience == 0 {
-			b.patience = b.m.Since + max(min(stoppedTime, time.Duration(stoppedShare*float64(b.m.hop(b.cfg.Hop)))), 1)
+			b.patience = b.m.Since + max(b.m.stoppedWait(b.hop()), 1)
 		}
 		until = b.patience
 	}
@@ -58,7 +58,7 @@ func (b *Batch) waits() (until time.Duration) {
 // gather makes calls of the undecided portions, for each peer as many as it takes. Portions whose owner
 // is out of reach fall back.
 func (b *Batch) gather() {
-	hop := b.m.hop(b.cfg.Hop)
+	hop := b.hop()
 	for i := 0; i < len(b.portions); i++ { // destination may append portions
 		to := b.destination(i)
 		for to == nil && b.portions[i].state == unanswered {
@@ -81,7 +81,7 @@ func (b *Batch) gather() {
 		}
 	}
 	for _, c := range b.calls.open {
-		c.start(b.m.Since, hop)
+		c.start(&b.m, hop)
 		c.Latest = b.m.Since + time.Duration(queuedHops*float64(hop))
 	}
 }
@@ -248,7 +248,7 @@ func (b *Batch) redirect(i int) {
 	to := v.peerAt(v.Find(p.told)) // nil for this node itself
 	if v.Table.Epoch < p.toldEpoch && (to == nil || b.scattered(p)) {
 		if b.catchUp == 0 {
-			b.catchUp = b.m.Since + max(min(CatchUpTime, b.m.hop(b.cfg.Hop)), 1)
+			b.catchUp = b.m.Since + max(min(b.m.catchUpWait(), b.hop()), 1)
 		}
 		if b.m.Since < b.catchUp && b.m.Ended == nil {
 			p.on(outdated)

@@ -66,7 +66,7 @@ func (r *Receiver) Decide(m *Moment, memory []byte) {
 	}
 	for _, c := range r.calls.open {
 		c.Epoch = max(r.epoch, f.Epoch)
-		c.start(m.Since, c.Hop)
+		c.start(m, c.Hop)
 	}
 }
 
@@ -94,7 +94,7 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	case d.Outcome != wire.NotOwner:
 		r.answer(place, &d.Answer, d.basis)
 	case r.epoch < f.Epoch:
-		r.wait(m, place, min(CatchUpTime, time.Duration(catchUpShare*float64(it.Hop))), wire.Behind)
+		r.wait(m, place, min(m.catchUpWait(), time.Duration(catchUpShare*float64(it.Hop))), wire.Behind)
 	default:
 		r.elsewhere(m, place, charges)
 	}
@@ -105,7 +105,7 @@ const maxParked = 1000
 
 // park has an item wait for a hand-over, unless too many do.
 func (r *Receiver) park(m *Moment, place uint32, partition int) {
-	most := min(stoppedTime, time.Duration(stoppedShare*float64(r.frame.Items[place].Hop)))
+	most := m.stoppedWait(r.frame.Items[place].Hop)
 	if r.cfg.parked[partition].Add(1) > maxParked {
 		most = 0
 	}
@@ -152,7 +152,7 @@ func (r *Receiver) elsewhere(m *Moment, place uint32, charges []bucket.Charge) {
 		return
 	}
 	c := r.calls.to(to, undoes)
-	c.Hop = max(c.Hop, min(it.Hop, r.cfg.Hop)/2)
+	c.Hop = max(c.Hop, min(it.Hop, r.cfg.longestHop(m.RoundTrip))/2)
 	c.Add(wire.Ask{Kind: it.Kind}, int32(place))
 	for i := it.First; i < it.End; i++ {
 		c.Charge(r.frame.Charges[i], r.frame.Receipts[i])

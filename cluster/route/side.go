@@ -81,7 +81,7 @@ func (b *Batch) lost(member, other int16) bool {
 // walk returns the next member that fits, in the order of the table from a place on, and ring.None after the last.
 func (b *Batch) walk(p *portion, from int, fits func(place int16) bool) int16 {
 	members := len(b.m.View.Table.Members)
-	for int(p.walked) < members && b.m.hop(b.cfg.Hop) >= leastHop {
+	for int(p.walked) < members && b.hop() >= leastHop+b.m.RoundTrip {
 		place := int16((from + int(p.walked)) % members)
 		if p.walked++; fits(place) {
 			return place

@@ -18,7 +18,8 @@ import (
 // Config is what the batches and receivers of a node have in common.
 type Config struct {
 	Stores
-	// Hop is the longest time that an item waits for one node's answer after it was sent. See queuedHops.
+	// Hop is the longest time that an item waits for one node's answer after it was sent, on a fast network.
+	// See queuedHops and hopTrips.
 	Hop time.Duration
 
 	parked [bucket.Partitions]atomic.Int32 // items that receivers hold back for a hand-over
@@ -34,6 +35,7 @@ type Moment struct {
 	Alone      bool          // this node gives itself its leases: if it has none, it was paused
 	Rights     *rights.Held  // on which this process may decide otherwise
 	Reach      reach.Map
+	RoundTrip  time.Duration // see [event.Timings.RoundTrip]
 	// Deadline is when the caller must have its answer, on the clock of Since; 0 = it has no
 	// deadline. Ended is why the caller waits no longer, nil while it does.
 	Deadline time.Duration
@@ -81,11 +83,14 @@ type Call struct {
 	Patience time.Duration
 	Goes     bool
 	End      End
+
+	roundTrip time.Duration // when the call began
 }
 
 // start ends the filling in: the caller waits for hop from now on.
-func (c *Call) start(now, hop time.Duration) {
-	c.Patience = now + hop
+func (c *Call) start(m *Moment, hop time.Duration) {
+	now := m.Since
+	c.Patience, c.roundTrip = now+hop, m.RoundTrip
 	c.Ready(now, hop)
 	if c.Goes {
 		c.Until = now + max(hop, exchange.UndoTime)
@@ -113,13 +118,13 @@ func (c *Call) Grace(m *Moment, awaited time.Duration) time.Duration {
 
 // Score returns what a call that was not left tells the peer's circuit breaker: how many items were
 // answered, and how many were not in time. A caller that has gone, or that gave the peer less than a
-// quarter of the configured hop, says nothing against it.
+// quarter of the longest hop, says nothing against it.
 func (c *Call) Score(cfg *Config, gone bool) (answered, missed int) {
 	for i := range c.Items {
 		switch it := &c.Items[i]; {
 		case it.Outcome != 0 && !it.Lost:
 			answered++
-		case c.Queued() && c.Hop >= cfg.Hop/4 && (it.Lost || !gone):
+		case c.Queued() && c.Hop >= cfg.longestHop(c.roundTrip)/4 && (it.Lost || !gone):
 			missed++
 		}
 	}

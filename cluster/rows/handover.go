@@ -7,11 +7,12 @@ import (
 )
 
 // HandOver stops rows that the leader names and sends the last changes and a digest of each
-// to its replica: rows whose replica is in sync, at most [MaxHandOver] at a time and fewer if they are large.
+// to its replica: rows whose replica is in sync, [MaxHandOver] at a time, more over a distance and fewer
+// if they are large.
 // The caller makes sure that this process has a lease that is young enough for the leader not to move
 // the rows by force meanwhile.
 func (m *Machine) HandOver(now event.Time, named []RowAt) []Send {
-	free, buckets := MaxHandOver-m.Stopped(), 0
+	free, buckets := m.t.AtOnce(MaxHandOver)-m.Stopped(), 0
 	frames := make(map[*link][]Frame)
 	for _, n := range named {
 		if free <= 0 || buckets >= maxStopped {
@@ -21,7 +22,7 @@ func (m *Machine) HandOver(now event.Time, named []RowAt) []Send {
 			continue
 		}
 		r := &m.rows[n.Partition]
-		if c := m.replica(n.Partition); r.role == owner && r.cut == 0 && c != nil && c.phase == inSync && len(c.link.open) < maxOpen {
+		if c := m.replica(n.Partition); r.role == owner && r.cut == 0 && c != nil && c.phase == inSync && len(c.link.open) < m.window() {
 			last := m.stop(now, n.Partition, c)
 			frames[c.link] = append(frames[c.link], last...)
 			free, buckets = free-1, buckets+last[len(last)-1].Buckets
@@ -84,10 +85,10 @@ func (m *Machine) Moves(now event.Time) []Move {
 		if r.role != owner || r.cut == 0 && row.Target == ring.None {
 			continue
 		}
-		if r.cut != 0 && !r.done && now.Mono-r.cutAt > int64(m.t.Cut) {
+		if r.cut != 0 && !r.done && now.Mono-r.cutAt > int64(m.t.Cut+2*m.t.RoundTrip) {
 			m.takeBack(p)
 		}
-		if r.asked != 0 && now.Mono-r.asked < int64(m.t.Ask) {
+		if r.asked != 0 && now.Mono-r.asked < int64(m.t.Ask+2*m.t.RoundTrip) {
 			continue
 		}
 		move := Move{Partition: p, From: row.Epoch}

@@ -10,10 +10,10 @@ import (
 
 // Limits of what is under way at once.
 const (
-	MaxHandOver = 32        // rows that a node stops at once
+	MaxHandOver = 32        // rows that a node stops at once on a fast network
 	maxStopped  = 64 << 10  // buckets after which it stops no further row: both sides read all for the digest
 	maxBytes    = 256 << 10 // of entries in one flush
-	maxOpen     = 4         // flushes to one node without an acknowledgement
+	maxOpen     = 4         // flushes to one node without an acknowledgement on a fast network
 )
 
 // A Store is the buckets of a node. [bucket.Store] is one.
@@ -266,7 +266,8 @@ func (m *Machine) receivers(now event.Time, p int) {
 		for i := range r.to {
 			if c := &r.to[i]; c.phase == unused {
 				// The receiver applies the table a little later than this node.
-				*c = receiver{phase: waiting, keep: true, link: m.link(now, w.who), since: w.since, at: now.Mono + int64(m.t.Flush/2)}
+				at := now.Mono + int64(m.t.Flush/2+m.t.RoundTrip)
+				*c = receiver{phase: waiting, keep: true, link: m.link(now, w.who), since: w.since, at: at}
 				m.store.Capture(p, i, true)
 				break
 			}

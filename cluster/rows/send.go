@@ -131,6 +131,10 @@ func (m *Machine) again(now event.Time, p, i int) {
 	}
 }
 
+// window returns how many flushes to one node may be without an acknowledgement. Those of one round trip are on
+// their way even if the receiver keeps up.
+func (m *Machine) window() int { return maxOpen + int(m.t.RoundTrip/max(m.t.Flush, 1)) }
+
 // Flushes returns what is to be sent now.
 func (m *Machine) Flushes(now event.Time) []Send {
 	var sends []Send
@@ -138,7 +142,7 @@ func (m *Machine) Flushes(now event.Time) []Send {
 		if len(l.open) > 0 && now.Mono-l.heard > int64(m.t.Lost) && now.Mono-l.open[0].at > int64(m.t.Lost) {
 			m.restart(now, l)
 		}
-		for len(l.open) < maxOpen && (l.pass.left > 0 || l.pass.due(now, m.t, len(m.links))) {
+		for len(l.open) < m.window() && (l.pass.left > 0 || l.pass.due(now, m.t, len(m.links))) {
 			if l.pass.left == 0 {
 				l.pass = pass{began: now.Mono, left: ring.Partitions}
 			}

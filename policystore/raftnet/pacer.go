@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,8 @@ const (
 	appendAgain = 100 * time.Millisecond // between two tries to append entries at a follower
 	idleAppend  = 250 * time.Millisecond // between two requests that tell a follower nothing new
 	beat        = 50 * time.Millisecond  // the longest that a heartbeat waits
+
+	logAfter = 3 // failures of one request, while the follower answers heartbeats
 )
 
 // A Pacer is a transport that decides when a leader's requests go out. It only delays and repeats them, as
@@ -27,17 +30,24 @@ const (
 //   - It sends those requests and heartbeats on the beat of [clock.Beat], when followers are awake anyway.
 type Pacer struct {
 	*Voting
+	// Log is warned whenever a request fails again and again although the follower answers heartbeats. raft does
+	// not see these failures. Log may be replaced before the Pacer is used.
+	Log *slog.Logger
+
 	raft  func() *raft.Raft
 	grown broadcast.Broadcast
 
 	mu   sync.Mutex
 	last uint64                 // guarded by mu: index of the newest entry
 	told map[raft.ServerID]bool // guarded by mu: followers that know that last is committed
+	live map[raft.ServerID]bool // guarded by mu: followers that answered their latest heartbeat
 }
 
 // NewPacer returns a Pacer. The function returns nil while raft starts. raft must use [Pacer.Watch].
 func NewPacer(v *Voting, r func() *raft.Raft) *Pacer {
-	return &Pacer{Voting: v, raft: r, told: map[raft.ServerID]bool{}}
+	return &Pacer{
+		Voting: v, Log: slog.New(slog.DiscardHandler), raft: r, told: map[raft.ServerID]bool{}, live: map[raft.ServerID]bool{},
+	}
 }
 
 // Watch returns a log that tells the Pacer when it grows.
@@ -69,7 +79,11 @@ func (p *Pacer) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.A
 func (p *Pacer) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if heartbeat := args.PrevLogEntry == 0 && len(args.Entries) == 0; heartbeat {
 		<-clock.Beat(beat)
-		return p.Voting.AppendEntries(id, target, args, resp)
+		err := p.Voting.AppendEntries(id, target, args, resp)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.live[id] = err == nil
+		return err
 	}
 	if grown := p.grown.Next(); p.isTold(id) {
 		select {
@@ -77,7 +91,7 @@ func (p *Pacer) AppendEntries(id raft.ServerID, target raft.ServerAddress, args 
 		case <-clock.Beat(idleAppend):
 		}
 	}
-	for {
+	for failures := 0; ; {
 		err := p.Voting.AppendEntries(id, target, args, resp)
 		if err == nil || !p.leads(id, args.Term) {
 			p.mu.Lock()
@@ -85,9 +99,29 @@ func (p *Pacer) AppendEntries(id raft.ServerID, target raft.ServerAddress, args 
 			p.told[id] = err == nil && resp.Success && min(args.PrevLogEntry, args.LeaderCommitIndex) == p.last
 			return err
 		}
+		if failures++; !p.isLive(id) {
+			failures = 0
+		} else if failures >= logAfter {
+			p.warn(id, args, err)
+		}
 		*resp = raft.AppendEntriesResponse{}
 		time.Sleep(appendAgain)
 	}
+}
+
+func (p *Pacer) warn(id raft.ServerID, args *raft.AppendEntriesRequest, err error) {
+	size := 0
+	for _, e := range args.Entries {
+		size += len(e.Data)
+	}
+	p.Log.Warn("a follower answers but does not get its log entries: check the link to it, and its disk",
+		"peer", string(id), "entries", len(args.Entries), "bytes", size, "err", err)
+}
+
+func (p *Pacer) isLive(id raft.ServerID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.live[id]
 }
 
 func (p *Pacer) isTold(id raft.ServerID) bool {

@@ -11,7 +11,8 @@ import (
 )
 
 // Streams is a StreamLayer whose Close ends all its connections: raft's transport
-// leaves those it accepted to the other side.
+// leaves those it accepted to the other side. The deadline of a message moves on while
+// its bytes leave: raft gives one of 16 MiB no more time than a heartbeat.
 type Streams struct {
 	raft.StreamLayer
 	mu     sync.Mutex
@@ -102,6 +103,11 @@ func (s *Streams) Close() error {
 type stream struct {
 	net.Conn
 	of *Streams
+
+	// Of the message at hand. raft uses a connection from one goroutine at a time.
+	deadline time.Time     // zero = none
+	timeout  time.Duration // from its beginning to its first deadline
+	written  int
 }
 
 // Read returns io.EOF if the streams were closed: raft's transport treats any other error as a broken message.

@@ -63,16 +63,29 @@ type Timings struct {
 	// Lost is after how long without an acknowledgement a replica is filled anew. Default 5s.
 	Lost time.Duration
 	// Cut is how long a row stays stopped for a hand-over that its replica does not
-	// acknowledge. Default 150ms.
+	// acknowledge. Two round trips are added. Default 150ms.
 	Cut time.Duration
 	// Ask is the time between two requests to the leader to commit the same move.
-	// Default 100ms.
+	// Two round trips are added. Default 100ms.
 	Ask time.Duration
 	// Loan is how long a borrower uses another member's right, from when it asked. Default 1s.
 	Loan time.Duration
 	// Lend is how long a lender leaves its right alone, from when it answered. It must be longer
 	// than Loan by the clocks' difference in rate. Default 1.25s.
 	Lend time.Duration
+	// RoundTrip is the round trip to the furthest peer, at most [MaxRoundTrip]. The control plane measures it.
+	// It lengthens waits for answers, and never a lease, a loan or the wait for their end.
+	RoundTrip time.Duration
+}
+
+// MaxRoundTrip is the longest round trip that waits follow, however slowly a peer answers.
+const MaxRoundTrip = 300 * time.Millisecond
+
+// AtOnce returns how many rows move at once, if near do so on a fast network. A move takes several round
+// trips, so a drain over a distance moves more rows at a time.
+func (t *Timings) AtOnce(near int) int {
+	const step = 50 * time.Millisecond // of the round trip, for each further near
+	return near + near*int(t.RoundTrip)/int(step)
 }
 
 // Defaults returns the timings of production.
