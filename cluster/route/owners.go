@@ -257,6 +257,9 @@ func (b *Batch) redirect(i int) {
 	}
 	p.on(turned)
 	if v.Table.Epoch >= p.toldEpoch {
+		if !b.some(behind) {
+			b.catchUp = 0 // the partition may move once more
+		}
 		was, end := p.peer, p.end
 		b.follow(i)
 		if p = &b.portions[i]; p.state == undecided && p.peer == was && p.end == end && v.Table.Epoch == p.toldEpoch {
