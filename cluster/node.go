@@ -38,6 +38,7 @@ type Config struct {
 	Voters     int         // 1, 3 or 5
 	// ForwardTimeout bounds one hop of a check from its sending on: min of it and half of what is left
 	// of the deadline. Too low, and exact answers turn degraded. Default 250ms.
+	// Distance between nodes adds to it.
 	ForwardTimeout time.Duration
 
 	Store *bucket.Store // buckets of the rows this node owns

@@ -73,7 +73,8 @@ type Config struct {
 	// clients do not read included. Beyond it batches are refused with UNAVAILABLE. Too low,
 	// and busy clients are refused their large batches.
 	RequestMemory int64 `yaml:"request_memory"`
-	// CheckTimeout is the deadline of a check whose caller set none.
+	// CheckTimeout is the deadline of a check whose caller set none. Distance between nodes adds to it and
+	// to ForwardTimeout.
 	CheckTimeout time.Duration `yaml:"check_timeout"`
 	// ForwardTimeout is the longest wait for one hop of one check. Too low, and a
 	// garbage collection at the owner turns exact answers into degraded ones; too

@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/weir-io/weir/cluster/route"
+)
 
 // A fault is what a run does to its nodes.
 type fault string
@@ -114,7 +118,8 @@ func (w *world) disturb(kind fault, end int64) {
 
 // breakStreams breaks the streams of one node every second or so. That is no fault: frames are sent again.
 func (w *world) breakStreams() {
-	w.after(w.between(deadline, 3*deadline), w.breakStreams)
+	longest := deadline + route.CheckTime(w.cfg.RoundTrip) // a frame is sent again once: a check must not meet two breaks
+	w.after(w.between(longest, 3*longest), w.breakStreams)
 	n := w.pick()
 	for _, p := range n.peers {
 		n.run(p.reconnect)

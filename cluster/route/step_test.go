@@ -21,7 +21,7 @@ func TestGrace(t *testing.T) {
 		"close to the deadline":         {250 * ms, 440 * ms, 400 * ms, nil, 30 * ms},
 	} {
 		var c Call
-		c.start(0, tt.hop)
+		c.start(new(Moment), tt.hop)
 		if got := c.Grace(&Moment{Since: tt.now, Deadline: 500 * ms, Ended: tt.ended}, tt.awaited); got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}

@@ -3,6 +3,7 @@ package raftnet
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,8 @@ type pipes struct {
 	to      *pipes
 	streams *Streams     // around this layer
 	from    time.Time    // before which dials fail
+	rate    atomic.Int64 // bytes a second to dialled connections; 0 = no bound
+	logged  syncBuffer   // by the Pacer
 	writes  atomic.Int64 // to dialled connections
 	offBeat atomic.Int64 // writes at a time that is no multiple of beat
 }
@@ -61,6 +64,9 @@ func (c counting) Write(b []byte) (int, error) {
 	if now := time.Now(); !now.Equal(now.Truncate(beat)) {
 		c.layer.offBeat.Add(1)
 	}
+	if rate := c.layer.rate.Load(); rate > 0 {
+		time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(rate))
+	}
 	return c.Conn.Write(b)
 }
 
@@ -73,6 +79,7 @@ func startPaced(t *testing.T, id raft.ServerID, layer *pipes) *raft.Raft {
 	cfg.LocalID, cfg.LogOutput, cfg.CommitTimeout = id, io.Discard, time.Millisecond
 	cfg.ShutdownOnRemove = false
 	pacer := NewPacer(voting, known.Raft.Load)
+	pacer.Log = slog.New(slog.NewTextHandler(&layer.logged, nil))
 	r, err := raft.NewRaft(cfg, &raft.MockFSM{}, pacer.Watch(store), store, raft.NewInmemSnapshotStore(), pacer)
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +122,9 @@ func TestFollowerGetsItsEntriesWhenItIsBack(t *testing.T) {
 			leader, follower, link := startPair(t, away)
 			commit(t, leader, 500)
 			time.Sleep(time.Until(link.from) + 2*appendAgain)
+			if log := link.logged.String(); log != "" {
+				t.Errorf("a follower that is only away is logged: %s", log)
+			}
 			if got, want := follower.CommitIndex(), leader.LastIndex(); got != want {
 				t.Errorf("after %v away, the follower has %d of %d entries", away, got, want)
 			}
