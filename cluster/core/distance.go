@@ -1,6 +1,8 @@
 package core
 
 import (
+	"math"
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
@@ -18,27 +20,36 @@ const (
 // A distance measures the round trip to the furthest peer. Of each peer the quickest recent ping counts: a busy
 // machine delays some pings, and distance delays all. The zero distance has seen no ping.
 type distance struct {
-	began        int64 // monotonic time at which newer began
-	newer, older map[event.Process]time.Duration
+	began int64 // monotonic time at which the newer span began
+	peers []quickest
 }
+
+// A quickest is the quickest ping of a peer in each of two spans, or noPing.
+type quickest struct {
+	of           event.Process
+	newer, older time.Duration
+}
+
+const noPing = time.Duration(math.MaxInt64)
 
 // measure takes the newest ping of each peer, and returns the round trip.
 func (d *distance) measure(now event.Time, pings []skew.Sample) (trip time.Duration) {
-	if d.newer == nil || now.Mono-d.began >= int64(distanceSpan) {
-		d.began, d.older, d.newer = now.Mono, d.newer, map[event.Process]time.Duration{}
+	if now.Mono-d.began >= int64(distanceSpan) {
+		d.began, d.peers = now.Mono, slices.DeleteFunc(d.peers, func(q quickest) bool { return q.newer == noPing })
+		for i, q := range d.peers {
+			d.peers[i].older, d.peers[i].newer = q.newer, noPing
+		}
 	}
 	for i := range pings {
 		s := &pings[i]
-		took := time.Duration(s.Received.Mono - s.Sent.Mono)
-		if least, ok := d.newer[s.Of]; !ok || took < least {
-			d.newer[s.Of] = took
+		at := slices.IndexFunc(d.peers, func(q quickest) bool { return q.of == s.Of })
+		if at < 0 {
+			at, d.peers = len(d.peers), append(d.peers, quickest{s.Of, noPing, noPing})
 		}
+		d.peers[at].newer = min(d.peers[at].newer, time.Duration(s.Received.Mono-s.Sent.Mono))
 	}
-	for p, least := range d.newer {
-		if before, ok := d.older[p]; ok {
-			least = min(least, before)
-		}
-		trip = max(trip, least)
+	for _, q := range d.peers {
+		trip = max(trip, min(q.newer, q.older))
 	}
 	return min(trip, event.MaxRoundTrip).Truncate(distanceStep)
 }

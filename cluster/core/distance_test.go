@@ -25,7 +25,8 @@ func TestRoundTripFollowsDistanceAndNotDelay(t *testing.T) {
 		{"the next span", distanceSpan, map[string]time.Duration{"a": 450 * ms, "b": 260 * ms}, 200 * ms},
 		{"the slow one stays so", 2 * distanceSpan, map[string]time.Duration{"a": 450 * ms, "b": 202 * ms}, event.MaxRoundTrip},
 		{"it recovers", 2*distanceSpan + time.Second, map[string]time.Duration{"a": ms}, 200 * ms},
-		{"the far one is gone", 3 * distanceSpan, map[string]time.Duration{"a": ms}, 0},
+		{"the far one is silent", 3 * distanceSpan, map[string]time.Duration{"a": ms}, 200 * ms},
+		{"it is forgotten", 4 * distanceSpan, map[string]time.Duration{"a": ms}, 0},
 	} {
 		now := event.Time{Mono: int64(step.at)}
 		var pings []skew.Sample
