@@ -22,6 +22,18 @@ var ErrKnown = errors.New("the partition knows its buckets")
 // The error wraps ErrNoRoom if memory has no room for all buckets. Then the partition has a
 // part of them and is cold still; a further copy adds what is missing.
 func (s *Store) Replay(now int64, partition int, from *Store) (buckets int, err error) {
+	return s.add(now, partition, from, true)
+}
+
+// Resume is [Store.Replay] for a copy that lacks counts, and leaves the partition cold: a further copy may bring
+// the buckets that this one lacks. If the header of the other store names a loss, the partition is cold
+// since that one. The caller must then give it no other copy that was made after that loss.
+func (s *Store) Resume(now int64, partition int, from *Store) (buckets int, err error) {
+	return s.add(now, partition, from, false)
+}
+
+// add gives a partition the buckets of a copy, which may be the last one that it takes.
+func (s *Store) add(now int64, partition int, from *Store, last bool) (buckets int, err error) {
 	now = limit.Clamp(now)
 	p, source := &s.partitions[partition], &from.partitions[partition]
 	gap := from.Header(now, partition).Lost()
@@ -49,7 +61,7 @@ func (s *Store) Replay(now int64, partition int, from *Store) (buckets int, err 
 			return buckets, fmt.Errorf("replay partition %d: %w", partition, err)
 		}
 	}
-	return buckets, s.endReplay(now, p, gap, still)
+	return buckets, s.endReplay(now, p, gap, still, last)
 }
 
 // A coldBucket is a bucket that had begun cold when it was copied.
@@ -107,6 +119,9 @@ func (s *Store) recall(p *partition, i int, e *entry, cells []limit.Cell, at int
 	if held := cells[e.first:e.end]; len(held) > 0 && !e.rule.Limit.Hold(&was, held, &p.heap) {
 		return false
 	}
+	if e.until > at {
+		p.slots[i].until = max(p.slots[i].until, e.until)
+	}
 	s.amend(p, i, &e.rule.Limit, &was, at)
 	return true
 }
@@ -132,17 +147,21 @@ func (s *Store) amend(p *partition, i int, of *Limit, was *limit.State, at int64
 	p.changed(i)
 }
 
-// endReplay makes the partition one that knows its buckets. Those that began cold and are
+// endReplay makes the partition one that knows its buckets, if the copy is the last. Those that began cold and are
 // not in the copy had used nothing, unless their rule distrusts copies or the copy lacks keys that
 // were lost at gap. The buckets in still keep the suppositions that they have from the copy.
-func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket) error {
+func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket, last bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.replayable(); err != nil {
 		return err
 	}
 	at := p.time(now)
-	p.row.replayed, p.row.gap = true, gap
+	if last {
+		p.row.replayed, p.row.gap = true, gap
+	} else if gap != 0 {
+		p.row.cold = min(p.row.cold, gap)
+	}
 	for i := range p.slots {
 		sl := &p.slots[i]
 		if sl.rule == 0 || sl.gen&startedCold == 0 {

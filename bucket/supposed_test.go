@@ -199,3 +199,45 @@ func TestCopyOfBeforeAResetAddsNothing(t *testing.T) {
 	replayInto(t, s, before, loss+2)
 	wantKey(t, "replayed", s, loss+3, 1, reset, 95, false)
 }
+
+// Counts were lost twice. The copy from between the losses comes first, and the one from before them later.
+func TestResumeLeavesRoomForAnOlderCopy(t *testing.T) {
+	for a := bucket.TokenBucket; a <= bucket.Concurrency; a++ {
+		for _, start := range []bucket.ColdStart{bucket.ColdFresh, bucket.ColdReplay} {
+			r := coldRule(a, start)
+			oldest, between, s := newStore(), lostAt(loss), lostAt(loss+10)
+			for i, from := range []*bucket.Store{oldest, between, s} {
+				hits := bucket.Charge{Hash: near(1), Rule: r, Hits: 10 >> i}
+				from.Take(at+int64(10*i), []bucket.Charge{hits}, make([]bucket.Status, 1))
+			}
+			now := loss + 20
+			if _, err := s.Resume(now, nearRow, between); err != nil {
+				t.Fatal(err)
+			}
+			if h := s.Header(now, nearRow); h.ColdSince != loss || h.Replayed {
+				t.Errorf("%v: the header is %+v, want it cold since the first loss", a, h)
+			}
+			if _, err := s.Replay(now, nearRow, oldest); err != nil {
+				t.Fatal(err)
+			}
+			wantKey(t, a.String(), s, now, 1, r, 100-10-5-2, false)
+			wantKey(t, a.String(), s, now, 2, r, 100, false)
+		}
+	}
+}
+
+func TestReplayKeepsABlock(t *testing.T) {
+	r := edited(coldRule(bucket.FixedWindow, bucket.ColdFresh), func(r *bucket.Rule) { r.Limit.Block = 2 * time.Hour })
+	before, s := newStore(), lostAt(loss)
+	status := make([]bucket.Status, 1)
+	for range 2 {
+		before.Take(at, []bucket.Charge{{Hash: near(1), Rule: r, Hits: 60}}, status)
+	}
+	s.Take(loss, []bucket.Charge{{Hash: near(1), Rule: r, Hits: 1}}, status)
+	if _, err := s.Replay(loss, nearRow, before); err != nil {
+		t.Fatal(err)
+	}
+	if got := peek(s, loss, near(1), r); got.Allowed || got.RetryAfter <= time.Hour {
+		t.Errorf("the key that was blocked gets %+v", got)
+	}
+}

@@ -26,7 +26,7 @@ func (n *Node) openLocalCopy() error {
 	copies.Await()
 	n.localCopy = localcopy.New(localcopy.Config{
 		Path: n.dir.CountsFile(), Cluster: n.store.ClusterID, Buckets: n.buckets, Node: copies, Now: n.cfg.Clock.Now,
-		MaxBytes: 4*n.cfg.BucketMemory + 64<<20, Interval: n.cfg.SnapshotInterval, Logger: n.log,
+		MaxBytes: 4*n.cfg.BucketMemory + 64<<20, Interval: n.cfg.SnapshotInterval, HasSnapshot: n.cfg.Snapshot != "", Logger: n.log,
 	})
 	n.localCopy.Start()
 	return n.cfg.Registry.Register(n.localCopy)

@@ -142,7 +142,7 @@ func (c *Copier) read(ctx context.Context, row *recalled) ([]*chunk.Chunk, error
 		return nil, errLater
 	case last.Time > c.cfg.Clock.Now()+maxAhead:
 		return nil, errFuture
-	case last.Lost == row.lost:
+	case last.Lost >= row.lost:
 		return nil, nil // made after the loss: it has nothing that the partition lacks
 	}
 	return chunks, nil

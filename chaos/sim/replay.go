@@ -11,15 +11,25 @@ type loss struct {
 
 // Replay implements recall.Store.
 func (s *store) Replay(now int64, p int, from *bucket.Store) (buckets int, err error) {
+	return s.account(now, p, from, s.Store.Replay)
+}
+
+// Resume implements recall.Store.
+func (s *store) Resume(now int64, p int, from *bucket.Store) (buckets int, err error) {
+	return s.account(now, p, from, s.Store.Resume)
+}
+
+// account adds a copy to a partition, and enters that in the ledger.
+func (s *store) account(now int64, p int, from *bucket.Store, add func(int64, int, *bucket.Store) (int, error)) (buckets int, err error) {
 	n, row := s.node, &s.node.w.ledger[p]
 	if row.owner != n || row.gone {
-		return s.Store.Replay(now, p, from)
+		return add(now, p, from)
 	}
 	before := make([]int, len(row.keys))
 	for i, k := range row.keys {
 		before[i] = k.countAt(n)
 	}
-	buckets, err = s.Store.Replay(now, p, from)
+	buckets, err = add(now, p, from)
 	row.header = s.Header(0, p)
 	for i, k := range row.keys {
 		if err != nil { // full memory has taken a part of the copy

@@ -53,12 +53,12 @@ func (p *Plane) logRecalledLocked() {
 	if is == was && p.unlogged == 0 || p.recall.Busy(p.Now()) {
 		return
 	}
-	if cold := min(p.unlogged, p.recall.Cold()); cold > 0 {
+	if cold := min(p.unlogged, p.cfg.Store.Cold(p.cfg.Clock.Now())); cold > 0 {
 		p.log.Warn("partitions start cold: no node in reach has their counts, so cold_start applies until a copy comes back", "partitions", cold)
 	}
 	p.recalled, p.unlogged = is, 0
 	if is.Restored > was.Restored {
-		p.log.Info("cold partitions have their counts back", "partitions", is.Restored-was.Restored, "buckets", is.Buckets-was.Buckets)
+		p.log.Info("cold partitions have taken copies of their counts", "copies", is.Restored-was.Restored, "buckets", is.Buckets-was.Buckets)
 	}
 	if is.Refused > was.Refused {
 		p.log.Warn("copies of cold partitions are refused: they are damaged, or bucket_memory has no room for them", "copies", is.Refused-was.Refused)

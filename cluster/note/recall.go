@@ -27,7 +27,7 @@ func toPiece(p recall.Piece) *weirv1.CopyPiece {
 func toStamp(s recall.Stamp) *weirv1.CopyStamp {
 	return &weirv1.CopyStamp{
 		Partition: uint32(s.Partition), OwnerSince: uint64(s.Since), AsOfNanos: s.AsOf, Size: uint32(s.Size),
-		ColdSinceNanos: s.Header.ColdSince, Replayed: s.Header.Replayed, GapNanos: s.Header.Gap,
+		ColdSinceNanos: s.Header.ColdSince, Replayed: s.Header.Replayed, GapNanos: s.Header.Gap, Outdated: s.Outdated,
 	}
 }
 
@@ -88,7 +88,7 @@ func fromStamp(in *weirv1.CopyStamp) (recall.Stamp, error) {
 		err = fmt.Errorf("a copy of %d bytes, want at most %d", in.GetSize(), recall.MaxSize)
 	}
 	return recall.Stamp{
-		Partition: p, Since: ring.Epoch(in.GetOwnerSince()), AsOf: in.GetAsOfNanos(), Size: int(in.GetSize()),
+		Partition: p, Since: ring.Epoch(in.GetOwnerSince()), AsOf: in.GetAsOfNanos(), Size: int(in.GetSize()), Outdated: in.GetOutdated(),
 		Header: bucket.Header{ColdSince: in.GetColdSinceNanos(), Replayed: in.GetReplayed(), Gap: in.GetGapNanos()},
 	}, err
 }

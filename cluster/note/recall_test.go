@@ -12,7 +12,7 @@ import (
 )
 
 func TestNotesAboutCopies(t *testing.T) {
-	stamp := recall.Stamp{Partition: 7, Since: 3, AsOf: sent, Size: 9, Header: bucket.Header{ColdSince: 5, Replayed: true, Gap: 4}}
+	stamp := recall.Stamp{Partition: 7, Since: 3, AsOf: sent, Size: 9, Outdated: true, Header: bucket.Header{ColdSince: 5, Replayed: true, Gap: 4}}
 	for _, m := range []core.Message{
 		&recall.Ask{Epoch: 8, Cold: ring.Set{1 << 7}, Busy: true, Fetch: []recall.Piece{{Of: stamp, Offset: 2}}},
 		&recall.Answer{Rows: ring.Set{1 << 7}, Offers: []recall.Stamp{stamp}, Pieces: []recall.Piece{{Of: stamp, Offset: 2, Data: []byte("ab")}}},

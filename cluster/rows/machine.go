@@ -98,7 +98,7 @@ type receiver struct {
 	at     int64
 	number uint64
 	failed int64 // monotonic time since which the row is sent again and again; 0 = it is not
-	cold   bool  // by the last header that it was sent, the row is cold
+	cold   int64 // since when the row is cold by the last header that it was sent; 0 = it is not
 }
 
 // Stats counts what became of rows since the process began.

@@ -155,7 +155,7 @@ func (m *Machine) importFrame(now event.Time, in *inbound, f *Frame) bool {
 			return false
 		}
 	}
-	if f.Header.Replayed { // else the row would be cold again here after a crash of its owner
+	if f.Header.ColdSince != 0 { // after a replay; else the row would want that copy again after a crash of its owner
 		m.store.SetHeader(f.Partition, f.Header)
 	}
 	r.filled = r.filled || f.Filled

@@ -187,7 +187,7 @@ func (m *Machine) frames(now event.Time, l *link) []Frame {
 				return frames
 			}
 			f, more := m.frame(now, p, i, left)
-			if f.Begin || f.Filled || f.Header.Replayed || len(f.Entries) > 0 {
+			if f.Begin || f.Filled || f.Header.ColdSince != 0 || len(f.Entries) > 0 {
 				frames = append(frames, f)
 				left -= len(f.Entries) + frameBytes
 				l.pass.bytes += len(f.Entries) + frameBytes
@@ -212,21 +212,29 @@ func (m *Machine) frame(now event.Time, p, i, most int) (f Frame, more bool) {
 	if c.phase == waiting {
 		m.store.Capture(p, i, true)
 		f.Begin, f.Keep, f.Header, f.Offset = true, c.keep, m.store.Header(now.Now, p), m.store.Offset(now.Now, p)
-		c.phase, c.keep, c.cold = filling, false, f.Header.ColdSince != 0 && !f.Header.Replayed
+		c.phase, c.keep, c.cold = filling, false, coldSince(f.Header)
 	}
-	var replayed bucket.Header // read first, so that the changes have all buckets of the replay
-	if c.cold {
-		replayed = m.store.Header(now.Now, p)
+	var h bucket.Header // read first, so that the changes have all buckets of a replay
+	if c.cold != 0 {
+		h = m.store.Header(now.Now, p)
 	}
 	m.changes, more = m.store.Changes(now.Now, p, i, m.changes[:0], most)
 	f.Entries = append(f.Entries, m.changes...)
-	if replayed.Replayed && !more {
-		f.Header, c.cold = replayed, false
+	if coldSince(h) != c.cold && !more {
+		f.Header, c.cold = h, coldSince(h)
 	}
 	if c.phase == filling && !more {
 		c.phase, c.number, f.Filled = filled, c.link.number+1, true
 	}
 	return f, more
+}
+
+// coldSince returns when a row lost the counts that it waits for, 0 if it waits for none.
+func coldSince(h bucket.Header) int64 {
+	if h.Replayed {
+		return 0
+	}
+	return h.ColdSince
 }
 
 // Acked handles an acknowledgement from a process. Each flush has one, in order. If one is missing,

@@ -191,5 +191,25 @@ func TestBackupOfARunningCluster(t *testing.T) {
 	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", n.dir, "--node-id", n.id)
 	must(t, err)
 	start(n)
-	poll.Eventually(t, "the counts to come back", func() error { return exact(n) })
+	must(t, exact(n))
+}
+
+// Three of five nodes restart while the other two are down. They have handed partitions to those two just before.
+func TestCountsOutlastASecondLoss(t *testing.T) {
+	nodes := newCluster(t, 5)
+	for _, n := range nodes[:3] {
+		n.args = append(n.args, "--bootstrap-expect", "3")
+	}
+	start(nodes[:3]...)
+	start(nodes[3:]...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	copiedLocally(nodes...)
+	stop(syscall.SIGKILL, nodes[3:]...)
+	sharing(nodes[:3]...)
+	copiedLocally(nodes[:3]...)
+	stop(syscall.SIGKILL, nodes[:3]...)
+	start(nodes[:3]...)
+	start(nodes[3:]...)
+	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[0]) })
 }

@@ -33,12 +33,13 @@ const (
 	whole   kind = iota + 1 // all of a partition that the node holds
 	changes                 // those that changed since the partition's last whole or changes
 	spare                   // all of a partition that the node has lost, and keeps for its owner
+	dropped                 // none: the node does not hold the partition any more, so the copy before this is outdated
 )
 
 // A head stands before the buckets of a record, big-endian. Its own CRC-32C follows it.
 type head struct {
 	Kind                 kind
-	Replayed             bool
+	Replayed, Outdated   bool
 	Partition            uint16
 	Since                uint64
 	AsOf, ColdSince, Gap int64
@@ -53,7 +54,7 @@ var (
 // writeRecord writes one record, and returns its size.
 func writeRecord(w io.Writer, k kind, c recall.Copy) (int64, error) {
 	b, err := binary.Append(make([]byte, 0, headBytes), binary.BigEndian, head{
-		Kind: k, Replayed: c.Header.Replayed, Partition: uint16(c.Partition), Since: uint64(c.Since),
+		Kind: k, Replayed: c.Header.Replayed, Outdated: c.Outdated, Partition: uint16(c.Partition), Since: uint64(c.Since),
 		AsOf: c.AsOf, ColdSince: c.Header.ColdSince, Gap: c.Header.Gap,
 		Size: uint32(len(c.Buckets)), Sum: crc32.Checksum(c.Buckets, castagnoli),
 	})
@@ -91,6 +92,8 @@ func read(file io.Reader, size int64, cluster string) (copies []recall.Copy, err
 			copies = append(copies, c)
 		case k == changes && begun:
 			copies[place] = recall.NewCopy(c.Stamp, append(copies[place].Buckets, c.Buckets...))
+		case k == dropped && begun:
+			copies[place].Outdated = true
 		default:
 			return copies, errDamaged
 		}
@@ -140,7 +143,7 @@ func readRecord(r io.Reader, size int64) (kind, recall.Copy, error) {
 		return 0, recall.Copy{}, errDamaged
 	}
 	return h.Kind, recall.NewCopy(recall.Stamp{
-		Partition: int(h.Partition), Since: ring.Epoch(h.Since), AsOf: h.AsOf,
+		Partition: int(h.Partition), Since: ring.Epoch(h.Since), AsOf: h.AsOf, Outdated: h.Outdated,
 		Header: bucket.Header{ColdSince: h.ColdSince, Replayed: h.Replayed, Gap: h.Gap},
 	}, buckets), nil
 }

@@ -32,6 +32,7 @@ type output struct {
 	obsolete  time.Time // since when it has partitions that the node does not hold; zero = it has none
 
 	rows    [bucket.Partitions]written
+	spares  map[recall.Stamp]bool // that the file has
 	buckets []byte
 }
 
@@ -59,14 +60,25 @@ func (o *output) write(last bool) error {
 			return err
 		}
 	}
-	if !o.unnamed {
-		return nil
-	}
-	for _, c := range o.cfg.Node.Spares() { // after the rows, so that one which the node loses meanwhile is here
-		o.noteObsolete()
-		if err := o.record(spare, c); err != nil {
+	return o.writeSpares() // after the rows, so that one which the node loses meanwhile is among them
+}
+
+// writeSpares writes the spare copies that the file lacks.
+func (o *output) writeSpares() error {
+	had := o.spares
+	o.spares = map[recall.Stamp]bool{}
+	for _, c := range o.cfg.Node.Spares() {
+		stamp := c.Stamp
+		stamp.Outdated = false // it stays the same copy
+		o.spares[stamp] = true
+		if had[stamp] {
+			delete(had, stamp)
+		} else if err := o.record(spare, c); err != nil {
 			return err
 		}
+	}
+	if len(had) > 0 {
+		o.noteObsolete()
 	}
 	return nil
 }
@@ -104,12 +116,13 @@ func (o *output) writeRow(p int) error {
 	store, row := o.cfg.Buckets, &o.rows[p]
 	stamp, held := o.cfg.Node.Held(p)
 	if !held {
-		if row.begun {
-			store.Capture(p, bucket.LocalCopy, false)
-			*row = written{}
-			o.noteObsolete()
+		if !row.begun {
+			return nil
 		}
-		return nil
+		store.Capture(p, bucket.LocalCopy, false)
+		*row = written{}
+		o.noteObsolete()
+		return o.record(dropped, recall.Copy{Stamp: recall.Stamp{Partition: p}})
 	}
 	k := changes
 	if !row.begun || !store.Captures(p, bucket.LocalCopy) {
@@ -195,6 +208,7 @@ func (o *output) close() {
 	}
 	o.file, o.unnamed, o.unsynced, o.obsolete = nil, false, false, time.Time{}
 	clear(o.rows[:])
+	clear(o.spares)
 }
 
 // release lets the store forget what changed: it keeps expired buckets until their last change is read. Each

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -37,6 +38,8 @@ type Config struct {
 	Buckets *bucket.Store
 	Node    Node
 	Now     func() int64 // decision time
+	// HasSnapshot says that cold partitions can read a snapshot. Outdated copies in the file then give way to it.
+	HasSnapshot bool
 	// MaxBytes is how much of the file is read into memory at most.
 	MaxBytes int64
 	// Interval lies between the beginnings of two rounds; rounds that take long have longer intervals.
@@ -118,6 +121,12 @@ func (w *Writer) load() bool {
 	})
 	copies, err := w.read()
 	slow.Stop()
+	for i := range copies {
+		copies[i].Outdated = copies[i].Outdated || err != nil
+	}
+	if w.cfg.HasSnapshot {
+		copies = slices.DeleteFunc(copies, func(c recall.Copy) bool { return c.Outdated })
+	}
 	w.cfg.Node.Loaded(copies)
 	switch {
 	case errors.As(err, new(*format.NewerError)):

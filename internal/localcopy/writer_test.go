@@ -147,7 +147,9 @@ func TestCopiesThatWaitForTheirOwnerAreKept(t *testing.T) {
 	second.round(false)
 	wantLoaded(t, path, 6, 100)
 
-	second.spares, second.out.obsolete = nil, time.Now().Add(-2*keepObsolete)
+	second.spares = nil
+	second.round(false)
+	second.out.obsolete = second.out.obsolete.Add(-2 * keepObsolete)
 	second.round(false)
 	wantLoaded(t, path, 6)
 }
@@ -230,4 +232,24 @@ func TestWritingGoesOnAfterAFailure(t *testing.T) {
 	}
 	n.round(false)
 	wantLoaded(t, path, 1)
+}
+
+func TestCopiesThatLackCountsAreOutdated(t *testing.T) {
+	for name, spoil := range map[string]func(*node){
+		"handed on": func(n *node) { n.since = 0; n.round(true) },
+		"damaged":   func(n *node) { _, _ = n.out.file.Write(make([]byte, headBytes)) },
+	} {
+		path := newPath(t)
+		n := newNode(path, "c1", 1)
+		n.round(false)
+		spoil(n)
+		next := newNode(path, "c1", 0)
+		if next.load(); len(next.spares) != 1 || !next.spares[0].Outdated {
+			t.Errorf("%s: %+v, want one outdated copy", name, next.spares)
+		}
+		next.cfg.HasSnapshot = true
+		if next.load(); len(next.spares) != 0 {
+			t.Errorf("%s: %+v, want no copy beside a snapshot", name, next.spares)
+		}
+	}
 }

@@ -2,7 +2,6 @@ package recall
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/ring"
@@ -15,6 +14,8 @@ type Stamp struct {
 	AsOf      int64         // it has all that this owner admitted before, in nanoseconds since the Unix epoch
 	Header    bucket.Header // of the partition, without its Time
 	Size      int           // of the buckets, in bytes
+	// Outdated says that the partition has gone on since, so the copy lacks more than its owner's last moment.
+	Outdated bool
 }
 
 // A Copy is all buckets of a partition at some time.
@@ -32,24 +33,13 @@ func NewCopy(s Stamp, buckets []byte) Copy {
 // cold reports whether a partition has lost counts that it has not got back.
 func cold(h bucket.Header) bool { return h.ColdSince != 0 && !h.Replayed }
 
-// needed returns those copies of one partition that are worth a replay: the newest one and, if that was cold
-// itself, the one that has the counts from before the loss. It sorts its argument. Of equal ones the first counts.
-func needed[T any](copies []T, stamp func(T) Stamp) []T {
-	if len(copies) < 2 {
-		return copies
-	}
-	slices.SortStableFunc(copies, func(a, b T) int {
-		return cmp.Or(cmp.Compare(stamp(b).Since, stamp(a).Since), cmp.Compare(stamp(b).AsOf, stamp(a).AsOf))
-	})
-	base := 0
-	for i := range copies {
-		newer, older := stamp(copies[base]), stamp(copies[i])
-		if cold(newer.Header) && older.Since < newer.Since && older.Header.ColdSince != newer.Header.ColdSince {
-			base = i
+// newer orders the copies of one partition, the one that is to be replayed first.
+func newer(a, b Stamp) int {
+	outdated := func(s Stamp) int {
+		if s.Outdated {
+			return 1
 		}
+		return 0
 	}
-	if base == 0 {
-		return []T{copies[0]}
-	}
-	return []T{copies[0], copies[base]}
+	return cmp.Or(cmp.Compare(b.Since, a.Since), outdated(a)-outdated(b), cmp.Compare(b.AsOf, a.AsOf))
 }

@@ -5,7 +5,8 @@
 // their copies of these in an [Answer], and drop those that nobody needs. The owner waits for the answers of all
 // members, or for [Patience]. It then fetches the newest copy and replays it: see [bucket.Store.Replay].
 //
-// Messages may be lost, repeated or late. A partition takes one replay only, so nothing is counted twice.
+// A copy that is outdated, or was cold itself, leaves the partition cold, and an older one may follow it. The first
+// complete copy is the last. Messages may be lost, repeated or late, and nothing is counted twice.
 //
 // A [Machine] does no I/O, is handed the time and starts no goroutine. One goroutine uses it.
 package recall

@@ -12,8 +12,8 @@ import (
 const (
 	// keepKnown follows the news that the owner has the counts. It has copied them to its replica and its disk by then.
 	keepKnown = 30 * time.Second
-	// keepOffered follows the first offer. An owner that is still cold then has no use for the copy.
-	keepOffered = 10 * time.Minute
+	// keepOffered follows the first offer. An owner that is still cold then has no use or no room for the copy.
+	keepOffered = time.Hour
 )
 
 // A spare is a copy that waits for the partition's owner.
@@ -25,9 +25,21 @@ type spare struct {
 // Keep holds a copy until the partition's owner has it or does not need it.
 func (m *Machine) Keep(c Copy) {
 	if c.Size <= MaxSize {
-		held := append(m.spares[c.Partition], &spare{Copy: c})
-		m.spares[c.Partition] = needed(held, func(s *spare) Stamp { return s.Stamp })
+		m.spares[c.Partition] = needed(append(m.spares[c.Partition], &spare{Copy: c}))
 	}
+}
+
+// needed returns those copies of one partition that are worth keeping: the newest one and, if that was cold
+// itself, the one that has the counts from before the loss. It sorts its argument.
+func needed(held []*spare) []*spare {
+	slices.SortStableFunc(held, func(a, b *spare) int { return newer(a.Stamp, b.Stamp) })
+	base := held[0]
+	for _, older := range held {
+		if cold(base.Header) && older.Since < base.Since && older.Header.ColdSince < base.Header.ColdSince {
+			base = older
+		}
+	}
+	return slices.Compact([]*spare{held[0], base})
 }
 
 // Await makes the machine answer nobody until [Machine.Loaded]: its data directory may have further copies.
@@ -101,14 +113,25 @@ func (m *Machine) pieces(wanted []Piece, room int) (pieces []Piece) {
 	return pieces
 }
 
-// release lets the copies of a partition expire soon.
+// release lets the copies of a partition expire soon: it goes on without them.
 func (m *Machine) release(now event.Time, partition int) {
 	until := now.Mono + int64(keepKnown)
 	for _, s := range m.spares[partition] {
-		if s.until == 0 || s.until > until {
+		if s.Outdated = true; s.until == 0 || s.until > until {
 			s.until = until
 		}
 	}
+}
+
+// orphaned reports whether a copy waits for a partition whose owner does not answer.
+func (m *Machine) orphaned() bool {
+	for p, held := range m.spares {
+		if owner := m.table.Owner(p); len(held) > 0 && !held[0].Outdated && owner != nil && !m.self.Is(owner) &&
+			!slices.ContainsFunc(m.alive, func(a event.Process) bool { return a.Is(owner) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // expire drops the copies whose time is over. An owner of an earlier release never asks for one.

@@ -17,6 +17,8 @@ const (
 	askEvery  = time.Second
 	askBusy   = 200 * time.Millisecond // between two asks while counts are expected
 	fetchTime = time.Second            // without an answer, after which pieces are asked for again
+	takeOver  = 10 * time.Second       // after which the partitions of members that did not return have new owners
+	retryFull = 2 * time.Second        // after the last change of the table, which may have freed memory
 	believed  = 5 * time.Second        // for how long a message of a peer counts
 )
 
@@ -25,11 +27,12 @@ type Store interface {
 	Header(now int64, partition int) bucket.Header
 	Export(now int64, partition int) [][]byte
 	Replay(now int64, partition int, from *bucket.Store) (buckets int, err error)
+	Resume(now int64, partition int, from *bucket.Store) (buckets int, err error)
 }
 
 // Stats counts what became of cold partitions since the process began.
 type Stats struct {
-	Restored uint64 // partitions that got their counts back
+	Restored uint64 // copies that cold partitions have taken
 	Buckets  uint64 // in their copies
 	Refused  uint64 // copies that were malformed, or found no memory
 }
@@ -45,10 +48,12 @@ type Machine struct {
 
 	spares  [ring.Partitions][]*spare
 	loading bool
+	listed  int64 // monotonic time at which a table first named this process; 0 = none has
 
 	rows    []*row // that this process owns and that are cold, by partition
 	busy    bool
-	scratch [2]*bucket.Store // that copies are read into; nil while no row is cold
+	retry   int64         // monotonic time at which copies that found no memory are tried again; 0 = they are not
+	scratch *bucket.Store // that copies are read into; nil while no row is cold
 }
 
 // A peer is a process that may hold copies and own cold partitions. Times are monotonic.
@@ -75,13 +80,13 @@ func (m *Machine) Stats() Stats { return m.stats }
 
 // Busy reports whether counts are about to come back, to this node or to one that it reaches.
 func (m *Machine) Busy(now event.Time) bool {
+	if m.listed != 0 && now.Mono-m.listed < int64(takeOver) && m.orphaned() {
+		return true
+	}
 	return m.loading || m.busy || slices.ContainsFunc(m.peers[1:], func(p *peer) bool {
 		return p.busy && now.Mono-p.askedAt < int64(believed)
 	})
 }
-
-// Cold returns how many partitions of this process have lost counts that no copy has given back.
-func (m *Machine) Cold() int { return len(m.rows) }
 
 // peer returns the peer of a process, nil if it takes no part.
 func (m *Machine) peer(process event.Process) *peer {
@@ -108,7 +113,10 @@ func (m *Machine) Abandon(now event.Time, s Stamp) {
 // Apply takes up a table that the store has followed already, and returns what is to be sent.
 func (m *Machine) Apply(now event.Time, t *ring.Table) []Send {
 	before, known := m.table, m.rows
-	m.table, m.rows = t, nil
+	m.table, m.rows, m.retry = t, nil, now.Mono+int64(retryFull)
+	if i := t.Find(m.self.ID); m.listed == 0 && i >= 0 && m.self.Is(&t.Members[i]) {
+		m.listed = max(now.Mono, 1)
+	}
 	for p := range ring.Partitions {
 		since := t.Rows[p].Since
 		if owner := t.Owner(p); owner == nil || !m.self.Is(owner) {
@@ -140,6 +148,12 @@ func (m *Machine) Tick(now event.Time, alive, able []event.Process) []Send {
 	for _, p := range m.peers {
 		if now.Mono-p.answeredAt >= int64(believed) {
 			p.rows, p.offers = ring.Set{}, nil
+		}
+	}
+	if m.retry != 0 && now.Mono >= m.retry {
+		m.retry = 0
+		for _, r := range m.rows {
+			r.noRoom = false
 		}
 	}
 	if m.busy {
@@ -198,10 +212,8 @@ func (m *Machine) act(now event.Time) (sends []Send) {
 func (m *Machine) wanted(p *peer) (fetch []Piece) {
 	room := m.most(p.process)
 	for _, r := range m.rows {
-		for _, c := range r.chosen {
-			if left := c.Size - len(c.Buckets); c.from == p && left > 0 && room > 0 {
-				fetch, room = append(fetch, Piece{Of: c.Stamp, Offset: len(c.Buckets)}), room-left
-			}
+		if c := r.chosen; c != nil && c.from == p && len(c.Buckets) < c.Size && room > 0 {
+			fetch, room = append(fetch, Piece{Of: c.Stamp, Offset: len(c.Buckets)}), room-(c.Size-len(c.Buckets))
 		}
 	}
 	return fetch

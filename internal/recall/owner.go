@@ -20,9 +20,10 @@ type row struct {
 	partition int
 	since     ring.Epoch // at which this process became the owner
 	began     int64
-	offered   int64    // when the first copy was offered; 0 = none is
-	chosen    []*offer // the copies that are being fetched, the newest first
-	refused   []Stamp  // copies that could not be replayed
+	offered   int64   // when the first copy was offered; 0 = none is
+	chosen    *offer  // the copy that is being fetched; nil = none
+	spent     []Stamp // copies that were malformed, or have left the row cold
+	noRoom    bool    // memory had no room for the last copy
 }
 
 // An offer is a copy that a peer holds, with as much of its buckets as has come.
@@ -37,19 +38,18 @@ func find(rows []*row, partition int) (place int, found bool) {
 
 // take adds a piece to its copy, and reports whether it is the next one.
 func (r *row) take(p Piece) bool {
-	for _, c := range r.chosen {
-		if c.Stamp == p.Of && len(c.Buckets) == p.Offset && len(p.Data) <= c.Size-p.Offset {
-			c.Buckets = append(c.Buckets, p.Data...)
-			return true
-		}
+	c := r.chosen
+	if c == nil || c.Stamp != p.Of || len(c.Buckets) != p.Offset || len(p.Data) > c.Size-p.Offset {
+		return false
 	}
-	return false
+	c.Buckets = append(c.Buckets, p.Data...)
+	return true
 }
 
 // advance takes each cold row as far as it can go, and forgets those that are cold no more.
 func (m *Machine) advance(now event.Time) {
 	if m.busy = false; len(m.rows) == 0 {
-		m.scratch = [2]*bucket.Store{}
+		m.scratch = nil
 		return
 	}
 	offers := make([][]*offer, len(m.rows))
@@ -67,8 +67,9 @@ func (m *Machine) advance(now event.Time) {
 		if !cold(h) { // a snapshot came first
 			continue
 		}
-		r.choose(now, r.usable(now, h, offers[i]), all.Has(r.partition))
-		if r.fetched() && m.replay(now, r) {
+		allAnswered := all.Has(r.partition)
+		r.choose(now, r.usable(now, h, offers[i], allAnswered), allAnswered)
+		if r.chosen != nil && len(r.chosen.Buckets) == r.chosen.Size && m.replay(now, r) {
 			continue
 		}
 		left = append(left, r)
@@ -93,21 +94,18 @@ func (m *Machine) answered() (inReach, all ring.Set) {
 }
 
 // usable returns the offers that the row, whose header is h, can replay. A copy that was made after the row's
-// loss has hits that the row has too.
-func (r *row) usable(now event.Time, h bucket.Header, offers []*offer) []*offer {
+// loss has hits that the row has too. An outdated one would keep its buckets from the copy of a missing member.
+func (r *row) usable(now event.Time, h bucket.Header, offers []*offer, allAnswered bool) []*offer {
 	return slices.DeleteFunc(offers, func(o *offer) bool {
-		return o.Since >= r.since || o.Header.ColdSince == h.ColdSince || o.AsOf > now.Now+int64(maxAhead) ||
-			slices.Contains(r.refused, o.Stamp)
+		return o.Since >= r.since || o.Header.ColdSince >= h.ColdSince || o.AsOf > now.Now+int64(maxAhead) ||
+			o.Outdated && !allAnswered || r.noRoom || slices.Contains(r.spent, o.Stamp)
 	})
 }
 
-// choose picks the copies to fetch, once all members have answered or Patience is over. It picks again if one
-// of them is not on offer any more.
+// choose picks the copy to fetch, once all members have answered or Patience is over. It picks again if that
+// copy is not on offer any more.
 func (r *row) choose(now event.Time, offers []*offer, allAnswered bool) {
-	withdrawn := func(c *offer) bool {
-		return !slices.ContainsFunc(offers, func(o *offer) bool { return o.Stamp == c.Stamp && o.from == c.from })
-	}
-	if slices.ContainsFunc(r.chosen, withdrawn) {
+	if c := r.chosen; c != nil && !slices.ContainsFunc(offers, func(o *offer) bool { return o.Stamp == c.Stamp && o.from == c.from }) {
 		r.chosen = nil
 	}
 	if len(offers) == 0 {
@@ -116,54 +114,45 @@ func (r *row) choose(now event.Time, offers []*offer, allAnswered bool) {
 	}
 	r.offered = cmp.Or(r.offered, max(now.Mono, 1))
 	if r.chosen == nil && (allAnswered || now.Mono-r.offered >= int64(Patience)) {
-		r.chosen = needed(offers, func(o *offer) Stamp { return o.Stamp })
+		r.chosen = slices.MinFunc(offers, func(a, b *offer) int { return newer(a.Stamp, b.Stamp) })
 	}
 }
 
-// fetched reports whether copies were chosen and have come whole.
-func (r *row) fetched() bool {
-	return len(r.chosen) > 0 && !slices.ContainsFunc(r.chosen, func(c *offer) bool { return len(c.Buckets) < c.Size })
-}
-
-// replay gives a row the copies that it has fetched, and reports whether it has its counts back. A row that is
-// stopped for a hand-over keeps them for later.
+// replay gives a row the copy that it has fetched, and reports whether it has its counts back. A copy that lacks
+// counts leaves it cold. A row that is stopped for a hand-over keeps the copy for later.
 func (m *Machine) replay(now event.Time, r *row) bool {
-	for i, c := range r.chosen {
-		if m.scratch[i] == nil {
-			m.scratch[i] = bucket.NewStore(bucket.Config{Memory: math.MaxInt64 / 2})
-		}
-		defer m.scratch[i].Clear(r.partition)
-		if err := load(m.scratch[i], c.Copy); err != nil {
-			m.refuse(r, c)
-			return false
-		}
+	if m.scratch == nil {
+		m.scratch = bucket.NewStore(bucket.Config{Memory: math.MaxInt64 / 2})
 	}
-	if len(r.chosen) > 1 {
-		if _, err := m.scratch[0].Replay(now.Now, r.partition, m.scratch[1]); err != nil {
-			m.refuse(r, r.chosen[1])
-			return false
-		}
+	defer m.scratch.Clear(r.partition)
+	c, add := r.chosen, m.store.Replay
+	complete := !c.Outdated && !cold(c.Header)
+	if !complete {
+		add = m.store.Resume
 	}
-	buckets, err := m.store.Replay(now.Now, r.partition, m.scratch[0])
+	if err := load(m.scratch, c.Copy); err != nil {
+		m.stats.Refused++
+		r.spent, r.chosen = append(r.spent, c.Stamp), nil
+		return false
+	}
+	buckets, err := add(now.Now, r.partition, m.scratch)
 	switch {
 	case err == nil:
 		m.stats.Restored++
 		m.stats.Buckets += uint64(buckets)
+		r.spent, r.chosen = append(r.spent, c.Stamp), nil
 	case errors.Is(err, bucket.ErrNoRoom):
-		m.refuse(r, r.chosen[0])
+		m.stats.Refused++
+		r.noRoom, r.chosen = true, nil
 	}
-	return err == nil
+	return err == nil && complete
 }
 
-func (m *Machine) refuse(r *row, c *offer) {
-	m.stats.Refused++
-	r.refused, r.chosen = append(r.refused, c.Stamp), nil
-}
-
-// load makes a copy the partition of a store.
+// load makes a copy the partition of a store. An outdated one does not tell when the counts that it lacks were lost.
 func load(into *bucket.Store, c Copy) error {
 	into.SetState(c.Partition, bucket.Shadow)
-	defer into.SetState(c.Partition, bucket.Serving)
-	into.SetHeader(c.Partition, c.Header)
+	if !c.Outdated {
+		into.SetHeader(c.Partition, c.Header)
+	}
 	return into.Import(c.Partition, c.Buckets)
 }

@@ -45,6 +45,7 @@ func copyOf(since ring.Epoch, asOf, coldSince int64, keys uint64, hits int64) re
 type world struct {
 	now      event.Time
 	store    *bucket.Store // of a
+	table    *ring.Table
 	machines map[event.Process]*recall.Machine
 	away     map[event.Process]bool
 	copies   func() int // how often the next message arrives
@@ -66,6 +67,7 @@ func newWorld(memory int64) *world {
 	table := ring.Empty(9)
 	table.Members = []ring.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}
 	table.Rows[partition] = ring.Row{Owner: 0, Replica: ring.None, Target: ring.None, Since: 9}
+	w.table = table
 	for _, p := range everyone {
 		w.machines[p] = recall.New(p, w.store)
 		w.machines[p].Apply(w.now, table)
@@ -198,12 +200,67 @@ func TestLargeCopyCountsOnceOverABadLink(t *testing.T) {
 	}
 }
 
-func TestCopyWithoutRoomIsRefusedOnce(t *testing.T) {
+func TestCopyWithoutRoomIsTriedAgainAfterAChangeOfTheTable(t *testing.T) {
+	const keys = 500
 	w := newWorld(64 << 10)
-	w.machines[c].Keep(copyOf(4, 1, 0, 5000, 30))
-	w.run(5 * time.Second)
+	w.store.SetState(0, bucket.Shadow)
+	if err := w.store.Import(0, copyOf(4, 1, 0, keys, 1).Buckets); err != nil {
+		t.Fatal(err)
+	}
+	w.run(3 * time.Second)
+	w.machines[c].Keep(copyOf(4, 1, 0, keys, 30))
+	w.run(10 * time.Second)
 	if got := w.machines[a].Stats(); got != (recall.Stats{Refused: 1}) || w.machines[a].Busy(w.now) {
 		t.Errorf("%+v, busy %v; want one refusal and nothing awaited", got, w.machines[a].Busy(w.now))
+	}
+	w.store.Clear(0)
+	w.deliver(a, w.machines[a].Apply(w.now, w.table))
+	w.run(3 * time.Second)
+	for k := range uint64(keys) {
+		w.wantUsed(t, k, 30)
+	}
+}
+
+// The others have restarted while c was away with the counts from before an earlier loss.
+func TestCopyThatWasColdLeavesRoomForALateOne(t *testing.T) {
+	w := newWorld(1 << 20)
+	w.machines[b].Keep(copyOf(4, 1, lostAt-100, 1, 7))
+	w.machines[c].Keep(copyOf(3, 1, 0, 2, 20))
+	w.away[c] = true
+	w.run(2 * recall.Patience)
+	w.away[c] = false
+	w.run(2 * time.Second)
+	w.wantUsed(t, 0, 27)
+	w.wantUsed(t, 1, 20)
+}
+
+func TestOutdatedCopyIsALastResort(t *testing.T) {
+	for cHasOne, want := range map[bool]int64{true: 30, false: 20} {
+		w, old := newWorld(1<<20), copyOf(3, 1, 0, 1, 20)
+		old.Outdated = true
+		w.machines[b].Keep(old)
+		if cHasOne {
+			w.machines[c].Keep(copyOf(4, 1, 0, 1, 30))
+		}
+		w.away[c] = true
+		w.run(2 * recall.Patience)
+		w.away[c] = false
+		w.run(2 * time.Second)
+		w.wantUsed(t, 0, want)
+		if h := w.store.Header(origin, partition); h.Replayed != cHasOne {
+			t.Errorf("c has a copy: %v; the header is %+v", cHasOne, h)
+		}
+	}
+}
+
+func TestNodeThatStartsAwaitsAFailOver(t *testing.T) {
+	w := newWorld(1 << 20)
+	w.machines[c].Keep(copyOf(4, 1, 0, 1, 30))
+	w.away[a] = true
+	for _, busy := range []bool{true, false} {
+		if w.run(6 * time.Second); w.machines[c].Busy(w.now) != busy {
+			t.Errorf("at %v with a copy for an owner that is away: busy is not %v", time.Duration(w.now.Mono), busy)
+		}
 	}
 }
 

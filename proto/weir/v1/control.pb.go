@@ -519,7 +519,9 @@ type CopyStamp struct {
 	// As in RowPart.
 	GapNanos int64 `protobuf:"varint,6,opt,name=gap_nanos,json=gapNanos,proto3" json:"gap_nanos,omitempty"`
 	// Of its buckets, in bytes.
-	Size          uint32 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
+	Size uint32 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
+	// The partition has gone on since.
+	Outdated      bool `protobuf:"varint,8,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -601,6 +603,13 @@ func (x *CopyStamp) GetSize() uint32 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *CopyStamp) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
 }
 
 // A part of a copy's buckets.
@@ -2017,7 +2026,7 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\vOfferCopies\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\x06R\x04rows\x12*\n" +
 	"\x06offers\x18\x02 \x03(\v2\x12.weir.v1.CopyStampR\x06offers\x12*\n" +
-	"\x06pieces\x18\x03 \x03(\v2\x12.weir.v1.CopyPieceR\x06pieces\"\xe1\x01\n" +
+	"\x06pieces\x18\x03 \x03(\v2\x12.weir.v1.CopyPieceR\x06pieces\"\xfd\x01\n" +
 	"\tCopyStamp\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1f\n" +
 	"\vowner_since\x18\x02 \x01(\x04R\n" +
@@ -2026,7 +2035,8 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\x10cold_since_nanos\x18\x04 \x01(\x03R\x0ecoldSinceNanos\x12\x1a\n" +
 	"\breplayed\x18\x05 \x01(\bR\breplayed\x12\x1b\n" +
 	"\tgap_nanos\x18\x06 \x01(\x03R\bgapNanos\x12\x12\n" +
-	"\x04size\x18\a \x01(\rR\x04size\"[\n" +
+	"\x04size\x18\a \x01(\rR\x04size\x12\x1a\n" +
+	"\boutdated\x18\b \x01(\bR\boutdated\"[\n" +
 	"\tCopyPiece\x12\"\n" +
 	"\x02of\x18\x01 \x01(\v2\x12.weir.v1.CopyStampR\x02of\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x12\n" +
