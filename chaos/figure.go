@@ -45,9 +45,10 @@ var (
 
 // Figures of plain counting. See quota.go.
 var (
-	QuotasWrong   = report.Figure{Name: "quotas that are wrong 10 s after a repair, or in the end"}
-	QuotasAtFirst = report.Figure{Name: "quotas that are wrong at the first look after a repair"}
-	QuotasBack    = report.Figure{Name: "all quotas right after the repair", Unit: "s"}
+	QuotasWrong   = report.Figure{Name: "wrong verdicts when all quotas are spent in the end"}
+	QuotasLate    = report.Figure{Name: "quotas wrong or degraded 10 s after a repair"}
+	QuotasAtFirst = report.Figure{Name: "quotas wrong or degraded at first after a repair"}
+	QuotasBack    = report.Figure{Name: "quotas counted for the last time after a repair", Unit: "s"}
 	ModestAsked   = report.Figure{Name: "checks at 30 % of the limit", Least: true}
 	ModestDenied  = report.Figure{Name: "checks at 30 % of the limit that were not allowed"}
 )
@@ -99,7 +100,7 @@ var figures = []report.Figure{
 	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
 	FalseDenials, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
 	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Shortfall,
-	QuotasWrong, QuotasAtFirst, QuotasBack, ModestAsked, ModestDenied,
+	QuotasWrong, QuotasLate, QuotasAtFirst, QuotasBack, ModestAsked, ModestDenied,
 	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,
 }

@@ -79,7 +79,7 @@ func (r *run) countQuotas(ctx context.Context) error {
 			r.values.raise(QuotasAtFirst, wrong)
 		}
 		if took := time.Duration(r.load.Now() - r.repaired()); wrong == 0 || took > backTime {
-			r.values.raise(QuotasWrong, wrong)
+			r.values.raise(QuotasLate, wrong)
 			r.values.raise(QuotasBack, took.Seconds())
 			return nil
 		}
@@ -96,7 +96,7 @@ func (r *run) spendQuotas(ctx context.Context) {
 	denied := func(_ int, v *weirv1.CheckResponse) bool { return !v.GetAllowed() }
 	wrong := askCustomers(ctx, nodes[0], leftTo, allowed)
 	wrong += askCustomers(ctx, nodes[len(nodes)-1], func(int) uint32 { return 1 }, denied)
-	r.values.raise(QuotasWrong, float64(wrong))
+	r.values[QuotasWrong] = float64(wrong)
 }
 
 // Modest clients ask evenly at 30 % of 15 in 10 s, so every denial is false.

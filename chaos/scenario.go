@@ -197,24 +197,27 @@ var scenarios = []Scenario{
 	},
 	{
 		Number: 42, Title: "two nodes of five are cut off for 8 s", Clients: []Role{Leader, Voter, Other},
-		Steps:  []Step{{Do: CutOff, To: Minority}, {Wait: 8 * second, Do: Mend}, {Do: Count}, {Do: Settle}},
-		Bounds: Bounds{QuotasWrong: 0, QuotasBack: 10, IdleExcess: 0},
+		// On a slow machine the cut lasts longer: it shows nothing unless partitions move.
+		Steps: []Step{
+			{Do: CutOff, To: Minority}, {Wait: 8 * second, Do: Vacate, To: Minority}, {Do: Mend}, {Do: Count}, {Do: Settle},
+		},
+		Bounds: Bounds{QuotasWrong: 0, QuotasLate: 0, QuotasBack: 10, IdleExcess: 0},
 	},
 	{
 		Number: 43, Title: "one node of five stands still or is cut off for 7 s, 20 times", Clients: []Role{Leader, Voter2, Other2},
 		Steps: slices.Repeat(slices.Concat(
 			silence(Pause, Other), silence(CutOff, Leading), silence(Pause, Voter), silence(CutOff, Other2),
 		), 5),
-		Bounds: Bounds{QuotasWrong: 0, QuotasBack: 10, IdleExcess: 0},
+		Bounds: Bounds{QuotasWrong: 0, QuotasLate: 0, QuotasBack: 10, IdleExcess: 0},
 	},
 	{
 		Number: 44, Title: "two nodes of five, whose clients ask at 30 % of their limit, are cut off for 20 s", Clients: []Role{Leader, Voter, Other},
 		Steps:  []Step{{Do: CutOff, To: Minority}, {Wait: 20 * second, Do: Mend}, {Do: Count}, {Do: Settle}},
-		Bounds: Bounds{ModestAsked: 2000, ModestDenied: 0, QuotasWrong: 0, QuotasBack: 10},
+		Bounds: Bounds{ModestAsked: 2000, ModestDenied: 0, QuotasWrong: 0, QuotasLate: 0, QuotasBack: 10},
 	},
 }
 
-// silence returns steps that pause a node or cut it off until its partitions have moved, and then count the quotas.
+// silence returns steps that pause a node or cut it off for longer than its lease, and then count the quotas.
 func silence(how Action, node Role) []Step {
 	repair := Step{Wait: 7 * second, Do: Mend}
 	if how == Pause {

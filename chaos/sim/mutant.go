@@ -20,35 +20,35 @@ type mutant string
 
 // The mutants. Each is made where the machines meet the world, not in them.
 const (
-	leaseReadOnce       mutant = "lease not read again before the answer leaves"
-	answerWithoutEpoch  mutant = "lease answer without the epoch of the leader's table"
-	noQuorum            mutant = "leader answers renewals without the word of the voters"
-	noWait              mutant = "rows moved by force before the lease has ended"
-	planOfAnOldTerm     mutant = "a plan committed in a later term of its leader"
-	noCompareAndSet     mutant = "rows changed whatever they are by now"
-	newBootIsTheOld     mutant = "a new process taken for the old one"
-	noCut               mutant = "rows handed over while their owner goes on"
-	lostUpdate          mutant = "a change lost on the way to the replica"
-	idleKeysNotFilled   mutant = "only changes sent to a new replica"
-	staleAck            mutant = "an acknowledgement of an earlier stay counted"
-	noMemoryOfAnswers   mutant = "a frame that is sent again decided again"
-	resetOnEviction     mutant = "a bucket in use evicted for a new key"
-	rightLentTwice      mutant = "a right lent while another process holds it"
-	minMerge            mutant = "sides healed to the fewer tokens"
-	lastWriterMerge     mutant = "sides healed to the count that comes last"
-	chunkCountedTwice   mutant = "a chunk that is sent again counted again"
-	overlayForgotten    mutant = "the overlay forgotten when a partition changes hands"
-	cancelNotRemembered mutant = "a cancel forgotten that comes before its take"
-	askedIsOwner        mutant = "a receiver acts as the owner because it was asked"
-	clocksNotCompared   mutant = "pings do not compare clocks"
-	rowTimeNotKept      mutant = "a partition takes the time of its new owner"
-	slowNotReported     mutant = "open breakers are not reported to the leader"
-	sideNotReported     mutant = "members do not tell each other who is silent"
-	tenureNotCompared   mutant = "a new lease taken for the one that a decision began with"
-	stopNotAnnounced    mutant = "a process that stops accepts hand-overs"
-	noRecall            mutant = "copies of partitions that started cold are not handed in"
-
+	leaseReadOnce        mutant = "lease not read again before the answer leaves"
+	answerWithoutEpoch   mutant = "lease answer without the epoch of the leader's table"
+	noQuorum             mutant = "leader answers renewals without the word of the voters"
+	noWait               mutant = "rows moved by force before the lease has ended"
+	planOfAnOldTerm      mutant = "a plan committed in a later term of its leader"
+	noCompareAndSet      mutant = "rows changed whatever they are by now"
+	newBootIsTheOld      mutant = "a new process taken for the old one"
+	noCut                mutant = "rows handed over while their owner goes on"
+	lostUpdate           mutant = "a change lost on the way to the replica"
+	idleKeysNotFilled    mutant = "only changes sent to a new replica"
+	staleAck             mutant = "an acknowledgement of an earlier stay counted"
+	noMemoryOfAnswers    mutant = "a frame that is sent again decided again"
+	resetOnEviction      mutant = "a bucket in use evicted for a new key"
+	rightLentTwice       mutant = "a right lent while another process holds it"
+	minMerge             mutant = "sides healed to the fewer tokens"
+	lastWriterMerge      mutant = "sides healed to the count that comes last"
+	chunkCountedTwice    mutant = "a chunk that is sent again counted again"
+	overlayForgotten     mutant = "the overlay forgotten when a partition changes hands"
+	cancelNotRemembered  mutant = "a cancel forgotten that comes before its take"
+	askedIsOwner         mutant = "a receiver acts as the owner because it was asked"
+	clocksNotCompared    mutant = "pings do not compare clocks"
+	rowTimeNotKept       mutant = "a partition takes the time of its new owner"
+	slowNotReported      mutant = "open breakers are not reported to the leader"
+	sideNotReported      mutant = "members do not tell each other who is silent"
+	tenureNotCompared    mutant = "a new lease taken for the one that a decision began with"
+	stopNotAnnounced     mutant = "a process that stops accepts hand-overs"
+	noRecall             mutant = "copies of partitions that started cold are not handed in"
 	roundTripNotMeasured mutant = "waits do not follow the round trip"
+	heardUntilSilent     mutant = "an owner counts as heard until it is declared silent"
 )
 
 // mutants lists every mutant.
@@ -56,7 +56,7 @@ var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
 	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
-	noRecall, roundTripNotMeasured,
+	noRecall, roundTripNotMeasured, heardUntilSilent,
 }
 
 // message breaks what a node sends, and reports whether it is sent.

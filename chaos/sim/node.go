@@ -168,7 +168,7 @@ func (n *node) tick() {
 		if !p.silent() {
 			tick.Alive = append(tick.Alive, o.self)
 		}
-		if !p.silent() && p.clocks.Of == o.self {
+		if !p.silent() && p.clocks.Of == o.self && n.w.cfg.Broken != heardUntilSilent {
 			tick.Observed.Clocks = append(tick.Observed.Clocks, p.clocks)
 		}
 		if p.breaker.Failing(n.since(), p.silent()) && n.w.cfg.Broken != slowNotReported {

@@ -36,7 +36,7 @@ func (p *peer) Process() event.Process { return p.to.self }
 func (p *peer) Reachable() bool        { return !p.silent() && p.breaker.Pass(p.from.since()) }
 func (p *peer) MayReach() bool         { return !p.silent() && p.breaker.MayPass(p.from.since()) }
 func (p *peer) Steady() bool           { return p.breaker.Steady(p.from.since()) }
-func (p *peer) silent() bool           { return p.missed >= silentAfter }
+func (p *peer) silent() bool           { return p.missed >= silentAfter+p.from.w.cfg.LatePings }
 
 // peer returns how the node talks to a process.
 func (n *node) peer(to *node) *peer {
@@ -61,7 +61,7 @@ func (p *peer) ping() {
 	case !p.linked() || p.to.paused && !p.to.dead:
 		p.missed++
 	case p.to.dead:
-		p.missed = silentAfter
+		p.missed = silentAfter + p.from.w.cfg.LatePings
 	default:
 		p.missed = 0
 		if cfg := &p.from.w.cfg; cfg.Drift == 0 && cfg.Broken != clocksNotCompared {

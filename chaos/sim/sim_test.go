@@ -84,6 +84,9 @@ func trials() []trial {
 			if name == "far" { // it judges the defaults
 				cfg.RoundTrip, cfg.Timings, cfg.Drift, cfg.Every = farTrip, event.Defaults(), 0, 10*time.Millisecond
 			}
+			if name == "silences" { // as in production, whose pings take 750 ms or more to show a silence
+				cfg.LatePings, cfg.Timings.Sync = 2, min(cfg.Timings.Sync, event.Defaults().Sync)
+			}
 			w := newWorld(cfg)
 			if *oneSeed != 0 {
 				w.Trace(func(line string) { fmt.Println(line) })
@@ -203,7 +206,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
 		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped", noRecall: "recall",
-		roundTripNotMeasured: "far",
+		roundTripNotMeasured: "far", heardUntilSilent: "silences",
 	}
 	all := trials()
 	for _, m := range mutants {

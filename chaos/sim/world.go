@@ -34,6 +34,8 @@ type worldConfig struct {
 	RoundTrip time.Duration
 	// Every is the mean time between two checks of all clients together; 0 = no clients.
 	Every time.Duration
+	// LatePings is how many more pings than silentAfter a peer misses before it counts as silent.
+	LatePings int
 	// Broken is a rule of the protocol that this run breaks on purpose; empty = none.
 	Broken mutant
 }
