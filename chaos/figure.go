@@ -49,8 +49,8 @@ var (
 	QuotasLate    = report.Figure{Name: "quotas wrong or degraded 10 s after a repair"}
 	QuotasAtFirst = report.Figure{Name: "quotas wrong or degraded at first after a repair"}
 	QuotasBack    = report.Figure{Name: "quotas counted for the last time after a repair", Unit: "s"}
-	ModestAsked   = report.Figure{Name: "checks at 30 % of the limit", Least: true}
-	ModestDenied  = report.Figure{Name: "checks at 30 % of the limit that were not allowed"}
+	ModestAsked   = report.Figure{Name: "verdicts at 30 % of the limit", Least: true}
+	ModestDenied  = report.Figure{Name: "denials at 30 % of the limit"}
 )
 
 // Figures of the clients' calls.

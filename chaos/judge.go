@@ -45,7 +45,7 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 		r.spendQuotas(ctx)
 	}
 	if r.s.judges(ModestDenied) {
-		r.values[ModestAsked], r.values[ModestDenied] = float64(r.modest.asked), float64(r.modest.denied)
+		r.judgeModest()
 	}
 	if r.s.HalfSpeed {
 		if _, err := r.decisions(ctx, events, skew); err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/weir-io/weir/chaos/load"
@@ -105,36 +106,50 @@ const (
 	modestEvery   = 10 * time.Second * 100 / (30 * 15)
 )
 
-// askModestly has each modest client stay with one node of the minority, until ctx ends. A check without a
-// verdict counts as denied.
-func (r *run) askModestly(ctx context.Context) (asked, denied int) {
-	turns := time.NewTicker(modestEvery / modestClients)
-	defer turns.Stop()
-	verdicts := make(chan bool)
-	for open, done := 0, ctx.Done(); done != nil || open > 0; {
-		select {
-		case <-done:
-			done = nil
-			turns.Stop()
-		case allowed := <-verdicts:
-			if open--; !allowed {
-				denied++
-			}
-		case <-turns.C:
-			k := asked % modestClients
-			asked, open = asked+1, open+1
-			go func() { verdicts <- r.askOnce(context.WithoutCancel(ctx), k) }()
-		}
-	}
-	return asked, denied
+// modest is the verdicts of the modest clients. An error is no verdict.
+type modest struct {
+	mu       sync.Mutex // guards the rest while the clients ask
+	verdicts int
+	denials  []string
 }
 
-// askOnce reports whether the next check of a modest client is allowed.
-func (r *run) askOnce(ctx context.Context, client int) bool {
+// askModestly has each modest client stay with one node of the minority, until ctx ends.
+func (r *run) askModestly(ctx context.Context) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	turns := time.NewTicker(modestEvery / modestClients)
+	defer turns.Stop()
+	for turn := 0; ; turn++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-turns.C:
+			calls.Go(func() { r.askOnce(ctx, turn%modestClients) })
+		}
+	}
+}
+
+// askOnce sends the next check of a modest client.
+func (r *run) askOnce(ctx context.Context, client int) {
 	ctx, cancel := context.WithTimeout(ctx, load.Deadline)
 	defer cancel()
 	v, err := r.roles[Minority][client/2%2].Limiter.Check(ctx, &weirv1.CheckRequest{
 		Domain: "quota", Attributes: attributes([]string{"window", "bucket"}[client%2], load.Key(client)),
 	})
-	return err == nil && v.GetAllowed() && v.GetLimit() > 0
+	if err != nil || v.GetLimit() == 0 {
+		return
+	}
+	m := &r.modest
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.verdicts++; !v.GetAllowed() {
+		m.denials = append(m.denials, fmt.Sprintf("modest client %d was denied at %.1f s: %v", client, r.second(r.load.Now()), v))
+	}
+}
+
+// judgeModest makes the figures of the modest clients, and findings of their first denials.
+func (r *run) judgeModest() {
+	m := &r.modest
+	r.values[ModestAsked], r.values[ModestDenied] = float64(m.verdicts), float64(len(m.denials))
+	r.findings = append(r.findings, m.denials[:min(len(m.denials), 10)]...)
 }

@@ -45,9 +45,9 @@ type run struct {
 	fates map[key]fate
 
 	began    int64
-	marks    []mark                      // the steps, then the end of the run
-	looks    []look                      // written by watch, until it has ended
-	modest   struct{ asked, denied int } // likewise, by askModestly
+	marks    []mark // the steps, then the end of the run
+	looks    []look // written by watch, until it has ended
+	modest   modest
 	values   values
 	findings []string
 }
@@ -137,7 +137,7 @@ func (r *run) happen(ctx context.Context) error {
 	defer stop()
 	watching.Go(func() { r.watch(ctx) })
 	if r.s.judges(ModestDenied) {
-		watching.Go(func() { r.modest.asked, r.modest.denied = r.askModestly(ctx) })
+		watching.Go(func() { r.askModestly(ctx) })
 	}
 	if err := wait(ctx, warm); err != nil {
 		return err
