@@ -7,6 +7,14 @@ type loss struct {
 	left     int // the count before
 	lost     int
 	supposed int
+	stale    bool // the new owner was a replica out of sync and had the key: a replay leaves it as it is
+}
+
+// heldBy reports whether a node's store has hits of the key. A rule that supposes nothing shows that.
+func (k *key) heldBy(n *node) bool {
+	rule, plain := *k.charge.Rule, key{charge: k.charge}
+	rule.ColdStart, rule.PartitionMode, plain.charge.Rule = bucket.ColdFresh, bucket.PartitionBalanced, &rule
+	return plain.countAt(n) > 0
 }
 
 // Replay implements recall.Store.
@@ -53,7 +61,9 @@ func (s *store) account(now int64, p int, from *bucket.Store, add func(int64, in
 // lost. supposes says that the copy has suppositions of an earlier loss.
 func (k *key) replay(copied int, supposes bool) {
 	was, allowed := k.loss, k.ceiling()
-	k.loss = loss{}
+	if k.loss = (loss{}); was.stale {
+		return
+	}
 	k.lost += max(was.left-copied, 0) - was.lost
 	k.overdrawn += max(min(len(k.exact)+k.open, allowed)-k.ceiling(), 0)
 	if copied > 0 { // the keys of the load distrust copies: one that a copy lacks stays as it was supposed
