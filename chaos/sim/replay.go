@@ -12,8 +12,8 @@ type loss struct {
 
 // heldBy reports whether a node's store has hits of the key. A rule that supposes nothing shows that.
 func (k *key) heldBy(n *node) bool {
-	rule, plain := *k.charge.Rule, key{charge: k.charge}
-	rule.ColdStart, rule.PartitionMode, plain.charge.Rule = bucket.ColdFresh, bucket.PartitionBalanced, &rule
+	plain, rule := key{charge: k.charge}, k.charge.Rule
+	plain.charge.Rule = &bucket.Rule{Limit: rule.Limit, Version: rule.Version, ColdStart: bucket.ColdFresh}
 	return plain.countAt(n) > 0
 }
 
