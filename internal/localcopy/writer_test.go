@@ -84,20 +84,18 @@ func wantLoaded(t *testing.T, path string, want ...int64) {
 func newPath(t *testing.T) string { return filepath.Join(t.TempDir(), "counts") }
 
 func TestOnlyAnOrderlyStopCompletesTheCopy(t *testing.T) {
-	for killed, want := range map[bool]int64{false: 3, true: 1} {
+	for killed, want := range map[bool][]int64{false: {3}, true: nil} {
 		path := newPath(t)
 		n := newNode(path, "c1", 1)
-		take(n.store, 0, 1)
-		n.round(false)
 		n.Start()
-		take(n.store, 0, 2)
+		take(n.store, 0, 3)
 		ctx, cancel := context.WithCancel(t.Context())
 		if killed {
 			cancel()
 		}
 		n.Close(ctx)
 		cancel()
-		wantLoaded(t, path, want)
+		wantLoaded(t, path, want...)
 	}
 }
 
