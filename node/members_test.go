@@ -356,7 +356,8 @@ func TestBackWithoutAQuorum(t *testing.T) {
 	c.StartAgain(c.Nodes[2])
 	c.WaitReady()
 	nodetest.Eventually(t, "an owner's answer", func() error { // its table may still name their earlier processes
-		if r := check(t, n, "shop", "client", "b"); r.GetDegraded() {
+		r := check(t, n, "shop", "client", "b") // it is cold if the nodes died before their first copy
+		if r.GetDegraded() && r.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_COLD {
 			return fmt.Errorf("with the others back: %v", r)
 		}
 		return nil

@@ -8,12 +8,13 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 // Plans warn of settings that nodes lack, and a bypass shows in explanations and in the history.
 func TestOperatorIsTold(t *testing.T) {
-	c := nodetest.Start(t, 2)
+	c := nodetest.Start(t, 2, func(cfg *node.Config) { cfg.NoLocalCopy = true })
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	api := &apitest.Node{URL: "http://" + c.Nodes[0].Addresses().HTTP}
 	says := func(method, path, body, want string) {

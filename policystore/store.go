@@ -300,7 +300,8 @@ func (s *Store) Documents() ([]*Document, *policy.Snapshot) {
 	f := s.force.Load()
 	docs := make([]*Document, len(f.Docs))
 	for i, d := range f.Docs {
-		docs[i] = &Document{Domain: d.Domain, Text: string(d.Text), File: d.File, Version: d.Version, LimitHistory: string(d.LimitHistory)}
+		docs[i] = &Document{Domain: d.Domain, Text: string(d.Text), File: d.File, Version: d.Version}
+		docs[i].LimitHistory, docs[i].LimitBirths = string(d.LimitHistory), string(d.LimitBirths)
 		if made, err := f.State.Domain(d.Domain).At(d.Version); err == nil && made != nil {
 			docs[i].Actor, docs[i].Reason, docs[i].Time = made.Actor, made.Reason, made.Time
 		}
