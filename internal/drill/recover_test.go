@@ -124,6 +124,7 @@ func TestRecoverBesideEmptiedVoters(t *testing.T) {
 	survivor.applied(monthly)
 	stop(syscall.SIGKILL, emptied...)
 	must(t, errors.Join(os.RemoveAll(emptied[0].dir), os.RemoveAll(emptied[1].dir)))
+	survivor.prints("cluster members", "no leader") // a leader that has not stepped down yet would fill their logs
 	launch(emptied...)
 	survivor.prints("cluster members", "n2 and n3 have lost their data", "waiting will not help")
 	survivor.prints("cluster remove n2", "waiting will not help")
