@@ -59,7 +59,9 @@ func Compile(prev *Snapshot, docs []*document.Document, version bucket.PolicyVer
 }
 
 // CompileWarm is [Compile] for domains that are as warm as warm says.
-func CompileWarm(prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret Secret, warm Warm) (s *Snapshot, warnings []string, err error) {
+func CompileWarm(
+	prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret Secret, warm Warm,
+) (s *Snapshot, warnings []string, err error) {
 	docs = slices.Clone(docs)
 	slices.SortStableFunc(docs, func(a, b *document.Document) int { return cmp.Compare(a.Domain, b.Domain) })
 	s = &Snapshot{Version: version, warm: warm, secret: secret, key: secret.key(), domains: make(map[string]*domainPolicies, len(docs))}
