@@ -209,6 +209,7 @@ func TestRedirectOfScatteredCharges(t *testing.T) {
 
 // A receiver whose table is older than the sender's waits for the sender's.
 func TestReceiverIsBehind(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	older, newer := tableOf(1, members, func(int) int { return 0 }), tableOf(2, members, func(int) int { return 1 })
 	routeBy(t, members, older)
@@ -232,6 +233,7 @@ func TestReceiverIsBehind(t *testing.T) {
 // While its owner is dead, a key's fail mode decides: it admits the right of each live member once,
 // or all hits, or none.
 func TestFailModes(t *testing.T) {
+	t.Parallel()
 	const limit = 7
 	members := startMembers(t, 3)
 	table := tableOf(1, members, func(int) int { return 2 })
@@ -427,6 +429,7 @@ func (c slowClock) Now() int64 {
 
 // Another node may have owned the key between two leases, so a decision that spans both is made again.
 func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
+	t.Parallel()
 	stuck := &testClock{Clock: clock.NewSystem()}
 	m := startMember(t, "n2", "c1", stuck)
 	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), m}

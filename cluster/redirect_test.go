@@ -84,6 +84,7 @@ func TestRedirectToTheOneThatWasAsked(t *testing.T) {
 // Permits that a node gave on its own right go back to it, whether or not their owner
 // answers.
 func TestReleaseOfOwnRight(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	permits := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Concurrency, Count: 2, TTL: time.Hour}, Hash: bucket.Hash{Hi: 1}, Version: 1, FailMode: bucket.FailLocal}
@@ -103,6 +104,7 @@ func TestReleaseOfOwnRight(t *testing.T) {
 // A hit that was taken on another member's right is given back if the owner of the item's
 // other charge refuses.
 func TestRefundOnAnotherMembersRight(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return 2 - p%2 })) // even rows n3, odd rows n2
 	awaitRights(t, members...)

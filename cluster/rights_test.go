@@ -66,6 +66,7 @@ func awaitLoans(t *testing.T, m *member, c bucket.Charge, remaining int64) {
 // The replica of a dead owner admits the living members' part of what was left, and counts that as the
 // next owner.
 func TestReplicaActsForADeadOwner(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	c, living := replicatedKey(t, members), members[:2]
 	admit(t, members, c, 12, 0)
@@ -86,6 +87,7 @@ func TestReplicaActsForADeadOwner(t *testing.T) {
 // A replica takes a key that it had no memory for as fresh. It admits the rights of the living members on
 // top of what the owner admitted, and no more.
 func TestReplicaWithoutMemoryAdmitsWholeRights(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 1)
 	shared := members[0].cfg.Clock
 	members = append(members, startMemberWith(t, "n2", "c1", shared, 0), startMember(t, "n3", "c1", shared))
@@ -105,6 +107,7 @@ func TestReplicaWithoutMemoryAdmitsWholeRights(t *testing.T) {
 
 // Hits that a node admitted on its own right travel to the next owner.
 func TestOwnRightIsHealed(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))
 	awaitRights(t, members...)
@@ -119,6 +122,7 @@ func TestOwnRightIsHealed(t *testing.T) {
 
 // Hits that another node asked for wait for their cancel, but not until their node has stopped.
 func TestHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	awaitRights(t, members...)
@@ -170,6 +174,7 @@ func (f clockFunc) Now() int64 { return f() }
 
 // A local check does not count as the owner's if the lease ends while it is decided.
 func TestLeaseIsReadAgain(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	owner := members[1]

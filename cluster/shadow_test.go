@@ -28,6 +28,7 @@ func TestShadowThatFailsDeniesNothing(t *testing.T) {
 
 // A member that has a right for the enforcing charge decides, even if it has none for the shadow charge.
 func TestShadowWithoutRightDeniesNothing(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))
 	awaitRights(t, members...)
@@ -52,6 +53,7 @@ func TestShadowWithoutRightDeniesNothing(t *testing.T) {
 // An open circuit breaker lets one item through as a trial. The search for a member with
 // a right does not use that trial up: the item that is sent does.
 func TestRightOfAMemberWhoseBreakerIsOpen(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))
 	awaitRights(t, members...)

@@ -21,6 +21,7 @@ import (
 // The log goes on with its tables while and after the node closes, and checks may still be
 // under way.
 func TestTableAppliedAfterClose(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	awaitRights(t, members...)

@@ -191,6 +191,7 @@ func commands(t *testing.T) (all []block) {
 // Every command line of the documentation is one that weir takes: with --help behind it,
 // the parser reads all of it and nothing is run.
 func TestCommandLinesParse(t *testing.T) {
+	t.Parallel()
 	bin := build(t)
 	for _, c := range commands(t) {
 		args := words(c.text)[1:]

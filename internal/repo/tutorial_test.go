@@ -17,6 +17,7 @@ import (
 
 // The tutorial's commands run as they are written, at other addresses, and print its last block.
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	const page = "docs/tutorial.md"
 	for _, program := range []string{"bash", "curl", "python3"} {
 		if _, err := exec.LookPath(program); err != nil {
