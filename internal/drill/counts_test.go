@@ -144,9 +144,11 @@ func TestDiskOfTheLocalCopy(t *testing.T) {
 			return strings.Contains(string(log), of)
 		}))
 	}
-	churn := func() {
+	rounds := 0
+	churn := func() { // new keys each time: a key that is spent does not change
 		t.Helper()
-		_, err := n.CheckBatch(t.Context(), usedReplay.batch(false))
+		rounds++
+		_, err := n.CheckBatch(t.Context(), group{"replay", fmt.Sprint(rounds, "-")}.batch(false))
 		must(t, err)
 		must(t, exact(n))
 	}
