@@ -167,18 +167,10 @@ func (p *partition) admitsCopy(i int, e *entry) bool {
 // cellWeight is the bytes of one entry of a log or a list of permits.
 const cellWeight = 16
 
-// mayDouble reports whether a slot whose chunk has so many bytes may move to one of twice the size.
-func (p *partition) mayDouble(s *slot, bytes int64) bool {
-	return p.affords(p.rules.get(s.rule).account, claimGrowth, 2*bytes)
-}
-
 // stunted reports whether a slot, whose limit is l, has no room for one more entry and may not get it.
 func (p *partition) stunted(s *slot, l *Limit) bool {
-	if !l.Holds() {
-		return false
-	}
-	bytes, full := s.state.Chunk()
-	if !full || p.mayDouble(s, bytes) {
+	more := l.Growth(&s.state)
+	if more == 0 || p.affords(p.rules.get(s.rule).account, claimGrowth, more) {
 		return false
 	}
 	p.commons.refuse()
@@ -187,14 +179,12 @@ func (p *partition) stunted(s *slot, l *Limit) bool {
 
 // stepHeld is Step for a slot whose limit l holds entries, within the memory that its domain may have.
 func (p *partition) stepHeld(status *Status, s *slot, l *Limit, m *limit.Place, at, n int64, take bool) (ok bool) {
-	was, full := s.state.Chunk()
-	m.Stunted = take && full && !p.mayDouble(s, was)
+	was := l.ChunkBytes(&s.state)
+	m.Stunted = take && p.stunted(s, l)
 	if ok = l.Step(status, &s.state, m, at, n, take); !ok || m.Short {
 		p.commons.refuse()
 	}
-	if is, _ := s.state.Chunk(); is != was {
-		p.bill(s, is-was)
-	}
+	p.bill(s, l.ChunkBytes(&s.state)-was)
 	return ok
 }
 

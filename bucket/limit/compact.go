@@ -21,15 +21,15 @@ func (l *Limit) ChunkBytes(st *State) int64 {
 	if !l.Holds() {
 		return 0
 	}
-	bytes, _ := st.Chunk()
-	return bytes
+	return cellBytes << max(readHeld(st).class, minClass)
 }
 
-// Chunk is [Limit.ChunkBytes] for a log or a list of permits. full reports whether one more entry needs a chunk of
-// twice that size.
-func (st *State) Chunk() (bytes int64, full bool) {
-	h := readHeld(st)
-	return cellBytes << max(h.class, minClass), h.size == 1<<h.class
+// Growth returns the bytes of the larger chunk that a state of l needs for one more entry, 0 if it needs none.
+func (l *Limit) Growth(st *State) int64 {
+	if h := readHeld(st); l.Holds() && h.size == 1<<h.class && h.place != 0 {
+		return 2 * cellBytes << h.class
+	}
+	return 0
 }
 
 // Compact moves the chunks to a smaller arena if this one has much more than they need, and gives the rest back
