@@ -239,14 +239,7 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		}
 		st.putRollout(r)
 	case recordWarm:
-		var w weirv1.Warm
-		if err := proto.Unmarshal(payload, &w); err != nil {
-			return err
-		}
-		if st.Warm == nil {
-			st.Warm = policy.Warm{}
-		}
-		st.Warm[w.GetDomain()] = w.GetTimeNanos()
+		return st.addWarm(payload)
 	case recordClient:
 		c, err := records.ParseClient(payload)
 		if err != nil {

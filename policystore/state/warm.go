@@ -3,6 +3,8 @@ package state
 import (
 	"maps"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -48,4 +50,17 @@ func (st *State) warm(o Origin, c *weirv1.Warm) Result {
 	next[domain], st.Warm = since, next
 	st.record(&o, r)
 	return st.result()
+}
+
+// addWarm adds a snapshot's record of when a domain was declared warm.
+func (st *State) addWarm(payload []byte) error {
+	var w weirv1.Warm
+	if err := proto.Unmarshal(payload, &w); err != nil {
+		return err
+	}
+	if st.Warm == nil {
+		st.Warm = policy.Warm{}
+	}
+	st.Warm[w.GetDomain()] = w.GetTimeNanos()
+	return nil
 }
