@@ -31,21 +31,39 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	return v, nil
 }
 
-// ask has a node decide one request, in one frame with those of other callers.
+// ask has a node decide one request.
 func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (resp *weirv1.CheckResponse, err error) {
 	err = c.do(ctx, op, func(ctx context.Context, n *node, last bool) (err error) {
-		q := n.stream.ask(c.life, r)
-		resp, err = c.await(ctx, n, q, last)
-		switch {
-		case err == nil:
-			c.heard(n, r, resp)
-			return itemError(resp.GetError()) // shed or out of reach: another node may do better
-		case q.unrepeatable():
-			return unrepeated(err)
+		if c.unary {
+			resp, err = c.askUnary(ctx, n, r, last)
+		} else {
+			resp, err = c.askInFrame(ctx, n, r, last)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		c.heard(n, r, resp)
+		return itemError(resp.GetError()) // shed or out of reach: another node may do better
 	})
 	return resp, err
+}
+
+// askInFrame has a node decide one request, in one frame with those of other callers.
+func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, last bool) (*weirv1.CheckResponse, error) {
+	q := n.stream.ask(c.life, r)
+	resp, err := c.await(ctx, n, q, last)
+	if err != nil && q.unrepeatable() {
+		return nil, unrepeated(err)
+	}
+	return resp, err
+}
+
+// patienceUntil returns how long a node may keep silent while others are left to ask.
+func patienceUntil(deadline time.Time) time.Duration { return time.Until(deadline) * 3 / 5 }
+
+// errNoAnswerSince returns the error of a check at a node that was given up.
+func errNoAnswerSince(asked time.Time) error {
+	return status.Errorf(codes.Unavailable, "no answer in %v", time.Since(asked).Round(time.Millisecond))
 }
 
 // await waits for the answer to a check at a node. If other nodes are left to ask, a node
@@ -54,7 +72,7 @@ func (c *Client) await(ctx context.Context, n *node, q *question, last bool) (*w
 	asked := time.Now()
 	var patience <-chan time.Time
 	if deadline, ok := ctx.Deadline(); ok && !last {
-		timer := time.NewTimer(time.Until(deadline) * 3 / 5)
+		timer := time.NewTimer(patienceUntil(deadline))
 		defer timer.Stop()
 		patience = timer.C
 	}
@@ -67,7 +85,7 @@ func (c *Client) await(ctx context.Context, n *node, q *question, last bool) (*w
 			if n.stream.silentSince(asked) && !q.unrepeatable() {
 				n.stream.forget(q)
 				c.giveUp(n, asked)
-				return nil, status.Errorf(codes.Unavailable, "no answer in %v", time.Since(asked).Round(time.Millisecond))
+				return nil, errNoAnswerSince(asked)
 			}
 		case <-ctx.Done():
 			n.stream.forget(q)

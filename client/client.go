@@ -33,6 +33,7 @@ type Client struct {
 	life     *life
 	timeout  time.Duration
 	noAnswer *FailMode // nil: an error
+	unary    bool      // each check is a call of its own
 }
 
 // A life is the time between New and Close, and owns the client's goroutines.
@@ -73,6 +74,7 @@ type Option func(*settings)
 type settings struct {
 	timeout    time.Duration
 	grpc       []grpc.DialOption
+	frames     bool // checks share frames even with grpc
 	roundRobin bool
 	noAnswer   *FailMode
 	lookUp     func(ctx context.Context, host string) ([]string, error)
@@ -87,8 +89,18 @@ func WithTimeout(d time.Duration) Option {
 
 // WithGRPC adds options to every connection, after the client's own. Without
 // transport credentials among them, connections are not encrypted.
+//
+// With such options each check is a unary call, so that interceptors see it and its context's
+// metadata is sent. [WithSharedFrames] turns that off.
 func WithGRPC(opts ...grpc.DialOption) Option {
 	return func(s *settings) { s.grpc = append(s.grpc, opts...) }
+}
+
+// WithSharedFrames lets checks share one stream to each node in spite of [WithGRPC], as they do
+// without it. That is several times faster under load. Unary interceptors then see no
+// [Client.Check], and stream interceptors see the stream once, without a caller's context.
+func WithSharedFrames() Option {
+	return func(s *settings) { s.frames = true }
 }
 
 // WithRoundRobin sends calls to the nodes in turn. By default calls stay at the node that answered
@@ -143,7 +155,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(bounds.MaxAnswer)),
 	}, s.grpc...)
 	ctx, stop := context.WithCancel(context.Background())
-	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, life: &life{ctx: ctx, stop: stop}}
+	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, unary: len(s.grpc) > 0 && !s.frames, life: &life{ctx: ctx, stop: stop}}
 	c.pool = pool{
 		given: addrs, roundRobin: s.roundRobin, lookUp: s.lookUp,
 		connect: func(addr string) (*grpc.ClientConn, error) { return grpc.NewClient(addr, dial...) },

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 )
 
@@ -145,11 +144,8 @@ func unary(call func(context.Context, *grpc.ClientConn) error) func(context.Cont
 // goes to the first node that is connected.
 func (c *Client) once(ctx context.Context, op string, call func(context.Context, *grpc.ClientConn) error) error {
 	return c.do(ctx, op, func(ctx context.Context, n *node, _ bool) error {
-		if err := n.connect(ctx); err != nil {
+		if err := n.ready(ctx); err != nil {
 			return err
-		}
-		if n.conn.GetState() != connectivity.Ready {
-			return status.Error(codes.Unavailable, "not connected")
 		}
 		return unrepeated(call(ctx, n.conn))
 	})

@@ -105,3 +105,14 @@ func (n *node) connect(ctx context.Context) error {
 		state = n.conn.GetState()
 	}
 }
+
+// ready is connect for a call that must not be made twice. Its error says that nothing was sent.
+func (n *node) ready(ctx context.Context) error {
+	if err := n.connect(ctx); err != nil {
+		return err
+	}
+	if n.conn.GetState() != connectivity.Ready {
+		return status.Error(codes.Unavailable, "not connected")
+	}
+	return nil
+}

@@ -106,6 +106,13 @@ func (s *stream) silentSince(at time.Time) bool {
 	return !s.heard.After(at)
 }
 
+// hear notes an answer of the node that came outside the stream.
+func (s *stream) hear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.heard = time.Now()
+}
+
 // abort ends the stream under way. Its checks fail with err.
 func (s *stream) abort(err error) {
 	s.mu.Lock()

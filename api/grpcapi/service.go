@@ -4,6 +4,9 @@ import (
 	"context"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/adapt/loop"
@@ -46,11 +49,11 @@ func unary(kind codec.Kind) grpc.MethodHandler {
 		f, err := codec.Receive(ctx, kind, admission.Of(ctx), decode)
 		if err != nil {
 			f.Release()
-			return nil, err
+			return nil, undecided(ctx, err)
 		}
 		if err := s.decide(ctx, f); err != nil {
 			f.Release()
-			return nil, problem.Status(err)
+			return nil, undecided(ctx, problem.Status(err))
 		}
 		answer, refused := f.Answer()
 		if refused != nil {
@@ -58,6 +61,15 @@ func unary(kind codec.Kind) grpc.MethodHandler {
 		}
 		return answer, nil
 	}
+}
+
+// undecided returns the error of a unary call that took no hits. If another node may do better, it tells
+// the caller that the call is safe to repeat.
+func undecided(ctx context.Context, err error) error {
+	if status.Code(err) == codes.Unavailable {
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(weirv1.UndecidedTrailer, "true")) // without it, nothing is repeated
+	}
+	return err
 }
 
 // decide decides the requests of a frame. An error is about the call as a whole.
