@@ -38,7 +38,7 @@ func TestHistoryOverHTTP(t *testing.T) {
 		{"GET", "/v1/history?limit=1", "", 200, `"next_cursor":8`},
 		{"GET", "/v1/history?limit=1&cursor=8", "", 200, `"version":7`},
 		{"GET", "/v1/history?limit=1001", "", 400, "at most 1000"},
-		{"GET", "/v1/history?colour=red", "", 400, "not a parameter"},
+		{"GET", "/v1/history?limit=red", "", 400, "not a whole number"},
 		{"POST", "/v1/policies/shop/rollback", `{"to":7}`, 400, "say why"},
 		{"POST", "/v1/policies/shop/rollback", `{"to":7,"dry_run":true}`, 200, `"applied":false`},
 		{"POST", "/v1/policies/shop/rollback", `{"too":7}`, 400, "unknown field"},

@@ -41,10 +41,6 @@ func (a *Admin) inspectHTTP(w http.ResponseWriter, r *http.Request) {
 
 // membersHTTP answers GET /v1/members.
 func (a *Admin) membersHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.RawQuery != "" {
-		problem.Write(w, &limiter.Error{Code: limiter.InvalidArgument, Message: "this call has no query: it lists all members"})
-		return
-	}
 	out, err := a.ListMembers(r.Context(), &weirv1.ListMembersRequest{})
 	if err != nil {
 		writeStatus(w, err)

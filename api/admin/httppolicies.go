@@ -53,7 +53,9 @@ func (a *Admin) listPolicies(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("ETag", etag(got.GetPolicyVersion()))
 	out := body.OfPolicies(got)
-	out.Documents, out.NextCursor = pageOf(query, out.Documents, func(d body.Document) string { return d.Domain })
+	if query.asked {
+		out.Documents, out.NextCursor = pageOf(query, out.Documents, func(d body.Document) string { return d.Domain })
+	}
 	problem.WriteJSON(w, http.StatusOK, "application/json", out)
 }
 
@@ -169,9 +171,14 @@ func versionOf(r *http.Request) (uint64, *limiter.Error) {
 	return numbers["version"], nil
 }
 
-// queryOf reads a query of numbers and texts. Other parameters are an error.
+// queryOf reads a query of numbers and texts. A GET ignores other parameters, such as those that get round
+// a cache. In a change they are an error.
 func queryOf(r *http.Request, numbers, texts []string) (map[string]uint64, map[string]string, *limiter.Error) {
-	query, err := url.ParseQuery(r.URL.RawQuery)
+	raw := r.URL.RawQuery
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		raw = only(raw, slices.Concat(numbers, texts))
+	}
+	query, err := url.ParseQuery(raw)
 	if err != nil {
 		return nil, nil, &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("the query cannot be read: %v: part parameters by & and escape what is special in them", err)}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -24,12 +25,22 @@ func readWhole(w http.ResponseWriter, r *http.Request, most int64, to any) *limi
 	return problem.ReadJSON(w, r, most, to)
 }
 
+// only returns a query without the parameters of other names, which need not be readable.
+func only(query string, names []string) string {
+	return strings.Join(slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		name, _, _ := strings.Cut(parameter, "=")
+		name, err := url.QueryUnescape(name)
+		return err != nil || !slices.Contains(names, name)
+	}), "&")
+}
+
 // A listing is the query of a request for one page of a list.
 type listing struct {
 	numbers map[string]uint64
 	texts   map[string]string
 	limit   int
 	after   string // name of the last item of the page before
+	asked   bool   // whether the query has limit or cursor
 }
 
 // listingOf is queryOf with the parameters limit and cursor.
@@ -45,7 +56,9 @@ func listingOf(r *http.Request, numbers, texts []string) (l listing, bad *limite
 	if err != nil {
 		return l, errCursor
 	}
-	l.limit, l.after = limit, string(after)
+	_, limited := l.numbers["limit"]
+	_, continued := l.texts["cursor"]
+	l.limit, l.after, l.asked = limit, string(after), limited || continued
 	return l, nil
 }
 

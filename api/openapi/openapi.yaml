@@ -134,6 +134,7 @@ paths:
       operationId: listPolicies
       tags: [policies]
       summary: Get the documents of all domains
+      description: The answer comes in pages only if limit or cursor is sent.
       parameters: [{$ref: "#/components/parameters/version"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
       responses:
         "200":
