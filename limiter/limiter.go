@@ -34,7 +34,7 @@ type Config struct {
 	Policies func() *policy.Snapshot // those in force; never nil
 	// Records returns what is known of clients and lists; nil = nothing.
 	Records func() policy.Records
-	// Geography says where clients are; nil = locations are unknown.
+	// Geography says where clients are; nil = requests say so themselves.
 	Geography policy.Geography
 	Decider   Decider
 	Keys      Keys
@@ -51,7 +51,7 @@ type Config struct {
 	InlineLimits bool
 	// Metrics is where the metrics are registered; nil = nowhere.
 	Metrics prometheus.Registerer
-	// Logger is warned of checks in domains without policies; nil discards.
+	// Logger is warned of checks in domains without policies, and of attributes that are ignored; nil discards.
 	Logger *slog.Logger
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
@@ -76,7 +76,8 @@ type Limiter struct {
 
 	inlineAllowed bool
 	inline        inlineLimits
-	unknown       unknownDomains
+	unknownLog    domainLog
+	overriddenLog domainLog
 }
 
 // New returns a Limiter.
@@ -89,7 +90,8 @@ func New(cfg Config) *Limiter {
 	if l.clock == nil {
 		l.clock = clock.NewSystem()
 	}
-	l.now, l.members.protocol, l.unknown.log = l.clock.Now, cfg.Protocol, cfg.Logger
+	l.now, l.members.protocol = l.clock.Now, cfg.Protocol
+	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l
 }
 
@@ -178,7 +180,10 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	} else if v.Err == nil {
 		snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
 		if !b.choice.Known {
-			l.unknown.note(r.Domain, b.At)
+			l.unknownLog.unknown(r.Domain, b.At)
+		}
+		if b.choice.Overridden != "" {
+			l.overriddenLog.overridden(r.Domain, b.choice.Overridden, b.At)
 		}
 		if b.choice.Failed > 0 {
 			l.metrics.unevaluated(snapshot, r.Domain, b.choice.Failed)

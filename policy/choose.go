@@ -22,6 +22,7 @@ type choiceScratch struct {
 	placed     bool    // whether it was
 	guard      *guard  // that is being asked
 	failed     int     // conditions that could not be evaluated
+	overridden string  // see Choice.Overridden
 	outlook    outlook // zero but for Yields
 	trace      *trace  // nil but for explanations
 	ended      bool    // whether it may have the ends of a value that counts by its hash
@@ -83,7 +84,7 @@ func (s *Snapshot) ChooseNext(domain string, attributes []Attribute, c *Choice) 
 			s.global.choose(c, &sc.memo[1])
 		}
 	}
-	c.Failed = sc.failed
+	c.Failed, c.Overridden = sc.failed, sc.overridden
 	sc.answered()
 }
 

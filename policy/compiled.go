@@ -78,6 +78,9 @@ type Choice struct {
 	Access  Access   // what records decided: then no policy applies
 	By      string   // what decided Access, as "client" or "list:NAME"
 	Failed  int      // conditions that could not be evaluated; their policies did not match
+	// Overridden is a derived attribute that a policy reads, and for which the request sent another value
+	// than its source has; "" for none.
+	Overridden string
 	// Unlimited are the unlimited policies that won a group and are enforced.
 	Unlimited []*CompiledPolicy
 	// Trials are the rollouts that the request met: that of its own domain, then that of "*".

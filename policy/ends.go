@@ -4,7 +4,7 @@ import "github.com/weir-io/weir/httpattr"
 
 // endsOf returns both ends of a value that counts by its hash, "" if the request has none: see [httpattr.Ends].
 func (sc *choiceScratch) endsOf(attribute string) string {
-	if derived(attribute) {
+	if sc.hasSource(attribute) {
 		return ""
 	}
 	for i := range sc.attributes {

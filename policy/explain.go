@@ -114,7 +114,7 @@ func (d *domainPolicies) misfit(e *entry, sc *choiceScratch) string {
 	for i := range e.conditions {
 		c := &e.conditions[i]
 		value := sc.values[c.attribute]
-		if value == "" && derived(c.spec.Attribute) {
+		if value == "" && sc.hasSource(c.spec.Attribute) {
 			return fmt.Sprintf("match names %q, which is not known of this request", c.spec.Attribute)
 		}
 		if value == "" {

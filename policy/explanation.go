@@ -198,12 +198,15 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 		}
 	}
 	for name := range read {
-		if name != document.DomainAttribute && derived(name) && sc.derive(name) != "" {
+		if name != document.DomainAttribute && sc.hasSource(name) && sc.derive(name) != "" {
 			e.Derived[name] = sc.derive(name)
 		}
 	}
+	if sc.placed {
+		read[document.ClientIP] = true
+	}
 	for _, a := range sc.attributes {
-		if derived(a.Key) || !read[a.Key] {
+		if sc.hasSource(a.Key) || !read[a.Key] {
 			e.Ignored = append(e.Ignored, a.Key)
 		}
 	}

@@ -2,10 +2,8 @@ package policy
 
 import (
 	"net/netip"
-	"strings"
 
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/internal/reserved"
 )
 
 // Facts are what a choice depends on besides the request and the policies. One value may
@@ -13,8 +11,8 @@ import (
 type Facts struct {
 	Now     int64   // nanoseconds since the Unix epoch
 	Records Records // nil = none
-	// Geography says where addresses are; nil = unknown. Like Records it is asked on the
-	// way of checks, but only if policies name it.
+	// Geography says where addresses are; nil = requests say so themselves. Like Records it is
+	// asked on the way of checks, but only if policies name it.
 	Geography Geography
 }
 
@@ -33,6 +31,9 @@ type Place struct {
 
 // Records are the clients and lists of one moment. They are asked on the way of every
 // check: a call must not block nor allocate, and is made by many goroutines at a time.
+//
+// Records may also have a method HasClients(domain string) bool. In a domain for which it
+// reports false, client.tier and client.label.NAME come from the request.
 type Records interface {
 	// Client returns what is known of a client, nil if there is no record or it has ended.
 	Client(domain, id string, now int64) *Client
@@ -89,18 +90,6 @@ func NewClient(tier string, labels map[string]string, access Access, until int64
 	return c
 }
 
-// Prefixes of attributes that a request cannot set: their values are derived from records.
-const (
-	clientPrefix = "client."
-	labelPrefix  = "client.label."
-	geoPrefix    = "geo."
-)
-
-// derived reports whether an attribute has another source than the request.
-func derived(name string) bool {
-	return name == document.DomainAttribute || strings.HasPrefix(name, clientPrefix) || strings.HasPrefix(name, geoPrefix)
-}
-
 // ask prepares the scratch for a request.
 func (sc *choiceScratch) ask(f Facts, domain string, attributes []Attribute) {
 	sc.facts = f
@@ -110,54 +99,12 @@ func (sc *choiceScratch) ask(f Facts, domain string, attributes []Attribute) {
 // begin is ask if the facts are set.
 func (sc *choiceScratch) begin(domain string, attributes []Attribute) {
 	sc.domain, sc.attributes = domain, attributes
-	sc.client, sc.placed, sc.ended, sc.failed = nil, false, false, 0
+	sc.client, sc.placed, sc.ended, sc.failed, sc.overridden = nil, false, false, 0, ""
 }
 
 // answered drops what belongs to the request's caller.
 func (sc *choiceScratch) answered() {
 	sc.client, sc.domain, sc.attributes = nil, "", nil
-}
-
-// derive returns the value of a derived attribute, "" if it is absent.
-func (sc *choiceScratch) derive(name string) string {
-	if name == document.DomainAttribute {
-		return sc.domain
-	}
-	if strings.HasPrefix(name, geoPrefix) {
-		return sc.geography(name)
-	}
-	if sc.client == nil {
-		return ""
-	}
-	if label, ok := strings.CutPrefix(name, labelPrefix); ok {
-		return valueOf(sc.client.labels, label)
-	}
-	if name == "client.tier" {
-		return sc.client.tier
-	}
-	return ""
-}
-
-// geography returns what is known of the place of client_ip.
-func (sc *choiceScratch) geography(name string) string {
-	if sc.facts.Geography == nil {
-		return ""
-	}
-	if !sc.placed {
-		sc.placed, sc.place = true, Place{}
-		if ip, ok := pattern.ParseAddr(sc.sent(document.ClientIP)); ok {
-			sc.facts.Geography.Find(ip, &sc.place)
-		}
-	}
-	switch name {
-	case "geo.country":
-		return sc.place.Country
-	case "geo.continent":
-		return sc.place.Continent
-	case "geo.asn":
-		return sc.place.ASN
-	}
-	return ""
 }
 
 // access finds the client's record, and says what records decide by themselves.
@@ -195,7 +142,7 @@ func (sc *choiceScratch) Value(attribute string) string {
 	if sc.trace != nil {
 		sc.trace.read[attribute] = true
 	}
-	if derived(attribute) {
+	if reserved.Name(attribute) {
 		return sc.derive(attribute)
 	}
 	return sc.sent(attribute)

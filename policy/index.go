@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )
@@ -88,7 +89,7 @@ func newIndex(d *document.Document, secret sipKey) *index {
 		}
 	}
 	for n, name := range x.names {
-		if derived(name) {
+		if reserved.Name(name) {
 			x.derived = append(x.derived, int32(n))
 		}
 	}
@@ -114,7 +115,7 @@ func (x *index) number(name string) int32 {
 // find returns the number of an attribute that a request has sent, -1 if no policy names
 // it or its value is derived.
 func (x *index) find(name string) int32 {
-	if len(x.derived) > 0 && derived(name) {
+	if len(x.derived) > 0 && reserved.Name(name) {
 		return -1
 	}
 	if x.numbers != nil {

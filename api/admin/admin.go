@@ -25,6 +25,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -195,6 +196,11 @@ func usageOf(word string) (bucket.Carry, *limiter.Error) {
 	return carry, nil
 }
 
+// namesPlace reports whether a document may name an attribute that a geo database gives.
+func namesPlace(d policystore.Document) bool {
+	return strings.Contains(d.Text, reserved.Country) || strings.Contains(d.Text, reserved.Continent) || strings.Contains(d.Text, reserved.ASN)
+}
+
 // change plans a change and makes it, unless only the plan is wanted.
 func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bool) (*weirv1.ApplyPoliciesResponse, *limiter.Error) {
 	version := a.cfg.Snapshot().Version
@@ -202,9 +208,10 @@ func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bo
 	if err != nil {
 		return nil, changeError(ctx, err)
 	}
-	if a.cfg.WithoutGeo != nil && slices.ContainsFunc(change.Documents, func(d policystore.Document) bool { return strings.Contains(d.Text, "geo.") }) {
+	if a.cfg.WithoutGeo != nil && slices.ContainsFunc(change.Documents, namesPlace) {
 		if ids := a.cfg.WithoutGeo(ctx); len(ids) > 0 {
-			warnings = append(warnings, "geo_db is not set on "+strings.Join(ids, ", ")+": policies that name geo.country, geo.continent or geo.asn match nothing there")
+			warnings = append(warnings, "geo_db is not set on "+strings.Join(ids, ", ")+
+				": there, geo.country, geo.continent and geo.asn have values only if requests send them")
 		}
 	}
 	if !dryRun {

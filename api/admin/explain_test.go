@@ -58,7 +58,10 @@ func TestExplainTheCompany(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, asked := apitest.Open(t), 0
+	n, asked := apitest.Open(t, apitest.Shop), 0
+	if got := n.Do(t, "PUT", "/v1/clients/shop/another", `{"tier":"gold"}`); got.StatusCode != 200 { // no row names its own tier
+		t.Fatalf("status %d, %s", got.StatusCode, got.Text)
+	}
 	for _, row := range rows {
 		if row.Client != nil {
 			continue

@@ -110,7 +110,8 @@ func TestWarnings(t *testing.T) {
 		{"domain=site", whole[2:], "domain=site attribute=path"},
 		{"domain=site", whole[:4], "domain=site attribute=host"},
 		{"domain=site&attr.host=a", whole[:4], ""},
-		{"domain=site&header.geo.country=A", whole, "name=geo.country"},
+		{"domain=site&header.geo.country=A", whole, ""},
+		{"domain=site&header.domain=A", whole, "name=domain"},
 		{"domain=site&header.=A", whole, "parameter=header."},
 		{"domain=site", append([]string{"X-Forwarded-For", "203.0.113.7"}, whole...), "caller=127.0.0.1"},
 	} {

@@ -20,7 +20,6 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/reserved"
 )
 
 // ForwardedFor is the field that names the client, unless a Source names another.
@@ -41,8 +40,8 @@ var usual = []string{httpattr.NameClientIP, httpattr.NameMethod, httpattr.NamePa
 // write such a field.
 func (s Source) Replaces() bool { return s.Header != "" && slices.Contains(usual, s.Name) }
 
-// Ignored reports whether nodes ignore the attribute of s, since they derive it themselves.
-func (s Source) Ignored() bool { return reserved.Name(s.Name) }
+// Ignored reports whether nodes ignore the attribute of s, since they always derive it themselves.
+func (s Source) Ignored() bool { return s.Name == "domain" }
 
 // ClientField returns the field in which proxies name the client.
 func ClientField(sources []Source) string {

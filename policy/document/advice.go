@@ -2,6 +2,8 @@ package document
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,14 +43,15 @@ func (r *reader) adviseBurst(rate *strictyaml.Field, l *bucket.Limit) {
 
 // notes returns what was noted of the document.
 func (r *reader) notes() Problems {
-	switch r.defaultBursts {
-	case 0:
-		return nil
-	case 1:
-		return Problems{r.firstBurst}
+	notes := Problems(slices.Collect(maps.Values(r.nameNotes)))
+	slices.SortFunc(notes, func(a, b Problem) int { return strings.Compare(a.Message, b.Message) })
+	if r.defaultBursts > 1 {
+		r.firstBurst.Message += fmt.Sprintf(" (%d limits of the document are alike)", r.defaultBursts)
 	}
-	r.firstBurst.Message += fmt.Sprintf(" (%d limits of the document are alike)", r.defaultBursts)
-	return Problems{r.firstBurst}
+	if r.defaultBursts > 0 {
+		notes = append(notes, r.firstBurst)
+	}
+	return notes.Sorted()
 }
 
 // period writes a duration without units of zero, as 1m or 1h30m.

@@ -43,6 +43,8 @@ type reader struct {
 	change bool     // see ParseChange
 	fresh  *Problem // see Document
 
+	nameNotes map[string]Problem // by attribute: see adviseName
+
 	zones      zones
 	whens      map[string]*when.Condition // compiled, by their texts
 	whenBytes  int                        // of all that were compiled

@@ -233,8 +233,6 @@ func TestProblems(t *testing.T) {
 		{"cold_start unknown", in("cold_start: full"), "policies[0].cold_start: unknown cold_start"},
 		{"durability", in("durability: async"), "`durability` is not supported by this version of weir"},
 		{"clients of no attribute", "domain: a\nclients: {}\npolicies: []\n", "x.yaml:2:10: clients.attribute: missing"},
-		{"client's field unknown", in("match: {client.teir: gold}"), `"client.teir" is not an attribute: a client's record has client.tier and client.label.NAME`},
-		{"geography unknown", in("match: {geo.city: Berlin}"), `"geo.city" is not an attribute: there are geo.country, geo.continent and geo.asn`},
 		{"list of nothing", in("match: {client_ip: {}}"), "want a value, a list of values, or {list: NAME}"},
 		{"list by another word", in("match: {client_ip: {lst: offices}}"), `unknown field "lst": did you mean "list"?`},
 		{"cost that no request can send", limit("algorithm: fixed_window, rate: 3/day, cost: {attribute: client.tier}"), `a request cannot send "client.tier"`},

@@ -107,7 +107,8 @@ func (r *reader) keyPart(n ast.Node, path string) (part KeyPart, ok bool) {
 			"%s may be a name, or a name and a step: quote it, or write a blank behind the colon",
 			strictyaml.Clip(part.Attribute))
 	default:
-		return part, r.derived(strictyaml.TokenOf(at), path, part.Attribute)
+		r.adviseName(strictyaml.TokenOf(at), path, part.Attribute)
+		return part, true
 	}
 	return part, false
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
@@ -25,9 +24,7 @@ func (r *reader) match(f *strictyaml.Field) []Condition {
 			r.Report(c.Key, c.Path, "%s is not the name of an attribute: %s", strictyaml.Clip(c.Name), bounds.NameRule)
 			continue
 		}
-		if !r.derived(c.Key, c.Path, c.Name) {
-			continue
-		}
+		r.adviseName(c.Key, c.Path, c.Name)
 		if strictyaml.Blank(c.Value) {
 			r.Report(c.Key, c.Path, "blank: give it a value, \"*\" for any, or remove it")
 			continue
@@ -111,16 +108,15 @@ func (r *reader) pattern(f strictyaml.Field, n ast.Node, path, s string) pattern
 		r.Report(n.GetToken(), path, "%v", err)
 		return p
 	}
-	if slices.Contains(prose, f.Name) {
+	switch f.Name {
+	case httpattr.NameUserAgent: // a slash separates nothing: "*bot*" means that it contains bot
 		return p.CrossSlashes()
+	case httpattr.NameReferer:
+		return p.CrossSlashesBehindHost()
 	}
 	r.adviseGlob(f.Name, n, path, p)
 	return p
 }
-
-// prose are attributes in whose values a slash does not separate anything: "*bot*" of a
-// user_agent means that it contains bot.
-var prose = []string{httpattr.NameUserAgent, httpattr.NameReferer}
 
 // Bounds of the different conditions of a document: compiling one takes up to milliseconds.
 const (
@@ -173,25 +169,9 @@ func (r *reader) when(f *strictyaml.Field) *when.Condition {
 		r.Report(f.Value.GetToken(), f.Path, "the conditions up to here need more than %d MiB of memory: use smaller counts of repetition in patterns", maxWhenMemory>>20)
 	}
 	for _, name := range c.Names() {
-		r.derived(f.Value.GetToken(), f.Path, name)
+		r.adviseName(f.Value.GetToken(), f.Path, name)
 	}
 	r.adviseWhen(f, c)
 	r.whens[s] = c
 	return c
-}
-
-// derived reports whether an attribute can have a value: one that no request can send needs
-// something that it is derived from.
-func (r *reader) derived(at *token.Token, path, attribute string) bool {
-	switch {
-	case attribute == "geo.country", attribute == "geo.continent", attribute == "geo.asn":
-	case strings.HasPrefix(attribute, "geo."):
-		r.Report(at, path, "%s is not an attribute: there are geo.country, geo.continent and geo.asn", strictyaml.Clip(attribute))
-		return false
-	case attribute == "client.tier", strings.HasPrefix(attribute, "client.label."):
-	case strings.HasPrefix(attribute, "client."):
-		r.Report(at, path, "%s is not an attribute: a client's record has client.tier and client.label.NAME", strictyaml.Clip(attribute))
-		return false
-	}
-	return true
 }

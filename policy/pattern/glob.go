@@ -94,17 +94,17 @@ func (g *Glob) addParent() {
 	g.parent = &Glob{tokens: append(append([]globToken(nil), g.tokens[:n-2]...), globToken{literal: last})}
 }
 
-// crossSlashes returns a copy of g in which every star stands for any characters.
-func (g *Glob) crossSlashes() *Glob {
+// crossSlashes returns a copy of g in which every star from a token on stands for any characters.
+func (g *Glob) crossSlashes(from int) *Glob {
 	across := *g
 	across.tokens = slices.Clone(g.tokens)
-	for i := range across.tokens {
+	for i := from; i < len(across.tokens); i++ {
 		if across.tokens[i].wild == 1 {
 			across.tokens[i].wild = 2
 		}
 	}
 	if g.parent != nil {
-		across.parent = g.parent.crossSlashes()
+		across.parent = g.parent.crossSlashes(from)
 	}
 	return &across
 }

@@ -111,7 +111,7 @@ func (p *Pattern) Across() (text string, ok bool) {
 // not separate anything.
 func (p Pattern) CrossSlashes() Pattern {
 	if p.glob != nil {
-		p.glob = p.glob.crossSlashes()
+		p.glob = p.glob.crossSlashes(0)
 	}
 	return p
 }

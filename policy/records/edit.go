@@ -23,6 +23,7 @@ var ErrNoRecord = errors.New("there is no such record")
 type Edit struct {
 	clients edit[*Client]
 	limited edit[*Client]
+	domains edit[int]
 	lists   edit[*set]
 	acting  map[string][]policy.ActingList
 	copied  bool // whether acting is the edit's own
@@ -33,12 +34,16 @@ func (t *Table) Edit() *Edit {
 	e := &Edit{}
 	if t != nil {
 		e.clients.sharded, e.limited.sharded, e.lists.sharded, e.acting = t.clients, t.limited, t.lists, t.acting
+		e.domains.sharded = t.domains
 	}
 	return e
 }
 
 // PutClient adds a client's record, or replaces the one that it has.
 func (e *Edit) PutClient(c *Client) {
+	if e.clients.get(c.name()) == nil {
+		e.count(c.Domain, 1)
+	}
 	e.clients.put(c.name(), c)
 	if len(c.Limits) > 0 {
 		e.limited.put(c.name(), c)
@@ -50,7 +55,21 @@ func (e *Edit) PutClient(c *Client) {
 // RemoveClient reports whether there was a record.
 func (e *Edit) RemoveClient(domain, id string) bool {
 	e.limited.remove(name{domain, id})
-	return e.clients.remove(name{domain, id})
+	if !e.clients.remove(name{domain, id}) {
+		return false
+	}
+	e.count(domain, -1)
+	return true
+}
+
+// count changes the number of a domain's clients.
+func (e *Edit) count(domain string, by int) {
+	n := name{domain, ""}
+	if clients := e.domains.get(n) + by; clients > 0 {
+		e.domains.put(n, clients)
+	} else {
+		e.domains.remove(n)
+	}
 }
 
 // MakeRoom removes the clients that have expired at now, in nanoseconds since the Unix epoch, if
@@ -212,5 +231,7 @@ func newEntry(e Entry) *entry {
 
 // Table returns the records as they are after the edit.
 func (e *Edit) Table() *Table {
-	return &Table{clients: e.clients.done(), limited: e.limited.done(), lists: e.lists.done(), acting: e.acting}
+	return &Table{
+		clients: e.clients.done(), limited: e.limited.done(), domains: e.domains.done(), lists: e.lists.done(), acting: e.acting,
+	}
 }

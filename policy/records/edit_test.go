@@ -79,3 +79,23 @@ func TestNetworksInListsOfOtherAttributes(t *testing.T) {
 		}
 	}
 }
+
+func TestHasClients(t *testing.T) {
+	var table *records.Table
+	for i, step := range []struct {
+		put, remove string
+		want        bool
+	}{{remove: "a"}, {put: "a", want: true}, {put: "a", want: true}, {put: "b", want: true},
+		{remove: "a", want: true}, {remove: "a", want: true}, {remove: "b"}} {
+		before, had := table, table.HasClients("d")
+		e := table.Edit()
+		if step.put != "" {
+			e.PutClient(&records.Client{Domain: "d", ID: step.put})
+		}
+		e.RemoveClient("d", step.remove)
+		table = e.Table()
+		if got := table.HasClients("d"); got != step.want || table.HasClients("other") || before.HasClients("d") != had {
+			t.Errorf("step %d: HasClients = %v, want %v, and no other table or domain changed", i, got, step.want)
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 type Table struct {
 	clients sharded[*Client]
 	limited sharded[*Client] // those of clients that have limits of their own
+	domains sharded[int]     // how many clients each domain has, under an empty name
 	lists   sharded[*set]
 	acting  map[string][]policy.ActingList // lists with an action by domain, blocking ones first
 
@@ -52,6 +53,12 @@ func (t *Table) Client(domain, id string, now int64) *policy.Client {
 		return nil
 	}
 	return c.compiled
+}
+
+// HasClients reports whether a domain has a client's record. One that has expired counts while it is
+// stored, so that the passing of time never lets requests name their own tier.
+func (t *Table) HasClients(domain string) bool {
+	return t != nil && t.domains.get(name{domain, ""}) > 0
 }
 
 // InList implements [policy.Records].

@@ -143,7 +143,10 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.FreshStarts) {
 		return nil
 	}
-	return doc.CheckOldNodes()
+	if err := doc.CheckOldNodes(); err != nil {
+		return err
+	}
+	return checkOldTies(doc)
 }
 
 // recovered turns a panic into an error.

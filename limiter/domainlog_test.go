@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
 )
 
 func TestUnknownDomainsAreLoggedOnceAMinute(t *testing.T) {
@@ -41,5 +43,28 @@ func TestUnknownDomainsAreLoggedOnceAMinute(t *testing.T) {
 	}
 	if lines := strings.Count(log.String(), "\n"); lines != 10 || !strings.Contains(log.String(), "domain=site") {
 		t.Errorf("%d lines, want 8 in the second minute:\n%.2000s", lines, &log)
+	}
+}
+
+func TestOverriddenAttributesAreLogged(t *testing.T) {
+	w := newWorld(t, "domain: shop\npolicies:\n  - {name: a, key: [client.tier], limits: [{algorithm: fixed_window, rate: 1/h}]}\n")
+	var log bytes.Buffer
+	var known *records.Table
+	l := limiter.New(limiter.Config{
+		Policies: w.snapshot.Load, Records: func() policy.Records { return known }, Decider: w.local, Clock: w.local,
+		Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	})
+	b := limiter.Batch{Requests: []limiter.Request{request("shop", "client.tier", "gold")}}
+	if l.Check(t.Context(), &b); log.Len() > 0 {
+		t.Errorf("without records: %s", &log)
+	}
+	edit := known.Edit()
+	edit.PutClient(&records.Client{Domain: "shop", ID: "acme"})
+	known = edit.Table()
+	if n := testing.AllocsPerRun(10, func() { l.Check(t.Context(), &b) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "domain=shop attribute=client.tier") {
+		t.Errorf("the log is %q, want one line with domain and attribute", got)
 	}
 }

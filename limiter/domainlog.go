@@ -1,0 +1,56 @@
+package limiter
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// maxLogged is how many domains one message is logged for in a minute. Callers choose their names.
+const maxLogged = 8
+
+// A domainLog logs one kind of mistake in checks, once a minute for each domain. Package collapse would do so
+// with a lock and an allocation for each check.
+type domainLog struct {
+	log    *slog.Logger // nil discards
+	logged atomic.Pointer[loggedDomains]
+}
+
+// loggedDomains are those of one minute. They are immutable.
+type loggedDomains struct {
+	until int64 // by the limiter's clock
+	names []string
+}
+
+// unknown logs a domain that has no policies.
+func (d *domainLog) unknown(domain string, now int64) {
+	if name, due := d.due(domain, now); due {
+		d.log.Warn("a check names a domain without policies: its requests are not limited", "domain", name)
+	}
+}
+
+// overridden logs a derived attribute for which a check sent a value that does not count.
+func (d *domainLog) overridden(domain, attribute string, now int64) {
+	if name, due := d.due(domain, now); due {
+		d.log.Warn("a check sends an attribute that client records or geo_db decide: the check's value is ignored",
+			"domain", name, "attribute", strings.Clone(attribute))
+	}
+}
+
+// due reports whether a domain is to be logged in this minute, and returns a copy of its name if so.
+func (d *domainLog) due(domain string, now int64) (name string, due bool) {
+	if d.log == nil {
+		return "", false
+	}
+	old, minute := d.logged.Load(), loggedDomains{until: now + int64(time.Minute)}
+	if old != nil && now < old.until {
+		minute = *old
+	}
+	if len(minute.names) == maxLogged || slices.Contains(minute.names, domain) {
+		return "", false
+	}
+	name = strings.Clone(domain) // a front end may reuse it
+	return name, d.logged.CompareAndSwap(old, &loggedDomains{minute.until, append(slices.Clip(minute.names), name)})
+}

@@ -1,0 +1,80 @@
+package policy
+
+import (
+	"strings"
+
+	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/pattern"
+)
+
+// A clientSource is [Records] that can tell whether a domain has any client.
+type clientSource interface {
+	HasClients(domain string) bool
+}
+
+// hasSource reports whether the node finds an attribute's value itself, so that the request's does not count.
+// That does not depend on the request's attributes: a client that leaves its id out gains nothing.
+func (sc *choiceScratch) hasSource(name string) bool {
+	switch {
+	case reserved.OfPlace(name):
+		return sc.facts.Geography != nil
+	case !reserved.OfClient(name):
+		return name == document.DomainAttribute
+	case sc.client != nil:
+		return true
+	}
+	if source, ok := sc.facts.Records.(clientSource); ok {
+		return source.HasClients(sc.domain)
+	}
+	return sc.facts.Records != nil
+}
+
+// derive returns the value of a derived attribute, "" if it is absent.
+func (sc *choiceScratch) derive(name string) string {
+	if name == document.DomainAttribute {
+		return sc.domain
+	}
+	value, sent := sc.fromSource(name), sc.sent(name)
+	if sent == "" || sent == value {
+		return value
+	}
+	if !sc.hasSource(name) {
+		return sent
+	}
+	sc.overridden = name
+	return value
+}
+
+// fromSource returns what the client's record or the geo database says of a derived attribute.
+func (sc *choiceScratch) fromSource(name string) string {
+	switch {
+	case reserved.OfPlace(name):
+		return sc.geography(name)
+	case sc.client == nil:
+		return ""
+	case name == reserved.Tier:
+		return sc.client.tier
+	}
+	return valueOf(sc.client.labels, strings.TrimPrefix(name, reserved.LabelPrefix))
+}
+
+// geography returns what is known of the place of client_ip.
+func (sc *choiceScratch) geography(name string) string {
+	if sc.facts.Geography == nil {
+		return ""
+	}
+	if !sc.placed {
+		sc.placed, sc.place = true, Place{}
+		if ip, ok := pattern.ParseAddr(sc.sent(document.ClientIP)); ok {
+			sc.facts.Geography.Find(ip, &sc.place)
+		}
+	}
+	switch name {
+	case reserved.Country:
+		return sc.place.Country
+	case reserved.Continent:
+		return sc.place.Continent
+	}
+	return sc.place.ASN
+}

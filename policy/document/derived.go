@@ -1,0 +1,39 @@
+package document
+
+import (
+	"strings"
+
+	"github.com/goccy/go-yaml/token"
+
+	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/policy/strictyaml"
+)
+
+// maxNotedNames bounds the notes of adviseName in one document.
+const maxNotedNames = 10
+
+// adviseName notes an ordinary attribute under client. or geo., once for each name. Its policy never
+// applies if the writer took it for a derived one.
+func (r *reader) adviseName(at *token.Token, path, name string) {
+	var derived string
+	switch {
+	case reserved.Name(name):
+		return
+	case strings.HasPrefix(name, "client."):
+		derived = "client.tier and client.label.NAME"
+	case strings.HasPrefix(name, "geo."):
+		derived = "geo.country, geo.continent and geo.asn"
+	default:
+		return
+	}
+	if r.fresh == nil {
+		r.fresh = new(r.Problem(at, path, "nodes of release 6bfe06e refuse the attribute %s, and a member may be one: "+
+			"upgrade all nodes first", strictyaml.Clip(name)))
+	}
+	if _, noted := r.nameNotes[name]; !noted && len(r.nameNotes) < maxNotedNames {
+		if r.nameNotes == nil {
+			r.nameNotes = map[string]Problem{}
+		}
+		r.nameNotes[name] = r.Problem(at, path, "requests must send %s: weir derives only %s", strictyaml.Clip(name), derived)
+	}
+}

@@ -1,0 +1,24 @@
+package document_test
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOrdinaryNamesBesideDerivedOnes(t *testing.T) {
+	for policy, want := range map[string]string{
+		"match: {client.teir: gold}":              `requests must send "client.teir": weir derives only client.tier and`,
+		"key: [geo.city], match: {geo.city: '*'}": `requests must send "geo.city": weir derives only geo.country,`,
+		`when: 'attr["client.id"] == "7"'`:        `requests must send "client.id"`,
+		"key: [client.label.team, geo.asn]":       "",
+		"key: [client, geography]":                "",
+	} {
+		d := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s}], "+policy))
+		if got := d.Notes.Error(); len(d.Notes) != min(len(want), 1) || !strings.Contains(got, want) || len(d.Warnings) > 0 {
+			t.Errorf("%s: notes %q and warnings %q, want the note %q", policy, got, d.Warnings, want)
+		}
+		if err := d.CheckOldNodes(); (err != nil) != (want != "") {
+			t.Errorf("%s: beside old nodes: %v", policy, err)
+		}
+	}
+}

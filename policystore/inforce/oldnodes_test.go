@@ -1,0 +1,37 @@
+package inforce
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTiesAtOldNodes(t *testing.T) {
+	const limits = "key: [], limits: [{algorithm: fixed_window, rate: 1/s}]}\n"
+	for _, tt := range []struct {
+		a, b    string
+		refused bool
+	}{
+		{`"https://*.example.com/*"`, `"https://*.example.org/*"`, true},
+		{`["https://*.example.com/*", a]`, `["https://*.example.org/*", b]`, true},
+		{`"https://*.example.com/*"`, `"https://*.example.test/*"`, false}, // the longer one wins
+		{`"https://example.com/*"`, `"https://example.org/*"`, false},
+		{`"https://*.example.com/*"`, `"https://*.example.com/*"`, false}, // compiling reports this tie
+	} {
+		doc, err := parseChange("web.yaml", []byte("domain: web\npolicies:\n"+
+			"  - {name: a, group: g, match: {referer: "+tt.a+"}, "+limits+
+			"  - {name: b, group: g, match: {referer: "+tt.b+"}, "+limits))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, protocol := range []uint32{3, 4} {
+			cp := &Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}
+			err := cp.checkOldNodes(doc)
+			if want := tt.refused && protocol == 3; (err != nil) != want || want && !strings.Contains(err.Error(), "set priority") {
+				t.Errorf("%s and %s at protocol %d: %v", tt.a, tt.b, protocol, err)
+			}
+		}
+		if err := compileAlone(doc); (err != nil) != (tt.a == tt.b) {
+			t.Errorf("%s and %s: %v", tt.a, tt.b, err)
+		}
+	}
+}
