@@ -257,7 +257,7 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		if err := proto.Unmarshal(payload, &c); err != nil {
 			return err
 		}
-		t, err := tableFromProto(ring.Epoch(c.GetEpoch()), c.GetMembers(), c.GetRows())
+		t, err := TableFromProto(ring.Epoch(c.GetEpoch()), c.GetMembers(), c.GetRows())
 		if err != nil {
 			return err
 		}

@@ -346,7 +346,7 @@ func TestTableThroughProto(t *testing.T) {
 			want.Rows[p] = ring.Row{Owner: place.Draw(t, "owner"), Replica: int16(p % n), Target: ring.None, State: ring.RowState(1 + p%3), Since: ring.Epoch(p), ReplicaSince: 3, TargetSince: 4, Epoch: 5}
 		}
 		m, r := TableToProto(want)
-		got, err := tableFromProto(want.Epoch, m, r)
+		got, err := TableFromProto(want.Epoch, m, r)
 		if err != nil || got.Rows != want.Rows || !slices.Equal(got.Members, want.Members) || got.Epoch != want.Epoch {
 			t.Fatalf("got %v, %v", got, err)
 		}

@@ -37,9 +37,9 @@ func TableToProto(t *ring.Table) (members []*weirv1.Member, rows []*weirv1.Row) 
 	return members, rows
 }
 
-// tableFromProto makes a table of what TableToProto returned. It refuses one that no
+// TableFromProto makes a table of what TableToProto returned. It refuses one that no
 // node could route by: members out of order, missing rows, or rows that name an unknown member.
-func tableFromProto(epoch ring.Epoch, members []*weirv1.Member, rows []*weirv1.Row) (*ring.Table, error) {
+func TableFromProto(epoch ring.Epoch, members []*weirv1.Member, rows []*weirv1.Row) (*ring.Table, error) {
 	if len(members) == 0 && len(rows) == 0 {
 		return ring.Empty(epoch), nil
 	}
