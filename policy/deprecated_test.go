@@ -31,7 +31,8 @@ policies:
 
 func ExampleDiff() {
 	parse := func(rate string) *policy.Document {
-		d, err := policy.Parse("shop.yaml", []byte("domain: shop\npolicies:\n  - {name: cap, key: [], limits: [{name: pace, algorithm: sliding_window, rate: "+rate+"}]}\n"))
+		d, err := policy.Parse("shop.yaml", []byte("domain: shop\npolicies:\n"+
+			"  - {name: cap, key: [], limits: [{name: pace, algorithm: sliding_window, rate: "+rate+"}]}\n"))
 		if err != nil {
 			panic(err)
 		}
