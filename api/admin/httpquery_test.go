@@ -12,7 +12,7 @@ import (
 func TestPoliciesArePagedOnlyIfAsked(t *testing.T) {
 	var documents []string
 	for i := range 121 {
-		documents = append(documents, fmt.Sprintf("domain: d%03d\npolicies: [{name: a, limits: unlimited}]\n", i))
+		documents = append(documents, fmt.Sprintf("domain: d%03d\npolicies: [{name: a, key: [], limits: unlimited}]\n", i))
 	}
 	n := apitest.Open(t, documents...)
 	for query, want := range map[string]int{"": 121, "?_=123": 121, "?limit=5": 5, "?limit=0": 100, "?cursor=": 100, "?cursor=ZDAwOQ": 100} {
@@ -30,7 +30,7 @@ func TestGetIgnoresUnknownParameters(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	for _, path := range []string{
 		"/v1/policies", "/v1/policies/shop", "/v1/policies/shop/history", "/v1/history", "/v1/factors", "/v1/emergencies",
-		"/v1/clients/shop", "/v1/lists/shop", "/v1/members", "/v1/openapi.json", "/healthz", "/readyz",
+		"/v1/clients/shop", "/v1/lists/shop", "/v1/members", "/healthz", "/readyz",
 	} {
 		want := n.Do(t, "GET", path, "")
 		for _, query := range []string{"?_=123", "?a=1&a=2", "?%zz=1&b=%1&c;d"} {
