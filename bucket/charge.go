@@ -129,14 +129,14 @@ func (s *Store) reserved(p *partition) Receipt {
 // last charged under and the one of this charge. A newer one converts the state first; if
 // memory has no room for that, the older one decides on.
 func (s *Store) limitAt(p *partition, sl *slot, i int, rule *Rule, at int64) *Limit {
-	if sl.gen&startedCold != 0 {
+	if sl.gen&startedCold != 0 && !rule.Yields {
 		rule = s.coldRule(p, i, rule, at)
 	}
 	current := p.rules.get(sl.rule)
 	if current == rule.known.Load() {
 		return &rule.Limit
 	}
-	if current.rule.Version > rule.Version || current.same(rule) {
+	if current.rule.Version > rule.Version || rule.Yields || current.same(rule) {
 		return &current.rule.Limit
 	}
 	return s.convert(p, sl, i, rule, at)

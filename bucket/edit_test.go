@@ -137,6 +137,28 @@ func TestNewerVersionDecides(t *testing.T) {
 	}
 }
 
+// A rule that yields does so at another node too.
+func TestYieldingRuleReplacesNone(t *testing.T) {
+	s := newStore()
+	own, other := rule(1, sized(tenAnHour, 3), 0, bucket.FailLocal), rule(1, tenAnHour, 0, bucket.FailLocal)
+	other.Yields = true
+	sent, err := bucket.ReadRule(bucket.AppendRule(nil, other))
+	if err != nil {
+		t.Fatal(err)
+	}
+	take(s, at, key(1), own, 3)
+	if got := take(s, at, key(1), sent, 1); got.Allowed || got.Limit != 3 {
+		t.Errorf("%+v, want denied by the limit of 3", got)
+	}
+	if _, replaces := sent.Replaces(own); replaces {
+		t.Error("it replaces the rule of a share")
+	}
+	take(s, at, key(2), sent, 3)
+	if got := take(s, at, key(2), own, 1); got.Allowed || got.Limit != 3 {
+		t.Errorf("in a bucket that it began: %+v, want denied by the limit of 3", got)
+	}
+}
+
 // A receipt of another pace or algorithm gives back nothing that others took.
 func TestRefundAcrossAnEdit(t *testing.T) {
 	slow := bucket.Limit{Algorithm: bucket.TokenBucket, Count: 1, Period: 10 * time.Second, Burst: 10}

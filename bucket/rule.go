@@ -51,6 +51,8 @@ type Rule struct {
 	// WarmSince is when the limit was created, began [Afresh] or was declared warm, in nanoseconds since
 	// the Unix epoch; 0 = it is not known. ColdStart applies only to later losses.
 	WarmSince int64
+	// Yields is set if the numbers may be outdated or forged. They count only for a bucket that has no rule yet.
+	Yields bool
 
 	supposed supposition // of a bucket that began cold; none in the rule of a charge
 
@@ -77,14 +79,14 @@ func (r *Rule) With(l Limit) *Rule {
 	return &Rule{
 		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
 		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
-		WarmSince: r.WarmSince,
+		WarmSince: r.WarmSince, Yields: r.Yields,
 	}
 }
 
 // Replaces reports whether a state that old kept must be converted before r decides by it, and how.
-// It reports false if old has the same numbers or newer ones, and goes on deciding.
+// It reports false if old has the same numbers or newer ones, or if r yields: old goes on deciding then.
 func (r *Rule) Replaces(old *Rule) (how Carry, replaces bool) {
-	return r.carryFrom(old.Version), r != old && r.Version >= old.Version && r.key() != old.key()
+	return r.carryFrom(old.Version), r != old && !r.Yields && r.Version >= old.Version && r.key() != old.key()
 }
 
 // carryFrom returns what becomes of a bucket that was last charged under a version.

@@ -44,6 +44,7 @@ const (
 	fieldWarmSince
 	fieldSupposedHits
 	fieldSupposedAt
+	fieldYields
 )
 
 // AppendRule appends all that another node needs to decide by r.
@@ -51,6 +52,9 @@ func AppendRule(b []byte, r *Rule) []byte {
 	b = appendNumber(appendCommon(b, r), fieldDomain, r.Domain)
 	if r.ColdStart == ColdFresh {
 		b = appendNumber(b, fieldColdFresh, 1)
+	}
+	if r.Yields {
+		b = appendNumber(b, fieldYields, 1)
 	}
 	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
 	b = appendNumber(b, fieldSupposedHits, uint64(r.supposed.hits))
@@ -209,6 +213,8 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.supposed.hits, most = int64(n), MaxCount
 	case fieldSupposedAt:
 		r.supposed.at, most = int64(n), uint64(limit.Clamp(math.MaxInt64))
+	case fieldYields:
+		r.Yields = n != 0
 	default:
 		return true
 	}

@@ -57,11 +57,12 @@ type ruleKey struct {
 	signal        Signal
 	factor        Factor
 	domain        uint64
+	yields        bool
 }
 
 func (r *Rule) key() ruleKey {
 	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode, cold: r.ColdStart, carry: r.Carry, afresh: r.AfreshSince}
-	k.limit.Zone, k.warmSince, k.supposed = nil, r.WarmSince, r.supposed
+	k.limit.Zone, k.warmSince, k.supposed, k.yields = nil, r.WarmSince, r.supposed, r.Yields
 	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
 	return k
 }

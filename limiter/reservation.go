@@ -147,15 +147,17 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 		return false
 	}
 	if !signed {
-		// Anyone may have written these numbers. Under version 0 they lose against those of every policy.
+		// Anyone may have written these numbers. They replace no rule, and under version 0 every rule replaces them.
 		c.Rule = rule.With(rule.Limit)
 		c.Rule.Version, c.Rule.AfreshSince, c.Rule.Carry, c.Rule.WarmSince = 0, 0, bucket.Additive, 0
+		c.Rule.Yields = true
 		return bytes.Equal(b, bucket.AppendRule(nil, rule)) // further fields are left of a signature that is wrong
 	}
 	cost, _ := protowire.ConsumeBytes(b[fieldHead-1:])
 	if len(cost) == 0 {
 		return false
 	}
+	rule.Yields = rule.Version == 0 // an inline limit has no version to tell that a later request changed it
 	c.Rule, c.flags, c.attribute = rule, cost[0], string(cost[1:])
 	return true
 }

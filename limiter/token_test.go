@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/limiter"
@@ -131,6 +132,28 @@ func TestPermitsAreUnsignedBesideAnOlderNode(t *testing.T) {
 		permit := b.Verdicts[0].Limits[0].AppendPermit(nil)
 		if n, err := w.Release(t.Context(), [][]byte{permit}); len(permit) != step.size || n != 1 || err != nil {
 			t.Errorf("protocol %d: %d bytes, Release = %d, %v; want %d bytes and 1", protocol, len(permit), n, err, step.size)
+		}
+	}
+}
+
+// The numbers of an inline limit are those of its newest request, whatever a reservation says.
+func TestSettlementReplacesNoInlineLimit(t *testing.T) {
+	brief := bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1000, Period: time.Second}
+	for name, token := range map[string]func(*limiter.Verdict) []byte{
+		"unsigned": func(v *limiter.Verdict) []byte { return unsigned(&v.Limits[0], v.Limits[0].Limit.Rule) },
+		"signed":   func(v *limiter.Verdict) []byte { return v.AppendReservation(nil) },
+	} {
+		w := newWorld(t)
+		r := inline("a", "k", brief)
+		r.Reserve = true
+		reservation := token(w.check(t, r))
+		w.check(t, inline("a", "k", window(5)))
+		if err := w.Settle(t.Context(), reservation, 3); err != nil {
+			t.Fatal(err)
+		}
+		w.local.Time.Add(int64(2 * time.Second)) // the window of the reservation's numbers would be over
+		if got := w.check(t, inline("a", "k", window(5))).Limits[0].Status; !got.Allowed || got.Remaining != 0 {
+			t.Errorf("%s: allowed %v with %d left, want the last of 5", name, got.Allowed, got.Remaining)
 		}
 	}
 }

@@ -964,8 +964,10 @@ type LimitNumbers struct {
 	SupposedHits uint64 `protobuf:"varint,25,opt,name=supposed_hits,json=supposedHits,proto3" json:"supposed_hits,omitempty"`
 	// Row time at which those hits count as taken; 0 = they follow from cold_start and the row.
 	SupposedAtNanos uint64 `protobuf:"varint,26,opt,name=supposed_at_nanos,json=supposedAtNanos,proto3" json:"supposed_at_nanos,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The numbers come from a reservation, and replace those of no bucket.
+	Yields        bool `protobuf:"varint,27,opt,name=yields,proto3" json:"yields,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitNumbers) Reset() {
@@ -1178,6 +1180,13 @@ func (x *LimitNumbers) GetSupposedAtNanos() uint64 {
 		return x.SupposedAtNanos
 	}
 	return 0
+}
+
+func (x *LimitNumbers) GetYields() bool {
+	if x != nil {
+		return x.Yields
+	}
+	return false
 }
 
 // The charges of one request at one owner, decided together.
@@ -2033,7 +2042,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"sentMicros\x12-\n" +
 	"\x06limits\x18\x05 \x03(\v2\x15.weir.v1.LimitNumbersR\x06limits\x12#\n" +
 	"\x05items\x18\x06 \x03(\v2\r.weir.v1.ItemR\x05items\x12\x12\n" +
-	"\x04done\x18\a \x01(\x04R\x04done\"\xb5\x06\n" +
+	"\x04done\x18\a \x01(\x04R\x04done\"\xcd\x06\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2066,7 +2075,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"cold_fresh\x18\x17 \x01(\bR\tcoldFresh\x12(\n" +
 	"\x10warm_since_nanos\x18\x18 \x01(\x04R\x0ewarmSinceNanos\x12#\n" +
 	"\rsupposed_hits\x18\x19 \x01(\x04R\fsupposedHits\x12*\n" +
-	"\x11supposed_at_nanos\x18\x1a \x01(\x04R\x0fsupposedAtNanos\"\xec\x02\n" +
+	"\x11supposed_at_nanos\x18\x1a \x01(\x04R\x0fsupposedAtNanos\x12\x16\n" +
+	"\x06yields\x18\x1b \x01(\bR\x06yields\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
