@@ -40,6 +40,25 @@ var (
 	ErrPlace   = errors.New("it is of another partition, or was renamed")
 )
 
+// Bounds of what is read from a store, in bytes.
+const (
+	maxChunk = 4 << 20   // MaxBytes and the largest bucket fit many times
+	maxState = 2<<30 - 1 // policies, clients and lists
+)
+
+// CheckSize returns an error that wraps [ErrDamaged] if weir writes no value of a name with so many bytes.
+// A store calls it before it reads the value.
+func CheckSize(name string, size int64) error {
+	most := int64(maxState)
+	if _, ok := ParseID(name); ok {
+		most = maxChunk
+	}
+	if size > most {
+		return fmt.Errorf("%s has %d bytes, more than %d: %w", name, size, most, ErrDamaged)
+	}
+	return nil
+}
+
 // An ID names a chunk within its partition.
 type ID struct {
 	Since  ring.Epoch // epoch at which the node that wrote it became the partition's owner

@@ -161,12 +161,6 @@ func (s *Store) Get(ctx context.Context, group, name string) ([]byte, error) {
 	return data, nil
 }
 
-// Bounds of a file, in bytes.
-const (
-	maxChunk = 4 << 20   // chunk.MaxBytes and the largest bucket fit many times
-	maxState = 2<<30 - 1 // policies, clients and lists
-)
-
 // read returns the bytes of a file, unless its size is beyond the bound of its kind.
 func read(path string) ([]byte, error) {
 	f, err := os.Open(path)
@@ -178,12 +172,8 @@ func read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	most := int64(maxState)
-	if _, ok := chunk.ParseID(filepath.Base(path)); ok {
-		most = maxChunk
-	}
-	if info.Size() > most {
-		return nil, fmt.Errorf("%s has %d bytes, more than %d: %w", path, info.Size(), most, chunk.ErrDamaged)
+	if err := chunk.CheckSize(filepath.Base(path), info.Size()); err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Dir(path), err)
 	}
 	data := make([]byte, info.Size())
 	n, err := f.ReadAt(data, 0)

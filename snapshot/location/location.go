@@ -10,16 +10,15 @@
 package location
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 
+	"github.com/weir-io/weir/internal/smallfile"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"
 	"github.com/weir-io/weir/snapshot/redis"
@@ -142,7 +141,7 @@ func setParameters(cfg *redis.Config, query url.Values) (err error) {
 		case "key":
 			cfg.KeyFile = value
 		case "sentinel_password_file":
-			text, err := os.ReadFile(value)
+			text, err := smallfile.Read(value)
 			if err != nil {
 				return fmt.Errorf("sentinel_password_file: %w", err)
 			}
@@ -168,7 +167,7 @@ func setParameters(cfg *redis.Config, query url.Values) (err error) {
 	case (cfg.CertFile == "") != (cfg.KeyFile == ""):
 		return errors.New("a client certificate needs both cert and key")
 	case cfg.CertFile != "":
-		if _, err := tls.LoadX509KeyPair(cfg.CertFile, cfg.KeyFile); err != nil {
+		if _, err := smallfile.KeyPair(cfg.CertFile, cfg.KeyFile); err != nil {
 			return fmt.Errorf("cert and key: %w", err)
 		}
 	}
@@ -177,7 +176,7 @@ func setParameters(cfg *redis.Config, query url.Values) (err error) {
 
 // readCertificates reads a PEM file.
 func readCertificates(path string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(path)
+	text, err := smallfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +194,7 @@ func (l Location) String() string { return l.text }
 // file cannot be read now.
 func (l *Location) SetPasswordFile(path string) error {
 	l.redis.PasswordFile = path
-	_, err := os.ReadFile(path)
+	_, err := smallfile.Read(path)
 	return err
 }
 

@@ -164,6 +164,20 @@ func TestRedisCluster(t *testing.T) {
 	if x, y := a.Do(t, "DBSIZE"), b.Do(t, "DBSIZE"); x == ":0" || y == ":0" {
 		t.Errorf("the servers have %s and %s keys, want some on each", x, y)
 	}
+
+	// A read follows the redirect for a slot that has moved.
+	client := redis.NewClient(&redis.Options{Addr: b.Addr})
+	defer func() { must(t, client.Close()) }()
+	id, err := client.ClusterMyID(t.Context()).Result()
+	must(t, err)
+	move := "CLUSTER SETSLOT 3300 NODE " + id // the slot of the tag b
+	must(t, client.Do(t.Context(), "CLUSTER", "BUMPEPOCH").Err())
+	do(t, b, move)
+	do(t, a, move)
+	must(t, client.HSet(t.Context(), "weir:{b}", "name", "value").Err())
+	if got, err := store.Get(t.Context(), "{b}", "name"); string(got) != "value" || err != nil {
+		t.Errorf("after a move: %q, %v", got, err)
+	}
 }
 
 // No server redirects a client whose primary is gone, and the library by itself asks for the slots

@@ -12,14 +12,15 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/weir-io/weir/internal/smallfile"
 	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/snapshot/chunk"
 )
 
 // Config says where the server is.
@@ -46,7 +47,7 @@ type Config struct {
 
 // certificate returns the present client certificate.
 func (c *Config) certificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+	pair, err := smallfile.KeyPair(c.CertFile, c.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the client certificate: %w", err)
 	}
@@ -58,7 +59,7 @@ func (c *Config) credentials(context.Context) (user, password string, err error)
 	if c.PasswordFile == "" {
 		return c.Username, c.Password, nil
 	}
-	text, err := os.ReadFile(c.PasswordFile)
+	text, err := smallfile.Read(c.PasswordFile)
 	return c.Username, strings.TrimRight(string(text), "\r\n"), err
 }
 
@@ -148,16 +149,18 @@ func (s *Store) List(ctx context.Context, group string) ([]string, error) {
 	return names, nil
 }
 
-// Get returns a field.
+// Get returns a field. The error wraps [chunk.ErrDamaged] if it is larger than any that weir writes.
 func (s *Store) Get(ctx context.Context, group, name string) ([]byte, error) {
-	data, err := s.client.HGet(ctx, s.prefix+group, name).Bytes()
-	if errors.Is(err, redis.Nil) || wrongType(err) {
+	v := value{name: name}
+	switch err := s.client.Process(ctx, redis.NewRawWriteToCmd(ctx, &v, "hget", s.prefix+group, name)); {
+	case wrongType(err):
 		return nil, nil
-	}
-	if err != nil {
+	case errors.Is(err, chunk.ErrDamaged):
+		return nil, fmt.Errorf("read %s from Redis: %w", s.prefix+group, err)
+	case err != nil:
 		return nil, s.failed(ctx, "read from", err)
 	}
-	return data, nil
+	return v.bytes(), nil
 }
 
 // Delete removes fields.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/snapshot/chunk"
 	"github.com/weir-io/weir/snapshot/redis"
 	"github.com/weir-io/weir/snapshot/snapshottest"
 )
@@ -69,5 +71,28 @@ func TestServerThatHangs(t *testing.T) {
 	server.Continue(t)
 	if _, err := s.List(t.Context(), "a"); err != nil {
 		t.Errorf("after it went on: %v", err)
+	}
+}
+
+func TestOversizedValuesAreNotRead(t *testing.T) {
+	server := snapshottest.StartRedis(t)
+	s := open(t, redis.Config{Addrs: []string{server.Addr}, Prefix: "weir"})
+	id := chunk.ID{Since: 1, Copy: 1, Number: 1}.String()
+	for _, tt := range []struct {
+		name string
+		size int
+		want error
+	}{{id, 4<<20 + 1, chunk.ErrDamaged}, {id, 16 << 20, chunk.ErrDamaged}, {id, 4 << 20, nil}, {"state", 4<<20 + 1, nil}} {
+		if err := s.Put(t.Context(), []snapshot.Value{{Group: "a", Name: tt.name, Data: make([]byte, tt.size)}}); err != nil {
+			t.Fatal(err)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		data, err := s.Get(t.Context(), "a", tt.name)
+		runtime.ReadMemStats(&after)
+		spent := int(after.TotalAlloc - before.TotalAlloc)
+		if !errors.Is(err, tt.want) || err == nil && len(data) != tt.size || spent > len(data)+1<<20 {
+			t.Errorf("%s of %d bytes: %d read, %d allocated, %v; want %v", tt.name, tt.size, len(data), spent, err, tt.want)
+		}
 	}
 }

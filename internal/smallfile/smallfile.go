@@ -1,0 +1,45 @@
+// Package smallfile reads files that settings name and that are small by their nature, such as passwords
+// and certificates. A wrong path costs an error, not the memory of the process.
+//
+// All functions are safe for concurrent use.
+package smallfile
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"os"
+)
+
+// maxBytes is the largest file. The certificates of all public authorities fit ten times.
+const maxBytes = 4 << 20
+
+// Read returns the bytes of a file, pipe or device, or an error if it has more than 4 MiB.
+func Read(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxBytes {
+		return nil, fmt.Errorf("%s has more than %d MiB: check the path", path, maxBytes>>20)
+	}
+	return text, nil
+}
+
+// KeyPair is [tls.LoadX509KeyPair] with the bound of [Read].
+func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
