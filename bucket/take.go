@@ -76,9 +76,10 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 	}
 	now = limit.Clamp(now)
 	allowed, shadows := true, false
+	sums := sumUp(charges)
 	for i := range charges {
 		c := &charges[i]
-		s.charge(&statuses[i], s.of(c), now, c, together(charges[:i], c), false)
+		s.charge(&statuses[i], s.of(c), now, c, sums.of(charges, i), false)
 		allowed = allowed && (statuses[i].Allowed || c.Shadow)
 		shadows = shadows || c.Shadow
 	}
@@ -86,7 +87,7 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 		return allowed, Serving
 	}
 	if !allowed {
-		s.punish(now, charges, statuses)
+		s.punish(now, charges, statuses, sums)
 		return false, Serving
 	}
 	if !s.takeAll(now, charges, statuses, false) {
@@ -100,12 +101,42 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 
 // punish has the enforcing charges that were refused block their buckets, if their limits
 // say so.
-func (s *Store) punish(now int64, charges []Charge, statuses []Status) {
+func (s *Store) punish(now int64, charges []Charge, statuses []Status, sums sums) {
 	for i := range charges {
 		if c := &charges[i]; c.Rule.Limit.Block > 0 && !c.Shadow && !statuses[i].Allowed {
-			s.charge(&statuses[i], s.of(c), now, c, together(charges[:i], c), true)
+			s.charge(&statuses[i], s.of(c), now, c, sums.of(charges, i), true)
 		}
 	}
+}
+
+// sums is what [together] returns for each of many charges; nil for few.
+type sums []int64
+
+// fewCharges is the number of charges up to which each is compared with all before it, which allocates nothing.
+const fewCharges = 2048
+
+func sumUp(charges []Charge) sums {
+	if len(charges) <= fewCharges {
+		return nil
+	}
+	all, byBucket := make(sums, len(charges)), map[[2]Hash]int64{}
+	for i := range charges {
+		c := &charges[i]
+		if all[i] = c.Hits; !c.Shadow && c.Intent == Ask {
+			name := [2]Hash{c.Hash, c.Rule.Hash}
+			all[i] += min(byBucket[name], math.MaxInt64-c.Hits)
+			byBucket[name] = all[i]
+		}
+	}
+	return all
+}
+
+// of returns the hits that the bucket of the i-th charge must have room for.
+func (s sums) of(charges []Charge, i int) int64 {
+	if s != nil {
+		return s[i]
+	}
+	return together(charges[:i], &charges[i])
 }
 
 // together returns the hits that the bucket of an enforcing charge must have room for:

@@ -134,10 +134,21 @@ type Batch struct {
 	// MaxLimits, if above 0, bounds the limits that apply to the requests, counted over all of them. Beyond
 	// it Check takes no hits, gives every verdict an error and sets TooLarge.
 	MaxLimits int
-	TooLarge  bool
-	Verdicts  []Verdict
-	Version   bucket.PolicyVersion // of the policies in force; see VersionOf
-	At        int64                // when they were decided, by the limiter's clock
+	// AnswerBytes, if set, returns the fewest bytes that a limit takes in the answer, before it is decided.
+	// A batch whose limits exceed [bounds.MaxAnswer] by that count is TooLarge too.
+	AnswerBytes func(*LimitStatus) int
+	// Memory, if set, is asked before the batch holds more than about a thousand limits. If it has too
+	// little, Check takes no hits, gives every verdict an error and sets Shed to it.
+	Memory Memory
+	// Partial has Check refuse nothing for MaxLimits or Memory. It ends with the request that reaches them,
+	// and the requests after that have no verdict. It excludes Together.
+	Partial bool
+
+	TooLarge bool
+	Shed     *Error // set if Memory had too little
+	Verdicts []Verdict
+	Version  bucket.PolicyVersion // of the policies in force; see VersionOf
+	At       int64                // when they were decided, by the limiter's clock
 
 	facts    policy.Facts
 	choice   policy.Choice
@@ -147,6 +158,7 @@ type Batch struct {
 	permits  bool // a request met a concurrency limit
 	compared comparisons
 	checked  checked
+	load     load
 	tally    tally
 	lazy     *lazyDeadline
 
@@ -178,20 +190,15 @@ func (b *Batch) Reset() {
 		clear(b.Verdicts[:cap(b.Verdicts)]) // they point to the limits
 	}
 	b.Requests, b.Verdicts, b.Version, b.Together = b.Requests[:0], b.Verdicts[:0], 0, false
-	b.At, b.Lenient, b.MaxLimits = 0, false, 0
+	b.At, b.Lenient, b.MaxLimits, b.AnswerBytes, b.Memory, b.Partial = 0, false, 0, nil, nil, false
 }
 
 // begin makes room for the verdicts of the requests.
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
-	b.Version, b.At, b.split, b.permits, b.TooLarge = version, at, false, false, false
+	b.Version, b.At, b.split, b.permits = version, at, false, false
+	b.beginLoad()
 	b.Verdicts = slices.Grow(b.Verdicts[:0], len(b.Requests))[:len(b.Requests)]
 	b.limits = b.limits[:0]
 	b.decision.Items, b.decision.Charges = b.decision.Items[:0], b.decision.Charges[:0]
 	b.checked, b.lastInline, b.scheduled = checked{}, nil, false
-}
-
-// refuseLarge refuses a batch that is beyond MaxLimits.
-func (b *Batch) refuseLarge() {
-	b.refuse(&Error{Code: InvalidArgument, Field: "requests", Message: "too many limits apply: send smaller batches"})
-	b.split, b.compared = false, comparisons{}
 }

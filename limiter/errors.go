@@ -29,6 +29,9 @@ type Error struct {
 	// BadCost is set if the attribute that holds the cost of the request is not a valid number.
 	// The client of a proxy may have written it, so front ends of proxies deny such a request.
 	BadCost bool
+	// TooMany is set if more limits of the request belong to one other node than can be sent to it at once.
+	// Front ends of proxies deny such a request too.
+	TooMany bool
 	// Problems are the places in policy documents that are to blame, if any are.
 	Problems document.Problems
 }
@@ -46,7 +49,7 @@ func undecided(err error) *Error {
 	case errors.Is(err, charge.ErrShed), errors.Is(err, charge.ErrStarting):
 		return &Error{Code: Shed, Message: err.Error() + ": try again soon, or ask another node"}
 	case errors.Is(err, charge.ErrTooMany):
-		return &Error{Code: InvalidArgument, Message: err.Error() + ": have fewer policies apply to one request"}
+		return &Error{Code: InvalidArgument, Message: err.Error() + ": have fewer policies apply to one request", TooMany: true}
 	case errors.Is(err, context.DeadlineExceeded):
 		return &Error{Code: DeadlineExceeded, Message: "the deadline of the check was over before its owner answered: give it more time, or retry"}
 	case errors.Is(err, context.Canceled):

@@ -120,18 +120,8 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	b.begin(snapshot.Version, began)
 	b.facts, b.choice.Stopwatch = l.facts(began), l.now
 	b.choice.SetFacts(b.facts)
-	if b.Together {
-		b.chooseTogether(l, snapshot)
-	} else {
-		for i := range b.Requests {
-			if i == sample {
-				b.reserve()
-			}
-			b.choose(l, snapshot, i, false)
-		}
-	}
-	if b.TooLarge {
-		b.refuseLarge()
+	if b.chooseAll(l, snapshot); b.load.counting || len(b.limits) > smallAnswer {
+		b.admit(l, snapshot)
 	}
 	if len(b.decision.Items) > 0 {
 		b.decide(ctx, l)
@@ -153,13 +143,32 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	l.metrics.observe(time.Duration(l.clock.Now()-began), forwarded)
 }
 
+// chooseAll is choose for all requests, or for as many as a partial batch has room for.
+func (b *Batch) chooseAll(l *Limiter, snapshot *policy.Snapshot) {
+	if b.Together {
+		b.chooseTogether(l, snapshot)
+		return
+	}
+	for i := range b.Requests {
+		if b.load.full && b.Partial {
+			b.Verdicts = b.Verdicts[:i]
+			return
+		}
+		if i == sample {
+			b.reserve()
+		}
+		b.choose(l, snapshot, i, false)
+	}
+}
+
 // sample is the number of requests by which the charges of a whole batch are estimated.
 const sample = 64
 
 // reserve makes room for the charges of all requests, if the others are like the sample. Growing step by step
 // would touch twice the memory.
 func (b *Batch) reserve() {
-	if more := min(len(b.limits)*len(b.Requests)/sample, maxKept) - len(b.limits); more > 0 {
+	all := min(len(b.limits)*len(b.Requests)/sample, b.most())
+	if more := all - len(b.limits); more > 0 && !b.looksLarge(sample) && b.widen(all) {
 		b.limits, b.decision.Charges = slices.Grow(b.limits, more), slices.Grow(b.decision.Charges, more)
 	}
 }
@@ -169,7 +178,7 @@ func (b *Batch) reserve() {
 func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) {
 	r, v := &b.Requests[i], &b.Verdicts[i]
 	*v = Verdict{} // set in place, as in charge
-	if b.TooLarge {
+	if b.load.full {
 		return
 	}
 	v.Err, v.Deciding, v.first = b.checked.validate(r), -1, int32(len(b.limits))
@@ -185,7 +194,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		if b.choice.Overridden != "" {
 			l.overriddenLog.overridden(r.Domain, b.choice.Overridden, b.At)
 		}
-		if b.choice.Failed > 0 {
+		if b.choice.Failed > 0 && !b.load.repeated {
 			l.metrics.unevaluated(snapshot, r.Domain, b.choice.Failed)
 		}
 		if len(b.choice.Trials) > 0 {
@@ -207,7 +216,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		v.Err = b.charge(r, r.Peek, join)
 	}
 	v.end, v.item = int32(len(b.limits)), int32(len(b.decision.Items)-1)
-	b.TooLarge = b.MaxLimits > 0 && len(b.limits) > b.MaxLimits
+	if b.held() > b.load.room {
+		b.weigh(i)
+	}
 }
 
 // charge appends the charges of the winners of b.choice. Fields are set in place, and

@@ -235,7 +235,7 @@ func (h *Hold) Sent() {
 // Resize changes the Hold to the size that is really in use. It is never refused, because the
 // memory is allocated already.
 func (h *Hold) Resize(n int64) {
-	if h.client == nil {
+	if h.client == nil || n == h.n {
 		return
 	}
 	b := h.client.budget
@@ -269,6 +269,9 @@ func (h *Hold) Grow(n int64) bool {
 	h.n += n
 	return true
 }
+
+// Cover takes as much more as makes the Hold n bytes, or reports that there is not enough.
+func (h *Hold) Cover(n int64) bool { return n <= h.n || h.Grow(n-h.n) }
 
 // Release returns the memory.
 func (h *Hold) Release() {

@@ -15,8 +15,19 @@ import (
 	"github.com/weir-io/weir/policy/document"
 )
 
-// MaxLimits is how many limits an answer can hold at most: none takes fewer than 20 bytes.
-const MaxLimits = bounds.MaxAnswer / 20
+// leastBytes returns the fewest bytes that a limit takes in an answer, whatever its bucket says.
+func leastBytes(s *limiter.LimitStatus) int {
+	// Two bytes for each of: tag and length, allowed or retry_after, mode or reason, algorithm, and the heads of both names.
+	n := 12 + len(s.Policy.Name) + len(s.Limit.Name)
+	l := &s.Limit.Rule.Limit
+	if most := l.Most(); most > 0 {
+		n += 2 * (1 + protowire.SizeVarint(uint64(most))) // limit; remaining if the bucket is whole, else reset
+		if l.Algorithm != bucket.Concurrency {
+			n += 10 // window
+		}
+	}
+	return n
+}
 
 // appendAnswer appends the answer of the frame's kind.
 func (f *Frame) appendAnswer(b []byte) []byte {

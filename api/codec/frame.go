@@ -97,6 +97,10 @@ func NewFrame(kind Kind, client *admission.Client) *Frame {
 // Kind returns which message the frame carries.
 func (f *Frame) Kind() Kind { return f.kind }
 
+// Bound has the frame's batch refused before it is decided, if its limits cannot fit into an answer or the
+// budget has no memory for them.
+func (f *Frame) Bound() { f.Batch.AnswerBytes, f.Batch.Memory = leastBytes, &f.hold }
+
 // Attributes returns generated attributes in the form of the limiter.
 func Attributes(in []*weirv1.Attribute) []policy.Attribute {
 	out := make([]policy.Attribute, len(in))

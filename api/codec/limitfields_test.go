@@ -3,6 +3,7 @@ package codec
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,6 +12,28 @@ import (
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
+
+// A batch is refused by leastBytes, so it must never count more than a limit takes.
+func TestLeastBytes(t *testing.T) {
+	for _, l := range []bucket.Limit{
+		{Algorithm: bucket.TokenBucket, Count: 100, Period: time.Second, Burst: 200},
+		{Algorithm: bucket.SlidingWindow, Count: bucket.MaxCount, Period: time.Hour},
+		{Algorithm: bucket.Concurrency, Count: 3},
+		{Algorithm: bucket.FixedWindow, Period: time.Hour},
+	} {
+		for _, status := range []bucket.Status{
+			{Allowed: true, Remaining: l.Most()}, {Allowed: true, Reset: 1}, {RetryAfter: bucket.Never, Remaining: l.Most()},
+		} {
+			status.Limit = l.Most()
+			s := &limiter.LimitStatus{
+				Status: status, Policy: &policy.CompiledPolicy{Name: "p"}, Limit: &policy.CompiledLimit{Name: "l", Rule: &bucket.Rule{Limit: l}},
+			}
+			if got, size := leastBytes(s), 2+len(AppendLimitStatus(nil, s, 0)); got > size || got < size-10 {
+				t.Errorf("%v with %+v: %d bytes, want a little less than %d", l.Algorithm, status, got, size)
+			}
+		}
+	}
+}
 
 // TestLimitFields compares the encoded fields with the generated code's, for limits that
 // share one place in the table.

@@ -60,13 +60,21 @@ const smallMessage = 4 << 10
 // can make a call large, and an error would let its request pass.
 const (
 	maxDescriptors = 1000
-	maxEntries     = 256 // of one descriptor
+	maxEntries     = 256     // of one descriptor
+	maxLimits      = 1 << 16 // that apply to all descriptors
 )
 
 var (
 	tooManyBytes       = fmt.Sprintf("%d bytes", bounds.MaxMessage)
 	tooManyDescriptors = fmt.Sprintf("%d descriptors", maxDescriptors)
 	tooManyEntries     = fmt.Sprintf("%d entries in a descriptor", maxEntries)
+	tooManyLimits      = fmt.Sprintf("%d limits", maxLimits)
+)
+
+// Bounds that depend on the state of the cluster.
+const (
+	tooManyForAPeer = "the limits that one node can forward to another"
+	tooMuchMemory   = "the node has memory for now"
 )
 
 const reported = bucket.Report
@@ -86,10 +94,9 @@ func (m *message) ReadMessage(data mem.BufferSlice) error {
 		m.excess = tooManyBytes
 		return nil
 	}
-	if n > smallMessage {
-		if m.hold, m.err = m.client.Reserve(admission.BatchCost(int64(n))); m.err != nil {
-			return nil
-		}
+	if m.hold = m.client.Hold(); n > smallMessage && !m.hold.Grow(admission.BatchCost(int64(n))) {
+		m.excess = tooMuchMemory
+		return nil
 	}
 	m.in = slices.Grow(m.in[:0], n)[:n]
 	data.CopyTo(m.in)

@@ -112,6 +112,11 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 	}
 	snapshot := s.cfg.Policies()
 	s.ask(ctx, c, s.metrics.of(snapshot))
+	if c.excess = c.beyond(); c.excess != "" {
+		c.refused = true
+		s.reportUndecided(ctx, c)
+		return excessive(c), nil
+	}
 	if slices.ContainsFunc(c.batch.Verdicts, badCost) {
 		c.refused = true
 		return refusal(c), nil
@@ -137,7 +142,21 @@ func (s *Service) ask(ctx context.Context, c *call, k *known) {
 		}
 	}
 	c.batch.Together, c.batch.Lenient = !s.cfg.CountRefused, true
+	c.batch.MaxLimits, c.batch.Memory = maxLimits, &c.hold
 	s.cfg.Limiter.Check(ctx, &c.batch)
+}
+
+// beyond returns the bound that the limits of a call have exceeded, "" for none.
+func (c *call) beyond() string {
+	switch {
+	case c.batch.TooLarge:
+		return tooManyLimits
+	case c.batch.Shed != nil:
+		return tooMuchMemory
+	case slices.ContainsFunc(c.batch.Verdicts, func(v limiter.Verdict) bool { return v.Err != nil && v.Err.TooMany }):
+		return tooManyForAPeer
+	}
+	return ""
 }
 
 // judge notes whether a descriptor is over its limit, and returns the error of the first that could not
@@ -174,6 +193,27 @@ func (s *Service) report(ctx context.Context, c *call) {
 	if !c.refused {
 		return
 	}
+	if s.noteReports(c); len(c.of) > 0 {
+		s.cfg.Limiter.Check(ctx, &c.reports)
+	}
+}
+
+// reportUndecided is report for a call with too many limits. It counts a few descriptors at a time.
+func (s *Service) reportUndecided(ctx context.Context, c *call) {
+	s.noteReports(c)
+	b, all := &c.reports, c.reports.Requests
+	b.Partial, b.MaxLimits, b.Memory = true, reportedAtOnce, &c.hold
+	for ; len(b.Requests) > 0; b.Requests = b.Requests[len(b.Verdicts):] {
+		s.cfg.Limiter.Check(ctx, b)
+	}
+	b.Requests = all
+}
+
+// reportedAtOnce is how many limits reportUndecided counts at a time.
+const reportedAtOnce = 8192
+
+// noteReports makes a request of each descriptor whose own hits were not taken.
+func (s *Service) noteReports(c *call) {
 	for i := range c.descriptors {
 		d := &c.descriptors[i]
 		if d.request < 0 || !d.own || d.negative || d.hits == 0 || s.cfg.CountRefused && c.asked(i).Allowed {
@@ -182,9 +222,6 @@ func (s *Service) report(ctx context.Context, c *call) {
 		r := c.batch.Requests[d.request]
 		r.Intent = reported
 		c.reports.Requests, c.of = append(c.reports.Requests, r), append(c.of, i)
-	}
-	if len(c.of) > 0 {
-		s.cfg.Limiter.Check(ctx, &c.reports)
 	}
 }
 

@@ -83,10 +83,13 @@ func (s *Server) decide(ctx context.Context, f *codec.Frame) *limiter.Error {
 	if len(f.Batch.Requests) >= largeBatch {
 		defer s.lanes.enter()()
 	}
-	f.Batch.MaxLimits = codec.MaxLimits
+	f.Bound()
 	s.limiter.Check(ctx, &f.Batch)
 	if f.Batch.TooLarge {
 		return problem.TooManyLimits()
+	}
+	if f.Batch.Shed != nil {
+		return f.Batch.Shed
 	}
 	if f.Kind() == codec.Check {
 		return f.Batch.Verdicts[0].Err

@@ -19,6 +19,8 @@ const (
 	bufferIdle  = time.Second
 	// maxBatch is how many commands are decided at a time.
 	maxBatch = 1000
+	// maxLimits is the number of limits from which the remaining commands are decided in a further step.
+	maxLimits = 8192
 )
 
 // A connection is that of one client.
@@ -124,6 +126,9 @@ type pipeline struct {
 	replies []reply // in the order of the commands
 	text    []byte  // of replies that are ready
 	out     []byte
+
+	hold  admission.Hold // of the batch's limits
+	short bool           // the budget had too little for them
 }
 
 // A reply is the verdict of a request, or text that is ready.
@@ -136,7 +141,10 @@ var pipelines = sync.Pool{New: func() any { return new(pipeline) }}
 
 func (p *pipeline) release() {
 	p.reset()
-	pipelines.Put(p)
+	p.hold.Release()
+	if !p.short { // else it may keep more memory than its next user can pay for
+		pipelines.Put(p)
+	}
 }
 
 func (p *pipeline) reset() {
@@ -149,6 +157,7 @@ func (p *pipeline) reset() {
 func (c *connection) answer() error {
 	p := pipelines.Get().(*pipeline)
 	defer p.release()
+	p.hold = c.client.Hold()
 	for more := true; more && !c.quit; {
 		for more = true; more && !c.quit && len(p.replies) < maxBatch && len(p.text) < writeChunk; {
 			args, ok, err := c.next(p.args[:0])
@@ -181,9 +190,7 @@ func (c *connection) send(p *pipeline) error {
 		p.batch.Requests[r].Inline = &p.inlines[i]
 	}
 	refused := c.server.cfg.Gate.Check()
-	if refused == nil && len(p.batch.Requests) > 0 {
-		c.server.cfg.Limiter.Check(c.server.ctx, &p.batch)
-	}
+	first := 0 // the request of the first verdict
 	p.out = slices.Grow(p.out, len(p.text)+32*len(p.batch.Requests))
 	for _, r := range p.replies {
 		switch {
@@ -192,8 +199,20 @@ func (c *connection) send(p *pipeline) error {
 		case refused != nil:
 			p.out = appendError(p.out, refused.Error())
 		default:
-			p.out = appendVerdict(p.out, &p.batch.Verdicts[r.request])
+			if r.request == first+len(p.batch.Verdicts) {
+				first = r.request
+				c.decide(p, first)
+			}
+			p.out = appendVerdict(p.out, &p.batch.Verdicts[r.request-first])
 		}
 	}
 	return c.writer.write(p.out)
+}
+
+// decide decides the requests of a pipeline from one on, as many as there is memory for and at least that one.
+func (c *connection) decide(p *pipeline, first int) {
+	b, all := &p.batch, p.batch.Requests
+	b.Requests, b.Partial, b.MaxLimits, b.Memory = all[first:], true, maxLimits, &p.hold
+	c.server.cfg.Limiter.Check(c.server.ctx, b)
+	b.Requests, p.short = all, p.short || b.Shed != nil
 }

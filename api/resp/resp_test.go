@@ -37,9 +37,9 @@ type server struct {
 	budget *admission.Budget
 }
 
-func open(t testing.TB) *server {
+func open(t testing.TB, documents ...string) *server {
 	t.Helper()
-	s := &server{Node: apitest.New(t, shop), budget: admission.NewBudget(64 << 20)}
+	s := &server{Node: apitest.New(t, append(documents, shop)...), budget: admission.NewBudget(64 << 20)}
 	r := resp.New(resp.Config{Limiter: s.Limiter, Domain: "redis", Budget: s.budget})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
