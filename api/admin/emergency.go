@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
@@ -113,7 +114,7 @@ type emergencyBody struct {
 func (a *Admin) postEmergency(w http.ResponseWriter, r *http.Request) {
 	var in emergencyBody
 	bad := readWhole(w, r, 1<<20, &in)
-	lasts, err := document.ParseDuration(in.For)
+	lasts, err := document.ParseDuration(filetext.Units(in.For))
 	if bad == nil && err != nil {
 		bad = &limiter.Error{Code: limiter.InvalidArgument, Field: "for", Message: err.Error()}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
@@ -154,7 +155,7 @@ func (a *Admin) postRollout(w http.ResponseWriter, r *http.Request) {
 		DryRun: in.DryRun, IfVersion: in.IfVersion, Actor: in.Actor, ChangeReason: in.ChangeReason, Usage: in.Usage,
 	}
 	if in.Step != "" {
-		step, err := document.ParseDuration(in.Step)
+		step, err := document.ParseDuration(filetext.Units(in.Step))
 		if err != nil {
 			problem.Write(w, &limiter.Error{Code: limiter.InvalidArgument, Field: "step", Message: err.Error()})
 			return

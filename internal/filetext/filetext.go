@@ -1,7 +1,7 @@
-// Package filetext reads text as editors, shells and exports save it: its encoding and its times.
+// Package filetext reads text as editors, shells and exports save it: its encoding, times and units.
 //
-// It is for input as it arrives. Text in the log or in a snapshot is never read through it. All
-// functions are pure and safe for concurrent use.
+// Every node reads the documents in the log through [Time] and [Units], so a further spelling there
+// needs a new peer protocol. All functions are pure and safe for concurrent use.
 package filetext
 
 import (
@@ -55,4 +55,13 @@ func Time(s string) (time.Time, error) {
 		}
 	}
 	return time.Time{}, fmt.Errorf("%.64q is not a time: write date, time and zone, as 2027-01-31T00:00:00Z", s)
+}
+
+// Units returns a rate or a duration with its units in lower case. If M is the only unit, the text stays
+// as it is: to many it means months.
+func Units(s string) string {
+	if strings.TrimLeft(s, "0123456789_./") == "M" {
+		return s
+	}
+	return strings.ToLower(s)
 }

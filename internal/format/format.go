@@ -40,6 +40,7 @@ const (
 	SignedPermits = 4 // they release signed permits
 	ColonsInNames = 4 // they end a name of YAML at a colon only before a blank
 	HandIn        = 4 // they ask for copies of cold partitions, and hand theirs in
+	AnyCase       = 4 // they read the words of documents in any letter case, and times with a blank
 	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
 )
 

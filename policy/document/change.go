@@ -12,20 +12,6 @@ func ParseChange(file string, text []byte) (*Document, error) {
 	return d, nil
 }
 
-// CheckOldNodes returns [Problems] if nodes of release 6bfe06e would refuse or misread the document.
-func (d *Document) CheckOldNodes() error {
-	var problems Problems
-	if d.joined != nil {
-		p := *d.joined
-		p.Message = "nodes of release 6bfe06e cut this text at its colon, and a member may be one: quote it"
-		problems = append(problems, p)
-	}
-	if d.fresh != nil {
-		problems = append(problems, *d.fresh)
-	}
-	return problems.Err()
-}
-
 // refuseChange reports a problem in a change, and warns of it in any other document.
 func (r *reader) refuseChange(at *token.Token, path, format string, args ...any) {
 	if r.change {

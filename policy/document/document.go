@@ -55,8 +55,7 @@ type Document struct {
 	Warnings Problems // what is valid and probably not meant
 	Notes    Problems // what a reader may not expect of it
 
-	joined *Problem // at the first text that release 6bfe06e would cut at a colon; nil if there is none
-	fresh  *Problem // at the first cold_start: fresh, which that release refuses; nil if there is none
+	unreadable Problems // see CheckOldNodes
 }
 
 // A Policy is one rule of a domain as it was written, defaults filled in.
@@ -110,7 +109,7 @@ func (p *Policy) Lists() (names []string) {
 // A Limit is one limit of a policy as it was written.
 type Limit struct {
 	Name    string
-	Rate    string // as written; empty for permits
+	Rate    string // as written, in lower case; empty for permits
 	Numbers bucket.Limit
 	Cost    Cost
 }

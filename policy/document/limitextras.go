@@ -99,7 +99,7 @@ func (r *reader) anchor(n *bucket.Limit, f *strictyaml.Field) {
 	case n.Calendar == bucket.Month:
 		n.Anchor = int32(r.Integer(a, 1, 31, 1) - 1)
 	case n.Calendar == bucket.Week:
-		n.Anchor = int32(r.OneOf(a, weekdays, 0))
+		n.Anchor = int32(r.word(a, weekdays, 0))
 	default:
 		if s, ok := r.TextOf(a); ok {
 			at, err := time.Parse("15:04", s)

@@ -39,6 +39,9 @@ func (l *Limit) Override(fields map[string]string) (Limit, error) {
 	}
 	b.WriteString("}]}\n")
 	d, err := Parse("", []byte(b.String()))
+	if err == nil {
+		err = d.CheckOldNodes() // records are stored in the spelling that every release reads
+	}
 	if err != nil {
 		var problems Problems
 		if errors.As(err, &problems) && len(problems) > 0 {

@@ -40,8 +40,8 @@ var (
 type reader struct {
 	strictyaml.Reader
 
-	change bool     // see ParseChange
-	fresh  *Problem // see Document
+	change     bool     // see ParseChange
+	unreadable Problems // see Document.CheckOldNodes
 
 	nameNotes map[string]Problem // by attribute: see adviseName
 
@@ -80,9 +80,6 @@ func parseAs(file string, text []byte, firstLine int, change bool) (*Document, P
 	r := newReader(file)
 	r.change = change
 	d, problems := r.document(text, firstLine)
-	if d != nil {
-		d.joined = r.Joined
-	}
 	if len(problems) == 0 || r.Joined == nil {
 		return d, problems
 	}
@@ -128,7 +125,12 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		}
 	}
 	r.unique(d)
-	d.Warnings, d.Notes, d.fresh = r.warnings.Sorted(), r.notes(), r.fresh
+	if r.Joined != nil {
+		p := *r.Joined
+		p.Message = "quote it, so that its colon ends no name"
+		r.notForOldNodes(p)
+	}
+	d.Warnings, d.Notes, d.unreadable = r.warnings.Sorted(), r.notes(), r.unreadable.Sorted()
 	return d, r.Problems.Sorted()
 }
 
@@ -215,10 +217,11 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	p.ID = r.NameOf(fields["id"], p.Name)
 	p.Group = r.NameOf(fields["group"], p.Name)
 	p.Priority = int(r.Integer(fields["priority"], math.MinInt32, math.MaxInt32, 0))
-	p.Mode = Mode(r.OneOf(fields["mode"], modeNames[:], int(Enforce)))
+	p.Mode = Mode(r.word(fields["mode"], modeNames[:], int(Enforce)))
 	r.faultModes(&p, fields)
 	if f := fields["match"]; f != nil && !strictyaml.Blank(f.Value) {
 		p.Match = r.match(f)
+		r.maskedNetworks(f.Key, f.Path, p.Match)
 	}
 	p.When = r.when(fields["when"])
 	p.Schedules = r.schedules(fields["schedule"])
@@ -270,17 +273,16 @@ func (r *reader) unique(d *Document) {
 // faultModes reads what a policy does while the owners of its keys are missing. partition_mode strict
 // changes the default of fail_mode, and refuses values that would admit more.
 func (r *reader) faultModes(p *Policy, fields map[string]*strictyaml.Field) {
-	p.PartitionMode = bucket.PartitionMode(r.OneOf(fields["partition_mode"], partitionModeNames[:], int(bucket.PartitionBalanced)))
+	p.PartitionMode = bucket.PartitionMode(r.word(fields["partition_mode"], partitionModeNames[:], int(bucket.PartitionBalanced)))
 	strict := p.PartitionMode == bucket.PartitionStrict
 	fail := bucket.FailLocal
 	if strict {
 		fail = bucket.FailClosed
 	}
-	p.FailMode = bucket.FailMode(r.OneOf(fields["fail_mode"], failModeNames[:], int(fail)))
-	p.ColdStart = bucket.ColdStart(r.OneOf(fields["cold_start"], coldStartNames[:], int(bucket.ColdFresh)))
-	if f := fields["cold_start"]; f != nil && !strictyaml.Blank(f.Value) && p.ColdStart == bucket.ColdFresh && r.fresh == nil {
-		r.fresh = new(r.Problem(strictyaml.TokenOf(f.Value), f.Path,
-			"nodes of release 6bfe06e do not know cold_start fresh, and a member may be one: leave it out, it is the default"))
+	p.FailMode = bucket.FailMode(r.word(fields["fail_mode"], failModeNames[:], int(fail)))
+	p.ColdStart = bucket.ColdStart(r.word(fields["cold_start"], coldStartNames[:], int(bucket.ColdFresh)))
+	if f := fields["cold_start"]; f != nil && !strictyaml.Blank(f.Value) && p.ColdStart == bucket.ColdFresh {
+		r.notForOldNodes(r.Problem(strictyaml.TokenOf(f.Value), f.Path, "leave it out, since fresh is the default"))
 	}
 	if f := fields["fail_mode"]; strict && p.FailMode != fail {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict admits nothing without the owner: write fail_mode closed, or partition_mode balanced")

@@ -28,7 +28,7 @@ func (r *reader) adapt(p *Policy, f *strictyaml.Field) *loop.Settings {
 	fields := r.Known(f.Value, f.Path, "want a signal and its targets, as {signal: orders, latency: 250ms}", adaptFields, nil)
 	set := &loop.Settings{
 		Signal:  r.NameOf(fields["signal"], ""),
-		Control: loop.Control(r.OneOf(fields["control"], controlNames, int(loop.AIMD))),
+		Control: loop.Control(r.word(fields["control"], controlNames, int(loop.AIMD))),
 		Latency: r.duration(fields["latency"], 0),
 		Errors:  r.percentage(fields["errors"], 0.001, 99, 0),
 		Min:     r.percentage(fields["min"], 1, 100, 10),

@@ -85,6 +85,13 @@ func (r *reader) keyPart(n ast.Node, path string) (part KeyPart, ok bool) {
 			r.Report(f.Key, f.Path, "blank: say how values are spelled (%s), or write the name alone", canon.Words)
 			return part, false
 		}
+		steps := []ast.Node{f.Value}
+		if list, ok := f.Value.(*ast.SequenceNode); ok {
+			steps = list.Values
+		}
+		for _, step := range steps {
+			r.respell(step, f.Path, strings.ToLower)
+		}
 		var words []string
 		before := len(r.Problems)
 		each(r, f, func(s string) (string, error) { return s, nil }, func(s string) { words = append(words, s) })

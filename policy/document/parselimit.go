@@ -5,13 +5,11 @@ import (
 	"slices"
 	"strconv"
 	"time"
-	// Zones are part of what a document means, so every node must know the same ones: a
-	// node without zone files, as in an image from scratch, uses these.
-	_ "time/tzdata"
 
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/policy/strictyaml"
 )
 
@@ -33,26 +31,9 @@ var limitFields = [...][]string{
 
 var allLimitFields = []string{"name", "algorithm", "rate", "burst", "max_wait", "zone", "permits", "ttl", "cost", "block", "anchor"}
 
-// zones finds time zones by name for one document, each once.
-type zones map[string]*time.Location
-
-// find returns a zone. It reads the machine's zone files, or the embedded ones where the
-// machine has none: data that never changes while a process runs, so parsing stays a
-// function of the text.
-func (z zones) find(name string) (*time.Location, bool) {
-	if loc, ok := z[name]; ok {
-		return loc, loc != nil
-	}
-	loc, err := time.LoadLocation(name)
-	if err != nil || name == "Local" { // "Local" differs from node to node
-		loc = nil
-	}
-	z[name] = loc
-	return loc, loc != nil
-}
-
 // limits reads the limits of a policy.
 func (r *reader) limits(p *Policy, f *strictyaml.Field) {
+	r.foldWord(f, unlimited)
 	if s, ok := f.Value.(*ast.StringNode); ok {
 		if p.Unlimited = s.Value == unlimited; !p.Unlimited {
 			r.Report(s.Token, f.Path, "%s: write a list of limits, or the word unlimited", strictyaml.Clip(s.Value))
@@ -94,7 +75,7 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 		r.Report(strictyaml.TokenOf(n), path+".algorithm", "missing: take one of token_bucket, leaky_bucket, fixed_window, sliding_window, sliding_log, concurrency")
 		return l
 	}
-	l.Numbers.Algorithm = bucket.Algorithm(r.OneOf(f, algorithms, 0))
+	l.Numbers.Algorithm = bucket.Algorithm(r.word(f, algorithms, 0))
 	if l.Numbers.Algorithm == 0 {
 		return l
 	}
@@ -114,6 +95,7 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 		r.rate(&l, fields)
 		l.Numbers.Block = r.block(fields["block"])
 	}
+	r.foldWord(fields["cost"], "hits")
 	l.Cost = r.cost(fields["cost"])
 	if fields[main] == nil {
 		r.Report(strictyaml.TokenOf(n), path+"."+main, "missing: %s needs it", l.Numbers.Algorithm)
@@ -148,6 +130,7 @@ func (r *reader) duration(f *strictyaml.Field, def time.Duration) time.Duration 
 			r.Report(n.Token, f.Path, "%s is not a duration: add a unit, as in %ss", n.Token.Value, n.Token.Value)
 			return def
 		}
+		r.respell(f.Value, f.Path, filetext.Units)
 	}
 	s, ok := r.TextOf(f)
 	if !ok {
@@ -171,6 +154,7 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 		r.Report(n.Token, f.Path, "%s is not a rate: add a period, as in %s/s", n.Token.Value, n.Token.Value)
 		return
 	}
+	r.respell(f.Value, f.Path, filetext.Units)
 	s, ok := r.TextOf(f)
 	if !ok {
 		return
@@ -203,21 +187,9 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 
 // calendar makes a fixed window whose period is a word follow the calendar.
 func (r *reader) calendar(n *bucket.Limit, rate Rate, f *strictyaml.Field) {
-	zone, zoned := r.TextOf(f)
-	if rate.Calendar == 0 {
-		if zoned {
-			r.Report(f.Value.GetToken(), f.Path, "a zone needs a calendar's period: minute, hour, day, week, month or year, as 100/day")
-		}
-		return
+	if rate.Calendar != 0 {
+		n.Calendar, n.Period, n.Zone = rate.Calendar, 0, r.zone(f)
+	} else if _, zoned := r.TextOf(f); zoned {
+		r.Report(f.Value.GetToken(), f.Path, "a zone needs a calendar's period: minute, hour, day, week, month or year, as 100/day")
 	}
-	n.Calendar, n.Period, n.Zone = rate.Calendar, 0, time.UTC
-	if !zoned {
-		return
-	}
-	loc, ok := r.zones.find(zone)
-	if !ok {
-		r.Report(f.Value.GetToken(), f.Path, "unknown time zone %s: write an IANA name, as Europe/Berlin", strictyaml.Clip(zone))
-		return
-	}
-	n.Zone = loc
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/policy/schedule"
 	"github.com/weir-io/weir/policy/strictyaml"
 )
@@ -49,17 +50,7 @@ func (r *reader) schedules(f *strictyaml.Field) []*schedule.Schedule {
 func (r *reader) schedule(n ast.Node, path string) *schedule.Schedule {
 	before := len(r.Problems)
 	fields := r.Known(n, path, "want the fields of a schedule, as {days: Mon-Fri, hours: \"09:00-18:00\"}", scheduleFields, nil)
-	s := &schedule.Schedule{Zone: time.UTC}
-	if f := fields["zone"]; f != nil {
-		if name, ok := r.TextOf(f); ok {
-			zone, ok := r.zones.find(name)
-			if !ok {
-				r.Report(f.Value.GetToken(), f.Path, "unknown time zone %s: write an IANA name, as Europe/Berlin", strictyaml.Clip(name))
-			} else {
-				s.Zone = zone
-			}
-		}
-	}
+	s := &schedule.Schedule{Zone: r.zone(fields["zone"])}
 	each(r, fields["days"], schedule.ParseDays, func(d schedule.Days) { s.Days |= d })
 	each(r, fields["hours"], schedule.ParseHours, func(h schedule.Hours) { s.Hours = append(s.Hours, h) })
 	each(r, fields["dates"], schedule.ParseDates, func(d schedule.Dates) { s.Dates = append(s.Dates, d) })
@@ -80,6 +71,9 @@ func (r *reader) schedule(n ast.Node, path string) *schedule.Schedule {
 
 // instant reads a time or a date of a zone; 0 if the field is absent.
 func (r *reader) instant(f *strictyaml.Field, zone *time.Location) int64 {
+	if f != nil {
+		r.respell(f.Value, f.Path, asRFC3339)
+	}
 	s, ok := r.TextOf(f)
 	if !ok {
 		return 0
@@ -89,6 +83,17 @@ func (r *reader) instant(f *strictyaml.Field, zone *time.Location) int64 {
 		r.Report(f.Value.GetToken(), f.Path, "%v", err)
 	}
 	return at
+}
+
+// asRFC3339 returns a time in another spelling as RFC 3339 has it, and any other text as it is.
+func asRFC3339(s string) string {
+	if _, err := time.Parse(time.RFC3339, s); err == nil {
+		return s
+	}
+	if t, err := filetext.Time(s); err == nil {
+		return t.Format(time.RFC3339Nano)
+	}
+	return s
 }
 
 // each reads a field that is one text or a list of texts, each by parse.

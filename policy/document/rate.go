@@ -25,6 +25,8 @@ var words = map[string]struct {
 	"month": {0, bucket.Month}, "year": {0, bucket.Year},
 }
 
+const capitalM = "M may mean minutes or months: write m for minutes, or days, as 30d"
+
 // ParseDuration reads a number and a unit, repeated: "250ms", "1h30m", "7d". Units are
 // us, ms, s, m (a minute), h, d and w; a unit alone is one of it.
 func ParseDuration(s string) (time.Duration, error) {
@@ -41,6 +43,9 @@ func ParseDuration(s string) (time.Duration, error) {
 		rest = rest[digits:]
 		letters := len(rest) - len(strings.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz"))
 		unit, ok := units[rest[:letters]]
+		if rest == "M" {
+			return 0, fmt.Errorf("%q is not a duration: %s", s, capitalM)
+		}
 		if !ok || n > math.MaxInt64/int64(unit) || sum > math.MaxInt64-time.Duration(n)*unit {
 			return 0, fmt.Errorf("%q is not a duration: write a number and one of us ms s m h d w, as 250ms, 90s or 1h30m", s)
 		}
@@ -76,6 +81,9 @@ func parseRate(s string) (Rate, error) {
 	}
 	if w, ok := words[period]; ok {
 		return Rate{Count: n, Period: w.length, Calendar: w.calendar}, nil
+	}
+	if strings.HasSuffix(period, "M") {
+		return Rate{}, fmt.Errorf("%q is not a rate: %s", s, capitalM)
 	}
 	d, err := ParseDuration(period)
 	if err != nil {

@@ -19,7 +19,7 @@ const MaxEntries = maxEntries
 // NormalClient reads a client's record as people write it: words in any case, and times with a blank.
 // It returns the record, and a text of it that [ParseClient] reads in every release.
 func NormalClient(text []byte) (*Client, []byte, error) {
-	if c, err := ParseClient(text); err == nil {
+	if c, err := ParseClient(text); err == nil && !lowerUnits(c) {
 		return c, text, nil
 	}
 	var in struct {
@@ -33,6 +33,7 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 	}
 	c := &in.Client
 	c.Access = strings.ToLower(c.Access)
+	lowerUnits(c)
 	if c.AccessUntil, err = moment("access_until", in.AccessUntil); err != nil {
 		return nil, nil, err
 	}
@@ -44,6 +45,19 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 	}
 	text, err = encode(c)
 	return c, text, err
+}
+
+// lowerUnits brings the units of a client's limits to lower case, and reports whether one was not.
+func lowerUnits(c *Client) (changed bool) {
+	for _, limits := range c.Limits {
+		for _, fields := range limits {
+			for name, text := range fields {
+				fields[name] = filetext.Units(text)
+				changed = changed || fields[name] != text
+			}
+		}
+	}
+	return changed
 }
 
 // NormalList is [NormalClient] for a list. Of a value that is repeated it keeps the entry that ends last.

@@ -140,7 +140,7 @@ func parseChange(file string, text []byte) (doc *document.Document, err error) {
 
 // checkOldNodes refuses a document that is to be stored while a member may read it in another way.
 func (cp *Compiler) checkOldNodes(doc *document.Document) error {
-	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.FreshStarts) {
+	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.AnyCase, format.FreshStarts) {
 		return nil
 	}
 	if err := doc.CheckOldNodes(); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -22,6 +23,7 @@ func DecodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err := ctx.Scan.PopValueInto("duration", &text); err != nil {
 		return err
 	}
+	text = filetext.Units(text)
 	d, err := document.ParseDuration(text)
 	if err != nil {
 		var other error
