@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
@@ -31,7 +32,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "changes", Message: "there are none: send the records to change"}
 	}
 	for i, change := range in.GetChanges() {
-		if err := normalize(change); err != nil {
+		if err := cmp.Or(a.keepsEntries(change.GetList()), normalize(change)); err != nil {
 			return nil, changeError(ctx, fmt.Errorf("%w: record %d: %w", policystore.ErrInvalid, i+1, err))
 		}
 	}
@@ -43,6 +44,23 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 		return nil, changeError(ctx, err)
 	}
 	return &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}, nil
+}
+
+// keepsEntries refuses a list that says nothing of entries if it would replace one that has some. It leaves
+// other faults of the text to normalize.
+func (a *Admin) keepsEntries(list []byte) error {
+	var in struct {
+		Domain, Name string
+		Entries      json.RawMessage
+	}
+	if json.Unmarshal(filetext.Decode(list), &in) == nil && (in.Entries == nil || string(in.Entries) == "null") {
+		if old := a.cfg.Policies.Records().GetList(in.Domain, in.Name); old != nil {
+			if n := len(old.At(a.cfg.Clock.Now()).Entries); n > 0 {
+				return fmt.Errorf(`entries: missing, and list %s has %d now: send the whole list, or "entries": [] to empty it`, in.Name, n)
+			}
+		}
+	}
+	return nil
 }
 
 // normalize rewrites the records of a change as the nodes of every release read them from the log.

@@ -82,6 +82,30 @@ func TestRecordsOverHTTP(t *testing.T) {
 	}
 }
 
+func TestEntriesAreNotLostUnasked(t *testing.T) {
+	d := apitest.Open(t, apitest.Shop)
+	const path = "/v1/lists/shop/l"
+	d.Do(t, "PUT", path, `{"attribute":"user","entries":[{"value":"a"}]}`)
+	for _, body := range []string{"", "{}", `{"attribute":"user","action":"block"}`, `{"attribute":"user","entries":null}`} {
+		if got := d.Do(t, "PUT", path, body); got.StatusCode != 400 {
+			t.Errorf("PUT %s: status %d, want 400", body, got.StatusCode)
+		}
+	}
+	list := &weirv1.RecordChange_List{List: []byte(`{"domain":"shop","name":"l","attribute":"user"}`)}
+	_, err := d.Admin.ChangeRecords(t.Context(), &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: list}}})
+	if !strings.Contains(fmt.Sprint(err), `"entries": []`) {
+		t.Errorf("gRPC: %v, want a refusal with its remedy", err)
+	}
+	if got := d.Do(t, "GET", path, "").Text; !strings.Contains(got, `"value":"a"`) {
+		t.Errorf("the list is %s", got)
+	}
+	for _, body := range []string{`{"attribute":"user","entries":[]}`, `{"attribute":"user","action":"block"}`} {
+		if got := d.Do(t, "PUT", path, body); got.StatusCode != 200 {
+			t.Errorf("PUT %s: status %d, %s", body, got.StatusCode, got.Text)
+		}
+	}
+}
+
 // A client that does not ask for parts never takes a part for the whole list.
 func TestListsInParts(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)

@@ -52,7 +52,10 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	list := &records.List{Domain: domain, Name: name, Attribute: c.Of, Action: cmp.Or(string(c.Action), "none")}
+	list := &records.List{
+		Domain: domain, Name: name, Attribute: c.Of, Action: cmp.Or(string(c.Action), "none"),
+		Entries: []records.Entry{}, // a node does not empty a list whose entries are null
+	}
 	raw, err := json.Marshal(list)
 	if err == nil {
 		_, err = records.ParseList(raw)

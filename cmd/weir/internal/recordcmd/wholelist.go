@@ -62,7 +62,7 @@ func replacement(old, list *records.List, removed []string) ([]*weirv1.RecordCha
 	changes = nil
 	if old.Attribute != list.Attribute || actionOf(old) != actionOf(list) {
 		empty := *list
-		empty.Entries, removed = nil, nil
+		empty.Entries, removed = []records.Entry{}, nil
 		if changes, _, err = put(&empty); err != nil {
 			return nil, err
 		}
