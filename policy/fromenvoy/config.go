@@ -42,6 +42,7 @@ type limit struct {
 
 // A domain is the tree of one domain.
 type domain struct {
+	at       document.Problem
 	name     string
 	children []*descriptor
 }
@@ -89,7 +90,7 @@ func (c *config) root(v *value) *domain {
 		return nil
 	}
 	c.known(v, "", rootFields)
-	d := &domain{name: c.text(v, "", "domain")}
+	d := &domain{at: v.at, name: c.text(v, "", "domain")}
 	if d.name == "" {
 		c.refuse(v.at, "domain", "empty: a configuration is of one domain")
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/envoyattr"
-	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -39,10 +38,13 @@ func Convert(files []document.Source, merge bool) Result {
 		if d == nil || d.name == "" {
 			continue
 		}
-		i := slices.IndexFunc(domains, func(o *domain) bool { return o.name == d.name })
+		i := slices.IndexFunc(domains, func(o *domain) bool { return envoyattr.Name(o.name) == envoyattr.Name(d.name) })
 		switch {
 		case i < 0:
 			domains = append(domains, d)
+		case domains[i].name != d.name:
+			c.refuse(v.at, "domain", "%q is spelled %q in policies, as this domain is: rename one of them",
+				domains[i].name, envoyattr.Name(d.name))
 		case !merge:
 			c.refuse(v.at, "domain", "%q has another configuration too: give --merge-domains to have both", d.name)
 		default:
@@ -54,26 +56,6 @@ func Convert(files []document.Source, merge bool) Result {
 		text = c.write(domains)
 	}
 	return Result{Text: text, Lost: distinct(c.lost), Notes: distinct(c.notes), Refused: distinct(c.refused)}
-}
-
-// write returns the documents of domains. It refuses them if a node would.
-func (c *config) write(domains []*domain) (text []byte) {
-	for i, d := range domains {
-		if i > 0 {
-			text = append(text, "---\n"...)
-		}
-		w := &writer{config: c, ids: names{}, names: names{}}
-		text = append(text, w.domain(d)...)
-	}
-	docs, err := document.ParseAll("", text)
-	if err == nil {
-		_, _, err = policy.Compile(nil, docs, 1, policy.Secret{})
-	}
-	if err != nil {
-		c.refuse(document.Problem{}, "", "the policies would not be valid, although the service takes the configuration: %v", err)
-		return nil
-	}
-	return text
 }
 
 // distinct drops the repeats of a problem: aliases and rules come to one line many times.
@@ -103,11 +85,13 @@ type writer struct {
 	config     *config
 	ids, names names // of the policies
 	out        strings.Builder
-	count      int
+	origins    []origin // of the policies
+	// plainNetworks has match alone compare the values of maskedAddress, so that they need no when.
+	plainNetworks bool
 }
 
 // domain writes a document: the lists of keys that have a limit, one after the other.
-func (w *writer) domain(d *domain) string {
+func (w *writer) domain(d *domain) {
 	name := envoyattr.Name(d.name)
 	fmt.Fprintf(&w.out, "domain: %q\n", name)
 	spelled := map[string]bool{}
@@ -126,10 +110,9 @@ func (w *writer) domain(d *domain) string {
 			w.rule(&rules[i], attributes, all, len(rules)-i)
 		}
 	}
-	if w.count == 0 {
+	if len(w.origins) == 0 {
 		w.out.WriteString("policies: []\n")
 	}
-	return w.out.String()
 }
 
 // limited returns the lists of keys at whose end some descriptor has a limit.
@@ -199,8 +182,9 @@ func candidates(all []*descriptor, key string) []*descriptor {
 
 // A selection is which requests the policy of a rule applies to, and how it counts them.
 type selection struct {
-	match, when, key []string // as documents write them
-	words            []string // that the policy's id is made of
+	match, when, key []string         // as documents write them
+	words            []string         // that the policy's id is made of
+	at               document.Problem // of the rule's last descriptor
 }
 
 // selection returns that of a rule, whose values are in attributes. It reports false if policies cannot say it.
@@ -210,6 +194,7 @@ func (w *writer) selection(r *rule, attributes []string) (s selection, ok bool) 
 			s.words = append(s.words, "else")
 			break
 		}
+		s.at = d.at
 		if s.words = append(s.words, d.key); d.value != "" {
 			s.words = append(s.words, d.value)
 		}
@@ -262,9 +247,10 @@ func (w *writer) rule(r *rule, attributes []string, all string, priority int) {
 // head begins a policy and returns its name, which is made of wanted, or else of the rule's words. Its id
 // is always made of the words, so that a limit keeps its counts when it gets another name.
 func (w *writer) head(s *selection, wanted string, priority int) (name string) {
-	if w.count++; w.count == 1 {
+	if len(w.origins) == 0 {
 		w.out.WriteString("policies:\n")
 	}
+	w.origins = append(w.origins, origin{w.out.Len(), s.at})
 	id := w.ids.unique(nameOf(strings.Join(s.words, ".")))
 	name = w.names.unique(cmp.Or(strings.Trim(nameOf(wanted), "-"), id))
 	fmt.Fprintf(&w.out, "  - name: %q\n", name)
@@ -297,15 +283,17 @@ func (w *writer) value(s *selection, d *descriptor, attribute string) bool {
 	var text string
 	switch v := envoyattr.Value(attribute, d.value); {
 	case strings.Contains(d.value, "*"):
-		if attribute == document.ClientIP || strings.Count(d.value, "*") > 15 {
-			w.config.lose(d.at, "value", "%q cannot be matched as a pattern of %s: the descriptor is left out", d.value, attribute)
+		if attribute == document.ClientIP || strings.Count(d.value, "*") > 15 || globBytes(d.value) > bounds.MaxValue {
+			w.config.lose(d.at, "value", "%.64q cannot be matched as a pattern of %s: the descriptor is left out", d.value, attribute)
 			return false
 		}
 		text = glob(d.value)
+	case w.plainNetworks && strings.HasPrefix(d.key, maskedAddress) && isMasked(v):
+		text = quoted(v)
 	case isNetwork(v):
-		// In match a network fits its addresses too, so when compares the text. The glob lets the index
-		// find the policy: one request may meet only a few conditions.
-		text, s.when = quoted(v+"*"), append(s.when, fmt.Sprintf("attr[%q] == %q", attribute, v))
+		// In match a network fits its addresses too. So a glob compares the beginning of the text, and
+		// when its length: a document has few different conditions then.
+		text, s.when = quoted(v+"*"), append(s.when, fmt.Sprintf("size(attr[%q]) == %d", attribute, len(v)))
 	default:
 		text = quoted(v)
 	}
@@ -316,6 +304,20 @@ func (w *writer) value(s *selection, d *descriptor, attribute string) bool {
 func isNetwork(s string) bool {
 	_, err := netip.ParsePrefix(s)
 	return err == nil
+}
+
+// maskedAddress is the key under which Envoy sends networks, and never an address.
+const maskedAddress = "masked_remote_address"
+
+// isMasked reports whether s is a network in the one spelling that match gives it.
+func isMasked(s string) bool {
+	p, err := netip.ParsePrefix(s)
+	return err == nil && !p.Addr().Is4In6() && p.Masked().String() == s
+}
+
+// globBytes returns the most bytes that a glob of a pattern has.
+func globBytes(pattern string) int {
+	return len(pattern) + strings.Count(pattern, `\`) + strings.Count(pattern, "*") + len("/*")
 }
 
 var stars = regexp.MustCompile(`\*+`)

@@ -2,6 +2,7 @@ package fromenvoy_test
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -76,7 +77,7 @@ func TestRefusedLikeTheService(t *testing.T) {
 		configMap("  a.yaml: 'descriptors: ['\n"):              "envoy.yaml[a.yaml]:",
 		configMap("  a: b\n"):                                  "has no configuration",
 		"# nothing\n":                                          "has no configuration",
-		"domain: a/b\n---\ndomain: a:2fb\n":                    "the policies would not be valid",
+		"domain: a/b\n---\ndomain: a:2fb\n":                    `envoy.yaml:3:7: domain: "a/b" is spelled "a:2fb"`,
 	} {
 		if r := convert(text); !strings.Contains(r.Refused.Error(), want) || r.Text != nil {
 			t.Errorf("%q: refused %q, want %q", text, r.Refused, want)
@@ -96,6 +97,63 @@ func TestGeneratedConfiguration(t *testing.T) {
 		if got, _ := ask(s, "d", entries(route, route, "masked", value)); got != want || len(r.Lost) > 0 {
 			t.Errorf("%s: got %s, lost %v; want %s", value, got, r.Lost, want)
 		}
+	}
+}
+
+// networks returns a configuration with the same networks below each of its routes. The n-th has a limit of n.
+func networks(key string, routes, each int) string {
+	var b strings.Builder
+	b.WriteString("domain: d\ndescriptors:\n")
+	for route := range routes {
+		fmt.Fprintf(&b, "- key: route\n  value: r%d\n  descriptors:\n", route)
+		for i := range each {
+			fmt.Fprintf(&b, "  - {key: %s, value: 10.%d.%d.0/24, rate_limit: {unit: second, requests_per_unit: %d}}\n",
+				key, i/256, i%256, i)
+		}
+	}
+	return b.String()
+}
+
+func TestManyNetworks(t *testing.T) {
+	const key = "masked_remote_address"
+	for _, tt := range []struct {
+		routes, each, notes int
+		address             string // what 10.0.7.1 gets, which Envoy does not send
+	}{{1, 1001, 0, "none"}, {33, 33, 1, "7 1s"}} {
+		s, r := compiled(t, networks(key, tt.routes, tt.each))
+		if len(r.Lost) > 0 || len(r.Notes) != tt.notes {
+			t.Errorf("%v: lost %.300v, notes %.300v", tt, r.Lost, r.Notes)
+		}
+		for value, want := range map[string]string{
+			"10.0.7.0/24": "7 1s", "10.0.32.0/24": "32 1s", "10.0.7.1": tt.address,
+			"10.0.7.0/25": "none", "10.0.7.0/2": "none", "10.0.7.0/240": "none", "10.0.0.0/16": "none",
+		} {
+			if got, _ := ask(s, "d", entries("route", "r0", key, value)); got != want {
+				t.Errorf("%v: %s gets %s, want %s", tt, value, got, want)
+			}
+		}
+	}
+}
+
+// Nobody sees the output of an import that fails.
+func TestBoundsAreToldOfTheInput(t *testing.T) {
+	long := strings.Repeat("a", 2000)
+	large := "domain: d\ndescriptors: " + strings.Repeat("[{key: a, value: "+long+", descriptors: ", 20) + "[\n"
+	for i := range 150 {
+		large += fmt.Sprintf("  {key: b, value: v%d, rate_limit: {unit: day}},\n", i)
+	}
+	large += "  ]" + strings.Repeat("}]", 20)
+	for text, want := range map[string]string{
+		networks("net", 33, 33): `^envoy.yaml:\d+:\d+: .*conditions.*several domains$`,
+		large:                   `^envoy.yaml:10\d:\d+: .*4 MiB.*several domains$`,
+	} {
+		if r := convert(text); !regexp.MustCompile(want).MatchString(r.Refused.Error()) || r.Text != nil {
+			t.Errorf("refused %.400q, want %s", r.Refused, want)
+		}
+	}
+	_, r := compiled(t, twoADay+"    value: "+long+long+"*\n")
+	if !strings.HasPrefix(r.Lost.Error(), "envoy.yaml:3:") {
+		t.Errorf("of a long pattern: lost %.200q", r.Lost)
 	}
 }
 
