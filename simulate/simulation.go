@@ -49,6 +49,9 @@ type Simulation struct {
 	tallies []tally
 	lacking lacking
 	totals  Result
+
+	geography  policy.Geography   // nil = none
+	attributes []policy.Attribute // memory of placed
 }
 
 // A timeline is buckets and what they said to the request at hand.
@@ -139,7 +142,7 @@ func (s *Simulation) Step(r Request) Answer {
 		s.totals.Refused++
 		return Refused
 	}
-	s.snapshot.Choose(policy.Facts{Now: r.Time, Records: s.records}, r.Domain, r.Attributes, &s.choice)
+	s.snapshot.Choose(policy.Facts{Now: r.Time, Records: s.records, Geography: s.geography}, r.Domain, r.Attributes, &s.choice)
 	if s.choice.Access == policy.Block {
 		s.totals.Denied++
 		s.totals.DeniedAtOnce++
@@ -150,6 +153,7 @@ func (s *Simulation) Step(r Request) Answer {
 		s.totals.Refused++
 		return Refused
 	}
+	r.Attributes = s.placed(r)
 	s.lacking.count(s.tallies, r.Domain, r.Attributes)
 	for _, p := range s.choice.Unlimited {
 		s.tallies[p.Ordinal].requests++

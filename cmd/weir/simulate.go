@@ -29,6 +29,7 @@ type simulateCmd struct {
 	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Policy documents, or folders of them."`
 	Against  []string `placeholder:"FILE" help:"Documents to compare with: who would be treated differently by those of -f."`
 	input.Records
+	input.Geo
 	Domain    string        `placeholder:"NAME" help:"Domain of the requests; default: the only one in the documents."`
 	Top       int           `default:"3" placeholder:"N" help:"How many of the busiest and of the most denied keys to show for each policy (default ${default})."`
 	DeniedOut string        `placeholder:"FILE" help:"Write the lines of denied requests to FILE, in the order of their time."`
@@ -96,16 +97,41 @@ func (c *simulateCmd) Run(ctx context.Context, s *console.Streams) error {
 	return err
 }
 
-// simulate steps through the logs. If records stand further from their place than is
-// usual, it begins again with a window ten times as large.
-func (c *simulateCmd) simulate(ctx context.Context, s *console.Streams, docs []*document.Document, domain string) (*simReport, error) {
-	table, err := c.Table(s)
+// A simInput is what decides the requests of a log.
+type simInput struct {
+	domain        string
+	docs, against []*document.Document
+	table         *records.Table
+	geography     policy.Geography
+}
+
+// against returns the documents of --against.
+func (c *simulateCmd) against() ([]*document.Document, error) {
+	texts, err := files.Read(c.Against, nil)
 	if err != nil {
 		return nil, err
 	}
-	c.warnOfUnused(s, table, domain)
+	return document.Load(texts)
+}
+
+// simulate steps through the logs. If records stand further from their place than is
+// usual, it begins again with a window ten times as large.
+func (c *simulateCmd) simulate(ctx context.Context, s *console.Streams, docs []*document.Document, domain string) (*simReport, error) {
+	in := &simInput{docs: docs, domain: domain}
+	var err error
+	if in.table, err = c.Table(s); err != nil {
+		return nil, err
+	}
+	if in.geography, err = c.Geography(); err != nil {
+		return nil, err
+	}
+	if in.against, err = c.against(); err != nil {
+		return nil, fmt.Errorf("--against: %w", err)
+	}
+	c.warnOfUnused(s, in.table, domain)
+	c.WarnOfGeo(s, slices.Concat(in.against, docs), in.table, domain, func(name string) bool { return c.Field[name] != "" })
 	for window := accesslog.Window; ; window *= 10 {
-		r, err := c.simulateWithin(ctx, s, docs, table, domain, window)
+		r, err := c.simulateWithin(ctx, s, in, window)
 		if err != nil || r.Late == 0 || window > accesslog.Window || input.FromStdin(c.Logs) || ctx.Err() != nil {
 			return r, err
 		}
@@ -129,10 +155,9 @@ func isEmpty[T any](all iter.Seq[T]) bool {
 	return true
 }
 
-func (c *simulateCmd) simulateWithin(
-	ctx context.Context, s *console.Streams, docs []*document.Document, table *records.Table, domain string, window int,
-) (r *simReport, err error) {
-	sim, compared, err := c.simulations(docs, table)
+func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in *simInput, window int) (r *simReport, err error) {
+	domain := in.domain
+	sim, compared, err := c.simulations(in)
 	if err != nil {
 		return nil, err
 	}
@@ -189,27 +214,23 @@ func (c *simulateCmd) simulateWithin(
 }
 
 // simulations returns that of the documents, and with --against its comparison with others.
-func (c *simulateCmd) simulations(docs []*document.Document, table *records.Table) (*simulate.Simulation, *simulate.Comparison, error) {
+func (c *simulateCmd) simulations(in *simInput) (*simulate.Simulation, *simulate.Comparison, error) {
 	memory := int64(c.Memory)
 	if len(c.Against) > 0 {
 		memory /= 2
 	}
-	sim, err := simulate.New(docs, table, memory)
-	if err != nil || len(c.Against) == 0 {
-		return sim, nil, err
+	sim, err := simulate.New(in.docs, in.table, memory)
+	if err != nil {
+		return nil, nil, err
 	}
-	texts, err := files.Read(c.Against, nil)
+	if sim.Locate(in.geography); len(c.Against) == 0 {
+		return sim, nil, nil
+	}
+	before, err := simulate.New(in.against, in.table, memory)
 	if err != nil {
 		return nil, nil, fmt.Errorf("--against: %w", err)
 	}
-	old, err := document.Load(texts)
-	if err != nil {
-		return nil, nil, fmt.Errorf("--against: %w", err)
-	}
-	before, err := simulate.New(old, table, memory)
-	if err != nil {
-		return nil, nil, fmt.Errorf("--against: %w", err)
-	}
+	before.Locate(in.geography)
 	return sim, simulate.Compare(before, sim), nil
 }
 

@@ -49,6 +49,9 @@ type Case struct {
 	// is not compared.
 	Reason string `yaml:"reason"`
 
+	// Geography says where client_ip is if Geo does not; nil = unknown.
+	Geography policy.Geography `yaml:"-"`
+
 	Row int `yaml:"-"` // place in its file, from 1
 	now int64
 	// Whether rows of its file give a client of its domain, or a place. Then no request of them names its own.
@@ -168,11 +171,11 @@ func (c *Case) Run(s *policy.Snapshot, known *records.Table, now int64) (differs
 	if err != nil {
 		return nil, err
 	}
-	f := policy.Facts{Now: cmp.Or(c.now, now), Records: known}
+	f := policy.Facts{Now: cmp.Or(c.now, now), Records: known, Geography: c.Geography}
 	if c.clients {
 		f.Records = withClients{known}
 	}
-	if c.places || len(c.Geo) > 0 {
+	if len(c.Geo) > 0 || c.places && c.Geography == nil {
 		f.Geography = place(c.Geo)
 	}
 	return c.Compare(s.ExplainRequest(f, c.Domain, attributes, 1))

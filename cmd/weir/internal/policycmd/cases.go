@@ -2,6 +2,8 @@ package policycmd
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -13,6 +15,7 @@ import (
 type testCmd struct {
 	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Policy documents, or folders of them."`
 	input.Records
+	input.Geo
 	Tests []string `arg:"" placeholder:"TESTS" help:"Files of rows, or - for standard input."`
 }
 
@@ -23,7 +26,7 @@ func (testCmd) Help() string {
   - {domain: shop, attributes: {client: acme, path: /v1/orders}, want: {pace: gold, cap: none}}
   - {domain: shop, client: {tier: gold}, at: "2027-03-01T23:00:00+01:00", want: {pace: night}, reason: ok}
 
-want names the policy that applies by its group, or none; groups of domain "*" are written as "*/GROUP". client is the record of the client that asks. reason is ok, exempt, no_policy or blocked.
+want names the policy that applies by its group, or none; groups of domain "*" are written as "*/GROUP". client is the record of the client that asks, and geo its place, as {country: DE}. reason is ok, exempt, no_policy or blocked.
 
 Exits 0 when all is as wanted, 3 when something differs.
 
@@ -48,7 +51,7 @@ func (c *testCmd) Run(s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := compiled(texts)
+	docs, snapshot, err := compiled(texts)
 	if err != nil {
 		return err
 	}
@@ -56,6 +59,11 @@ func (c *testCmd) Run(s *console.Streams) error {
 	if err != nil {
 		return err
 	}
+	geography, err := c.Geography()
+	if err != nil {
+		return err
+	}
+	given := map[string]map[string]bool{} // by domain, the attributes that some row gives
 	now := clock.NewSystem().Now()
 	rows, found := 0, []difference{}
 	for _, path := range c.Tests {
@@ -69,6 +77,8 @@ func (c *testCmd) Run(s *console.Streams) error {
 		}
 		rows += len(all)
 		for i := range all {
+			noteGiven(given, &all[i])
+			all[i].Geography = geography
 			differs, err := all[i].Run(snapshot, table, now)
 			if err != nil {
 				return fmt.Errorf("%s: row %d: %w", path, all[i].Row, err)
@@ -77,6 +87,9 @@ func (c *testCmd) Run(s *console.Streams) error {
 				found = append(found, difference{path, all[i].Row, differs})
 			}
 		}
+	}
+	for _, domain := range slices.Sorted(maps.Keys(given)) {
+		c.WarnOfGeo(s, docs, table, domain, func(name string) bool { return given[domain][name] })
 	}
 	if s.JSON {
 		if err := s.PrintJSON(map[string]any{"rows": rows, "different": found}); err != nil {
@@ -94,4 +107,17 @@ func (c *testCmd) Run(s *console.Streams) error {
 		return &console.Exit{Code: console.ExitDenied}
 	}
 	return nil
+}
+
+// noteGiven adds the attributes that a row gives to those of its domain.
+func noteGiven(given map[string]map[string]bool, row *cases.Case) {
+	if given[row.Domain] == nil {
+		given[row.Domain] = map[string]bool{}
+	}
+	for name := range row.Attributes {
+		given[row.Domain][name] = true
+	}
+	for name := range row.Geo {
+		given[row.Domain]["geo."+name] = true
+	}
 }

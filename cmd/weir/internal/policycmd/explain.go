@@ -2,6 +2,8 @@ package policycmd
 
 import (
 	"context"
+	"os"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -25,6 +27,7 @@ type explainCmd struct {
 	nodes.Flags
 	input.Request
 	input.Records
+	input.Geo
 	Hits     uint32   `default:"1" help:"What the request costs."`
 	At       string   `placeholder:"INSTANT" help:"When the request comes, as 2027-03-01T08:00:00Z; default: now."`
 	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Documents to be taken for those of their domains."`
@@ -63,6 +66,9 @@ func (c *explainCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	if !c.Offline && len(c.Clients)+len(c.Lists) > 0 {
 		return console.Usage("--clients and --lists go with --offline: a node has its own records")
+	}
+	if !c.Offline && len(c.GeoDB) > 0 && os.Getenv("WEIR_GEO_DB") == "" { // the variable may be meant for the node
+		return console.Usage("--geo-db goes with --offline: a node has its own databases")
 	}
 	var e *policy.Explanation
 	var verdict *weirv1.CheckResponse
@@ -115,7 +121,7 @@ func (c *explainCmd) offline(s *console.Streams, domain string, sent []*weirv1.A
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := compiled(texts)
+	docs, snapshot, err := compiled(texts)
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +129,13 @@ func (c *explainCmd) offline(s *console.Streams, domain string, sent []*weirv1.A
 	if err != nil {
 		return nil, err
 	}
+	geography, err := c.Geography()
+	if err != nil {
+		return nil, err
+	}
+	c.WarnOfGeo(s, docs, table, domain, func(name string) bool {
+		return slices.ContainsFunc(sent, func(a *weirv1.Attribute) bool { return a.GetKey() == name })
+	})
 	attributes := codec.Attributes(sent)
 	for i := range attributes {
 		if a := &attributes[i]; a.Key == document.ClientIP {
@@ -131,19 +144,19 @@ func (c *explainCmd) offline(s *console.Streams, domain string, sent []*weirv1.A
 			}
 		}
 	}
-	f := policy.Facts{Now: clock.NewSystem().Now(), Records: table}
+	f := policy.Facts{Now: clock.NewSystem().Now(), Records: table, Geography: geography}
 	if !at.IsZero() {
 		f.Now = at.UnixNano()
 	}
 	return snapshot.ExplainRequest(f, domain, attributes, int64(c.Hits)), nil
 }
 
-// compiled returns the policies of texts, which may need records.
-func compiled(texts []document.Source) (*policy.Snapshot, error) {
+// compiled returns the documents of texts and their policies, which may need records.
+func compiled(texts []document.Source) ([]*document.Document, *policy.Snapshot, error) {
 	docs, err := document.Load(texts)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	snapshot, _, err := policy.Compile(nil, docs, 1, policy.Secret{})
-	return snapshot, err
+	return docs, snapshot, err
 }

@@ -1,0 +1,73 @@
+package input
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
+)
+
+// Geo is the flag that names geographic databases, for commands that need no node.
+type Geo struct {
+	GeoDB []string `name:"geo-db" env:"WEIR_GEO_DB" placeholder:"FILE,…" help:"Databases (.mmdb) that say where clients are (${env})."`
+}
+
+// Geography reads the databases. It returns nil if there are none.
+func (g *Geo) Geography() (policy.Geography, error) {
+	if len(g.GeoDB) == 0 {
+		return nil, nil
+	}
+	db, err := geo.Open(g.GeoDB, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	return db, db.Close() // lookups go on to work, and one run sees one version of the files
+}
+
+// WarnOfGeo warns of each geographic attribute that the documents or lists of a domain name and nothing
+// gives a value. given reports whether the requests bring an attribute themselves.
+func (g *Geo) WarnOfGeo(
+	s *console.Streams, docs []*document.Document, table *records.Table, domain string, given func(attribute string) bool,
+) {
+	if len(g.GeoDB) > 0 {
+		return
+	}
+	users := map[string]string{} // by attribute
+	for _, seen := range []string{document.Global, domain} {
+		for l := range table.Lists(seen) {
+			users[l.Attribute] = "list " + l.Name
+		}
+	}
+	for _, d := range docs {
+		for _, p := range slices.Backward(d.Policies) {
+			if p.Mode != document.Off && (d.Domain == domain || d.Domain == document.Global) {
+				for _, name := range attributesOf(&p) {
+					users[name] = "policy " + p.Name
+				}
+			}
+		}
+	}
+	for _, name := range []string{"geo.country", "geo.continent", "geo.asn"} {
+		if user := users[name]; user != "" && !given(name) {
+			s.Warn("%s has no value, but %s names it: give a database with --geo-db", name, user)
+		}
+	}
+}
+
+// attributesOf returns the attributes that a policy names.
+func attributesOf(p *document.Policy) (names []string) {
+	for i := range p.Match {
+		names = append(names, p.Match[i].Attribute)
+	}
+	for i := range p.Key {
+		names = append(names, p.Key[i].Attribute)
+	}
+	if p.When != nil {
+		names = append(names, p.When.Names()...)
+	}
+	return names
+}
