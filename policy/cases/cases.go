@@ -67,7 +67,7 @@ func Parse(file string, text []byte) ([]Case, error) {
 	for i := 0; bad == nil && i < len(parsed.Docs); i++ {
 		var rows []Case
 		if body := parsed.Docs[i].Body; body != nil && body.Type() != ast.DirectiveType {
-			if err := yaml.NodeToValue(body, &rows, yaml.Strict()); err != nil {
+			if err := yaml.NodeToValue(asWritten(body, ""), &rows, yaml.Strict()); err != nil {
 				bad = yamlfile.Problem(err)
 			}
 		}
@@ -105,7 +105,13 @@ func (c *Case) check() error {
 	case c.Reason != "" && !slices.Contains(reasons, c.Reason):
 		return fmt.Errorf("reason: unknown word %q: take one of %s", c.Reason, strings.Join(reasons, ", "))
 	}
-	for name := range c.Geo {
+	for group, name := range c.Want {
+		if name == "" {
+			return fmt.Errorf("want.%s: blank: name a policy, or write none", group)
+		}
+	}
+	for name, value := range c.Geo {
+		c.Geo[name] = strings.ToUpper(value) // as databases have it
 		if name != "country" && name != "continent" && name != "asn" {
 			return fmt.Errorf("geo.%s: there are country, continent and asn", name)
 		}

@@ -1,6 +1,7 @@
 package cases_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,6 +85,26 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
+func TestValuesAreReadAsWritten(t *testing.T) {
+	all, err := cases.Parse("x.yaml", []byte(`
+- domain: 1.0
+  attributes: &a {id: 007, version: 1.10, flag: True, phone: +49151, 010: &n 1e3, again: *n, client_ip: "::1"}
+  client: {tier: 01, labels: {v: 2.0}, limits: {p: {l: {burst: 1_500}}}, version: 3}
+  geo: {country: de, asn: 64500}
+  want: {1.10: 1.20}
+- {domain: d, attributes: *a, reason: OK}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprintln(all[0].Domain, all[1].Attributes, all[0].Client, all[0].Geo, all[0].Want)
+	want := "1.0 map[010:1e3 again:1e3 client_ip:::1 flag:True id:007 phone:+49151 version:1.10] " +
+		"map[labels:map[v:2.0] limits:map[p:map[l:map[burst:1500]]] tier:01 version:3] map[asn:64500 country:DE] map[1.10:1.20]\n"
+	if got != want {
+		t.Errorf("got  %swant %s", got, want)
+	}
+}
+
 func TestParseRefuses(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"", "has no rows"},
@@ -91,6 +112,7 @@ func TestParseRefuses(t *testing.T) {
 		{"- {domain: shop, attrs: {a: b}, reason: ok}", "attrs"},
 		{"- {attributes: {a: b}, reason: ok}", "row 1: domain: missing"},
 		{"- {domain: shop}", "wants nothing"},
+		{"- {domain: shop, want: {pace: }}", "want.pace: blank"},
 		{"- {domain: shop, reason: denied}", `unknown word "denied"`},
 		{"- {domain: shop, reason: ok, at: noon}", `"noon" is not a time`},
 		{"- {domain: shop, reason: ok, attributes: {client_ip: x}}", "is not an IP address"},

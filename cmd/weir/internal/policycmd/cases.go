@@ -71,7 +71,7 @@ func (c *testCmd) Run(s *console.Streams) error {
 		if err != nil {
 			return err
 		}
-		all, err := cases.Parse(path, text)
+		all, err := cases.Parse(input.Name(path), text)
 		if err != nil {
 			return err
 		}
