@@ -1,6 +1,7 @@
 package accesslog
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -43,6 +44,8 @@ func (f *Format) parseLine(line string) (Record, error) {
 	r := Record{Text: line}
 	var err error
 	switch start := strings.IndexByte(line, '{'); {
+	case line == "[", line == "{", strings.HasPrefix(line, `[{"`):
+		err = errors.New("json: a log has one object a line: write it so with jq -c ., or an array with jq -c '.[]'")
 	case start == 0, start > 0 && strings.HasSuffix(line, "}") && !strings.Contains(line[:start], `"`):
 		err = f.parseJSON(&r, line[start:]) // what is before it, a log collector wrote
 	case loadBalancer(line):

@@ -44,6 +44,15 @@ func TestReaderSkipsWhatIsMalformed(t *testing.T) {
 	}
 }
 
+func TestReaderNamesJSONOfSeveralLines(t *testing.T) {
+	for _, text := range []string{"[\n  {\n", `[{"time": 1, "path": "/"}]`, "{\n  \"time\": 1\n}\n"} {
+		r := NewReader(strings.NewReader(text), Format{})
+		if _, err := All(r); err != nil || !strings.Contains(r.Problems()[0].Reason, "one object a line") {
+			t.Errorf("%q: %v, %v", text, err, r.Problems())
+		}
+	}
+}
+
 func TestReaderKeepsFewProblems(t *testing.T) {
 	r := NewReader(strings.NewReader(strings.Repeat("broken\n", 3*MaxProblems)), Format{})
 	if _, err := All(r); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -128,7 +127,7 @@ func (c *simulateCmd) simulate(ctx context.Context, s *console.Streams, docs []*
 	if in.against, err = c.against(); err != nil {
 		return nil, fmt.Errorf("--against: %w", err)
 	}
-	c.warnOfUnused(s, in.table, domain)
+	c.WarnOfUnused(s, in.table, domain)
 	c.WarnOfGeo(s, slices.Concat(in.against, docs), in.table, domain, func(name string) bool { return c.Field[name] != "" })
 	for window := accesslog.Window; ; window *= 10 {
 		r, err := c.simulateWithin(ctx, s, in, window)
@@ -136,23 +135,6 @@ func (c *simulateCmd) simulate(ctx context.Context, s *console.Streams, docs []*
 			return r, err
 		}
 	}
-}
-
-// warnOfUnused warns if the files of clients or of lists have no record that the domain sees.
-func (c *simulateCmd) warnOfUnused(s *console.Streams, table *records.Table, domain string) {
-	if len(c.Clients) > 0 && isEmpty(table.Clients(domain)) {
-		s.Warn("--clients: no client is of domain %q, so none is used", domain)
-	}
-	if len(c.Lists) > 0 && isEmpty(table.Lists(domain)) && isEmpty(table.Lists(document.Global)) {
-		s.Warn("--lists: no list is of domain %q or *, so none is used", domain)
-	}
-}
-
-func isEmpty[T any](all iter.Seq[T]) bool {
-	for range all {
-		return false
-	}
-	return true
 }
 
 func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in *simInput, window int) (r *simReport, err error) {

@@ -6,6 +6,7 @@
 package yamlfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -55,7 +56,9 @@ func Parse(text []byte, o Options) (*ast.File, *strictyaml.Problem) {
 	}
 	file, err := parser.Parse(tokens, 0, options...)
 	if err != nil {
-		return nil, Problem(err)
+		bad := Problem(err)
+		bad.Message = cmp.Or(filetext.Stray(whole, bad.Line), bad.Message)
+		return nil, bad
 	}
 	return file, nil
 }

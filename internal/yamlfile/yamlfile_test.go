@@ -1,11 +1,13 @@
 package yamlfile_test
 
 import (
+	"fmt"
 	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/yamlfile"
+	"github.com/weir-io/weir/policy/document"
 )
 
 func TestNestingIsRefusedBeforeItIsParsed(t *testing.T) {
@@ -34,6 +36,22 @@ func TestNestingIsRefusedBeforeItIsParsed(t *testing.T) {
 			if spent := (after.TotalAlloc - before.TotalAlloc) >> 20; spent > 32 {
 				t.Errorf("%d %s: allocated %d MiB, want at most 32", n, name, spent)
 			}
+		}
+	}
+}
+
+func TestErrorsNameStrayCharacters(t *testing.T) {
+	for text, want := range map[string]string{
+		"domain:\u00a0d\npolicies: []\n":             "no-break space",
+		"```yaml\ndomain: d\npolicies: []\n```\n":    "Markdown",
+		"domain: d\npolicies:\n\t- name: a\n":        "indented by a tab",
+		"domain: d\npolicies:\n- name: \"a\u00a0b\n": "quote",
+	} {
+		if _, bad := yamlfile.Parse([]byte(text), yamlfile.Options{Depth: 9}); !strings.Contains(fmt.Sprint(bad), want) {
+			t.Errorf("%q: %v, want %q", text, bad, want)
+		}
+		if _, err := document.Parse("", []byte(text)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q as a document: %v, want %q", text, err, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package strictyaml
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/filetext"
 )
 
 // Bounds of what is handed to the YAML parser.
@@ -259,7 +261,12 @@ func isBlank(tk *token.Token, mapping bool) bool {
 // reader are about the nodes of this piece.
 func (r *Reader) Parse(p *Piece) (body ast.Node) {
 	r.piece = p
-	report := func(line, column int, message string) { r.ReportAt(p.line(line), column, message) }
+	report := func(line, column int, message string) {
+		if len(r.Problems) <= MaxProblems { // further ones would not be shown
+			message = cmp.Or(filetext.Stray(p.text.String(), line), message)
+		}
+		r.ReportAt(p.line(line), column, message)
+	}
 	if p.text.Len() > maxPart {
 		report(1, 1, fmt.Sprintf("%d KiB in one piece: a policy has at most %d KiB, and so has all that is not in the list of policies; write policies one below the other, each beginning with a dash",
 			p.text.Len()>>10, maxPart>>10))

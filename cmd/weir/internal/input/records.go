@@ -1,9 +1,11 @@
 package input
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policy/records"
 )
@@ -32,6 +34,23 @@ func (r *Records) Table(s *console.Streams) (*records.Table, error) {
 		}
 	}
 	return edit.Table(), nil
+}
+
+// WarnOfUnused warns if the files of clients or of lists have no record that the domain sees.
+func (r *Records) WarnOfUnused(s *console.Streams, table *records.Table, domain string) {
+	if len(r.Clients) > 0 && isEmpty(table.Clients(domain)) {
+		s.Warn("--clients: no client is of domain %q, so none is used", domain)
+	}
+	if len(r.Lists) > 0 && isEmpty(table.Lists(domain)) && isEmpty(table.Lists(document.Global)) {
+		s.Warn("--lists: no list is of domain %q or *, so none is used", domain)
+	}
+}
+
+func isEmpty[T any](all iter.Seq[T]) bool {
+	for range all {
+		return false
+	}
+	return true
 }
 
 // FromStdin reports whether standard input is one of the files.

@@ -133,6 +133,7 @@ func (c *explainCmd) offline(s *console.Streams, domain string, sent []*weirv1.A
 	if err != nil {
 		return nil, err
 	}
+	c.WarnOfUnused(s, table, domain)
 	c.WarnOfGeo(s, docs, table, domain, func(name string) bool {
 		return slices.ContainsFunc(sent, func(a *weirv1.Attribute) bool { return a.GetKey() == name })
 	})

@@ -143,6 +143,9 @@ func (f *File) parse(path string, text []byte, flags []string) error {
 	return errors.Join(wrong...)
 }
 
+// wordSettings are the settings in whose values letter case means nothing.
+var wordSettings = []string{"log-format", "envoy-headers", "trusted-proxies"}
+
 func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 	at := node.Key.GetToken().Position
 	s := setting{key: node.Key.GetToken().Value, line: at.Line, column: at.Column}
@@ -180,6 +183,9 @@ func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 		s.value = v.GetToken().Value
 	default:
 		return bad("is not a plain value")
+	}
+	if slices.Contains(wordSettings, flag) {
+		s.value = strings.ToLower(fmt.Sprint(s.value))
 	}
 	f.settings[flag] = s
 	return nil

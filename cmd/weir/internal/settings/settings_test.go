@@ -22,6 +22,21 @@ func TestSizes(t *testing.T) {
 	}
 }
 
+func TestWordsOfAFileInAnyCase(t *testing.T) {
+	var f File
+	text := "node_id: A\nlog_format: JSON\nenvoy_headers: Legacy\ntrusted_proxies: [Loopback, PRIVATE]\n"
+	if err := f.parse("x.yaml", []byte(text), []string{"node-id", "log-format", "envoy-headers", "trusted-proxies"}); err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]string{
+		"node-id": "A", "log-format": "json", "envoy-headers": "legacy", "trusted-proxies": "loopback,private",
+	} {
+		if got := f.settings[flag].value; got != want {
+			t.Errorf("%s is %v, want %s", flag, got, want)
+		}
+	}
+}
+
 func FuzzSettingsFile(f *testing.F) {
 	f.Add("node_id: a\njoin: [a, b]\n# x\n")
 	f.Add("a: {b: c}\n---\n- d\n")
