@@ -26,10 +26,7 @@ func (r *reader) adviseName(at *token.Token, path, name string) {
 	default:
 		return
 	}
-	if r.fresh == nil {
-		r.fresh = new(r.Problem(at, path, "nodes of release 6bfe06e refuse the attribute %s, and a member may be one: "+
-			"upgrade all nodes first", strictyaml.Clip(name)))
-	}
+	r.notForOldNodes(r.Problem(at, path, "name the attribute %s only once all nodes are upgraded", strictyaml.Clip(name)))
 	if _, noted := r.nameNotes[name]; !noted && len(r.nameNotes) < maxNotedNames {
 		if r.nameNotes == nil {
 			r.nameNotes = map[string]Problem{}
