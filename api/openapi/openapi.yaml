@@ -336,6 +336,7 @@ paths:
       operationId: putList
       tags: [records]
       summary: Create or replace a list
+      description: A body without entries is refused if the list has some. An empty array empties it.
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/List"}}}}
       responses:
