@@ -71,6 +71,9 @@ func Value(name, value string) string {
 			address, _, _ := strings.Cut(value, "%") // a zone is any bytes, and no part of a key
 			return address
 		}
+		if addr, ok := httpattr.ParseAddr(value); ok { // with a port
+			return addr.String()
+		}
 		sum := sha256.Sum256([]byte(value))
 		addr := [16]byte{0: 1}
 		copy(addr[8:], sum[:8])
@@ -84,7 +87,7 @@ func Value(name, value string) string {
 // descriptor.2. These follow if the request has room for them and no entry has their name:
 //
 //   - entry.NAME for an entry whose name policies take for something that weir derives: domain,
-//     client.… and geo.…
+//     client.tier and the like
 //   - client_ip for a remote_address that is an address
 //   - path for :path, decoded and without its query
 func Append(dst, entries []Entry) []Entry {
@@ -111,7 +114,7 @@ func Append(dst, entries []Entry) []Entry {
 	for i, e := range own {
 		switch e.Key {
 		case "remote_address":
-			if _, err := netip.ParseAddr(e.Value); err == nil {
+			if _, ok := httpattr.ParseAddr(e.Value); ok {
 				add(httpattr.NameClientIP, Value(httpattr.NameClientIP, e.Value))
 			}
 		case ":path":

@@ -46,6 +46,9 @@ func TestAppend(t *testing.T) {
 		{"two addresses", []entry{{"remote_address", "::1"}, {"client_ip", "::2"}}, []entry{{"remote_address", "::1"}, {"client_ip", "::2"}, {"descriptor", "remote_address/client_ip"}}},
 		{"Envoy's path", []entry{{":path", "//a?b"}}, []entry{{":path", "//a?b"}, {"descriptor", ":path"}, {"path", "/a"}}},
 		{"a reserved name", []entry{{"geo.country", "DE"}}, []entry{{"geo.country", "DE"}, {"descriptor", "geo.country"}, {"entry.geo.country", "DE"}}},
+		{"ports", []entry{{"client_ip", "10.0.0.1:5000"}}, []entry{{"client_ip", "10.0.0.1"}, {"descriptor", "client_ip"}}},
+		{"Envoy's address with a port", []entry{{"remote_address", "[::1]:443"}},
+			[]entry{{"remote_address", "[::1]:443"}, {"descriptor", "remote_address"}, {"client_ip", "::1"}}},
 		{"no address", []entry{{"client_ip", "\xff"}}, []entry{{"client_ip", "100::a810:ae6:aa19:40d0"}, {"descriptor", "client_ip"}}},
 	} {
 		if got := envoyattr.Append(nil, tt.in); !slices.Equal(got, tt.want) {

@@ -47,7 +47,7 @@ type Request struct {
 	// Reserve has the verdict, if it allows, carry a reservation: see [Limiter.Settle].
 	Reserve bool
 	// Inline is the only limit that is asked, instead of those of policies; nil for none.
-	// Attributes must be empty then.
+	// Attributes must be empty then. See [Inline.Overrides] for the exception.
 	Inline *Inline
 	Err    *Error // set by a front end that could not read the request: passed on
 }

@@ -24,9 +24,12 @@ type loggedDomains struct {
 	names []string
 }
 
-// unknown logs a domain that has no policies.
-func (d *domainLog) unknown(domain string, now int64) {
-	if name, due := d.due(domain, now); due {
+// unknown logs a domain that has no policies of its own; global says whether domain "*" has some.
+func (d *domainLog) unknown(domain string, global bool, now int64) {
+	switch name, due := d.due(domain, now); {
+	case due && global:
+		d.log.Warn("a check names a domain without policies: only those of domain * limit it", "domain", name)
+	case due:
 		d.log.Warn("a check names a domain without policies: its requests are not limited", "domain", name)
 	}
 }

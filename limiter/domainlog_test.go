@@ -68,3 +68,19 @@ func TestOverriddenAttributesAreLogged(t *testing.T) {
 		t.Errorf("the log is %q, want one line with domain and attribute", got)
 	}
 }
+
+// A cluster with nothing but domain "*" is meant to serve any domain.
+func TestDomainsThatOnlyGlobalPoliciesMeetAreLogged(t *testing.T) {
+	const policies = "\npolicies:\n  - {name: a, key: [], limits: [{algorithm: fixed_window, rate: 9/h}]}\n"
+	for text, want := range map[string]int{"domain: '*'" + policies: 0, "domain: '*'" + policies + "---\ndomain: shop" + policies: 1} {
+		w := newWorld(t, strings.Split(text, "---\n")...)
+		var log bytes.Buffer
+		l := limiter.New(limiter.Config{
+			Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
+		l.Check(t.Context(), &limiter.Batch{Requests: []limiter.Request{request("shop"), request("shpo"), request("shpo")}})
+		if got := log.String(); strings.Count(got, "\n") != want || strings.Count(got, "domain=shpo") != want {
+			t.Errorf("%s: the log is %q, want %d lines", text, got, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,9 @@ type Inline struct {
 	Name  string       // as names are
 	Key   string       // 1 to 2,048 bytes of anything
 	Limit bucket.Limit // valid; no calendar window
+	// Overrides has the limit replace only the policies of the request's domain. The request may have
+	// attributes then, and meets records, emergencies and the policies of domain "*" with them.
+	Overrides bool
 }
 
 // permitTime is how long an inline limit's permit is held at most, unless it says.
@@ -162,9 +166,22 @@ func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error
 		b.lastInline = limit
 	}
 	key := snapshot.InlineHash(r.Domain, in.Name, in.Key)
-	b.choice.Exempt, b.choice.Access, b.choice.By = false, policy.NoAccess, ""
-	b.choice.Winners = append(b.choice.Winners[:0], policy.Winner{Policy: &limit.policy, Limits: limit.policy.Limits, Hash: key})
+	c := &b.choice
+	if in.Overrides {
+		snapshot.ChooseNext(r.Domain, r.Attributes, c)
+		c.Winners = slices.DeleteFunc(c.Winners, overridden)
+	} else {
+		c.Winners, c.Access, c.By = c.Winners[:0], policy.NoAccess, ""
+	}
+	if c.Exempt = false; c.Access == policy.NoAccess {
+		c.Winners = append(c.Winners, policy.Winner{Policy: &limit.policy, Limits: limit.policy.Limits, Hash: key})
+	}
 	return nil
+}
+
+// overridden reports whether an inline limit that overrides replaces a policy.
+func overridden(w policy.Winner) bool {
+	return w.Policy.Domain != document.Global && w.Policy.Spec().By == ""
 }
 
 func (in *Inline) validKey() bool { return len(in.Key) > 0 && len(in.Key) <= bounds.MaxValue }

@@ -188,8 +188,8 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		v.Err = lacks(snapshot, r.Domain)
 	} else if v.Err == nil {
 		snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
-		if !b.choice.Known {
-			l.unknownLog.unknown(r.Domain, b.At)
+		if !b.choice.Known || b.choice.OnlyGlobal {
+			l.unknownLog.unknown(r.Domain, b.choice.OnlyGlobal, b.At)
 		}
 		if b.choice.Overridden != "" {
 			l.overriddenLog.overridden(r.Domain, b.choice.Overridden, b.At)

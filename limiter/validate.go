@@ -27,7 +27,7 @@ func (c *checked) validate(r *Request) *Error {
 	if r.Hits < 0 {
 		return &Error{Code: InvalidArgument, Field: "hits", Message: fmt.Sprintf("%d is negative: give what the request costs; 0 means 1", r.Hits)}
 	}
-	if r.Inline != nil && len(r.Attributes) > 0 {
+	if r.Inline != nil && !r.Inline.Overrides && len(r.Attributes) > 0 {
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request that brings its limit along has no attributes: no policy is asked"}
 	}
 	if r.Intent != bucket.Ask && (r.Peek || r.Reserve) || r.Peek && r.Reserve {

@@ -65,6 +65,7 @@ func (s *Snapshot) ChooseNext(domain string, attributes []Attribute, c *Choice) 
 	sc := &c.scratch
 	own := s.own(domain, &sc.memo[0])
 	sc.begin(domain, attributes)
+	c.OnlyGlobal = own == nil && c.Known && len(s.domains) > 0 && s.forks[domain] == nil
 	c.Known = c.Known || own != nil
 	if c.Access, c.By = NoAccess, ""; sc.facts.Records != nil {
 		c.Access, c.By = sc.access(own.clientAttribute())

@@ -78,6 +78,8 @@ type Choice struct {
 	Access  Access   // what records decided: then no policy applies
 	By      string   // what decided Access, as "client" or "list:NAME"
 	Failed  int      // conditions that could not be evaluated; their policies did not match
+	// OnlyGlobal is set if the domain has no document, though other domains besides "*" have.
+	OnlyGlobal bool
 	// Overridden is a derived attribute that a policy reads, and for which the request sent another value
 	// than its source has; "" for none.
 	Overridden string

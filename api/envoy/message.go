@@ -154,8 +154,7 @@ func (m *message) request(d *descriptor, k *known) limiter.Request {
 	if d.limit != nil && k.domains[r.Domain] {
 		limit := d.limit.limit()
 		key := envoyattr.Key(entries) + limit.Period.String() // windows of two lengths cannot share a count
-		r.Inline = &limiter.Inline{Name: "envoy", Key: key, Limit: limit}
-		return r
+		r.Inline = &limiter.Inline{Name: "envoy", Key: key, Limit: limit, Overrides: true}
 	}
 	m.named = envoyattr.WithEnds(envoyattr.Append(m.named[:0], entries), entries)
 	first := len(m.attributes)

@@ -111,9 +111,16 @@ func (w *writer) domain(d *domain) {
 		}
 	}
 	if len(w.origins) == 0 {
-		w.out.WriteString("policies: []\n")
+		w.out.WriteString(noRules)
 	}
 }
+
+// noRules are the policies of a domain without limits. An empty list would remove the domain, and with it the
+// limits that Envoy sends in descriptors.
+const noRules = `policies:
+  # Keeps the domain known, so that limits which Envoy sends apply.
+  - {name: no-rules, mode: "off", key: [], limits: unlimited}
+`
 
 // limited returns the lists of keys at whose end some descriptor has a limit.
 func limited(all []*descriptor, before []string, seen map[string]bool) (lists [][]string) {
