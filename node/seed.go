@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/weir-io/weir/policy"
@@ -41,26 +43,40 @@ func seedDocuments(cfg *Config) ([]policystore.Document, error) {
 	return docs, nil
 }
 
+// seedPatience is how long a seed that old nodes cannot read is offered again. A new cluster refuses it until
+// its leader has listed and greeted the members.
+const seedPatience = 15 * time.Second
+
+func needsNewNodes(d policystore.Document) bool {
+	doc, err := document.Parse(d.File, []byte(d.Text))
+	return err == nil && doc.CheckOldNodes() != nil
+}
+
 // seed gives an empty cluster its first documents. It tries until the log says whether it
 // took them; each try waits for a leader by itself.
 func (n *Node) seed(ctx context.Context, docs []policystore.Document) {
 	retry := time.NewTicker(seedRetry)
 	defer retry.Stop()
+	gated := sync.OnceValue(func() bool { return slices.ContainsFunc(docs, needsNewNodes) })
+	patience := int(seedPatience / seedRetry) // refusals that are tried again
 	for {
 		try, cancel := context.WithTimeout(ctx, seedTimeout)
 		res, err := n.store.Apply(try, policystore.Change{
 			Origin: policystore.Origin{Actor: n.self.ID, Reason: "seed of an empty cluster"}, Documents: docs, Seed: true,
 		})
 		cancel()
+		early := errors.Is(err, policystore.ErrInvalid) && gated()
 		switch {
 		case err == nil:
 			n.log.Info("empty cluster seeded with policies", "documents", len(docs), "policy_version", res.PolicyVersion)
 			n.seeded.Store(true)
 			return
-		case errors.Is(err, policystore.ErrSeeded):
+		case errors.Is(err, policystore.ErrSeeded), early && n.store.State().Version > 0:
 			n.log.Info("seed policies ignored: the cluster already has policies")
 			n.seeded.Store(true)
 			return
+		case early && patience > 0:
+			patience--
 		case errors.Is(err, policystore.ErrInvalid):
 			n.log.Error("the cluster refuses the policies that were to seed it", "err", err)
 			n.seeded.Store(true)
