@@ -64,7 +64,8 @@ func TestCaseThatMeansSomething(t *testing.T) {
 		}
 	}
 	p := parse(t, doc("d", "name: Off, match: {Mode: Shadow}, key: [{User: lower}, Trim]")).Policies[0]
-	if got := fmt.Sprintln(p.Name, p.Match[0].Attribute, p.Match[0].Values, p.Key[0].Attribute, p.Key[1].Attribute); got != "Off Mode [Shadow] Trim User\n" {
+	got := fmt.Sprintln(p.Name, p.Match[0].Attribute, p.Match[0].Values, p.Key[0].Attribute, p.Key[1].Attribute)
+	if got != "Off Mode [Shadow] Trim User\n" {
 		t.Errorf("names and values are %s", got)
 	}
 }

@@ -139,13 +139,17 @@ func TestManyNetworks(t *testing.T) {
 func TestBoundsAreToldOfTheInput(t *testing.T) {
 	long := strings.Repeat("a", 2000)
 	large := "domain: d\ndescriptors: " + strings.Repeat("[{key: a, value: "+long+", descriptors: ", 20) + "[\n"
-	for i := range 150 {
+	for i := range 110 {
 		large += fmt.Sprintf("  {key: b, value: v%d, rate_limit: {unit: day}},\n", i)
 	}
 	large += "  ]" + strings.Repeat("}]", 20)
+	keys := "domain: d\ndescriptors:\n"
+	for i := range 33 {
+		keys += fmt.Sprintf("- {key: a%d, value: 10.0.0.0/8, rate_limit: {unit: day}}\n", i)
+	}
 	for text, want := range map[string]string{
-		networks("net", 33, 33): `^envoy.yaml:\d+:\d+: .*conditions.*several domains$`,
-		large:                   `^envoy.yaml:10\d:\d+: .*4 MiB.*several domains$`,
+		keys:  `^envoy.yaml:\d+:3: .*33 conditions.*several domains$`,
+		large: `^envoy.yaml:10\d:\d+: .*4 MiB.*several domains$`,
 	} {
 		if r := convert(text); !regexp.MustCompile(want).MatchString(r.Refused.Error()) || r.Text != nil {
 			t.Errorf("refused %.400q, want %s", r.Refused, want)

@@ -26,7 +26,8 @@ func (testCmd) Help() string {
   - {domain: shop, attributes: {client: acme, path: /v1/orders}, want: {pace: gold, cap: none}}
   - {domain: shop, client: {tier: gold}, at: "2027-03-01T23:00:00+01:00", want: {pace: night}, reason: ok}
 
-want names the policy that applies by its group, or none; groups of domain "*" are written as "*/GROUP". client is the record of the client that asks, and geo its place, as {country: DE}. reason is ok, exempt, no_policy or blocked.
+want names the policy that applies by its group, or none; groups of domain "*" are written as "*/GROUP".
+client is the record of the client that asks, and geo its place, as {country: DE}. reason is ok, exempt, no_policy or blocked.
 
 Exits 0 when all is as wanted, 3 when something differs.
 
