@@ -191,6 +191,7 @@ func (b *Batch) Reset() {
 	}
 	b.Requests, b.Verdicts, b.Version, b.Together = b.Requests[:0], b.Verdicts[:0], 0, false
 	b.At, b.Lenient, b.MaxLimits, b.AnswerBytes, b.Memory, b.Partial = 0, false, 0, nil, nil, false
+	b.TooLarge, b.Shed = false, nil
 }
 
 // begin makes room for the verdicts of the requests.

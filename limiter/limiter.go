@@ -123,6 +123,9 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	if b.chooseAll(l, snapshot); b.load.counting || len(b.limits) > smallAnswer {
 		b.admit(l, snapshot)
 	}
+	if b.Shed != nil && !b.Partial {
+		return // not counted, like a message without memory: it may be decided yet
+	}
 	if len(b.decision.Items) > 0 {
 		b.decide(ctx, l)
 	}

@@ -273,6 +273,23 @@ func (h *Hold) Grow(n int64) bool {
 // Cover takes as much more as makes the Hold n bytes, or reports that there is not enough.
 func (h *Hold) Cover(n int64) bool { return n <= h.n || h.Grow(n-h.n) }
 
+// Overdraw is Cover beyond the client's share and beyond the budget. It reports false if other Holds have used
+// the budget up, so it is exceeded by one Hold at most.
+func (h *Hold) Overdraw(n int64) bool {
+	if h.client == nil || n <= h.n {
+		return true
+	}
+	b := h.client.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.client.closed || b.used-h.n >= b.limit {
+		return false
+	}
+	h.client.add(n - h.n)
+	h.n = n
+	return true
+}
+
 // Release returns the memory.
 func (h *Hold) Release() {
 	if h.timer != nil {

@@ -6,7 +6,9 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/api/admission"
@@ -23,7 +25,9 @@ func Budgeted(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	out.Methods, out.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i, m := range service.Methods {
 		out.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
-			answer, err := m.Handler(srv, ctx, func(v any) error { return unfinished(receive(ctx, decode, v)) }, interceptor)
+			call := &unaryCall{ctx: ctx, decode: decode}
+			defer call.decoded.Release()
+			answer, err := m.Handler(srv, ctx, call.receive, interceptor)
 			if err != nil {
 				return nil, err
 			}
@@ -36,9 +40,22 @@ func Budgeted(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &out
 }
 
+// A unaryCall holds the memory of its decoded message until it is answered.
+type unaryCall struct {
+	ctx     context.Context
+	decode  func(any) error
+	decoded admission.Hold
+}
+
+func (c *unaryCall) receive(v any) error { return unfinished(receive(c.ctx, c.decode, v, &c.decoded)) }
+
 type budgetedStream struct{ grpc.ServerStream }
 
-func (s budgetedStream) RecvMsg(v any) error { return receive(s.Context(), s.ServerStream.RecvMsg, v) }
+func (s budgetedStream) RecvMsg(v any) error {
+	var decoded admission.Hold
+	defer decoded.Release() // a handler that keeps messages counts them itself
+	return receive(s.Context(), s.ServerStream.RecvMsg, v, &decoded)
+}
 
 func (s budgetedStream) SendMsg(v any) error {
 	answer, err := counted(s.Context(), v)
@@ -74,9 +91,33 @@ func counted(ctx context.Context, answer any) (any, error) {
 	return a, nil
 }
 
+const (
+	fieldCost  = 160     // bytes that a field of two can take once it is decoded
+	fewFields  = 1024    // that are not counted in the budget
+	mostFields = 1 << 19 // package grpccodec refuses a message of more without decoding it
+)
+
+// fieldsOf returns how many outermost fields of a message for v are to be counted in the budget. A message
+// that is read by hand counts its own.
+func fieldsOf(data mem.BufferSlice, v any) (n int64) {
+	if _, byHand := v.(grpccodec.Reader); byHand || data.Len() <= 2*fewFields {
+		return 0
+	}
+	whole := data.MaterializeToBuffer(buffers)
+	defer whole.Free()
+	for rest := whole.ReadOnlyData(); n <= mostFields; n++ {
+		_, _, size := protowire.ConsumeField(rest)
+		if size < 0 { // at the end, or at a fault that decoding reports
+			return max(n-fewFields, 0)
+		}
+		rest = rest[size:]
+	}
+	return 0
+}
+
 // receive reads the next message of a call into v. It returns io.EOF if there is none. recv is used if
-// gRPC offers no transport.
-func receive(ctx context.Context, recv func(any) error, v any) error {
+// gRPC offers no transport. decoded gets the memory of what generated code makes of the message.
+func receive(ctx context.Context, recv func(any) error, v any, decoded *admission.Hold) error {
 	t, ok := grpc.ServerTransportStreamFromContext(ctx).(transport)
 	if !ok {
 		return recv(v)
@@ -98,6 +139,12 @@ func receive(ctx context.Context, recv func(any) error, v any) error {
 		return unfinished(err)
 	}
 	defer data.Free()
+	if n := fieldsOf(data, v); n > 0 {
+		var refused *limiter.Error
+		if *decoded, refused = admission.Of(ctx).Reserve(n * fieldCost); refused != nil {
+			return problem.Status(refused)
+		}
+	}
 	if err := grpccodec.New().Unmarshal(data, v); err != nil {
 		return status.Errorf(codes.InvalidArgument, "the message is not valid protobuf: %v", err)
 	}

@@ -99,7 +99,17 @@ func (f *Frame) Kind() Kind { return f.kind }
 
 // Bound has the frame's batch refused before it is decided, if its limits cannot fit into an answer or the
 // budget has no memory for them.
-func (f *Frame) Bound() { f.Batch.AnswerBytes, f.Batch.Memory = leastBytes, &f.hold }
+// A batch that was shed for memory, and is decided again, may overdraw the budget.
+func (f *Frame) Bound() {
+	f.Batch.AnswerBytes, f.Batch.Memory = leastBytes, &f.hold
+	if f.Batch.Shed != nil {
+		f.Batch.Memory = overdraft{&f.hold}
+	}
+}
+
+type overdraft struct{ hold *admission.Hold }
+
+func (o overdraft) Cover(n int64) bool { return o.hold.Overdraw(n) }
 
 // Attributes returns generated attributes in the form of the limiter.
 func Attributes(in []*weirv1.Attribute) []policy.Attribute {

@@ -14,12 +14,17 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestBatchOfManyLimitsIsRefusedUndecided(t *testing.T) {
+// openMany returns a node at which 64 limits with the longest names apply to a request of domain many.
+func openMany(t *testing.T) *apitest.Node {
 	var limits []string
 	for i := range 64 {
 		limits = append(limits, fmt.Sprintf("{name: l%063d, algorithm: fixed_window, rate: 5000/h}", i))
 	}
-	n := apitest.Open(t, fmt.Sprintf("domain: many\npolicies: [{name: p%063d, key: [], limits: [%s]}]", 0, strings.Join(limits, ",")))
+	return apitest.Open(t, fmt.Sprintf("domain: many\npolicies: [{name: p%063d, key: [], limits: [%s]}]", 0, strings.Join(limits, ",")))
+}
+
+func TestBatchOfManyLimitsIsRefusedUndecided(t *testing.T) {
+	n := openMany(t)
 	hold := n.Budget.Client(nil).Hold()
 	defer hold.Release()
 	for _, tt := range []struct {
@@ -43,5 +48,44 @@ func TestBatchOfManyLimitsIsRefusedUndecided(t *testing.T) {
 	}
 	if got, err := n.Client.Check(t.Context(), apitest.Request("many")); err != nil || got.GetRemaining() != 4999 {
 		t.Errorf("%d are left, %v; want 4999, since refused batches take no hits", got.GetRemaining(), err)
+	}
+}
+
+// Each batch needs 2 MB for its limits, and 1 MiB is free.
+func TestStreamOfManyLimitsIsSlowedDown(t *testing.T) {
+	n := openMany(t)
+	hold := n.Budget.Client(nil).Hold()
+	hold.Resize(apitest.RequestMemory - 1<<20)
+	defer hold.Release()
+	stream, err := n.Client.CheckStream(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := stream.Send(&weirv1.CheckStreamRequest{Requests: slices.Repeat([]*weirv1.CheckRequest{apitest.Request("many")}, 100)}); err != nil {
+		t.Fatal(err)
+	}
+	got, err := stream.Recv()
+	if err != nil || len(got.GetResponses()) != 100 || got.GetResponses()[99].GetRemaining() != 4900 {
+		t.Errorf("%d responses, %v, %v; want 100 that took a hit each", len(got.GetResponses()), got.GetError(), err)
+	}
+}
+
+// A field of two bytes takes a hundred once it is decoded.
+func TestFieldsTakeMemoryBeforeTheyAreDecoded(t *testing.T) {
+	n := apitest.Open(t, apitest.Shop)
+	hold := n.Budget.Client(nil).Hold()
+	hold.Resize(apitest.RequestMemory - 4<<20)
+	for fields, want := range map[int]codes.Code{10_000: codes.InvalidArgument, 30_000: codes.Unavailable, 200_000: codes.Unavailable} {
+		in := &weirv1.ResetRequest{Attributes: slices.Repeat([]*weirv1.Attribute{{}}, fields)}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := n.Client.Reset(t.Context(), in)
+		runtime.ReadMemStats(&after)
+		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; status.Code(err) != want || mib > 8 {
+			t.Errorf("%d fields: %v after %d MiB, want %v after at most 8", fields, err, mib, want)
+		}
+	}
+	if hold.Release(); n.Budget.Used() != 0 {
+		t.Errorf("%d bytes are held after the calls", n.Budget.Used())
 	}
 }

@@ -131,6 +131,10 @@ func (s *checkStream) answer(f *codec.Frame) {
 	f.Err = s.server.decide(s.ctx, f)
 	s.turn <- struct{}{} // free within AnswerTimeout: then the stream ends, and sending fails
 	defer func() { <-s.turn }()
+	if f.Batch.Shed != nil && s.ctx.Err() == nil { // batches with too many limits for the budget pass one at a time
+		f.Err = nil
+		f.Err = s.server.decide(s.ctx, f)
+	}
 	a, _ := f.Answer() // an error is the answer of a stream
 	s.patience.Reset(admission.AnswerTimeout)
 	defer s.patience.Stop()
