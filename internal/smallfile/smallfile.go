@@ -1,5 +1,5 @@
-// Package smallfile reads files that settings name and that are small by their nature, such as passwords
-// and certificates. A wrong path costs an error, not the memory of the process.
+// Package smallfile reads files that are small by their nature, such as passwords, certificates and a
+// node's identity. A wrong path or a damaged file costs an error, not the process's memory.
 //
 // All functions are safe for concurrent use.
 package smallfile
@@ -26,7 +26,7 @@ func Read(path string) ([]byte, error) {
 		return nil, err
 	}
 	if len(text) > maxBytes {
-		return nil, fmt.Errorf("%s has more than %d MiB: check the path", path, maxBytes>>20)
+		return nil, fmt.Errorf("%s has more than %d MiB, so it is damaged or the wrong file", path, maxBytes>>20)
 	}
 	return text, nil
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-io/weir/internal/format"
 	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/smallfile"
 )
 
 // The files of a data directory.
@@ -89,7 +90,7 @@ func Open(path, nodeID string) (*Dir, error) {
 // file that cannot be read is left for open to report.
 func checkFormat(path string) error {
 	var m struct{ Format uint64 }
-	raw, _ := os.ReadFile(filepath.Join(path, metaFile))
+	raw, _ := smallfile.Read(filepath.Join(path, metaFile))
 	_ = json.Unmarshal(raw, &m)
 	return format.Check(m.Format, format.DataDir)
 }
@@ -122,7 +123,7 @@ func lockDir(path string) (*os.File, error) {
 // open reads the directory's identity and writes the new boot. Its errors continue a message
 // that ends with the directory's path.
 func (d *Dir) open(nodeID string) error {
-	raw, err := os.ReadFile(filepath.Join(d.path, metaFile))
+	raw, err := smallfile.Read(filepath.Join(d.path, metaFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if _, err := os.Stat(filepath.Join(d.path, raftFolder, logFile)); err == nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/smallfile"
 )
 
 // The files that the recovery of a cluster leaves in data directories.
@@ -68,7 +69,7 @@ func (d *Dir) Supersede(name string) error {
 
 // Superseded returns the name that Supersede has noted, empty if there is none.
 func (d *Dir) Superseded() string {
-	raw, _ := os.ReadFile(filepath.Join(d.path, supersededFile)) // without it, the node learns the name again
+	raw, _ := smallfile.Read(filepath.Join(d.path, supersededFile)) // without it, the node learns the name again
 	if name := strings.TrimSpace(string(raw)); lineage.Supersedes(name, d.ClusterName()) {
 		return name
 	}

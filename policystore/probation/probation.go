@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/smallfile"
 )
 
 // period is how long a node has to run with a version before the version is trusted.
@@ -65,7 +66,7 @@ type List struct {
 // that cannot be read or written is logged and stops nothing.
 func Open(path string, log *slog.Logger) *List {
 	l := &List{path: path, log: log, saves: make(chan chan struct{}, 1)}
-	raw, err := os.ReadFile(path)
+	raw, err := smallfile.Read(path)
 	if err == nil {
 		err = json.Unmarshal(raw, &l.notes)
 	}
