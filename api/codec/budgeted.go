@@ -3,6 +3,7 @@ package codec
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -25,8 +26,9 @@ func Budgeted(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	out.Methods, out.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i, m := range service.Methods {
 		out.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
-			call := &unaryCall{ctx: ctx, decode: decode}
-			defer call.decoded.Release()
+			call := unaryCalls.Get().(*unaryCall)
+			call.ctx, call.decode = ctx, decode
+			defer call.release()
 			answer, err := m.Handler(srv, ctx, call.receive, interceptor)
 			if err != nil {
 				return nil, err
@@ -45,9 +47,20 @@ type unaryCall struct {
 	ctx     context.Context
 	decode  func(any) error
 	decoded admission.Hold
+	receive func(any) error // for the handler; bound once, since that allocates
 }
 
-func (c *unaryCall) receive(v any) error { return unfinished(receive(c.ctx, c.decode, v, &c.decoded)) }
+var unaryCalls = sync.Pool{New: func() any {
+	c := new(unaryCall)
+	c.receive = func(v any) error { return unfinished(receive(c.ctx, c.decode, v, &c.decoded)) }
+	return c
+}}
+
+func (c *unaryCall) release() {
+	c.decoded.Release()
+	c.ctx, c.decode = nil, nil
+	unaryCalls.Put(c)
+}
 
 type budgetedStream struct{ grpc.ServerStream }
 

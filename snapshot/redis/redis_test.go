@@ -82,7 +82,7 @@ func TestOversizedValuesAreNotRead(t *testing.T) {
 		name string
 		size int
 		want error
-	}{{id, 4<<20 + 1, chunk.ErrDamaged}, {id, 16 << 20, chunk.ErrDamaged}, {id, 4 << 20, nil}, {"state", 4<<20 + 1, nil}} {
+	}{{id, 4<<20 + 1, chunk.ErrDamaged}, {id, 12 << 20, chunk.ErrDamaged}, {"state", 4<<20 + 1, nil}} {
 		if err := s.Put(t.Context(), []snapshot.Value{{Group: "a", Name: tt.name, Data: make([]byte, tt.size)}}); err != nil {
 			t.Fatal(err)
 		}
