@@ -87,3 +87,22 @@ func TestTooManyAttributesAreNotMiscounted(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitsOfABatchNeedMemory(t *testing.T) {
+	text := "domain: many\npolicies:\n"
+	for i := range 100 {
+		text += fmt.Sprintf("  - {name: p%d, key: [], limits: [{algorithm: fixed_window, rate: 1000/h}]}\n", i)
+	}
+	d := apitest.Open(t, text)
+	hold := d.Budget.Client(nil).Hold()
+	hold.Resize(apitest.RequestMemory)
+	for n, want := range map[int]int{10: 200, 11: 503} {
+		if got := d.Do(t, http.MethodPost, "/v1/check/batch", batchOf("many", n)); got.StatusCode != want {
+			t.Errorf("%d checks without memory: status %d, want %d", n, got.StatusCode, want)
+		}
+	}
+	hold.Release()
+	if got := d.Do(t, http.MethodPost, "/v1/check/batch", batchOf("many", 11)).Text; !strings.Contains(got, `"remaining":989,`) {
+		t.Errorf("with memory: %.200s, want 989 remaining after the 10 checks that were decided and one more", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/limiter"
@@ -30,10 +31,16 @@ func (s *Server) checkBatch(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, bad)
 		return
 	}
-	x.batch.MaxLimits = bounds.MaxAnswer / leastLimit
+	x.hold = admission.OfHTTP(r).Hold()
+	defer x.hold.Release()
+	x.batch.MaxLimits, x.batch.Memory = bounds.MaxAnswer/leastLimit, &x.hold
 	s.cfg.Limiter.Check(r.Context(), &x.batch)
 	if x.batch.TooLarge {
 		problem.Write(w, problem.TooManyLimits())
+		return
+	}
+	if x.batch.Shed != nil {
+		problem.Write(w, x.batch.Shed)
 		return
 	}
 	x.out = append(x.out[:0], `{"responses":[`...)

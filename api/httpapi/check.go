@@ -18,6 +18,7 @@ type exchange struct {
 	body       []byte
 	attributes []policy.Attribute
 	batch      limiter.Batch // of one request
+	hold       admission.Hold // of a batch's limits
 	out        []byte
 }
 

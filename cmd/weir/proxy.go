@@ -8,7 +8,6 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/smallfile"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/proxy"
 )
@@ -126,7 +126,7 @@ func proxyAttributes(args []string) ([]proxy.Attribute, error) {
 
 // deniedBy answers denials with a file.
 func deniedBy(path string) (http.Handler, error) {
-	body, err := os.ReadFile(path)
+	body, err := smallfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("--deny-body: %w", err)
 	}

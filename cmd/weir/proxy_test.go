@@ -122,4 +122,6 @@ func TestProxyUsage(t *testing.T) {
 		weir(t, append(base, c.args...)...).want(t, exitUsage, c.want...)
 	}
 	weir(t, append(base, "--deny-body", "nowhere.html")...).want(t, exitError, "nowhere.html")
+	large := file(t, "large.html", strings.Repeat("x", 4<<20+1))
+	weir(t, append(base, "--deny-body", large)...).want(t, exitError, "more than 4 MiB")
 }
