@@ -153,6 +153,17 @@ func ClientIn(peer netip.Addr, field string, values []string, trusted Proxies) n
 	return Client(peer, values, trusted)
 }
 
+// NamesClient reports whether the values of a field end with an address. If they do not, [ClientIn] takes
+// the proxy that sent them for the client.
+func NamesClient(field string, values []string) bool {
+	if strings.EqualFold(field, "Forwarded") {
+		values = forwardedHops(values)
+	}
+	list := strings.TrimRight(strings.Join(values, ","), ", \t")
+	_, ok := ParseAddr(strings.Trim(list[strings.LastIndexByte(list, ',')+1:], " \t"))
+	return ok
+}
+
 // forwardedHops returns the parameter "for" of each element of the field Forwarded. Quotes do not
 // hide commas here: a quote that a client leaves open must not swallow what a proxy appends.
 func forwardedHops(values []string) (hops []string) {
