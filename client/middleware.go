@@ -66,9 +66,9 @@ type MiddlewareOptions struct {
 //
 //   - Every answer has the fields RateLimit-Policy and RateLimit
 //     (draft-ietf-httpapi-ratelimit-headers-11) if a limit applies. The handler finds the
-//     verdict by [FromContext]. Stacked middlewares add to these fields. An
-//     httputil.ReverseProxy deletes them after an interim answer (1xx), unless the
-//     middleware wraps it directly.
+//     verdict by [FromContext]. Stacked middlewares add to these fields. They outlast
+//     an interim answer (1xx) of an httputil.ReverseProxy, if the middleware gets the
+//     server's own ResponseWriter or wraps that proxy directly.
 //   - A denied request is answered 429 with a problem+json body and a Retry-After that
 //     is never earlier than the verdict's. If no waiting would help there is no
 //     Retry-After, and the body says so.
@@ -82,6 +82,7 @@ type MiddlewareOptions struct {
 //     UTF-8 are replaced by their hash, and [httpattr.Ends] is added for globs.
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
 //     request's target is [httpattr.Ambiguous].
+//   - A request is checked once for each value of a repeated cookie; see [FromCookie].
 func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareOptions) func(http.Handler) http.Handler {
 	if opts.Skip == nil {
 		opts.Skip = func(*http.Request) bool { return false }
@@ -121,22 +122,37 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		next.ServeHTTP(w, r)
 		return
 	}
-	request := m.request(r)
-	if name := ambiguous(r, request.Attributes); name != "" {
+	requests, name := readings(make([]Request, 0, 1), m.request(r))
+	if name == "" {
+		name = ambiguous(r, requests[0].Attributes)
+	}
+	if name != "" {
 		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous", name))
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
 	}
-	v, err := m.checker.Check(r.Context(), checkable(request))
-	if err != nil {
-		m.undecided(w, r, next, err)
-		return
-	}
-	if v.DegradedReason == reasonNoAnswer {
-		m.opts.OnError(r, ErrNoNode)
-	}
-	if held := v.Permits(); len(held) > 0 {
-		defer m.release(r, held)
+	var held []Permit
+	defer func() { m.release(r, held) }()
+	var v Verdict // the first denial, or else the verdict with the least left
+	for i, request := range requests {
+		got, err := m.checker.Check(r.Context(), checkable(request))
+		if err != nil {
+			m.undecided(w, r, next, err)
+			return
+		}
+		if got.DegradedReason == reasonNoAnswer {
+			m.opts.OnError(r, ErrNoNode)
+		}
+		held = append(held, got.Permits()...)
+		if !got.Allowed {
+			v = got
+			break
+		}
+		wait := max(v.Wait, got.Wait)
+		if i == 0 || got.Policy != "" && (v.Policy == "" || got.Remaining < v.Remaining) {
+			v = got
+		}
+		v.Wait = wait
 	}
 	r = r.WithContext(context.WithValue(r.Context(), verdictKey{}, v))
 	said := v.http()
@@ -267,6 +283,9 @@ func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http
 
 // release gives permits back. The request's context may have ended with its connection.
 func (m *middleware) release(r *http.Request, held []Permit) {
+	if len(held) == 0 {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), releaseTimeout)
 	defer cancel()
 	if _, err := m.checker.Release(ctx, held...); err != nil {
@@ -334,7 +353,7 @@ func FromHTTP(proxies httpattr.Proxies) Extractor {
 
 // FromHTTPBehind is [FromHTTP] for proxies that name the client in another field than
 // X-Forwarded-For, as X-Real-IP, CF-Connecting-IP or Forwarded. The field is believed only in
-// requests of these proxies.
+// requests of these proxies. If one of their requests has no address in it, that is logged too.
 func FromHTTPBehind(proxies httpattr.Proxies, field string) Extractor {
 	return fromHTTP(proxies, field)
 }
@@ -353,17 +372,6 @@ func FromHeader(attribute, field string) Extractor {
 			return []Attribute{{attribute, value}, {attribute, value}}
 		}
 		return appendEnds([]Attribute{{attribute, value}}, attribute, strings.Join(values, ""))
-	}
-}
-
-// FromCookie extracts an attribute from a cookie.
-func FromCookie(attribute, name string) Extractor {
-	return func(r *http.Request) []Attribute {
-		cookie, err := r.Cookie(name)
-		if err != nil {
-			return nil
-		}
-		return []Attribute{{attribute, cookie.Value}}
 	}
 }
 

@@ -3,6 +3,7 @@ package client
 import (
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,12 +30,18 @@ func logErrors() func(error) {
 	}
 }
 
-// fromHTTP returns an extractor that logs if it ignores the field in which proxies name the client.
+// fromHTTP returns an extractor that logs if it ignores or misses the field in which proxies name the client.
 func fromHTTP(proxies httpattr.Proxies, field string) Extractor {
-	var w warning
+	var untrusted, missing warning
+	named := !strings.EqualFold(field, "X-Forwarded-For")
 	return func(r *http.Request) []Attribute {
-		if peer := httpattr.Peer(r.RemoteAddr); !proxies.Contains(peer) && r.Header.Get(field) != "" && w.due() {
+		peer := httpattr.Peer(r.RemoteAddr)
+		switch trusted := proxies.Contains(peer); {
+		case !trusted && r.Header.Get(field) != "" && untrusted.due():
 			slog.Warn("weir: a peer that names a client is not a trusted proxy: all its clients count as one address",
+				"peer", peer.String(), "field", field)
+		case trusted && named && !httpattr.NamesClient(field, r.Header.Values(field)) && missing.due():
+			slog.Warn("weir: a trusted proxy names no client in the field: such requests count as one address",
 				"peer", peer.String(), "field", field)
 		}
 		return httpAttributes(r, proxies, field)

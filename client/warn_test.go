@@ -49,3 +49,21 @@ func TestMiddlewareLogsWhatIsNotLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingClientFieldIsLogged(t *testing.T) {
+	var lines bytes.Buffer
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&lines)
+	for value, want := range map[string]int{"": 1, "unknown": 1, "203.0.113.7": 0, "10.0.0.5": 0} {
+		lines.Reset()
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.RemoteAddr, r.Header = "10.0.0.5:1", http.Header{"Cf-Connecting-Ip": strings.Fields(value)}
+		extract := client.FromHTTPBehind(httpattr.Private, "CF-Connecting-IP")
+		extract(r)
+		extract(r)
+		client.FromHTTP(httpattr.Private)(r) // a proxy's own requests, as for health, name no client
+		if got := strings.Count(lines.String(), "names no client"); got != want {
+			t.Errorf("%q: the log has %q, want %d lines", value, &lines, want)
+		}
+	}
+}
