@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httputil"
-	"net/netip"
 	"net/url"
 	"path"
 	"slices"
@@ -53,6 +52,11 @@ func (x *exchange) WriteHeader(status int) {
 	if _, ok := header["Content-Type"]; !ok {
 		header["Content-Type"] = nil // the server would guess one from the body
 	}
+	if status == http.StatusNotModified { // the server drops these fields under their usual spelling
+		header["Content-type"], header["Content-length"] = header["Content-Type"], header["Content-Length"]
+		delete(header, "Content-Type")
+		delete(header, "Content-Length")
+	}
 	if x.upload != nil && !x.upload.ended.Load() {
 		// The service may never read the rest of the body, which must not become the next request.
 		header.Set("Connection", "close")
@@ -89,6 +93,9 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 		setPath(r.Out.URL, strings.TrimSuffix(p.cfg.Upstream.EscapedPath(), "/")+sent.RawPath)
 	}
 	r.Out.Host = r.In.Host
+	if r.Out.Body == nil && r.In.Header.Get("Content-Length") != "" {
+		r.Out.Body, r.Out.TransferEncoding = http.NoBody, []string{"identity"} // the transport sends the length 0 then
+	}
 	r.Out.Trailer = r.In.Trailer // the server fills it in at the end of the body
 	if strings.Contains(strings.ToLower(r.Out.Header.Get("Upgrade")), "h2c") {
 		// The requests of a connection that has switched to HTTP/2 would reach the service uncounted.
@@ -148,6 +155,9 @@ func (p *Proxy) setForwarded(r *httputil.ProxyRequest) {
 		}
 	}
 	r.SetXForwarded()
+	if r.In.Host == "" {
+		r.Out.Header.Del("X-Forwarded-Host")
+	}
 	if !trusted {
 		return
 	}
@@ -162,19 +172,25 @@ func (p *Proxy) setForwarded(r *httputil.ProxyRequest) {
 		return
 	}
 	// The list begins at the client, since the client may have written all that stands before.
-	if from := httpattr.Client(peer, list, p.cfg.Proxies); from != peer {
-		r.Out.Header.Set("X-Forwarded-For", hopsFrom(from, list)+", "+peer.String())
+	if hops := p.hopsFromClient(list); hops != "" {
+		r.Out.Header.Set(httpsource.ForwardedFor, hops+", "+peer.String())
 	}
 }
 
-// hopsFrom returns the addresses of X-Forwarded-For from the client's on, which must be among them.
-func hopsFrom(client netip.Addr, forwardedFor []string) string {
+// hopsFromClient returns the entries of X-Forwarded-For that trusted proxies wrote: those from the last one on
+// that is not a trusted proxy. That one may be no address, as "unknown".
+func (p *Proxy) hopsFromClient(forwardedFor []string) string {
 	var hops []string
 	for _, item := range slices.Backward(strings.Split(strings.Join(forwardedFor, ","), ",")) {
-		if addr, ok := httpattr.ParseAddr(strings.Trim(item, " \t")); ok {
-			if hops = append(hops, addr.String()); addr == client {
-				break
-			}
+		if item = strings.Trim(item, " \t"); item == "" {
+			continue
+		}
+		addr, ok := httpattr.ParseAddr(item)
+		if ok {
+			item = addr.String()
+		}
+		if hops = append(hops, item); !ok || !p.cfg.Proxies.Contains(addr) {
+			break
 		}
 	}
 	slices.Reverse(hops)

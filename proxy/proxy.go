@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -115,6 +116,9 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write(httpverdict.Malformed(httpverdict.StatusMalformed, odd))
 		return
 	}
+	if r.Trailer == nil && r.ContentLength < 0 {
+		r.Trailer = http.Header{} // for trailers that are not announced: copies of r share only a map that exists
+	}
 	x := &exchange{ResponseWriter: w, attributes: attributes, knowsInterim: r.ProtoAtLeast(1, 1)}
 	p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
 }
@@ -126,9 +130,14 @@ func (p *Proxy) describe(r *http.Request) (attributes []client.Attribute, odd st
 		return nil, "path"
 	}
 	sources := p.direct
-	if peer := httpattr.Peer(r.RemoteAddr); p.cfg.Proxies.Contains(peer) {
+	peer, field := httpattr.Peer(r.RemoteAddr), httpsource.ClientField(p.proxied)
+	if p.cfg.Proxies.Contains(peer) {
 		sources = p.proxied
-	} else if field := httpsource.ClientField(p.proxied); r.Header.Get(field) != "" {
+		if !strings.EqualFold(field, httpsource.ForwardedFor) && !httpattr.NamesClient(field, r.Header.Values(field)) {
+			p.log.Warn("a trusted proxy names no client in the field: such requests count as one address",
+				"peer", peer.String(), "field", field)
+		}
+	} else if r.Header.Get(field) != "" {
 		p.log.Warn("a peer that names a client is not a trusted proxy: all its clients count as one address",
 			"peer", peer.String(), "field", field)
 	}

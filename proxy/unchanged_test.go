@@ -245,3 +245,38 @@ X-Real-Ip: 203.0.113.7
 		}
 	}
 }
+
+func TestRareFieldsArriveAsSent(t *testing.T) {
+	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/cached" { // net/http drops these fields of a 304 under their usual spelling
+			w.Header()["content-type"], w.Header()["content-length"] = []string{"a/b"}, []string{"7"}
+			w.WriteHeader(http.StatusNotModified)
+			return
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		_, _ = fmt.Fprintf(w, "%q", append(r.Header[r.URL.RawQuery], r.Trailer[r.URL.RawQuery]...))
+	}, func(cfg *proxy.Config) { cfg.Proxies = httpattr.Loopback })
+	const head = " HTTP/1.1\r\nHost: x\r\n"
+	for request, want := range map[string]string{
+		"POST /?X-Sum" + head + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nX-Sum: 1\r\n": `["1"]`,
+
+		"DELETE /?Content-Length" + head + "Content-Length: 0\r\n": `["0"]`,
+		"DELETE /?Content-Length" + head:                           `[]`,
+		"GET /?X-Forwarded-Host HTTP/1.0\r\n":                      `[]`,
+
+		"GET /?X-Forwarded-For" + head + "X-Forwarded-For: unknown\r\n":                       `["unknown, 127.0.0.1"]`,
+		"GET /?X-Forwarded-For" + head + "X-Forwarded-For: 192.0.2.1, unknown, 127.0.0.9\r\n": `["unknown, 127.0.0.9, 127.0.0.1"]`,
+		"GET /?X-Forwarded-For" + head + "X-Forwarded-For: unknown, 192.0.2.1\r\n":            `["192.0.2.1, 127.0.0.1"]`,
+	} {
+		if _, got := s.dial(t).send(request + "\r\n").answer(); got != want {
+			t.Errorf("%q: the service gets %s, want %s", request, got, want)
+		}
+	}
+	w := s.dial(t)
+	for range 2 { // the connection stays usable
+		resp, _ := w.send("GET /cached" + head + "\r\n").answer()
+		if resp.Header.Get("Content-Type") != "a/b" || resp.Header.Get("Content-Length") != "7" {
+			t.Errorf("a 304 has %v, want its type and length", resp.Header)
+		}
+	}
+}

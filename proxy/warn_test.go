@@ -27,3 +27,19 @@ func TestUntrustedProxyIsLoggedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingClientFieldIsLoggedOnce(t *testing.T) {
+	var log bytes.Buffer
+	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
+		cfg.Proxies, cfg.Logger = httpattr.Loopback, slog.New(slog.NewTextHandler(&log, nil))
+		cfg.Attributes = []proxy.Attribute{{Name: "client_ip", Header: "CF-Connecting-IP"}}
+	})
+	s.get(t, "/", "X-Forwarded-For", "192.0.2.1")
+	s.get(t, "/", "CF-Connecting-IP", "unknown")
+	if err := s.stop(); err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Count(log.String(), "names no client"); got != 1 {
+		t.Errorf("%d lines, want 1: %s", got, &log)
+	}
+}
