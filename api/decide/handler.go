@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -86,6 +87,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := exchanges.Get().(*exchange)
 	defer x.release()
 	if odd := h.describe(x, q, r); odd != "" {
+		if odd == httpattr.NameHost {
+			h.log.Warn("a question to /v1/decide names different hosts and was refused: let the proxy send one",
+				"domain", q.domain)
+		}
 		q.refuse(w, odd)
 		return
 	}
@@ -113,7 +118,10 @@ func (h *Handler) describe(x *exchange, q *question, r *http.Request) (odd strin
 	x.attributes = x.attributes[:0]
 	forwarded := httpattr.Request{
 		Method: r.Header.Get("X-Forwarded-Method"), Target: r.Header.Get("X-Forwarded-Uri"),
-		Host: r.Header.Get("X-Forwarded-Host"),
+		Host: strings.Join(r.Header.Values("X-Forwarded-Host"), ","),
+	}
+	if comma := strings.LastIndexByte(forwarded.Host, ','); comma >= 0 && !h.needs(q.domain, httpattr.NameHost) {
+		forwarded.Host = forwarded.Host[comma+1:] // a list is no reason to refuse the request then
 	}
 	return httpsource.Read(r, forwarded, q.sources, h.cfg.Proxies, func(name, value string) {
 		x.attributes = append(x.attributes, policy.Attribute{Key: name, Value: value})

@@ -126,3 +126,64 @@ func TestWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingClientIsLogged(t *testing.T) {
+	node := apitest.Open(t, policies)
+	const named = "domain=other&header.client_ip=CF-Connecting-IP"
+	for _, c := range []struct {
+		query, field, value string
+		want                int
+	}{
+		{"domain=site", "X-Real-IP", "203.0.113.7", 1},
+		{"domain=site", "X-Forwarded-For", "203.0.113.7, unknown", 1},
+		{"domain=site", "X-Forwarded-For", "127.0.0.1", 0},
+		{"domain=other", "X-Real-IP", "203.0.113.7", 0},
+		{named, "X-Forwarded-For", "203.0.113.7", 1},
+		{named, "CF-Connecting-IP", "$remote_addr", 1},
+		{named, "CF-Connecting-IP", "203.0.113.7", 0},
+		{"domain=site&header.client_ip=Forwarded", "Forwarded", "for=203.0.113.7", 0},
+		{"domain=site&header.client_ip=Forwarded", "Forwarded", "proto=https", 1},
+	} {
+		var log bytes.Buffer
+		h := decide.New(decide.Config{
+			Limiter: node.Limiter, Policies: node.Log.Policies, Proxies: httpattr.Loopback,
+			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
+		ask(h, c.query, c.field, c.value)
+		ask(h, c.query, c.field, c.value)
+		if got := strings.Count(log.String(), "names no client"); got != c.want {
+			t.Errorf("%s with %s: %s: the log is %q, want %d lines", c.query, c.field, c.value, &log, c.want)
+		}
+	}
+}
+
+func TestHostsAndPathsHaveOneSpelling(t *testing.T) {
+	node := apitest.Open(t, `domain: site
+policies:
+  - {name: host, match: {host: no.example}, key: [], limits: [{algorithm: fixed_window, rate: 0/s}]}
+  - {name: path, match: {path: /no}, key: [], limits: [{algorithm: fixed_window, rate: 0/s}]}
+`)
+	h := decide.New(decide.Config{Limiter: node.Limiter, Policies: node.Log.Policies})
+	const field = "X-Forwarded-Host"
+	for _, c := range []struct {
+		query   string
+		headers []string
+		want    int
+	}{
+		{"domain=site&attr.host=NO.example.:443", nil, 429},
+		{"domain=site&attr.path=/a/..//no%3Fb", nil, 429},
+		{"domain=site", []string{field, "no.example, NO.example:443"}, 429},
+		{"domain=site", []string{field, ", no.example"}, 429},
+		{"domain=site", []string{field, "no.example, inner.example"}, 400},
+		{"domain=site", []string{field, "forged.example, no.example"}, 400},
+		{"domain=site", []string{field, "forged.example", field, "no.example"}, 400},
+		{"domain=site&header.host=H", []string{"H", "no.example:80,forged.example"}, 400},
+		{"domain=site&header.host=H", []string{"H", "NO.example", field, "a, b"}, 429},
+		{"domain=site&attr.host=ok.example", []string{field, "a, b"}, 200},
+		{"domain=other", []string{field, "a, b"}, 200}, // no policy looks at the host
+	} {
+		if w := ask(h, c.query, c.headers...); w.Code != c.want {
+			t.Errorf("%s with %q: %d %s, want %d", c.query, c.headers, w.Code, w.Body, c.want)
+		}
+	}
+}

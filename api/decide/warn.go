@@ -6,12 +6,16 @@ import (
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/httpsource"
+	"github.com/weir-io/weir/internal/needs"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 )
 
 // described are the attributes that a question lacks if its proxy sends other fields than the node reads.
 var described = []string{httpattr.NamePath, httpattr.NameMethod, httpattr.NameHost}
+
+// byAddress are the attributes that come from the client's address.
+var byAddress = []string{httpattr.NameClientIP, reserved.Country, reserved.Continent, reserved.ASN}
 
 // warn logs what keeps limits from applying as the operator meant them to. The proxy shows none of it.
 func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribute) {
@@ -21,9 +25,16 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 			h.log.Warn("a question to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name)
 		}
 	}
-	if peer := httpattr.Peer(r.RemoteAddr); !h.cfg.Proxies.Contains(peer) && r.Header.Get(clientField) != "" {
+	peer := httpattr.Peer(r.RemoteAddr)
+	switch trusted := h.cfg.Proxies.Contains(peer); {
+	case !trusted && r.Header.Get(clientField) != "":
 		h.log.Warn("a caller of /v1/decide is not in trusted_proxies: all its clients count as one address",
 			"caller", peer.String(), "field", clientField)
+	case httpattr.NamesClient(clientField, r.Header.Values(clientField)):
+	case clientField != httpsource.ForwardedFor || trusted && h.needs(q.domain, byAddress...):
+		h.log.Warn("a question to /v1/decide names no client, so it counts as the caller's address: "+
+			"send the field, or name another with header.client_ip",
+			"domain", q.domain, "caller", peer.String(), "field", clientField)
 	}
 	for _, name := range described {
 		has := slices.ContainsFunc(attributes, func(a policy.Attribute) bool { return a.Key == name })
@@ -34,38 +45,23 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 	}
 }
 
-// A need is an attribute of described that a policy of a domain names.
-type need struct{ domain, attribute string }
-
 // snapshotNeeds are the needs of all policies of a snapshot. They are immutable.
 type snapshotNeeds struct {
 	of  *policy.Snapshot
-	all map[need]bool
+	all map[needs.Need]bool
 }
 
-// needs reports whether a policy for the requests of a domain names an attribute of described.
-func (h *Handler) needs(domain, attribute string) bool {
+// needs reports whether a policy for the requests of a domain names one of some attributes of described or byAddress.
+func (h *Handler) needs(domain string, attributes ...string) bool {
 	if h.cfg.Policies == nil {
 		return false
 	}
 	snapshot, known := h.cfg.Policies(), h.known.Load()
 	if known == nil || !snapshot.SamePolicies(known.of) {
-		known = &snapshotNeeds{of: snapshot, all: map[need]bool{}}
-		for _, p := range snapshot.Policies {
-			for _, name := range described {
-				if names(p.Spec(), name) {
-					known.all[need{p.Domain, name}] = true
-				}
-			}
-		}
+		known = &snapshotNeeds{of: snapshot, all: needs.Of(snapshot, slices.Concat(described, byAddress)...)}
 		h.known.Store(known)
 	}
-	return known.all[need{domain, attribute}] || known.all[need{"*", attribute}]
-}
-
-// names reports whether a policy has an attribute in its match, key or when.
-func names(p *document.Policy, attribute string) bool {
-	return slices.ContainsFunc(p.Match, func(c document.Condition) bool { return c.Attribute == attribute }) ||
-		slices.ContainsFunc(p.Key, func(k document.KeyPart) bool { return k.Attribute == attribute }) ||
-		p.When != nil && slices.Contains(p.When.Names(), attribute)
+	return slices.ContainsFunc(attributes, func(name string) bool {
+		return known.all[needs.Need{Domain: domain, Attribute: name}] || known.all[needs.Need{Domain: "*", Attribute: name}]
+	})
 }

@@ -30,7 +30,7 @@ const ForwardedFor = "X-Forwarded-For"
 type Source struct {
 	Name   string
 	Header string // the field of the request that has the value; or
-	Value  string // the value for all requests, which is taken as it is
+	Value  string // the value for all requests
 }
 
 // usual are the attributes that every request has.
@@ -39,6 +39,18 @@ var usual = []string{httpattr.NameClientIP, httpattr.NameMethod, httpattr.NamePa
 // Replaces reports whether s takes client_ip, method, path or host from a field. Only a proxy may
 // write such a field.
 func (s Source) Replaces() bool { return s.Header != "" && slices.Contains(usual, s.Name) }
+
+// fixed returns the value of s as policies see it. A text that is no host or path stays as it is.
+func (s Source) fixed() string {
+	if s.Name == httpattr.NameHost {
+		return cmp.Or(httpattr.Host(s.Value), s.Value)
+	}
+	if s.Name == httpattr.NamePath && strings.HasPrefix(s.Value, "/") {
+		path, _ := httpattr.Path(s.Value)
+		return path
+	}
+	return s.Value
+}
 
 // Ignored reports whether nodes ignore the attribute of s, since they always derive it themselves.
 func (s Source) Ignored() bool { return s.Name == "domain" }
@@ -111,7 +123,7 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 	for _, s := range sources {
 		if s.Header == "" {
 			if s.Value != "" {
-				others = append(others, attribute{s.Name, s.Value})
+				others = append(others, attribute{s.Name, s.fixed()})
 			}
 			continue
 		}
@@ -148,7 +160,10 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 		return "path"
 	}
 	base.Client = httpattr.ClientIn(httpattr.Peer(r.RemoteAddr), clientField, r.Header.Values(clientField), trusted)
-	base.Host = cmp.Or(host, base.Host)
+	var one bool
+	if base.Host, one = oneHost(cmp.Or(host, base.Host)); !one && !has(httpattr.NameHost) {
+		return httpattr.NameHost
+	}
 	room := bounds.MaxAttributes - len(others)
 	for name, value := range base.Attributes() {
 		if !has(name) {
@@ -173,6 +188,19 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 		add(a.name, a.value)
 	}
 	return ""
+}
+
+// oneHost returns the host of a list with commas; ok is false if it names different ones. No item can be
+// preferred: a client can write the first into X-Forwarded-Host, and the last by a comma in its Host.
+func oneHost(list string) (host string, ok bool) {
+	for item := range strings.SplitSeq(list, ",") {
+		item = strings.Trim(item, " \t")
+		if host != "" && item != "" && httpattr.Host(item) != httpattr.Host(host) {
+			return "", false
+		}
+		host = cmp.Or(host, item)
+	}
+	return host, true
 }
 
 // authorityOf returns what stands between "://" and the path of a URL, and "" for another target.
