@@ -5,6 +5,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/needs"
+	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/policy"
 )
 
 const (
@@ -28,4 +33,29 @@ func (n *Node) withoutGeo(ctx context.Context) (ids []string) {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// warnOfPlaces runs at a node without a geographic database. It logs when the policies of a domain begin to need one.
+func (n *Node) warnOfPlaces(ctx context.Context) {
+	var seen *policy.Snapshot
+	var logged map[needs.Need]bool
+	for {
+		select {
+		case <-clock.Beat(followEvery):
+		case <-ctx.Done():
+			return
+		}
+		now := n.store.Policies()
+		if seen == nil || !now.SamePolicies(seen) {
+			all := needs.Of(now, reserved.Country, reserved.Continent, reserved.ASN)
+			for need := range all {
+				if !logged[need] {
+					n.log.Warn("geo_db is not set: policies on this attribute apply only to checks that send it",
+						"domain", need.Domain, "attribute", need.Attribute)
+				}
+			}
+			logged = all
+		}
+		seen = now
+	}
 }

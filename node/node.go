@@ -92,7 +92,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	seed, err := seedDocuments(&cfg)
+	seed, warnings, err := seedDocuments(&cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -122,9 +122,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.wg.Go(func() { n.followDistance(run) })
 	n.wg.Go(func() { n.rollouts.Run(run) })
 	n.wg.Go(func() { n.tendMemory(run) })
+	if len(n.cfg.GeoDB) == 0 {
+		n.wg.Go(func() { n.warnOfPlaces(run) })
+	}
 	n.seeded.Store(len(seed) == 0)
 	if len(seed) > 0 {
-		n.wg.Go(func() { n.seed(run, seed) })
+		n.wg.Go(func() { n.seed(run, seed, warnings) })
 	}
 	return n, nil
 }

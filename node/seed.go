@@ -18,29 +18,29 @@ import (
 // or the file or every .yaml and .yml file of the folder that Policies names. Documents
 // that no cluster would take are an error: the node would start without any policy, and
 // allow everything.
-func seedDocuments(cfg *Config) ([]policystore.Document, error) {
+func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string, err error) {
 	if cfg.SeedDocument != "" {
-		return []policystore.Document{{Text: cfg.SeedDocument, File: "built-in sample"}}, nil
+		return []policystore.Document{{Text: cfg.SeedDocument, File: "built-in sample"}}, nil, nil
 	}
 	if cfg.Policies == "" {
-		return nil, nil
+		return nil, nil, nil
 	}
 	texts, err := files.Read([]string{cfg.Policies}, nil)
 	if err != nil {
-		return nil, fmt.Errorf("--policies: %w", err)
+		return nil, nil, fmt.Errorf("--policies: %w", err)
 	}
 	parsed, err := document.Load(texts)
 	if err == nil {
-		_, _, err = policy.Compile(nil, parsed, 1, policy.Secret{})
+		_, warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--policies: %s cannot seed a cluster:\n%w", cfg.Policies, err)
+		return nil, nil, fmt.Errorf("--policies: %s cannot seed a cluster:\n%w", cfg.Policies, err)
 	}
-	docs := make([]policystore.Document, len(parsed))
+	docs = make([]policystore.Document, len(parsed))
 	for i, d := range parsed {
 		docs[i] = policystore.Document{Domain: d.Domain, File: d.File, Text: string(d.Text)}
 	}
-	return docs, nil
+	return docs, warnings, nil
 }
 
 // seedPatience is how long a seed that old nodes cannot read is offered again. A new cluster refuses it until
@@ -54,7 +54,7 @@ func needsNewNodes(d policystore.Document) bool {
 
 // seed gives an empty cluster its first documents. It tries until the log says whether it
 // took them; each try waits for a leader by itself.
-func (n *Node) seed(ctx context.Context, docs []policystore.Document) {
+func (n *Node) seed(ctx context.Context, docs []policystore.Document, warnings []string) {
 	retry := time.NewTicker(seedRetry)
 	defer retry.Stop()
 	gated := sync.OnceValue(func() bool { return slices.ContainsFunc(docs, needsNewNodes) })
@@ -69,6 +69,9 @@ func (n *Node) seed(ctx context.Context, docs []policystore.Document) {
 		switch {
 		case err == nil:
 			n.log.Info("empty cluster seeded with policies", "documents", len(docs), "policy_version", res.PolicyVersion)
+			for _, w := range warnings {
+				n.log.Warn("a seed policy may not do what is meant", "warning", w)
+			}
 			n.seeded.Store(true)
 			return
 		case errors.Is(err, policystore.ErrSeeded), early && n.store.State().Version > 0:
