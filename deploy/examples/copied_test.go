@@ -48,6 +48,7 @@ func mirror(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("RateLimit", `"own";r=7`)
 	}
 	w.Header().Set("X-Offered", r.Header.Get("Upgrade"))
+	w.Header().Set("X-Hosts", strconv.Itoa(len(r.Header.Values("X-Forwarded-Host"))))
 	w.Header().Set("X-Keys", strconv.Itoa(len(r.Header.Values("X-Api-Key"))))
 	if status, err := strconv.Atoi(r.URL.Query().Get("status")); err == nil {
 		w.WriteHeader(status)
@@ -125,7 +126,15 @@ func tryUnchanged(t *testing.T, addr string) {
 	if got := ask(t, addr, "/", "Connection: Upgrade\r\nUpgrade: h2c\r\n", ""); got.status != 200 || got.header.Get("X-Offered") != "" {
 		t.Errorf("an upgrade to HTTP/2: %+v, want a plain request", got)
 	}
+	if got := ask(t, addr, "/", "", ""); got.header.Get("X-Hosts") != "1" {
+		t.Errorf("a request with Host: %+v, want one X-Forwarded-Host", got)
+	}
 	w := connect(t, addr)
+	_, _ = io.WriteString(w.conn, "GET / HTTP/1.0\r\nX-Forwarded-Host: forged.example\r\n\r\n")
+	if resp, err := http.ReadResponse(w.in, nil); err != nil || resp.Header.Get("X-Hosts") == "1" {
+		t.Errorf("a request without Host: %+v, %v; want no X-Forwarded-Host", resp, err)
+	}
+	w = connect(t, addr)
 	_, _ = io.WriteString(w.conn, "GET /socket HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
 	if resp, err := http.ReadResponse(w.in, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
@@ -146,6 +155,7 @@ func tryQuotaFields(t *testing.T, addr string) {
 	}{
 		{"/v1/a", "", []string{"by-address"}},
 		{"/v1/a", "X-Api-Key: k1\r\n", []string{"by-key"}},
+		{"/v1/a", "X-Api-Key:\r\n", []string{"by-key"}},
 		{"/v1/a", "X-Api-Key: " + strings.Repeat("k", 4000) + "\r\n", []string{"by-key"}},
 		{"/v1/caf%E9", "X-Api-Key: caf\xe9\r\n", []string{"by-key"}},
 		{"/v1/a", "Expect: 100-continue\r\n", []string{"by-address"}},
@@ -161,6 +171,37 @@ func tryQuotaFields(t *testing.T, addr string) {
 		if slices.Sort(names); got.status != http.StatusOK || !slices.Equal(names, c.want) {
 			t.Errorf("%s with %.30q: %d, RateLimit %q; want 200 and %q", c.target, c.fields, got.status, got.header["Ratelimit"], c.want)
 		}
+	}
+}
+
+// With the lines for a load balancer in use, the client is the address that the balancer has appended.
+func TestExamplesBehindALoadBalancer(t *testing.T) {
+	for name, start := range map[string]func(*testing.T, *site) string{
+		"nginx": func(t *testing.T, s *site) string {
+			dir, addr := t.TempDir(), freeaddr.Free(t)
+			runNginx(t, addr, dir, "include "+s.configure(t, "nginx/site.conf", dir, map[string]string{
+				"listen 80;": "listen " + addr + ";", "# real_ip": "real_ip",
+				"# set_real_ip_from 10.": "set_real_ip_from 127.",
+			})+";")
+			return addr
+		},
+		"caddy": func(t *testing.T, s *site) string {
+			return caddyWith(t, s, map[string]string{"# trusted_proxies 10.": "trusted_proxies 127."})
+		},
+		"haproxy": func(t *testing.T, s *site) string {
+			return haproxyWith(t, s, map[string]string{"# http-request set-src": "http-request set-src", "src 10.": "src 127."})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			program(t, name)
+			addr := start(t, newSiteOf(t, 1, policies, mirror))
+			for i, c := range []struct{ client, left string }{{"203.0.113.7", "r=2"}, {"203.0.113.8", "r=2"}, {"203.0.113.7", "r=1"}} {
+				got := ask(t, addr, "/v1/orders/7", fmt.Sprintf("X-Forwarded-For: 192.0.2.%d, %s\r\n", i, c.client), "")
+				if !strings.Contains(got.header.Get("RateLimit"), c.left) || !strings.Contains(got.body, c.client) {
+					t.Errorf("request %d: %+v, want %s for %s", i+1, got, c.left, c.client)
+				}
+			}
+		})
 	}
 }
 

@@ -43,7 +43,7 @@ func runNginx(t testing.TB, addr, dir, http string) {
 func caddy(t testing.TB, s *site, open bool) string {
 	replace := map[string]string{}
 	if !open {
-		replace["reverse_proxy @undecided"] = "respond @undecided 503\n#"
+		replace["reverse_proxy @undecided"] = "respond @undecided 503\nreverse_proxy @undecided" // respond comes first
 	}
 	return caddyWith(t, s, replace)
 }
@@ -59,17 +59,23 @@ func caddyWith(t testing.TB, s *site, replace map[string]string) string {
 }
 
 func haproxy(t testing.TB, s *site, open bool) string {
-	dir, addr := t.TempDir(), freeaddr.Free(t)
-	nodes := map[string]string{}
-	for i, port := range []string{"7072", "7172", "7272"} {
-		_, to, _ := strings.Cut(s.cluster.Nodes[i].Addresses().HTTP, ":")
-		nodes["port = "+port] = "port = " + to
-	}
-	s.configure(t, "haproxy/weir.lua", dir, nodes)
-	replace := map[string]string{"bind :80": "bind " + addr}
+	replace := map[string]string{}
 	if !open {
 		replace["# http-request return status 503"] = "http-request return status 503"
 	}
+	return haproxyWith(t, s, replace)
+}
+
+// haproxyWith starts the example for HAProxy with parts of it replaced.
+func haproxyWith(t testing.TB, s *site, replace map[string]string) string {
+	dir, addr := t.TempDir(), freeaddr.Free(t)
+	nodes := map[string]string{}
+	for i, port := range []string{"7072", "7172", "7272"} {
+		_, to, _ := strings.Cut(s.cluster.Nodes[i%len(s.cluster.Nodes)].Addresses().HTTP, ":")
+		nodes["port = "+port] = "port = " + to
+	}
+	s.configure(t, "haproxy/weir.lua", dir, nodes)
+	replace["bind :80"] = "bind " + addr
 	path := s.configure(t, "haproxy/haproxy.cfg", dir, replace)
 	run(t, addr, t.TempDir(), program(t, "haproxy"), "-db", "-f", path)
 	return addr

@@ -51,9 +51,12 @@ local function describe(txn, query)
 	local fields = {
 		"X-Forwarded-Method: " .. txn.sf:method(),
 		"X-Forwarded-Uri: " .. (txn.f:pathq() or "/"),
-		"X-Forwarded-Host: " .. txn.sf:req_fhdr("host"),
 		"X-Forwarded-For: " .. txn.sf:src(),
 	}
+	local host = txn.sf:req_fhdr("host")
+	if host ~= "" then -- HTTP/1.0 may have none
+		fields[#fields + 1] = "X-Forwarded-Host: " .. host
+	end
 	local sent = txn.http:req_get_headers()
 	for name in string.gmatch("&" .. query, "&header%.[^=&]*=([^&]+)") do
 		name = string.lower(name)
