@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -57,7 +58,7 @@ func (a *Admin) explainHTTP(w http.ResponseWriter, r *http.Request) {
 		Domain     string               `json:"domain"`
 		Attributes map[string]string    `json:"attributes"`
 		Hits       int64                `json:"hits"`
-		At         *time.Time           `json:"at"`
+		At         *string              `json:"at"`
 		Version    bucket.PolicyVersion `json:"version"`
 		Documents  []struct {
 			Text string `json:"text"`
@@ -68,7 +69,15 @@ func (a *Admin) explainHTTP(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, bad)
 		return
 	}
-	q := question{domain: in.Domain, hits: in.Hits, at: in.At, version: in.Version}
+	q := question{domain: in.Domain, hits: in.Hits, version: in.Version}
+	if in.At != nil {
+		at, err := filetext.Time(*in.At)
+		if err != nil {
+			problem.Write(w, &limiter.Error{Code: limiter.InvalidArgument, Field: "at", Message: err.Error()})
+			return
+		}
+		q.at = &at
+	}
 	for key, value := range in.Attributes {
 		q.attributes = append(q.attributes, policy.Attribute{Key: key, Value: value})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -55,7 +56,7 @@ func (s *Service) callJSON(w http.ResponseWriter, r *http.Request, c *call) ([]b
 	}
 	method := schema().Services().Get(0).Methods().Get(0)
 	in, out := dynamicpb.NewMessage(method.Input()), dynamicpb.NewMessage(method.Output())
-	if err := protojson.Unmarshal(body, in); err != nil {
+	if err := protojson.Unmarshal(filetext.Decode(body), in); err != nil {
 		return nil, invalid("", "the body is not a RateLimitRequest in JSON: %.200v", err)
 	}
 	wire, err := proto.Marshal(in)

@@ -77,7 +77,7 @@ func readBatch(body []byte, b *limiter.Batch) *limiter.Error {
 	if !utf8.Valid(body) {
 		return bad("", "the body is not valid UTF-8: encode it as UTF-8")
 	}
-	in := reader{b: body}
+	in := readerOf(body)
 	seen := map[string]bool{}
 	err := in.object("", func(name string) (err *limiter.Error) {
 		if seen[name] {

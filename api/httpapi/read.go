@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -26,6 +27,14 @@ import (
 type reader struct {
 	b []byte
 	i int // next byte
+}
+
+// readerOf returns a reader that stands behind the byte order mark of a body, if it has one.
+func readerOf(body []byte) reader {
+	if strings.HasPrefix(view(body), filetext.Mark) {
+		return reader{b: body, i: len(filetext.Mark)}
+	}
+	return reader{b: body}
 }
 
 func bad(field, format string, args ...any) *limiter.Error {
@@ -41,7 +50,7 @@ func readCheck(body []byte, r *limiter.Request) *limiter.Error {
 	if !utf8.Valid(body) {
 		return bad("", "the body is not valid UTF-8: encode it as UTF-8")
 	}
-	in := reader{b: body}
+	in := readerOf(body)
 	if err := readOne(&in, r); err != nil {
 		return err
 	}

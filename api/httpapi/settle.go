@@ -1,10 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"io"
 	"net/http"
 
 	"github.com/weir-io/weir/api/problem"
@@ -22,25 +18,18 @@ func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 		Hits        *uint32            `json:"hits"`
 		Costs       map[string]*uint32 `json:"costs"`
 	}
-	body, bad := problem.ReadBody(w, r, maxSettle, nil)
-	if bad != nil {
+	if bad := problem.ReadJSON(w, r, maxSettle, &in); bad != nil {
 		problem.Write(w, bad)
 		return
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&in); err != nil {
-		problem.Write(w, settleError(err))
-		return
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) || in.Hits == nil && len(in.Costs) == 0 {
-		problem.Write(w, settleError(errors.New("hits and costs are missing, or something follows the object")))
+	if in.Hits == nil && len(in.Costs) == 0 {
+		problem.Write(w, settleError("hits and costs are missing"))
 		return
 	}
 	costs := map[string]int64{}
 	for name, hits := range in.Costs {
 		if name == "" || hits == nil {
-			problem.Write(w, settleError(errors.New("each of costs needs a name and a number")))
+			problem.Write(w, settleError("each of costs needs a name and a number"))
 			return
 		}
 		costs[name] = int64(*hits)
@@ -59,6 +48,6 @@ func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 	problem.WriteJSON(w, http.StatusOK, "application/json", struct{}{})
 }
 
-func settleError(err error) *limiter.Error {
-	return &limiter.Error{Code: limiter.InvalidArgument, Message: `the body is not a settlement: ` + err.Error() + `: send {"reservation": "…", "hits": 40}`}
+func settleError(why string) *limiter.Error {
+	return bad("", `the body is not a settlement: %s: send {"reservation": "…", "hits": 40}`, why)
 }

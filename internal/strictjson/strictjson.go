@@ -76,6 +76,9 @@ func wanted(t reflect.Type) string {
 	case reflect.Bool:
 		return "true or false"
 	case reflect.Slice:
+		if t.Elem().Kind() == reflect.Uint8 {
+			return "a text in base64"
+		}
 		return "a list in brackets"
 	case reflect.Map, reflect.Struct:
 		return "an object in braces"
