@@ -131,17 +131,26 @@ func (l *commaList) UnmarshalJSON(b []byte) error {
 	case nil:
 	case []any:
 		for _, item := range value {
-			items = append(items, fmt.Sprint(item))
+			items = append(items, itemText(item))
 		}
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(value)) {
-			items = append(items, fmt.Sprintf("%s=%v", name, value[name]))
+			items = append(items, name+"="+itemText(value[name]))
 		}
 	default:
 		items = append(items, fmt.Sprint(value))
 	}
 	*l = commaList(strings.Join(items, ","))
 	return nil
+}
+
+// itemText returns an item of a commaList as its author wrote it.
+func itemText(item any) string {
+	if text, ok := item.(string); ok {
+		return text
+	}
+	text, _ := json.Marshal(item) // it was read from JSON
+	return string(text)
 }
 
 func (a *Admin) postRollout(w http.ResponseWriter, r *http.Request) {

@@ -96,7 +96,7 @@ func TestJSON(t *testing.T) {
 		{`{"domain": "edge", ` + descriptors + `}`, 429, "OVER_LIMIT: OVER_LIMIT 0 10/HOUR"},
 		{`{"domain": "edge", "descriptors": [` + strings.Repeat("{},", 1000) + `{}]}`, 429, "OVER_LIMIT: "},
 		{`{` + descriptors + `}`, 400, ""},
-		{"\ufeff" + `{"domain": "edge", ` + descriptors + `}`, 429, "OVER_LIMIT: "},
+		{"\ufeff" + `{"domain": "edge", ` + descriptors + `}`, 429, "OVER_LIMIT: OVER_LIMIT 0 10/HOUR"},
 		{`{"domian": "edge"}`, 400, ""},
 		{``, 400, ""},
 		{strings.Repeat(" ", 256<<10+1), 413, ""},

@@ -23,6 +23,8 @@ func TestBodiesAsPeopleWriteThem(t *testing.T) {
 		{"/v1/explain", `{"domain":"shop","at":"2027-01-31 00:00:00Z"}`, `"at":"2027-01-31T00:00:00Z"`},
 		{"/v1/explain", `{"domain":"shop","at":"2027-01-31"}`, "write date, time and zone"},
 		{"/v1/explain", `{"domain":"shop","at":5}`, "at: a JSON number does not belong here"},
+		{"/v1/clients", `{"domain":"shop","id":"a","updated":"x"}`, "write date, time and zone"},
+		{"/v1/rollouts", `{"stages":[{"a":5}]}`, `{\\\"a\\\":5}`},
 	} {
 		if got := n.Do(t, http.MethodPost, c.path, c.body); !strings.Contains(got.Text, c.want) {
 			t.Errorf("%s %q: %s, want %s", c.path, c.body, got.Text, c.want)

@@ -26,6 +26,7 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 		Client
 		AccessUntil *string `json:"access_until"`
 		Expires     *string `json:"expires"`
+		Updated     *string `json:"updated"` // the log sets it anew
 	}
 	err := decodeWritten(text, &in)
 	if err != nil {
@@ -38,6 +39,9 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 		return nil, nil, err
 	}
 	if c.Expires, err = moment("expires", in.Expires); err != nil {
+		return nil, nil, err
+	}
+	if _, err = moment("updated", in.Updated); err != nil {
 		return nil, nil, err
 	}
 	if err := c.check(); err != nil {
@@ -65,8 +69,12 @@ func NormalList(text []byte) (*List, []byte, error) {
 	var in struct {
 		List
 		Entries []writtenEntry `json:"entries"`
+		Updated *string        `json:"updated"` // the log sets it anew
 	}
 	if err := decodeWritten(text, &in); err != nil {
+		return nil, nil, err
+	}
+	if _, err := moment("updated", in.Updated); err != nil {
 		return nil, nil, err
 	}
 	l := &in.List
