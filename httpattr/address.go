@@ -27,7 +27,7 @@ var (
 func (p *Proxies) UnmarshalText(text []byte) error {
 	var all Proxies
 	for item := range strings.SplitSeq(string(text), ",") {
-		switch item = strings.TrimSpace(item); item {
+		switch item = strings.TrimSpace(item); lower(item) {
 		case "":
 			continue
 		case "loopback":

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/mem"
@@ -32,7 +33,7 @@ var headerNames = [...]string{Standard: "standard", Legacy: "legacy", None: "non
 // UnmarshalText reads standard, legacy or none.
 func (h *Headers) UnmarshalText(text []byte) error {
 	for i, name := range headerNames {
-		if string(text) == name {
+		if strings.EqualFold(string(text), name) {
 			*h = Headers(i)
 			return nil
 		}

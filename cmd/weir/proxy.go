@@ -38,7 +38,7 @@ type proxyCmd struct {
 	Async          bool             `help:"Never let a request wait for a node: count it afterwards. A client gets what it sends in 250 ms too much, and waits the longer for it."`
 	DenyBody       string           `placeholder:"FILE" help:"Body of denials; its ending says what it is, as .html. Default: a problem document."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Connections of clients at a time; further ones are closed (default ${default})."`
-	LogFormat      string           `default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
+	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 }
 
 // Help is shown by --help.

@@ -121,6 +121,7 @@ func newParser(ctx context.Context, c *cli, s *console.Streams, file *settings.F
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, NoAppDescFormat: true, WrapUpperBound: 100}),
 		kong.Vars{"timeout": "5s"}, kong.Bind(s, file, env), kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(settings.DecodeDuration)),
+		kong.PostBuild(settings.WordsInAnyCase),
 	)
 }
 
@@ -128,7 +129,10 @@ func newParser(ctx context.Context, c *cli, s *console.Streams, file *settings.F
 // its error is JSON too.
 func asksForJSON(args []string) bool {
 	for i, arg := range args {
-		if arg == "-ojson" || arg == "-o=json" || arg == "--output=json" || (arg == "-o" || arg == "--output") && i+1 < len(args) && args[i+1] == "json" {
+		if (arg == "-o" || arg == "--output") && i+1 < len(args) {
+			arg += "=" + args[i+1]
+		}
+		if arg = strings.ToLower(arg); arg == "-ojson" || arg == "-o=json" || arg == "--output=json" {
 			return true
 		}
 	}

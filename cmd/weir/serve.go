@@ -52,7 +52,7 @@ type serveCmd struct {
 	ForwardTimeout  time.Duration    `env:"WEIR_FORWARD_TIMEOUT" default:"250ms" placeholder:"TIME" help:"Longest wait for one hop of a check (default ${default}, ${env})."`
 	InlineLimits    bool             `env:"WEIR_INLINE_LIMITS" default:"true" help:"Let requests bring their limit along instead of being held to policies; =false refuses them (${env})."`
 	LogLevel        string           `env:"WEIR_LOG_LEVEL" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default}, ${env})."`
-	LogFormat       string           `env:"WEIR_LOG_FORMAT" default:"text" placeholder:"FORMAT" help:"text or json (default ${default}, ${env})."`
+	LogFormat       string           `env:"WEIR_LOG_FORMAT" word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default}, ${env})."`
 	Insecure        bool             `env:"WEIR_INSECURE" help:"Allow listeners beyond loopback, where nothing is encrypted (${env})."`
 	snapshotSettings
 	frontEndSettings

@@ -106,6 +106,29 @@ func TestConfigFileOfTheEnvironment(t *testing.T) {
 	}
 }
 
+func TestWordsInAnyCase(t *testing.T) {
+	want, err := served(t, "--node-id=A", "--log-format=json", "--envoy-headers=legacy", "--trusted-proxies=loopback,private")
+	if err != nil || want.NodeID != "A" {
+		t.Fatalf("node id %q, %v; want A", want.NodeID, err)
+	}
+	same := func(args ...string) {
+		t.Helper()
+		if got, err := served(t, args...); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%v: got %+v, %v\nwant %+v", args, got, err, want)
+		}
+	}
+	same("--node-id=A", "--log-format=JSON", "--envoy-headers=Legacy", "--trusted-proxies=Loopback,PRIVATE")
+	same("--config", file(t, "weir.yaml",
+		"node_id: A\nlog_format: JSON\nenvoy_headers: Legacy\ntrusted_proxies: [Loopback, PRIVATE]\n"))
+	t.Setenv("WEIR_LOG_FORMAT", "Json")
+	t.Setenv("WEIR_ENVOY_HEADERS", "LEGACY")
+	t.Setenv("WEIR_TRUSTED_PROXIES", "Loopback, Private")
+	same("--node-id=A")
+	weir(t, "version", "-o", "JSON").want(t, exitOK, `"version"`)
+	weir(t, "chek", "-oJSON").want(t, exitUsage, `"error"`)
+	weir(t, "completion", "Bash").want(t, exitOK)
+}
+
 func TestBadSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string
@@ -130,6 +153,9 @@ func TestBadSettings(t *testing.T) {
 		})
 	}
 	weir(t, "serve", "--config", "nowhere.yaml").want(t, exitUsage, "--config", "nowhere.yaml")
+	weir(t, "serve", "--config", file(t, "weir.yaml", "geo_db: nowhere.mmdb\n"), "--grpc-addr=127.0.0.1:0",
+		"--peer-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--gossip-addr=127.0.0.1:0").
+		want(t, exitError, "weir.yaml:1: geo_db is set here")
 }
 
 func TestEmptyConfigFile(t *testing.T) {

@@ -37,7 +37,7 @@ const usage = "give file:DIR or redis://HOST:PORT/DB"
 // Parse reads a location. Empty text is the zero Location.
 func Parse(text string) (Location, error) {
 	scheme, rest, _ := strings.Cut(text, ":")
-	switch {
+	switch scheme = strings.ToLower(scheme); {
 	case text == "":
 		return Location{}, nil
 	case scheme == "file":

@@ -13,6 +13,8 @@ func TestParse(t *testing.T) {
 		"":                         {},
 		"file:/var/lib/weir":       {text: "file:/var/lib/weir", dir: "/var/lib/weir"},
 		"file:///var/lib/weir":     {text: "file:/var/lib/weir", dir: "/var/lib/weir"},
+		"FILE:Copies":              {text: "file:Copies", dir: "Copies"},
+		"REDISS://:P@a":            {text: "rediss://a:6379/0?prefix=weir", redis: redis.Config{Addrs: []string{"a:6379"}, Password: "P", TLS: true, Prefix: "weir"}},
 		"file:copies":              {text: "file:copies", dir: "copies"},
 		"redis://cache":            {text: "redis://cache:6379/0?prefix=weir", redis: redis.Config{Addrs: []string{"cache:6379"}, Prefix: "weir"}},
 		"valkeys://cache":          {text: "rediss://cache:6379/0?prefix=weir", redis: redis.Config{Addrs: []string{"cache:6379"}, TLS: true, Prefix: "weir"}},

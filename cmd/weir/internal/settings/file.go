@@ -143,9 +143,6 @@ func (f *File) parse(path string, text []byte, flags []string) error {
 	return errors.Join(wrong...)
 }
 
-// wordSettings are the settings in whose values letter case means nothing.
-var wordSettings = []string{"log-format", "envoy-headers", "trusted-proxies"}
-
 func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 	at := node.Key.GetToken().Position
 	s := setting{key: node.Key.GetToken().Value, line: at.Line, column: at.Column}
@@ -184,9 +181,6 @@ func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 	default:
 		return bad("is not a plain value")
 	}
-	if slices.Contains(wordSettings, flag) {
-		s.value = strings.ToLower(fmt.Sprint(s.value))
-	}
 	f.settings[flag] = s
 	return nil
 }
@@ -212,10 +206,14 @@ func (f *File) Locate(err error) error {
 
 // Places returns a line for each setting of the file that an error is about.
 func (f *File) Places(err error) string {
+	if err == nil {
+		return ""
+	}
 	var lines []string
+	text := err.Error()
 	for name := range f.used {
-		if err != nil && (strings.Contains(err.Error(), "--"+name+":") || strings.Contains(err.Error(), "--"+name+"=")) {
-			s := f.settings[name]
+		s := f.settings[name]
+		if strings.Contains(text, "--"+name+":") || strings.Contains(text, "--"+name+"=") || strings.HasPrefix(text, s.key+":") {
 			lines = append(lines, fmt.Sprintf("%s:%d: %s is set here", f.path, s.line, s.key))
 		}
 	}

@@ -3,13 +3,14 @@ package settings
 import "testing"
 
 func TestSizes(t *testing.T) {
-	for text, want := range map[string]int64{"1GiB": 1 << 30, "512 MiB": 512 << 20, "10kB": 10_000, "1_000": 1000, "7B": 7, "0": 0} {
+	for text, want := range map[string]int64{"1GiB": 1 << 30, "512 MiB": 512 << 20, "10kB": 10_000, "1_000": 1000, "7B": 7, "0": 0,
+		"1gib": 1 << 30, "2KB": 2000, "3mb": 3e6} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err != nil || int64(s) != want {
 			t.Errorf("%q = %d, %v; want %d", text, s, err, want)
 		}
 	}
-	for _, text := range []string{"", "GiB", "1.5GiB", "1,5GiB", "1gib", "-1", "9999999TiB", "1 GiB x"} {
+	for _, text := range []string{"", "GiB", "1.5GiB", "1,5GiB", "-1", "9999999TiB", "1 GiB x"} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q = %d, want an error", text, s)
@@ -18,21 +19,6 @@ func TestSizes(t *testing.T) {
 	for n, want := range map[Size]string{1 << 30: "1GiB", 3 << 20: "3MiB", 1000: "1000B", 0: "0B"} {
 		if got := n.String(); got != want {
 			t.Errorf("%d = %s, want %s", int64(n), got, want)
-		}
-	}
-}
-
-func TestWordsOfAFileInAnyCase(t *testing.T) {
-	var f File
-	text := "node_id: A\nlog_format: JSON\nenvoy_headers: Legacy\ntrusted_proxies: [Loopback, PRIVATE]\n"
-	if err := f.parse("x.yaml", []byte(text), []string{"node-id", "log-format", "envoy-headers", "trusted-proxies"}); err != nil {
-		t.Fatal(err)
-	}
-	for flag, want := range map[string]string{
-		"node-id": "A", "log-format": "json", "envoy-headers": "legacy", "trusted-proxies": "loopback,private",
-	} {
-		if got := f.settings[flag].value; got != want {
-			t.Errorf("%s is %v, want %s", flag, got, want)
 		}
 	}
 }

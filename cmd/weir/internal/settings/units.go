@@ -39,14 +39,14 @@ func DecodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 type Size int64
 
 var sizeUnits = map[string]int64{
-	"": 1, "B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
-	"kB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12,
+	"": 1, "b": 1, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
+	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
 }
 
-// UnmarshalText reads a size.
+// UnmarshalText reads a size, whose unit may be in any letter case.
 func (s *Size) UnmarshalText(text []byte) error {
-	number := strings.TrimRight(string(text), "BKMGTik")
-	unit, ok := sizeUnits[strings.TrimSpace(string(text[len(number):]))]
+	number := strings.TrimRight(string(text), "BKMGTIbkmgti")
+	unit, ok := sizeUnits[strings.ToLower(string(text[len(number):]))]
 	n, err := strconv.ParseInt(strings.ReplaceAll(strings.TrimSpace(number), "_", ""), 10, 64)
 	if err != nil || !ok || n < 0 || n > math.MaxInt64/unit {
 		return fmt.Errorf("%q is not a size: write a whole number and B, KiB, MiB, GiB or TiB, as 1GiB", text)
@@ -58,7 +58,7 @@ func (s *Size) UnmarshalText(text []byte) error {
 // String writes a size in its largest whole unit.
 func (s Size) String() string {
 	for _, u := range []string{"TiB", "GiB", "MiB", "KiB"} {
-		if n := sizeUnits[u]; s != 0 && int64(s)%n == 0 {
+		if n := sizeUnits[strings.ToLower(u)]; s != 0 && int64(s)%n == 0 {
 			return strconv.FormatInt(int64(s)/n, 10) + u
 		}
 	}
