@@ -102,16 +102,30 @@ func below(path string) (names []string, err error) {
 	if !info.IsDir() {
 		return []string{path}, nil
 	}
-	names, err = walk(path, map[string]bool{})
+	names, err = walk(path, IsYAML, map[string]bool{})
 	if err == nil && len(names) == 0 {
 		err = fmt.Errorf("%s holds no .yaml or .yml file outside hidden folders", path)
 	}
 	return names, err
 }
 
-// walk returns the documents below a folder. seen has the files and folders that were visited, by
+// All returns the files that [Read] finds below a folder, and those with other endings.
+func All(folder string) ([]string, error) {
+	return walk(folder, func(path string) bool {
+		info, err := os.Stat(path)
+		return IsYAML(path) || err == nil && info.Mode().IsRegular()
+	}, map[string]bool{})
+}
+
+// IsYAML reports whether a path ends in .yaml or .yml.
+func IsYAML(path string) bool {
+	ext := strings.ToLower(filepath.Ext(path))
+	return ext == ".yaml" || ext == ".yml"
+}
+
+// walk returns the wanted files below a folder. seen has the files and folders that were visited, by
 // their paths without links, so that each counts once.
-func walk(folder string, seen map[string]bool) (names []string, err error) {
+func walk(folder string, wanted func(path string) bool, seen map[string]bool) (names []string, err error) {
 	if first, err := visit(folder, seen); !first {
 		return nil, err
 	}
@@ -121,16 +135,15 @@ func walk(folder string, seen map[string]bool) (names []string, err error) {
 	}
 	for _, e := range entries {
 		name, path := e.Name(), filepath.Join(folder, e.Name())
-		ext := strings.ToLower(filepath.Ext(name))
 		info, err := os.Stat(path)
 		switch isFolder := err == nil && info.IsDir(); {
 		case isFolder && !strings.HasPrefix(name, "."):
-			more, err := walk(path, seen)
+			more, err := walk(path, wanted, seen)
 			if err != nil {
 				return nil, err
 			}
 			names = append(names, more...)
-		case isFolder, ext != ".yaml" && ext != ".yml":
+		case isFolder, !wanted(path):
 		case strings.HasPrefix(name, "._"), strings.HasPrefix(name, ".#"): // left by macOS and Emacs
 		default:
 			first, err := visit(path, seen)

@@ -37,6 +37,8 @@ func TestFormsOfAFile(t *testing.T) {
 		{"a merge behind a field", strings.Replace(twoADay, "2}", "9, <<: {requests_per_unit: 2}}", 1), "requests_per_unit is given again"},
 		{"two merges", strings.Replace(twoADay, "unit: day", "<<: [{unit: day}, {unit: hour}]", 1), ""},
 		{"a byte order mark and CRLF", "\ufeff# c\r\n" + strings.ReplaceAll(twoADay, "\n", "\r\n"), ""},
+		{"an explicit key", strings.Replace(twoADay, "domain: d", "? domain\n: d", 1), ""},
+		{"keys with a tag and an anchor", strings.NewReplacer("domain", "!!str domain", "{unit:", "{&u unit:").Replace(twoADay), ""},
 		{"UTF-16", littleEndian(twoADay), ""},
 		{"a directive", "%YAML 1.1\n---\n" + twoADay + "...\n", ""},
 		{"JSON", `{"domain":"d","descriptors":[{"key":"k","rate_limit":{"unit":"day","requests_per_unit":2}}]}`, ""},

@@ -135,6 +135,8 @@ func (r *reader) value(n ast.Node, depth int) (*value, *document.Problem) {
 	switch n := n.(type) {
 	case nil, *ast.NullNode:
 		v.kind = null
+	case *ast.MappingKeyNode: // ? key
+		return r.value(n.Value, depth+1)
 	case *ast.AnchorNode:
 		r.anchors[n.Name.String()] = n.Value
 		return r.value(n.Value, depth+1)
@@ -179,11 +181,15 @@ func (r *reader) mapping(v *value, values []*ast.MappingValueNode, depth int) (*
 	v.kind = mapping
 	own := map[string]bool{}
 	for _, e := range values {
+		name, bad := r.key(e.Key, depth+1)
+		if bad != nil {
+			return nil, bad
+		}
 		one, bad := r.value(e.Value, depth+1)
 		if bad != nil {
 			return nil, bad
 		}
-		fields := []field{{e.Key.GetToken().Value, r.at(e.Key), one}}
+		fields := []field{{name, r.at(e.Key), one}}
 		if e.Key.IsMergeKey() {
 			fields = one.fields
 			for _, m := range slices.Backward(one.list) {
@@ -199,6 +205,20 @@ func (r *reader) mapping(v *value, values []*ast.MappingValueNode, depth int) (*
 		}
 	}
 	return v, nil
+}
+
+// key returns the name of a field, which may be explicit or have a tag, an anchor or an alias.
+func (r *reader) key(n ast.MapKeyNode, depth int) (string, *document.Problem) {
+	switch n.(type) {
+	case *ast.MappingKeyNode, *ast.TagNode, *ast.AnchorNode, *ast.AliasNode:
+	default:
+		return n.GetToken().Value, nil
+	}
+	v, bad := r.value(n, depth)
+	if bad == nil && v.kind != scalar {
+		bad = r.refuse(n, "want the name of a field, not %s", kindNames[v.kind])
+	}
+	return v.string(), bad
 }
 
 // set adds a field to a mapping or replaces it. A mapping is laid over a mapping field by field.

@@ -1,6 +1,10 @@
 package policycmd
 
 import (
+	"fmt"
+	"os"
+	"regexp"
+
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
@@ -10,7 +14,7 @@ import (
 type importCmd struct {
 	From         string   `enum:"envoy" default:"envoy" help:"What the files are for: envoy, the rate limit service of Envoy."`
 	MergeDomains bool     `help:"Let several files be of one domain."`
-	Configs      []string `arg:"" placeholder:"FILE" help:"Configurations or ConfigMaps of them, or - for standard input."`
+	Configs      []string `arg:"" placeholder:"FILE" help:"Configurations, ConfigMaps or folders of them, or - for standard input."`
 }
 
 // Help is shown by --help.
@@ -28,11 +32,11 @@ Example:
 func (c *importCmd) Run(s *console.Streams) error {
 	var texts []document.Source
 	for _, path := range c.Configs {
-		text, err := files.ReadOne(path, s.In)
+		more, err := configurations(s, path)
 		if err != nil {
 			return err
 		}
-		texts = append(texts, document.Source{Name: path, Text: text})
+		texts = append(texts, more...)
 	}
 	r := fromenvoy.Convert(texts, c.MergeDomains)
 	if len(r.Refused) > 0 {
@@ -55,4 +59,35 @@ func (c *importCmd) Run(s *console.Streams) error {
 		return &console.Exit{Code: console.ExitDenied}
 	}
 	return nil
+}
+
+// domainField finds the field that every configuration has, in YAML or JSON.
+var domainField = regexp.MustCompile(`(?m)(^|[{,])\s*["']?domain["']?\s*:`)
+
+// configurations returns the text of a file, or those of a folder. The service reads files whatever their
+// names, so one that is not named as YAML is left out only if it names no domain.
+func configurations(s *console.Streams, path string) (texts []document.Source, err error) {
+	if info, err := os.Stat(path); path == files.Stdin || err != nil || !info.IsDir() {
+		text, err := files.ReadOne(path, s.In)
+		return []document.Source{{Name: path, Text: text}}, err
+	}
+	names, err := files.All(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		text, err := files.ReadOne(name, nil)
+		if err != nil {
+			return nil, err
+		}
+		if files.IsYAML(name) || domainField.Match(text) {
+			texts = append(texts, document.Source{Name: name, Text: text})
+		} else {
+			s.Note("note: %s: is no configuration of the service: left out", name)
+		}
+	}
+	if len(texts) == 0 {
+		return nil, fmt.Errorf("%s holds no configuration outside hidden folders", path)
+	}
+	return texts, nil
 }
