@@ -21,14 +21,31 @@ func (r *reader) warn(at *token.Token, path, format string, args ...any) {
 	r.warnings = append(r.warnings, r.Problem(at, path, format, args...))
 }
 
-// adviseGlob warns of a glob of paths that fits none, since its stars do not cross slashes,
-// and else of a pattern in another spelling than its attribute has.
+// adviseGlob warns of a path in another notation than globs, of a glob of paths that fits none, since its
+// stars do not cross slashes, and else of a pattern in another spelling than its attribute has.
 func (r *reader) adviseGlob(attribute string, n ast.Node, path string, p pattern.Pattern) {
+	if attribute == httpattr.NamePath {
+		if why := otherNotation(p.Text); why != "" {
+			r.warn(n.GetToken(), path, "%s", why)
+			return
+		}
+	}
 	if across, ok := p.Across(); ok && attribute == httpattr.NamePath && !p.FitsPath() {
 		r.warn(n.GetToken(), path, "%s fits no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across))
 		return
 	}
 	r.adviseSpelling(n.GetToken(), path, attribute, p.Text, strings.Contains(p.Text, "*"))
+}
+
+// adviseDomain warns of a match that only requests of other domains would fit.
+func (r *reader) adviseDomain(f *strictyaml.Field, domain string, match []Condition) {
+	for i := range match {
+		c := &match[i]
+		if c.Attribute == "domain" && domain != Global && c.Kind != pattern.Named && !c.Matches(domain, &pattern.Address{}) {
+			r.warn(f.Key, f.Path, "the policy never applies, since the domain of its requests is always %q: "+
+				"move it to the document of the other domain, or of \"*\"", domain)
+		}
+	}
 }
 
 // adviseBurst notes what a token bucket without a burst admits. Many buckets of a document

@@ -29,6 +29,8 @@ var (
 var (
 	laterInDocument = map[string]string{
 		"lists": "lists are records: weir lists put DOMAIN NAME VALUE…, and {list: NAME} in match",
+		"documents": "this looks like JSON of weir policy get: run that without -o json, or take the documents out " +
+			`with jq -r '.documents[] | "---", .text'`,
 	}
 	laterInPolicy = map[string]string{
 		"overrides":  "give the client a record with limits of its own: weir clients put DOMAIN ID --limit POLICY/LIMIT:FIELD=VALUE",
@@ -222,6 +224,7 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	if f := fields["match"]; f != nil && !strictyaml.Blank(f.Value) {
 		p.Match = r.match(f)
 		r.maskedNetworks(f.Key, f.Path, p.Match)
+		r.adviseDomain(f, d.Domain, p.Match)
 	}
 	p.When = r.when(fields["when"])
 	p.Schedules = r.schedules(fields["schedule"])

@@ -3,11 +3,14 @@ package document
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/goccy/go-yaml/token"
+	"golang.org/x/net/idna"
 	"golang.org/x/text/language"
 
 	"github.com/weir-io/weir/bounds"
@@ -20,20 +23,20 @@ import (
 
 // A spelling is how weir writes the values of an attribute that it makes itself.
 type spelling struct {
-	rule  string
-	globs bool                     // whether of takes globs too
-	of    func(text string) string // the value that a text stands for, "" if that is not known
+	rule string
+	of   func(text string) string // the value that a text stands for, "" if that is not known
+	glob func(text string) string // the same for a glob; nil if nothing is known of globs
 }
 
 // spellings are by attribute.
 var spellings = map[string]spelling{
-	"geo.country":       {"a country is the two capital letters of ISO 3166-1", false, country},
-	"geo.continent":     {"a continent is AF, AN, AS, EU, NA, OC or SA", false, continent},
-	"geo.asn":           {"an autonomous system is a number", false, autonomousSystem},
-	ClientIP:            {"an address has one spelling", false, address},
-	httpattr.NameMethod: {"methods of HTTP are in upper case", false, method},
-	httpattr.NameHost:   {"hosts of HTTP requests are in lower case, without scheme and port", true, host},
-	httpattr.NamePath:   {"paths of HTTP requests begin with a slash, are decoded and have no query", true, cleanPath},
+	"geo.country":       {"a country is the two capital letters of ISO 3166-1", country, strings.ToUpper},
+	"geo.continent":     {"a continent is AF, AN, AS, EU, NA, OC or SA", continent, strings.ToUpper},
+	"geo.asn":           {"an autonomous system is a number", autonomousSystem, withoutAS},
+	ClientIP:            {"an address has one spelling", address, nil},
+	httpattr.NameMethod: {"methods of HTTP are in upper case", method, methodGlob},
+	httpattr.NameHost:   {"hosts of HTTP requests are ASCII in lower case, without scheme, port and path", host, host},
+	httpattr.NamePath:   {"paths of HTTP requests begin with a slash, are decoded and have no query", cleanPath, cleanPath},
 }
 
 func country(text string) string {
@@ -58,8 +61,10 @@ func continent(text string) string {
 	return ""
 }
 
+func withoutAS(text string) string { return strings.TrimLeft(text, "ASNasn ") }
+
 func autonomousSystem(text string) string {
-	n, err := strconv.ParseUint(strings.TrimLeft(text, "ASNasn "), 10, 32)
+	n, err := strconv.ParseUint(withoutAS(text), 10, 32)
 	if err != nil || n == 0 {
 		return ""
 	}
@@ -80,18 +85,51 @@ func method(text string) string {
 	return text
 }
 
+// methodGlob returns a glob in upper case if only that fits a method of HTTP. A glob such as "get*" stays,
+// since it is written for the methods of an RPC service.
+func methodGlob(text string) string {
+	upper := strings.ToUpper(text)
+	p, err := pattern.Parse(upper, false)
+	if set := pattern.One(p); err == nil && slices.ContainsFunc(methods, set.GlobMatches) &&
+		!slices.Contains(methods, strings.Trim(upper, "*")) {
+		return upper
+	}
+	return text
+}
+
+// ipv6Glob finds a glob that begins like an IPv6 address, or has more colons than that of a port.
+var ipv6Glob = regexp.MustCompile(`^[[:xdigit:]]{4}:|:.*:`)
+
 func host(text string) string {
 	if _, rest, ok := strings.Cut(text, "://"); ok {
-		text, _, _ = strings.Cut(rest, "/")
+		text = rest
 	}
-	if strings.Contains(text, "*") && strings.Count(text, ":") > 1 { // a glob of IPv6 addresses
+	text, _, _ = strings.Cut(text, "/")
+	if strings.Contains(text, "*") && ipv6Glob.MatchString(text) {
 		return strings.ToLower(text)
 	}
-	return httpattr.Host(text)
+	labels := strings.Split(httpattr.Host(text), ".")
+	for i, label := range labels {
+		if utf8.RuneCountInString(label) == len(label) {
+			continue
+		}
+		const maxLabel = 63 // characters; encoding takes the square of them
+		if utf8.RuneCountInString(label) > maxLabel {
+			return ""
+		}
+		var err error
+		if labels[i], err = idna.Lookup.ToASCII(label); err != nil {
+			return ""
+		}
+	}
+	return strings.Join(labels, ".")
 }
 
 func cleanPath(text string) string {
 	if strings.HasPrefix(text, "*") {
+		if strings.Contains(text, "?") {
+			return ""
+		}
 		return text
 	}
 	if !strings.HasPrefix(text, "/") && !strings.Contains(text, "://") {
@@ -103,26 +141,77 @@ func cleanPath(text string) string {
 
 // adviseSpelling warns of a value or glob that weir does not produce for an attribute.
 func (r *reader) adviseSpelling(at *token.Token, path, attribute, text string, glob bool) {
-	if why := Misfit(attribute, text); why != "" && (!glob || spellings[attribute].globs) {
+	if why := misfit(attribute, text, glob); why != "" {
 		r.warn(at, path, "%s", why)
 	}
 }
 
 // Misfit returns why a value can never be one that weir produces for an attribute, "" if it can.
-func Misfit(attribute, text string) string {
+func Misfit(attribute, text string) string { return misfit(attribute, text, false) }
+
+// misfit is Misfit for a value or a glob.
+func misfit(attribute, text string, glob bool) string {
 	s, ok := spellings[attribute]
-	if !ok || text == "" || isNetwork(text) || strings.HasPrefix(text, "sha256:") {
+	if !ok || text == "" || isNetwork(text) || strings.HasPrefix(text, "sha256:") || glob && s.glob == nil {
 		return ""
 	}
-	want := s.of(text)
+	if values := several(attribute, text); values != nil {
+		return fmt.Sprintf("%s is one value, which fits no %s: name each by itself, as in [%s]",
+			strictyaml.Clip(text), attribute, strings.Join(values, ", "))
+	}
+	if glob {
+		return unlike(attribute, text, s.glob(text))
+	}
+	return unlike(attribute, text, s.of(text))
+}
+
+// unlike says why a text must be written as want, "" if it is.
+func unlike(attribute, text, want string) string {
 	if want == text {
 		return ""
 	}
-	why := fmt.Sprintf("%s fits no %s, since %s", strictyaml.Clip(text), attribute, s.rule)
+	why := fmt.Sprintf("%s fits no %s, since %s", strictyaml.Clip(text), attribute, spellings[attribute].rule)
 	if want != "" {
 		why += ": write " + strictyaml.Clip(want)
 	}
 	return why
+}
+
+// several returns the values, in quotes, of a text that joins them as "GET,POST" or "(GET|POST)" do.
+// It returns nil for any other text.
+func several(attribute, text string) []string {
+	text = strings.Trim(text, "^$(){}")
+	if attribute == httpattr.NamePath || strings.ContainsAny(text, "(){}") { // a path may have commas
+		return nil
+	}
+	parts := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '|' || r == ' ' })
+	if len(parts) < 2 {
+		return nil
+	}
+	for i, part := range parts {
+		value := spellings[attribute].of(part)
+		if value == "" || attribute == httpattr.NameMethod && !slices.Contains(methods, value) {
+			return nil
+		}
+		parts[i] = strictyaml.Clip(value)
+	}
+	return parts
+}
+
+// partMisfit returns why startsWith, endsWith or contains is false for all that weir produces, "" if it is not.
+func partMisfit(x when.Comparison) string {
+	s := spellings[x.Attribute]
+	if s.glob == nil || x.Text == "" || strings.Contains(x.Text, "*") || strings.HasPrefix(x.Text, "sha256") {
+		return ""
+	}
+	glob := x.Text
+	if x.AnyBefore {
+		glob = "*" + glob
+	}
+	if x.AnyBehind {
+		glob += "*"
+	}
+	return unlike(x.Attribute, x.Text, strings.Trim(s.glob(glob), "*"))
 }
 
 func isNetwork(text string) bool {
@@ -133,6 +222,9 @@ func isNetwork(text string) bool {
 // adviseWhen warns of comparisons that cannot do what they seem to say.
 func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
 	at := f.Value.GetToken()
+	if c.Never() {
+		r.warn(at, f.Path, "the policy never applies, since the condition is always false: to switch it off, write mode: off")
+	}
 	for _, x := range c.Comparisons() {
 		_, notNumber := strconv.ParseFloat(x.Text, 64)
 		switch {
@@ -148,6 +240,10 @@ func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
 				strictyaml.Clip(x.Text), convert, x.Attribute)
 		case x.Relation == when.Equality:
 			r.adviseSpelling(at, f.Path, x.Attribute, x.Text, false)
+		case x.Relation == when.Part:
+			if why := partMisfit(x); why != "" {
+				r.warn(at, f.Path, "%s", why)
+			}
 		}
 	}
 }

@@ -46,6 +46,43 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 		{`when: 'int(attr["bytes"]) >= 512 && attr.day > "2030-01-01" && attr.n == "1"'`, ""},
 		{`when: 'attr["geo.country"] != "UK"'`, `write "GB"`},
 		{`when: 'attr["geo.country"] != "" && attr.path.endsWith(".zip")'`, ""},
+		{`match: {method: "GET,POST"}`, `["GET", "POST"]`},
+		{`match: {method: "^(get|post)$"}`, `["GET", "POST"]`},
+		{`match: {geo.country: "de, UK"}`, `["DE", "GB"]`},
+		{`match: {host: "a.example|*.b.example"}`, `["a.example", "*.b.example"]`},
+		{`match: {method: "p*"}`, `write "P*"`},
+		{`match: {method: ["P*", "get*", "list*", "/shop.v1.Orders/*", "a,b", PURGE]}`, ""},
+		{`match: {geo.country: "d*"}`, `write "D*"`},
+		{`match: {geo.continent: "a*"}`, `write "A*"`},
+		{`match: {host: "*.Bücher.example"}`, `write "*.xn--bcher-kva.example"`},
+		{`match: {host: "shop.example/api"}`, `write "shop.example"`},
+		{`match: {host: [xn--bcher-kva.example, my_service, "fe80:*"]}`, ""},
+		{`match: {domain: other}`, `never applies`},
+		{`match: {domain: [other, "sh*"]}`, ""},
+		{`match: {domain: {list: domains}}`, ""},
+		{`match: {path: "^/api/.*"}`, `write "/api/**"`},
+		{`match: {path: "/api/.*"}`, `write "/api/**"`},
+		{`match: {path: "^/api/"}`, `write "/api/**"`},
+		{`match: {path: '^/users/[0-9]+/a\.png$'}`, `write "/users/*/a.png"`},
+		{`match: {path: "/(a|b)/c"}`, `.matches("/(a|b)/c")`},
+		{`match: {path: "/users/{id}"}`, `write "/users/*"`},
+		{`match: {path: "/users/:id/files/{rest...}"}`, `write "/users/*/files/**"`},
+		{`match: {path: "/users/<int:id>"}`, `write "/users/*"`},
+		{`match: {path: "**?debug**"}`, `no query`},
+		{`match: {path: ["/.*", "/**/.*", "/index.*", "/.git/**", "/v1/a:get", "/$metadata", "/Go_(game)", "/c++"]}`, ""},
+		{`when: 'attr["host"].endsWith(".Example.com")'`, `write ".example.com"`},
+		{`when: 'attr["path"].startsWith("api/")'`, `write "/api/"`},
+		{`when: 'attr["path"].contains("?debug")'`, `no query`},
+		{`when: 'attr["geo.country"].startsWith("d")'`, `write "D"`},
+		{`when: 'attr.path.contains("api/") || attr.path.startsWith("/.") || attr.path.contains("%2e")'`, ""},
+		{`when: 'attr.host.startsWith("www.") || attr.host.contains("") || attr.client_ip.startsWith("10.")'`, ""},
+		{`when: 'false'`, `never applies`},
+		{`when: '1 > 2'`, `never applies`},
+		{`when: 'attr.a == "b" && !(true || attr.c == "d")'`, `never applies`},
+		{`when: 'false || attr.a == "b"'`, ""},
+		{`when: 'inList("a", "b")'`, ""},
+		{`when: '"a" in attr'`, ""},
+		{`when: '1 + 1 == 2'`, ""},
 		{key(32), ""},
 		{key(33), "33 attributes"},
 		{key(32) + ", match: {a0: x}", ""},
@@ -55,5 +92,11 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 		if tt.want == "" && got != "" || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.fields, got, tt.want)
 		}
+	}
+}
+
+func TestGlobalPoliciesMayNameAnyDomain(t *testing.T) {
+	if got := parse(t, doc("*", "name: a, match: {domain: other}")).Warnings; len(got) > 0 {
+		t.Errorf("got %v, want no warning", got)
 	}
 }

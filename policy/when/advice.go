@@ -8,6 +8,7 @@ import (
 
 	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/operators"
+	"cel.dev/cel-go/common/types"
 )
 
 // A Relation is how a condition compares an attribute with a text.
@@ -25,14 +26,17 @@ type Comparison struct {
 	Attribute string
 	Relation  Relation
 	Text      string
+	// AnyBefore and AnyBehind say where a Part lets the value have more than Text.
+	AnyBefore, AnyBehind bool
 }
 
 // comparisons returns those of an expression.
 func comparisons(root *ast.AST) (all []Comparison) {
+	var function string // of the call that is visited
 	note := func(x, y ast.Expr, r Relation) {
 		name, named := attributeOf(x)
 		if text, constant := literal(y); named && constant {
-			all = append(all, Comparison{name, r, text})
+			all = append(all, Comparison{name, r, text, r == Part && function != "startsWith", r == Part && function != "endsWith"})
 		}
 	}
 	ast.PreOrderVisit(root.Expr(), ast.NewExprVisitor(func(e ast.Expr) {
@@ -40,7 +44,8 @@ func comparisons(root *ast.AST) (all []Comparison) {
 			return
 		}
 		call := e.AsCall()
-		switch args := call.Args(); call.FunctionName() {
+		function = call.FunctionName()
+		switch args := call.Args(); function {
 		case operators.Equals, operators.NotEquals:
 			note(args[0], args[1], Equality)
 			note(args[1], args[0], Equality)
@@ -56,6 +61,33 @@ func comparisons(root *ast.AST) (all []Comparison) {
 		}
 	}))
 	return all
+}
+
+// Never reports whether the condition is false by its constants alone.
+func (c *Condition) Never() bool {
+	if c.never || len(c.lists) > 0 || strings.Contains(c.source, attributes) {
+		return c.never
+	}
+	holds, _ := c.Holds(nil) // it reads nothing of a request; one that fails does not hold
+	return !holds
+}
+
+// always reports whether the literals true and false make an expression have a value for all requests.
+func always(e ast.Expr, value bool) bool {
+	if e.Kind() != ast.CallKind {
+		return e.AsLiteral() == types.Bool(value)
+	}
+	switch call := e.AsCall(); call.FunctionName() {
+	case operators.LogicalNot:
+		return always(call.Args()[0], !value)
+	case operators.LogicalAnd, operators.LogicalOr:
+		x, y := always(call.Args()[0], value), always(call.Args()[1], value)
+		if value == (call.FunctionName() == operators.LogicalOr) { // one side decides
+			return x || y
+		}
+		return x && y
+	}
+	return false
 }
 
 // attributeOf returns the name of the attribute that an expression is.

@@ -63,6 +63,7 @@ type Condition struct {
 	cel    cel.Program // nil if form is set
 
 	comparisons []Comparison
+	never       bool // whether its literals make it false
 }
 
 // String returns the expression as it was written.
@@ -189,7 +190,7 @@ func compile(text string, shallow bool) (c *Condition, err error) {
 		return nil, &Error{Message: fmt.Sprintf("the expression may cost %d steps a request, %d are allowed: compare values with constants, and use constant patterns in matches", estimate.Max, maxCost)}
 	}
 	root := checked.NativeRep()
-	c = &Condition{source: text, size: sizeOf(text, root), comparisons: comparisons(root)}
+	c = &Condition{source: text, size: sizeOf(text, root), comparisons: comparisons(root), never: always(root.Expr(), false)}
 	if err := c.examine(root, root.Expr()); err != nil {
 		return nil, err
 	}

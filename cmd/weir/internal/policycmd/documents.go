@@ -2,7 +2,9 @@ package policycmd
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/policy"
@@ -61,4 +63,21 @@ func loaded(texts []document.Source) ([]*weirv1.Document, error) {
 		sent[i] = &weirv1.Document{Domain: d.Domain, File: d.File, Text: string(d.Text)}
 	}
 	return sent, nil
+}
+
+// endedSchedules returns a warning for each schedule whose until has passed.
+func endedSchedules(d *document.Document, now time.Time) (warnings []string) {
+	for i := range d.Policies {
+		p := &d.Policies[i]
+		for _, s := range p.Schedules {
+			if until := time.Unix(0, s.Until); s.Until != 0 && !until.After(now) {
+				warnings = append(warnings, document.Problem{
+					File: d.File, Line: p.Line, Column: p.Column, Path: fmt.Sprintf("policies[%d].schedule", i),
+					Message: fmt.Sprintf("a schedule ended at %s: write a later until, or remove what it was for",
+						until.In(s.Zone).Format(time.RFC3339)),
+				}.String())
+			}
+		}
+	}
+	return warnings
 }

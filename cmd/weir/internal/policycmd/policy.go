@@ -62,6 +62,7 @@ func (c *validateCmd) Run(s *console.Streams) error {
 	notes := document.Problems{}
 	for _, d := range docs {
 		notes = append(notes, d.Notes...)
+		warnings = append(warnings, endedSchedules(d, time.Now())...)
 		for _, list := range d.Lists() {
 			warnings = append(warnings, fmt.Sprintf("%s: policies name list %q: whether domain %s has it, only nodes know", d.File, list, d.Domain))
 		}
