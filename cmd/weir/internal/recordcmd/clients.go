@@ -75,7 +75,7 @@ type clientPutCmd struct {
 	nodes.Flags
 	recordName
 	Tier    string            `placeholder:"NAME" help:"What client.tier is for this client."`
-	Access  word              `enum:"none,allow,block" default:"none" placeholder:"WORD" help:"allow: no policy limits it; block: all is denied; none: policies decide (default ${default})."`
+	Access  string            `enum:"none,allow,block" default:"none" placeholder:"WORD" help:"allow: no policy limits it; block: all is denied; none: policies decide (default ${default})."`
 	For     time.Duration     `placeholder:"TIME" help:"How long the access holds; for ever without it."`
 	Limit   []string          `sep:"none" placeholder:"POLICY/LIMIT:FIELD=VALUE" help:"Change a field of a limit for this client; repeat it for more."`
 	Label   map[string]string `placeholder:"NAME=VALUE" help:"What client.label.NAME is for this client; repeat it for more."`
@@ -100,7 +100,7 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: string(c.Access), Labels: c.Label, Note: c.Note}
+	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: c.Access, Labels: c.Label, Note: c.Note}
 	if c.For != 0 {
 		if c.Access == "none" {
 			return console.Usage("--for says how long --access holds: give it allow or block")
@@ -202,7 +202,7 @@ type clientListCmd struct {
 	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
 	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
 	Tier     string `placeholder:"NAME" help:"Only clients of this tier."`
-	Access   word   `enum:"none,allow,block," default:"" placeholder:"WORD" help:"Only clients with this access: none, allow or block."`
+	Access   string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"Only clients with this access: none, allow or block."`
 	Prefix   string `placeholder:"TEXT" help:"Only clients whose id begins so."`
 }
 
@@ -217,7 +217,7 @@ Example:
 
 // Run lists clients.
 func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
-	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), Tier: c.Tier, Access: string(c.Access), Prefix: c.Prefix}
+	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), Tier: c.Tier, Access: c.Access, Prefix: c.Prefix}
 	table := console.Table{Head: []string{"DOMAIN", "ID", "TIER", "ACCESS", "LIMITS", "VERSION"}}
 	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
 		if s.JSON {
@@ -270,7 +270,7 @@ type clientApplyCmd struct {
 	nodes.Flags
 	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object a line; - for standard input."`
 	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that the files lack."`
-	AllowEmpty bool     `help:"Let --replace remove all records of its domain if the files have none of it."`
+	AllowEmpty bool     `help:"Let --replace remove records although a file is empty, or the files have none of its domain."`
 	Reason     string   `placeholder:"TEXT" help:"Why, for the history."`
 }
 
@@ -290,12 +290,14 @@ const maxChange = 1 << 20
 // Run writes the records.
 func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 	var changes []*weirv1.RecordChange
+	var empty []string                               // files without a record
 	given, foreign := map[records.Position]bool{}, 0 // foreign counts those of other domains than --replace
 	for _, path := range c.File {
 		text, err := files.ReadOne(path, s.In)
 		if err != nil {
 			return err
 		}
+		before := len(changes)
 		for o, err := range strictjson.Objects(text) {
 			var record *records.Client
 			if err == nil {
@@ -313,6 +315,9 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 			}
 			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: o.Text}})
 		}
+		if len(changes) == before {
+			empty = append(empty, input.Name(path))
+		}
 	}
 	if c.Replace != "" {
 		written := len(changes)
@@ -327,7 +332,12 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 		if err != nil {
 			return err
 		}
-		if removed := len(changes) - written; removed > 0 && foreign == written && !c.AllowEmpty {
+		removed := len(changes) - written
+		if removed > 0 && len(empty) > 0 && !c.AllowEmpty {
+			return fmt.Errorf("there is no record in %s: give --allow-empty to remove %s of domain %s",
+				strings.Join(empty, ", "), console.Counted(removed, "client"), c.Replace)
+		}
+		if removed > 0 && foreign == written && !c.AllowEmpty {
 			return fmt.Errorf("the files have no record of domain %s: give --allow-empty to remove its %s",
 				c.Replace, console.Counted(removed, "client"))
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -30,8 +31,8 @@ type listPutCmd struct {
 	recordName
 	valueFiles
 	Of         string `required:"" name:"of" placeholder:"ATTRIBUTE" help:"The attribute whose values the list has, as client_ip."`
-	Action     word   `enum:"none,allow,block," default:"" placeholder:"WORD" help:"What happens to requests with a value of the list: allow, block, or none. Default: none, or with -f what the list has."`
-	AllowEmpty bool   `help:"Write the list without values even if it has some now, or the files have none."`
+	Action     string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"What happens to requests with a value of the list: allow, block, or none. Default: none, or with -f what the list has."`
+	AllowEmpty bool   `help:"Write the list without values even if it has some now, and take files that have none."`
 	Reason     string `placeholder:"TEXT" help:"Why, for the history."`
 }
 
@@ -53,7 +54,7 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	list := &records.List{
-		Domain: domain, Name: name, Attribute: c.Of, Action: cmp.Or(string(c.Action), "none"),
+		Domain: domain, Name: name, Attribute: c.Of, Action: cmp.Or(c.Action, "none"),
 		Entries: []records.Entry{}, // a node does not empty a list whose entries are null
 	}
 	raw, err := json.Marshal(list)
@@ -66,9 +67,14 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	values, err := c.values(s, c.Of, args)
+	warnOfCase(s, c.Of)
+	values, empty, err := c.values(s, c.Of, args)
 	if err != nil {
 		return err
+	}
+	if len(empty) > 0 && !c.AllowEmpty {
+		return fmt.Errorf("there is no value in %s: list %s stays as it is; give --allow-empty to write it all the same",
+			strings.Join(empty, ", "), name)
 	}
 	old, err := getList(ctx, &c.Flags, domain, name)
 	if status.Code(err) == codes.NotFound {
@@ -77,7 +83,7 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	if len(values) == 0 && !c.AllowEmpty && len(old.Entries)+len(c.File) > 0 {
+	if len(values) == 0 && !c.AllowEmpty && len(old.Entries) > 0 {
 		return fmt.Errorf("there is no value, and list %s has %d now: give --allow-empty to write it without values",
 			name, len(old.Entries))
 	}
@@ -94,16 +100,18 @@ func (c *listPutCmd) replace(
 	ctx context.Context, s *console.Streams, old, list *records.List, values []string,
 ) error {
 	has, dropped := make(map[string]bool, len(values)), 0
+	excepted := exceptionsOf(old)
+	if len(c.File) == 0 || old.Attribute != list.Attribute {
+		excepted, dropped = nil, len(excepted)
+	}
 	for _, e := range old.Entries {
-		if e.Except && len(c.File) > 0 && old.Attribute == list.Attribute {
+		if _, ok := excepted.of(e.Value); ok && e.Except {
 			has[e.Value], list.Entries = true, append(list.Entries, e)
-		} else if e.Except {
-			dropped++
 		}
 	}
 	kept := len(list.Entries)
 	for _, v := range values {
-		if !has[v] {
+		if _, ok := excepted.of(v); !ok {
 			has[v], list.Entries = true, append(list.Entries, records.Entry{Value: v})
 		}
 	}
@@ -139,27 +147,29 @@ func (c *listPutCmd) replace(
 	return nil
 }
 
-// ofList returns the values of the arguments and the files for a list that exists.
+// ofList returns the values of the arguments and the files for a list that exists. If there are files,
+// it also returns the list's exceptions.
 func (f *valueFiles) ofList(
 	ctx context.Context, s *console.Streams, flags *nodes.Flags, domain, name string, args []string,
-) ([]string, error) {
+) ([]string, exceptions, error) {
 	if len(f.File) == 0 {
-		return args, nil
+		return args, nil, nil
 	}
-	in := &weirv1.GetRecordsRequest{Domain: domain, Name: name, InParts: true}
-	r, err := nodes.Call(ctx, flags, nodes.Service.GetLists, in)
+	list, err := getList(ctx, flags, domain, name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var list records.List
-	if err := json.Unmarshal(r.GetRecords()[0], &list); err != nil {
-		return nil, fmt.Errorf("read the list of the answer: %w", err)
+	values, empty, err := f.values(s, list.Attribute, args)
+	if err != nil {
+		return nil, nil, err
 	}
-	values, err := f.values(s, list.Attribute, args)
-	if err == nil && len(values) == 0 {
-		err = fmt.Errorf("there is no value in the files: list %s stays as it is", name)
+	if len(values) == 0 {
+		return nil, nil, fmt.Errorf("there is no value in %s: list %s stays as it is", strings.Join(empty, ", "), name)
 	}
-	return values, err
+	if len(empty) > 0 {
+		s.Warn("there is no value in %s", strings.Join(empty, ", "))
+	}
+	return values, exceptionsOf(list), nil
 }
 
 func actionOf(l *records.List) string { return cmp.Or(l.Action, "none") }
@@ -176,7 +186,9 @@ type listAddCmd struct {
 
 // Help is shown by --help.
 func (listAddCmd) Help() string {
-	return `Example:
+	return `With -f the exceptions of the list stay.
+
+Example:
 
   weir lists add shop-api abusers 198.51.100.7 --for 1h`
 }
@@ -190,7 +202,8 @@ func (c *listAddCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err := meantAsFile(s, values); err != nil {
 		return err
 	}
-	if values, err = c.ofList(ctx, s, &c.Flags, domain, name, values); err != nil {
+	values, excepted, err := c.ofList(ctx, s, &c.Flags, domain, name, values)
+	if err != nil {
 		return err
 	}
 	if len(values) == 0 {
@@ -200,10 +213,17 @@ func (c *listAddCmd) Run(ctx context.Context, s *console.Streams) error {
 	if c.For != 0 {
 		entry.Until = new(time.Now().Add(c.For).UTC().Truncate(time.Second))
 	}
-	entries := make([]records.Entry, len(values))
-	for i, v := range values {
+	entries, kept := make([]records.Entry, 0, len(values)), map[string]bool{}
+	for _, v := range values {
 		entry.Value = v
-		entries[i] = entry
+		if e, ok := excepted.of(v); !ok || c.Except {
+			entries = append(entries, entry)
+		} else if !kept[e.Value] { // written as it is, so that the change is never empty
+			kept[e.Value], entries = true, append(entries, e)
+		}
+	}
+	if len(kept) > 0 {
+		s.Note("%s kept: weir lists remove ends an exception", console.Counted(len(kept), "exception"))
 	}
 	changes, err := entryChanges(domain, name, entries, nil)
 	if err != nil {
@@ -235,7 +255,7 @@ func (c *listRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	if values, err = c.ofList(ctx, s, &c.Flags, domain, name, values); err != nil {
+	if values, _, err = c.ofList(ctx, s, &c.Flags, domain, name, values); err != nil {
 		return err
 	}
 	if len(values) == 0 {

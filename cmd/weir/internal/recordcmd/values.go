@@ -3,6 +3,7 @@ package recordcmd
 import (
 	"bytes"
 	"fmt"
+	"net/netip"
 	"os"
 	"regexp"
 	"slices"
@@ -11,8 +12,11 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
+	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -25,13 +29,15 @@ var (
 	// comment begins a line or follows a blank, since values such as user agents have # and ; in them.
 	comment = regexp.MustCompile(`(^|\s)[#;].*`)
 	// behindAddress is a comment, or the number by which some published lists rank an address.
-	behindAddress = regexp.MustCompile(`(\s+\d+\s*)?([#;].*)?$`)
+	behindAddress = regexp.MustCompile(`^(\s+\d+)?\s*([#;].*)?$`)
 )
 
+// remoteAddress is the attribute in which Envoy sends the client's address.
+const remoteAddress = "remote_address"
+
 // values returns the arguments and the values of the files, each once and as a list of the attribute
-// spells it.
-func (f *valueFiles) values(s *console.Streams, attribute string, args []string) ([]string, error) {
-	var all []string
+// spells it. empty names the files that have no value.
+func (f *valueFiles) values(s *console.Streams, attribute string, args []string) (all, empty []string, err error) {
 	seen := map[string]bool{}
 	add := func(value string) error {
 		value, err := records.NormalValue(attribute, value)
@@ -48,45 +54,90 @@ func (f *valueFiles) values(s *console.Streams, attribute string, args []string)
 	}
 	for _, value := range args {
 		if err := add(value); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-	}
-	cut := comment
-	if attribute == document.ClientIP {
-		cut = behindAddress
 	}
 	for _, path := range f.File {
-		text, err := files.ReadOne(path, s.In)
+		count, err := readValues(s, attribute, path, add)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		number := 0
-		for line := range bytes.Lines(text) {
-			number++
-			if line = bytes.TrimSpace(line); bytes.IndexByte(line, '\r') < 0 { // a comment must not hide further lines
-				line = bytes.TrimSpace(cut.ReplaceAll(line, nil))
-			}
-			if len(line) == 0 {
-				continue
-			}
-			if err := add(string(line)); err != nil {
-				return nil, fmt.Errorf("%s:%d: %w", input.Name(path), number, err)
-			}
+		if count == 0 {
+			empty = append(empty, input.Name(path))
 		}
 	}
 	if i := slices.IndexFunc(all, func(value string) bool { return document.Misfit(attribute, value) != "" }); i >= 0 {
 		s.Warn("%s", document.Misfit(attribute, all[i]))
 	}
-	return all, nil
+	return all, empty, nil
 }
 
-// A word is the value of a flag whose letter case means nothing.
-type word string
+// readValues calls add with the values of a file, and counts them.
+func readValues(s *console.Streams, attribute, path string, add func(string) error) (count int, err error) {
+	text, err := files.ReadOne(path, s.In)
+	if err != nil {
+		return 0, err
+	}
+	number, warned := 0, false
+	for line := range bytes.Lines(text) {
+		number++
+		value := valueOf(string(bytes.TrimSpace(line)))
+		if value == "" {
+			continue
+		}
+		if attribute == remoteAddress && !isAddress(value) {
+			err = fmt.Errorf("%.64q is neither an address nor a network: write 192.0.2.7 or 192.0.2.0/24", value)
+		} else {
+			err = add(value)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("%s:%d: %w", input.Name(path), number, err)
+		}
+		if end := strings.IndexAny(value, " \t,|-"); !warned && end > 0 && isAddress(value[:end]) {
+			s.Warn("%s:%d: %.64q is taken as a text, which no address equals: write one address or network a line",
+				input.Name(path), number, value)
+			warned = true
+		}
+		count++
+	}
+	return count, nil
+}
 
-// UnmarshalText reads the word in lower case.
-func (w *word) UnmarshalText(text []byte) error {
-	*w = word(bytes.ToLower(text))
-	return nil
+// valueOf returns a line without its comment, and without the rank of an address.
+func valueOf(line string) string {
+	if strings.Contains(line, "\r") { // a comment must not hide further lines
+		return line
+	}
+	if end := strings.IndexAny(line, " \t#;"); end > 0 && isAddress(line[:end]) && behindAddress.MatchString(line[end:]) {
+		return line[:end]
+	}
+	return strings.TrimSpace(comment.ReplaceAllString(line, ""))
+}
+
+// isAddress reports whether a value is an address or a network.
+func isAddress(value string) bool {
+	_, ok := networkOf(value)
+	return ok
+}
+
+// networkOf returns the addresses that a value stands for, if it is an address or a network.
+func networkOf(value string) (netip.Prefix, bool) {
+	if ip, ok := pattern.ParseAddr(value); ok {
+		return netip.PrefixFrom(ip, ip.BitLen()), true
+	}
+	network, err := netip.ParsePrefix(value)
+	return network.Masked(), err == nil
+}
+
+// warnOfCase warns of an attribute that differs only in letter case from one that weir or Envoy makes.
+func warnOfCase(s *console.Streams, attribute string) {
+	made := []string{
+		httpattr.NameClientIP, httpattr.NameMethod, httpattr.NamePath, httpattr.NameHost, httpattr.NameUserAgent,
+		httpattr.NameReferer, remoteAddress, "domain", reserved.Tier, reserved.Country, reserved.Continent, reserved.ASN,
+	}
+	if lower := strings.ToLower(attribute); lower != attribute && slices.Contains(made, lower) {
+		s.Warn("letter case matters in attributes: unless your requests send %s, give --of %s", attribute, lower)
+	}
 }
 
 // meantAsFile refuses the argument -, and warns if the only argument names a file.
