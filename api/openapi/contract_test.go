@@ -3,6 +3,7 @@ package openapi_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -10,10 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/pb33f/libopenapi"
-	validator "github.com/pb33f/libopenapi-validator"
-	"github.com/pb33f/libopenapi-validator/config"
 
 	"github.com/weir-io/weir/api/openapi"
 	"github.com/weir-io/weir/node/nodetest"
@@ -176,55 +173,26 @@ func (s server) operations(t *testing.T) (all []string) {
 	return all
 }
 
-// description returns a validator of the description that the node serves, and its operations.
-func (s server) description(t *testing.T) (v validator.Validator, operations []string) {
-	_, text := s.do(t, "GET "+openapi.Path, "")
-	doc, err := libopenapi.NewDocument(text)
-	if err != nil || !json.Valid(text) {
-		t.Fatalf("the description is not OpenAPI in JSON: %v", err)
-	}
-	model, err := doc.BuildV3Model()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, item := range model.Model.Paths.PathItems.FromOldest() {
-		for method := range item.GetOperations().KeysFromOldest() {
-			operations = append(operations, strings.ToUpper(method)+" "+path)
-		}
-	}
-	slices.Sort(operations)
-	v, errs := validator.NewValidator(doc, config.WithFormatAssertions())
-	if len(errs) > 0 {
-		t.Fatal(errs)
-	}
-	if ok, errs := v.ValidateDocument(); !ok {
-		t.Fatalf("the description is not valid: %v", errs)
-	}
-	return v, operations
-}
-
 func TestContract(t *testing.T) {
 	s := server("http://" + nodetest.Start(t, 2).Nodes[0].Addresses().HTTP)
-	v, described := s.description(t)
+	_, text := s.do(t, "GET "+openapi.Path, "")
+	d := describe(t, text)
+	described := slices.Sorted(maps.Keys(d.routes))
 	if served := s.operations(t); !slices.Equal(served, described) {
 		t.Errorf("the node serves\n%q\nbut openapi.yaml describes\n%q", served, described)
 	}
-	routes, untried := http.NewServeMux(), map[string]bool{}
-	for _, operation := range described {
-		routes.Handle(operation, http.NotFoundHandler())
-		untried[operation] = true
-	}
+	untried := maps.Clone(d.routes)
 	var latest struct{ Reservation string }
 	for _, c := range calls {
 		body := strings.Replace(c.body, "RESERVATION", latest.Reservation, 1)
 		resp, text := s.do(t, c.call, body)
 		_ = json.Unmarshal(text, &latest) // most answers have none
 		r := s.request(t, c.call, body)
-		if ok, errs := v.ValidateHttpRequestResponse(r, resp); !ok || resp.StatusCode != c.status {
-			t.Errorf("%s: status %d, want %d; departures from the description: %v\n%.2000s", c.call, resp.StatusCode, c.status, errs, text)
+		if err := errors.Join(d.checkRequest(r), d.checkResponse(r, resp)); err != nil || resp.StatusCode != c.status {
+			t.Errorf("%s: status %d, want %d; departures from the description: %v\n%.2000s", c.call, resp.StatusCode, c.status, err, text)
 		}
-		if _, operation := routes.Handler(r); c.status == http.StatusOK {
-			delete(untried, operation)
+		if c.status == http.StatusOK {
+			delete(untried, r.Pattern)
 		}
 	}
 	if len(untried) > 0 {
@@ -235,8 +203,19 @@ func TestContract(t *testing.T) {
 	for _, call := range []string{"GET /v1/factors", "GET /v1/policies/none"} {
 		resp, text := s.do(t, call, "")
 		resp.Body = io.NopCloser(strings.NewReader(`{"undescribed":1,` + string(text[1:])))
-		if ok, _ := v.ValidateHttpResponse(resp.Request, resp); ok {
+		if d.checkResponse(resp.Request, resp) == nil {
 			t.Errorf("%s: a field that is not described passes", call)
+		}
+	}
+	for call, body := range map[string]string{
+		"POST /v1/check":           `{"domain":7}`,
+		"PUT /v1/clients/shop/a":   `{"expires":"tomorrow"}`,
+		"GET /v1/history?limit=a":  "",
+		"GET /v1/decide?hits=1":    "",
+		"POST /v1/policies/a/diff": "",
+	} {
+		if d.checkRequest(s.request(t, call, body)) == nil {
+			t.Errorf("%s with %q passes, though it departs from the description", call, body)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
-	"github.com/pb33f/jsonschema/v6"
+	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/weir-io/weir/policy/document"
 )
