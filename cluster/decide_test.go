@@ -187,7 +187,7 @@ func TestRedirect(t *testing.T) {
 
 // An item is split if the rows of its charges have moved from one node to two.
 func TestRedirectOfScatteredCharges(t *testing.T) {
-	members := startMembers(t, 3)
+	members := startMembersWithoutHandIn(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(p int) int { return p % 3 })
 	rule := window(4, 1, bucket.FailClosed) // of which cold rows have half
@@ -379,10 +379,10 @@ func TestWithoutTable(t *testing.T) {
 // A row whose owner was replaced by a node that has no copy of it is cold: what its keys had
 // used is not known, so each counts as half used.
 func TestRowsWithoutACopyAreCold(t *testing.T) {
-	members := startMembers(t, 2)
+	members := startMembersWithoutHandIn(t, 3) // a former owner would take its own copy back
 	item := []bucket.Charge{hit(keyAt(1, 1), window(4, 1, bucket.FailLocal))}
 	for epoch, want := range []int{4, 2, 2} { // the first owner ever has nothing to know
-		routeBy(t, members, tableOf(ring.Epoch(epoch+1), members, func(int) int { return epoch % 2 }))
+		routeBy(t, members, tableOf(ring.Epoch(epoch+1), members, func(int) int { return epoch }))
 		admitted := 0
 		for i := range 6 {
 			if decide(members[i%2], aWhile, false, item).Items[0].Allowed {

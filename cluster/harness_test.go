@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/internal/format"
 	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/ring"
 )
@@ -96,6 +97,20 @@ func startMembers(t testing.TB, n int) []*member {
 	c := clock.NewSystem()
 	for i := range members {
 		members[i] = startMember(t, "n"+strconv.Itoa(i+1), "c1", c)
+	}
+	return members
+}
+
+// startMembersWithoutHandIn starts members that hand in no copies, so that cold partitions stay cold.
+func startMembersWithoutHandIn(t testing.TB, n int) []*member {
+	t.Helper()
+	members := make([]*member, n)
+	c := clock.NewSystem()
+	for i := range members {
+		members[i] = startMemberAs(t, &peer.Identity{
+			Process: event.Process{ID: "n" + strconv.Itoa(i+1), Boot: 1}, ClusterID: func() string { return "c1" },
+			Protocols: peer.Protocols{Oldest: format.OldestProtocol, Newest: format.HandIn - 1},
+		}, c, 64<<20)
 	}
 	return members
 }

@@ -38,7 +38,7 @@ func TestLateTableIsWaitedForOnce(t *testing.T) {
 // Charges of one item whose partitions went to different nodes, one of them to none: that one is
 // not decided.
 func TestRedirectToRowWithoutOwner(t *testing.T) {
-	members := startMembers(t, 3)
+	members := startMembersWithoutHandIn(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
 	newer.Rows[1].Owner = ring.None
