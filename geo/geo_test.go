@@ -118,7 +118,7 @@ func TestPolicies(t *testing.T) {
 		ip      string
 		geo     policy.Geography
 		winners int
-	}{{"192.0.2.7", d, 1}, {"198.51.100.7", d, 0}, {"192.0.2.7", nil, 0}} {
+	}{{"192.0.2.7", d, 1}, {"198.51.100.7", d, 0}, {"198.51.100.7", nil, 1}} { // without a database, the request says where it is
 		var c policy.Choice
 		s.Choose(policy.Facts{Geography: tt.geo}, "shop", []policy.Attribute{{Key: "client_ip", Value: tt.ip}, {Key: "geo.country", Value: "DE"}}, &c)
 		if len(c.Winners) != tt.winners || c.Exempt {

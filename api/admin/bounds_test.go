@@ -12,7 +12,9 @@ import (
 func TestEmptyDocumentsAreCountedBeforeTheyAreDecoded(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	const most = 1 << 19
-	for n, want := range map[int]string{most: "document 1: the document is empty", most + 1: "fields", 4 * most: "fields"} {
+	for n, want := range map[int]string{
+		most / 4: "document 1: the document is empty", most: "no memory", most + 1: "fields", 4 * most: "fields",
+	} {
 		in := &weirv1.ApplyPoliciesRequest{}
 		in.ProtoReflect().SetUnknown([]byte(strings.Repeat("\n\x00", n))) // field 1, of no bytes
 		if _, err := d.Admin.ApplyPolicies(t.Context(), in); err == nil || !strings.Contains(err.Error(), want) {
