@@ -17,7 +17,7 @@ import (
 type exchange struct {
 	body       []byte
 	attributes []policy.Attribute
-	batch      limiter.Batch // of one request
+	batch      limiter.Batch  // of one request
 	hold       admission.Hold // of a batch's limits
 	out        []byte
 }
