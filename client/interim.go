@@ -26,7 +26,7 @@ func keepFields(next http.Handler) http.Handler {
 	})
 }
 
-// withKeeper returns a writer that can do all that w can, and its keeper. A writer that is not the server's
+// withKeeper returns a writer with the optional interfaces of w, and its keeper. A writer that is not the server's
 // own is wrapped only if always is set, since handlers may assert its type; the keeper is nil then.
 func withKeeper(w http.ResponseWriter, always bool) (http.ResponseWriter, *keeper) {
 	switch w := w.(type) {

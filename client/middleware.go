@@ -82,7 +82,6 @@ type MiddlewareOptions struct {
 //     UTF-8 are replaced by their hash, and [httpattr.Ends] is added for globs.
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
 //     request's target is [httpattr.Ambiguous].
-//   - A request is checked once for each value of a repeated cookie; see [FromCookie].
 func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareOptions) func(http.Handler) http.Handler {
 	if opts.Skip == nil {
 		opts.Skip = func(*http.Request) bool { return false }
@@ -122,37 +121,22 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		next.ServeHTTP(w, r)
 		return
 	}
-	requests, name := readings(make([]Request, 0, 1), m.request(r))
-	if name == "" {
-		name = ambiguous(r, requests[0].Attributes)
-	}
-	if name != "" {
+	request := m.request(r)
+	if name := ambiguous(r, request.Attributes); name != "" {
 		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous", name))
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
 	}
-	var held []Permit
-	defer func() { m.release(r, held) }()
-	var v Verdict // the first denial, or else the verdict with the least left
-	for i, request := range requests {
-		got, err := m.checker.Check(r.Context(), checkable(request))
-		if err != nil {
-			m.undecided(w, r, next, err)
-			return
-		}
-		if got.DegradedReason == reasonNoAnswer {
-			m.opts.OnError(r, ErrNoNode)
-		}
-		held = append(held, got.Permits()...)
-		if !got.Allowed {
-			v = got
-			break
-		}
-		wait := max(v.Wait, got.Wait)
-		if i == 0 || got.Policy != "" && (v.Policy == "" || got.Remaining < v.Remaining) {
-			v = got
-		}
-		v.Wait = wait
+	v, err := m.checker.Check(r.Context(), checkable(request))
+	if err != nil {
+		m.undecided(w, r, next, err)
+		return
+	}
+	if v.DegradedReason == reasonNoAnswer {
+		m.opts.OnError(r, ErrNoNode)
+	}
+	if held := v.Permits(); len(held) > 0 {
+		defer m.release(r, held)
 	}
 	r = r.WithContext(context.WithValue(r.Context(), verdictKey{}, v))
 	said := v.http()
@@ -283,9 +267,6 @@ func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http
 
 // release gives permits back. The request's context may have ended with its connection.
 func (m *middleware) release(r *http.Request, held []Permit) {
-	if len(held) == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), releaseTimeout)
 	defer cancel()
 	if _, err := m.checker.Release(ctx, held...); err != nil {
