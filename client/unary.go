@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -46,8 +48,18 @@ func (c *Client) askUnary(ctx context.Context, n *node, r *weirv1.CheckRequest, 
 	case status.Code(err) == codes.DeadlineExceeded && n.stream.silentSince(asked):
 		c.giveUp(n, asked)
 	}
-	if once && len(trailer.Get(weirv1.UndecidedTrailer)) == 0 {
+	if once && !undecided(err, trailer) {
 		return nil, unrepeated(err)
 	}
 	return nil, err
+}
+
+// oldRefusals are words of the errors with which nodes of release 6bfe06e refuse a check before they decide it.
+var oldRefusals = []string{"the node is starting: ", "the node has no memory for this request now", ": try again soon, or ask another node"}
+
+// undecided reports whether a node has said that it did not decide a check. A code alone does not tell, since
+// a broken connection or a proxy gives the same.
+func undecided(err error, trailer metadata.MD) bool {
+	said := func(words string) bool { return strings.Contains(status.Convert(err).Message(), words) }
+	return len(trailer.Get(weirv1.UndecidedTrailer)) > 0 || slices.ContainsFunc(oldRefusals, said)
 }

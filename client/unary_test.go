@@ -77,8 +77,14 @@ func TestUnaryChecksPassAFrozenNodeOver(t *testing.T) {
 func TestUnaryReserveIsNotSentTwice(t *testing.T) {
 	starting := apitest.Open(t, apitest.Shop)
 	starting.Missing.Store(new(errors.New("no table yet")))
+	var trailer metadata.MD
+	_, err := starting.Client.Check(t.Context(), apitest.Request("shop"), grpc.Trailer(&trailer))
+	if len(trailer.Get(weirv1.UndecidedTrailer)) == 0 {
+		t.Errorf("%v with the trailer %v, want it marked as undecided", err, trailer)
+	}
 	broken := startServer(t, refuse(status.Error(codes.Unavailable, "a proxy lost its upstream")))
-	for addr, want := range map[string]error{starting.Addr: nil, deadAddr(t): nil, broken.addr: client.ErrUnknownOutcome} {
+	old := startServer(t, refuse(status.Error(codes.Unavailable, "the node is starting: no table yet"))) // as 6bfe06e, without a trailer
+	for addr, want := range map[string]error{starting.Addr: nil, old.addr: nil, deadAddr(t): nil, broken.addr: client.ErrUnknownOutcome} {
 		spare := startServer(t, allow)
 		c := dialWith(t, []string{addr, spare.addr}, ownOptions, client.WithTimeout(10*time.Second))
 		_, err := c.Reserve(t.Context(), ask("ann", "/"))
