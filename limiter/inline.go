@@ -155,7 +155,7 @@ func (l *Limiter) InlineDomain(id uint64) (name string, ok bool) {
 	return "", false
 }
 
-// inline makes the limit that a request brings along the only one of b.choice.
+// inline makes the limit that a request brings along the only one of b.choice, but for what an override leaves.
 func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error {
 	in, limit := r.Inline, b.lastInline
 	if limit == nil || !limit.is(r.Domain, in) || !in.validKey() {
@@ -168,6 +168,9 @@ func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error
 	key := snapshot.InlineHash(r.Domain, in.Name, in.Key)
 	c := &b.choice
 	if in.Overrides {
+		if err := lacks(snapshot, r.Domain); err != nil {
+			return err
+		}
 		snapshot.ChooseNext(r.Domain, r.Attributes, c)
 		c.Winners = slices.DeleteFunc(c.Winners, overridden)
 	} else {

@@ -123,6 +123,7 @@ func (b *Batch) admit(l *Limiter, snapshot *policy.Snapshot) {
 		b.Shed = errNoMemory
 		b.refuse(errNoMemory)
 	default:
+		b.drop() // the last requests, if they met no limit
 		b.limits, b.decision.Charges = slices.Grow(b.limits, b.load.limits), slices.Grow(b.decision.Charges, b.load.limits)
 		b.load = load{room: math.MaxInt, repeated: true}
 		b.chooseAll(l, snapshot)

@@ -3,11 +3,13 @@ package rollout
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/inforce"
@@ -282,4 +284,19 @@ func BenchmarkCheck(b *testing.B) {
 	b.Run("before", checks)
 	w.must(starting(shop(daily("quota", 5e8)), 50))
 	b.Run("during", checks)
+}
+
+// A batch that looks large has its limits counted before they are chosen.
+func TestRequestsOfALargeBatchAreComparedOnce(t *testing.T) {
+	text := "domain: shop\npolicies:\n"
+	for i := range 1200 {
+		text += "  - " + daily(fmt.Sprint("p", i), 100) + "\n"
+	}
+	w := newWorld(t, text)
+	w.must(starting(strings.Replace(text, "100/day", "50/day", 1), 0))
+	b := limiter.Batch{MaxLimits: 10_000, Requests: slices.Repeat([]limiter.Request{{Domain: "shop"}}, 100)}
+	b.Requests[0] = user(0)
+	if w.limiter.Check(t.Context(), &b); w.limiter.Meter().Figures("shop", 2).Requests != 100 {
+		t.Errorf("%d requests were compared, want 100", w.limiter.Meter().Figures("shop", 2).Requests)
+	}
 }
