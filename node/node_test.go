@@ -251,25 +251,34 @@ func written(t *testing.T, text string) string {
 	return path
 }
 
-// One file may hold several documents, for a seed as for weir policy apply.
 // A new cluster does not know at once that all its members can read such a seed.
 func TestSeedThatOldNodesCannotRead(t *testing.T) {
 	t.Parallel()
-	cfg := nodetest.Config(t, "n1")
-	cfg.Policies = written(t, "domain: d\npolicies: [{name: a, key: [], limits: Unlimited, cold_start: fresh}]\n")
-	n, err := node.Start(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Kill()
-	nodetest.Eventually(t, "the seed is offered", n.Seeded)
-	admin := weirv1.NewAdminClient(nodetest.Dial(t, n.Addresses().GRPC))
-	got, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{})
-	if err != nil || len(got.GetDocuments()) != 1 {
-		t.Errorf("%v, %v; want the document", got.GetDocuments(), err)
+	const rest = ", group: g, key: [], limits: unlimited}"
+	for name, policies := range map[string]string{
+		"words": "{name: a, key: [], limits: Unlimited, cold_start: fresh}",
+		"ties":  `{name: a, match: {referer: "https://*.a.test/*"}` + rest + `, {name: b, match: {referer: "https://*.b.test/*"}` + rest,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := nodetest.Config(t, "n1")
+			cfg.Policies = written(t, "domain: d\npolicies: ["+policies+"]\n")
+			n, err := node.Start(t.Context(), cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer n.Kill()
+			nodetest.Eventually(t, "the seed is offered", n.Seeded)
+			admin := weirv1.NewAdminClient(nodetest.Dial(t, n.Addresses().GRPC))
+			got, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{})
+			if err != nil || len(got.GetDocuments()) != 1 {
+				t.Errorf("%v, %v; want the document", got.GetDocuments(), err)
+			}
+		})
 	}
 }
 
+// One file may hold several documents, for a seed as for weir policy apply.
 func TestSeedOfSeveralDocuments(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.Policies = written(t, threeADay+"---\n"+strings.Replace(threeADay, "shop", "other", 1))

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/inforce"
 )
 
 // seedDocuments reads what an empty cluster is to start with: the text that was set,
@@ -49,7 +50,7 @@ const seedPatience = 15 * time.Second
 
 func needsNewNodes(d policystore.Document) bool {
 	doc, err := document.Parse(d.File, []byte(d.Text))
-	return err == nil && doc.CheckOldNodes() != nil
+	return err == nil && inforce.CheckOldNodes(doc) != nil
 }
 
 // seed gives an empty cluster its first documents. It tries until the log says whether it

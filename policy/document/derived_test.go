@@ -6,6 +6,10 @@ import (
 )
 
 func TestOrdinaryNamesBesideDerivedOnes(t *testing.T) {
+	cost := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s, cost: {attribute: client.weight}}]"))
+	if cost.CheckOldNodes() == nil {
+		t.Error("a cost by client.weight is taken beside old nodes")
+	}
 	for policy, want := range map[string]string{
 		"match: {client.teir: gold}":              `requests must send "client.teir": weir derives only client.tier and`,
 		"key: [geo.city], match: {geo.city: '*'}": `requests must send "geo.city": weir derives only geo.country,`,

@@ -56,6 +56,7 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 	if reserved.Name(name) {
 		r.Report(fields["attribute"].Value.GetToken(), fields["attribute"].Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(name))
 	}
+	r.adviseName(strictyaml.TokenOf(fields["attribute"].Value), fields["attribute"].Path, name)
 	return Cost{Attribute: name}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // CrossSlashesBehindHost is [Pattern.CrossSlashes] for URLs. If p begins with a scheme, its stars in the
-// scheme and the host stop at a slash, so that https://*.example.com fits no other host. A star that
+// scheme and the host stop at a slash, so that no path of another host can fit it. A star that
 // ends p stands for the rest of the URL.
 func (p Pattern) CrossSlashesBehindHost() Pattern {
 	if p.glob != nil {

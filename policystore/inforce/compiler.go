@@ -143,10 +143,7 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.AnyCase, format.FreshStarts) {
 		return nil
 	}
-	if err := doc.CheckOldNodes(); err != nil {
-		return err
-	}
-	return checkOldTies(doc)
+	return CheckOldNodes(doc)
 }
 
 // recovered turns a panic into an error.

@@ -1,7 +1,7 @@
 package inforce
 
 import (
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 
@@ -10,6 +10,14 @@ import (
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )
+
+// CheckOldNodes returns [document.Problems] if nodes of release 6bfe06e would refuse, misread or quarantine a document.
+func CheckOldNodes(doc *document.Document) error {
+	if err := doc.CheckOldNodes(); err != nil {
+		return err
+	}
+	return checkOldTies(doc)
+}
 
 // checkOldTies refuses a document whose policies tie only at nodes of release 6bfe06e, where every star of
 // a referer crosses slashes. Those nodes would quarantine it.
@@ -34,11 +42,15 @@ func checkOldTies(doc *document.Document) error {
 	if !differs {
 		return nil
 	}
-	err := compileAlone(&old)
-	if err == nil || compileAlone(doc) != nil { // the caller finds that error too
+	ties, _ := errors.AsType[document.Problems](compileAlone(&old))
+	if len(ties) == 0 || compileAlone(doc) != nil { // the caller finds that error too
 		return nil
 	}
-	return fmt.Errorf("a member may be of release 6bfe06e, where a star in the host of a referer crosses slashes:\n%w", err)
+	for i := range ties {
+		ties[i].Message = "a member may be of release 6bfe06e, where a star in the host of a referer crosses slashes, " +
+			"so that this " + ties[i].Message
+	}
+	return ties
 }
 
 func hasScheme(text string) bool { return strings.Contains(text, "://") }

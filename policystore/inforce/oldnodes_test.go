@@ -1,8 +1,11 @@
 package inforce
 
 import (
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/policy/document"
 )
 
 func TestTiesAtOldNodes(t *testing.T) {
@@ -26,7 +29,8 @@ func TestTiesAtOldNodes(t *testing.T) {
 		for _, protocol := range []uint32{3, 4} {
 			cp := &Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}
 			err := cp.checkOldNodes(doc)
-			if want := tt.refused && protocol == 3; (err != nil) != want || want && !strings.Contains(err.Error(), "set priority") {
+			problems, _ := errors.AsType[document.Problems](err) // callers show only these
+			if want := tt.refused && protocol == 3; (err != nil) != want || want && !strings.Contains(problems.Error(), "6bfe06e") {
 				t.Errorf("%s and %s at protocol %d: %v", tt.a, tt.b, protocol, err)
 			}
 		}
