@@ -18,7 +18,7 @@ func Of(s *policy.Snapshot, attributes ...string) map[Need]bool {
 	all := map[Need]bool{}
 	for _, p := range s.Policies {
 		for _, name := range attributes {
-			if names(p.Spec(), name) {
+			if Names(p.Spec(), name) {
 				all[Need{p.Domain, name}] = true
 			}
 		}
@@ -26,7 +26,8 @@ func Of(s *policy.Snapshot, attributes ...string) map[Need]bool {
 	return all
 }
 
-func names(p *document.Policy, attribute string) bool {
+// Names reports whether a policy has an attribute in its match, key or when.
+func Names(p *document.Policy, attribute string) bool {
 	return slices.ContainsFunc(p.Match, func(c document.Condition) bool { return c.Attribute == attribute }) ||
 		slices.ContainsFunc(p.Key, func(k document.KeyPart) bool { return k.Attribute == attribute }) ||
 		p.When != nil && slices.Contains(p.When.Names(), attribute)

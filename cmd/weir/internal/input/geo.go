@@ -6,6 +6,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/internal/needs"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -36,6 +38,7 @@ func (g *Geo) WarnOfGeo(
 	if len(g.GeoDB) > 0 {
 		return
 	}
+	places := []string{reserved.Country, reserved.Continent, reserved.ASN}
 	users := map[string]string{} // by attribute
 	for _, seen := range []string{document.Global, domain} {
 		for l := range table.Lists(seen) {
@@ -45,29 +48,17 @@ func (g *Geo) WarnOfGeo(
 	for _, d := range docs {
 		for _, p := range slices.Backward(d.Policies) {
 			if p.Mode != document.Off && (d.Domain == domain || d.Domain == document.Global) {
-				for _, name := range attributesOf(&p) {
-					users[name] = "policy " + p.Name
+				for _, name := range places {
+					if needs.Names(&p, name) {
+						users[name] = "policy " + p.Name
+					}
 				}
 			}
 		}
 	}
-	for _, name := range []string{"geo.country", "geo.continent", "geo.asn"} {
+	for _, name := range places {
 		if user := users[name]; user != "" && !given(name) {
 			s.Warn("%s has no value, but %s names it: give a database with --geo-db", name, user)
 		}
 	}
-}
-
-// attributesOf returns the attributes that a policy names.
-func attributesOf(p *document.Policy) (names []string) {
-	for i := range p.Match {
-		names = append(names, p.Match[i].Attribute)
-	}
-	for i := range p.Key {
-		names = append(names, p.Key[i].Attribute)
-	}
-	if p.When != nil {
-		names = append(names, p.When.Names()...)
-	}
-	return names
 }
