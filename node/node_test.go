@@ -261,27 +261,21 @@ func TestSeedThatOldNodesCannotRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := nodetest.Config(t, "n1")
-			cfg.Policies = written(t, "domain: d\npolicies: ["+policies+"]\n")
-			n, err := node.Start(t.Context(), cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer n.Kill()
-			nodetest.Eventually(t, "the seed is offered", n.Seeded)
-			admin := weirv1.NewAdminClient(nodetest.Dial(t, n.Addresses().GRPC))
-			got, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{})
-			if err != nil || len(got.GetDocuments()) != 1 {
-				t.Errorf("%v, %v; want the document", got.GetDocuments(), err)
-			}
+			wantSeeded(t, "domain: d\npolicies: ["+policies+"]\n", 1)
 		})
 	}
 }
 
 // One file may hold several documents, for a seed as for weir policy apply.
 func TestSeedOfSeveralDocuments(t *testing.T) {
+	wantSeeded(t, threeADay+"---\n"+strings.Replace(threeADay, "shop", "other", 1), 2)
+}
+
+// wantSeeded starts a node with a seed, and wants so many documents in force.
+func wantSeeded(t *testing.T, seed string, documents int) {
+	t.Helper()
 	cfg := nodetest.Config(t, "n1")
-	cfg.Policies = written(t, threeADay+"---\n"+strings.Replace(threeADay, "shop", "other", 1))
+	cfg.Policies = written(t, seed)
 	n, err := node.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -290,8 +284,8 @@ func TestSeedOfSeveralDocuments(t *testing.T) {
 	nodetest.Eventually(t, "the seed is offered", n.Seeded)
 	admin := weirv1.NewAdminClient(nodetest.Dial(t, n.Addresses().GRPC))
 	got, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{})
-	if err != nil || len(got.GetDocuments()) != 2 {
-		t.Errorf("%v, %v; want both documents", got.GetDocuments(), err)
+	if err != nil || len(got.GetDocuments()) != documents {
+		t.Errorf("%v, %v; want %d documents", got.GetDocuments(), err, documents)
 	}
 }
 
