@@ -102,8 +102,35 @@ type Config struct {
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `yaml:"log_level"`
 	LogFormat string `yaml:"log_format"`
-	// Insecure allows listeners beyond loopback although nothing is encrypted.
+	// Insecure allows listeners beyond loopback without TLS, gossip keys or credentials.
 	Insecure bool `yaml:"insecure"`
+	// TLSCA, TLSCert and TLSKey are PEM files: the authorities of the cluster's nodes, and this node's
+	// certificate and key. With them, every listener but gossip speaks TLS. They are read again when they change.
+	TLSCA   string `yaml:"tls_ca"`
+	TLSCert string `yaml:"tls_cert"`
+	TLSKey  string `yaml:"tls_key"`
+	// TLSClientCA has the authorities of clients' certificates. Default: TLSCA.
+	TLSClientCA string `yaml:"tls_client_ca"`
+	// PublicCert and PublicKey are what the front ends show to clients. Default: TLSCert and TLSKey.
+	PublicCert string `yaml:"public_cert"`
+	PublicKey  string `yaml:"public_key"`
+	// GossipKeys is a file of keys in base64: the first encrypts gossip, and all decrypt it.
+	GossipKeys string `yaml:"gossip_keys"`
+	// Auth is on or off: whether callers need credentials. Default: on beyond loopback, unless Insecure is set.
+	Auth string `yaml:"auth"`
+	// OIDCIssuer is the URL of an OpenID provider whose tokens for OIDCAudience are credentials.
+	// OIDCRolesClaim names the claim with their roles; default: roles.
+	OIDCIssuer     string `yaml:"oidc_issuer"`
+	OIDCAudience   string `yaml:"oidc_audience"`
+	OIDCRolesClaim string `yaml:"oidc_roles_claim"`
+	// MetricsOpen serves /metrics without credentials.
+	MetricsOpen bool `yaml:"metrics_open"`
+	// AuditFile is where the audit log is written. Default: audit.jsonl in DataDir; without one, nowhere.
+	AuditFile string `yaml:"audit_file"`
+	// AuditRetention is how long rotated audit files are kept. Default: 400 days.
+	AuditRetention time.Duration `yaml:"audit_retention"`
+	// DataKey is a file of keys in base64: the first encrypts what the node stores, and all decrypt it.
+	DataKey string `yaml:"data_key"`
 
 	// SeedDocument seeds an empty cluster as Policies does, from text.
 	SeedDocument string `yaml:"-"`

@@ -53,7 +53,7 @@ type serveCmd struct {
 	InlineLimits    bool             `env:"WEIR_INLINE_LIMITS" default:"true" help:"Let requests bring their limit along instead of being held to policies; =false refuses them (${env})."`
 	LogLevel        string           `env:"WEIR_LOG_LEVEL" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default}, ${env})."`
 	LogFormat       string           `env:"WEIR_LOG_FORMAT" word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default}, ${env})."`
-	Insecure        bool             `env:"WEIR_INSECURE" help:"Allow listeners beyond loopback, where nothing is encrypted (${env})."`
+	securitySettings
 	snapshotSettings
 	frontEndSettings
 }
@@ -157,7 +157,8 @@ func (c *serveCmd) config() node.Config {
 	cfg.EnvoyHeaders, cfg.EnvoyCountRefused = c.EnvoyHeaders, c.EnvoyCountRefused
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval
 	cfg.NoLocalCopy = c.NoLocalCopy
-	cfg.LogLevel, cfg.LogFormat, cfg.Insecure = c.LogLevel, c.LogFormat, c.Insecure
+	cfg.LogLevel, cfg.LogFormat = c.LogLevel, c.LogFormat
+	c.securitySettings.fill(&cfg)
 	if c.plain() {
 		cfg.SeedDocument = sample
 	}

@@ -1,0 +1,81 @@
+package auth
+
+import (
+	"context"
+	"crypto/x509"
+	"slices"
+)
+
+// AllDomains in a [Scope] stands for every domain, and for the cluster as a whole.
+const AllDomains = "*"
+
+// A Scope is the domains of a caller. The zero Scope has none.
+type Scope []string
+
+// All reports whether the scope has every domain.
+func (s Scope) All() bool { return slices.Contains(s, AllDomains) }
+
+// Covers reports whether a domain is in the scope. Domain * is only in the scope that has all.
+func (s Scope) Covers(domain string) bool { return s.All() || slices.Contains(s, domain) }
+
+// A Caller is the author of a call.
+type Caller struct {
+	Name       string // of the principal; empty if auth is off
+	Credential string // key:ID, certificate:SERIAL or oidc:SUBJECT, never a secret; empty if auth is off
+	Address    string // where the call came from
+	Roles      Roles
+	Scope      Scope // shared with others: do not change it
+}
+
+type callerKey struct{}
+
+// WithCaller returns a context for a call of c.
+func WithCaller(ctx context.Context, c *Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+// CallerOf returns the caller of a context. It is nil for the node's own work, and for checks while auth is off.
+func CallerOf(ctx context.Context) *Caller {
+	c, _ := ctx.Value(callerKey{}).(*Caller)
+	return c
+}
+
+// Credentials are what a caller shows. If there are both, Bearer counts.
+type Credentials struct {
+	Bearer      string            // an API key or an OIDC token
+	Certificate *x509.Certificate // one that TLS has verified; nil = none
+	// Throttled forbids costly work, such as verifying a token that was not seen before: too many
+	// logins from the caller's address have failed.
+	Throttled bool
+}
+
+// A Reason says why credentials were refused. It is the label of weir_auth_failures_total.
+type Reason string
+
+// The reasons.
+const (
+	Missing     Reason = "missing"
+	Malformed   Reason = "malformed"
+	Unknown     Reason = "unknown" // no such key or principal, or a wrong secret or signature
+	Expired     Reason = "expired"
+	Revoked     Reason = "revoked"
+	Unavailable Reason = "unavailable" // the node cannot tell yet
+)
+
+// A Failure is a refusal of credentials.
+type Failure struct {
+	Reason     Reason
+	Message    string // for the caller: what is wrong and what to do; never holds a secret
+	Credential string // as in Caller, if that much could be read
+}
+
+func (f *Failure) Error() string { return f.Message }
+
+// An Event is a refused call, a failed login, or a read that reveals keys.
+type Event struct {
+	Actor, Credential, Address string // as Name, Credential and Address of Caller
+	Action                     string // the call or route
+	Object                     string // the domain, if one is known
+	Outcome                    string // allowed, denied or unauthenticated
+	Reason                     string
+}

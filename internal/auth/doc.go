@@ -1,0 +1,5 @@
+// Package auth says who a caller is: its roles, its domains and the credentials that it shows.
+//
+// The package is pure, and its values are safe for concurrent use once they are made. It does not decide
+// which call needs which role.
+package auth
