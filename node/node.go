@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policystore"
@@ -65,6 +66,8 @@ type Node struct {
 	grpc     *grpcapi.Server
 	http     *httpapi.Server
 	resp     *resp.Server // nil = off
+
+	accessLog *audit.AccessLog // nil = none is kept
 
 	regulator *adapt.Regulator
 	snapshots *snapshot.Copier  // nil = none are written

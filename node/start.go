@@ -65,6 +65,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.identify(); err != nil {
 		return err
 	}
+	n.openAudit()
 	if err := n.openLog(); err != nil {
 		return err
 	}
