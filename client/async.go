@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -41,7 +42,8 @@ type AsyncOptions struct {
 // caller is identified by all attributes except method, path, host, user_agent and referer.
 //
 // If the last report failed, checks return its error at once, and count nothing, until a node
-// answers. A leaky bucket denies as it does elsewhere, but no request is told to wait. A limit
+// answers. So do those of a domain that nodes refuse to the client's credential.
+// A leaky bucket denies as it does elsewhere, but no request is told to wait. A limit
 // with a cost of its own counts each report as one request, so it needs a [Client].
 //
 // An Async is a [Checker], safe for concurrent use. Its goroutine ends with Close.
@@ -59,6 +61,7 @@ type Async struct {
 	denied    map[string]time.Time // callers that are being denied, and until when
 	uncounted int                  // requests for which keys had no room
 	down      error                // why the last report failed; nil = it did not
+	refused   map[string]error     // domains that the client's credential lacks
 }
 
 var _ Checker = (*Async)(nil)
@@ -70,7 +73,7 @@ func NewAsync(c *Client, opts AsyncOptions) *Async {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	a := &Async{client: c, onError: opts.OnError, wake: make(chan struct{}, 1), stop: stop, done: make(chan struct{}),
-		keys: map[string]*asyncKey{}, denied: map[string]time.Time{}}
+		keys: map[string]*asyncKey{}, denied: map[string]time.Time{}, refused: map[string]error{}}
 	go func() {
 		defer close(a.done)
 		a.run(ctx)
@@ -95,8 +98,9 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 	now := time.Now()
 	a.mu.Lock()
 	k := a.keys[string(text)]
+	down := cmp.Or(a.down, a.refused[r.Domain])
 	switch {
-	case a.down != nil: // a new verdict ends it, once there is one
+	case down != nil: // a new verdict ends it, once there is one
 	case k != nil && k.asks, k == nil && now.Before(a.denied[string(appendKey(nil, &r, true))]):
 		a.mu.Unlock()
 		return a.ask(ctx, string(text), r)
@@ -107,14 +111,14 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 	}
 	if k == nil {
 		a.uncounted++
-		return unknownVerdict, a.down
+		return unknownVerdict, down
 	}
 	denied := k.denies(now)
 	if !denied || now.Sub(k.at) >= refreshDenied {
 		a.enqueue(k)
 	}
-	if a.down != nil {
-		return Verdict{}, a.down
+	if down != nil {
+		return Verdict{}, down
 	}
 	v := k.said(now)
 	if !denied && !r.Peek {

@@ -93,8 +93,12 @@ func (a *Async) send(keys []*asyncKey) {
 			}
 			requests, verdicts = requests[1:], verdicts[1:]
 		}
-		if verdicts[0].Err == nil {
+		switch err := verdicts[0].Err; {
+		case err == nil:
+			delete(a.refused, k.request.Domain)
 			a.learn(k, verdicts[0], now)
+		case refuses(status.Code(err)) && len(a.refused) < maxAsyncKeys:
+			a.refused[k.request.Domain] = err
 		}
 		requests, verdicts = requests[1:], verdicts[1:]
 	}

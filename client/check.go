@@ -15,7 +15,8 @@ import (
 
 // Check returns the verdict on one request. An error wraps [ErrNoNode] when no node
 // answered by the deadline; all others carry a gRPC status (see status.Code), of which
-// INVALID_ARGUMENT says that the request itself was wrong.
+// INVALID_ARGUMENT says that the request itself was wrong, UNAUTHENTICATED that the client has no
+// good credential, and PERMISSION_DENIED that it lacks the role limiter or the domain.
 func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if err := r.malformed(); err != nil {
 		return Verdict{}, fmt.Errorf("check: %w", err)
@@ -52,6 +53,13 @@ func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (re
 func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, last bool) (*weirv1.CheckResponse, error) {
 	q := n.stream.ask(c.life, r)
 	resp, err := c.await(ctx, n, q, last)
+	if err != nil && q.outdated.Load() {
+		if q.unrepeatable() {
+			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+		}
+		q = n.stream.ask(c.life, r) // in a new stream, with the key as it is now
+		resp, err = c.await(ctx, n, q, last)
+	}
 	if err != nil && q.unrepeatable() {
 		return nil, unrepeated(err)
 	}
@@ -109,12 +117,20 @@ const reasonNoAnswer = "no_answer"
 
 // unanswered returns what a check comes to that failed with err.
 func (c *Client) unanswered(err error) (Verdict, error) {
-	if c.noAnswer == nil || !errors.Is(err, ErrNoNode) && !errors.Is(err, ErrUnknownOutcome) || errors.Is(err, context.Canceled) {
+	if c.noAnswer == nil || errors.Is(err, context.Canceled) {
+		return Verdict{}, err
+	}
+	refused := refuses(status.Code(err))
+	if !refused && !errors.Is(err, ErrNoNode) && !errors.Is(err, ErrUnknownOutcome) {
 		return Verdict{}, err
 	}
 	v := Verdict{LimitStatus: LimitStatus{Degraded: true, DegradedReason: reasonNoAnswer}, Reason: Unavailable}
 	if *c.noAnswer == FailOpen {
 		v.Allowed, v.Reason = true, NoPolicy
+	}
+	if refused || failedTLS(err) {
+		v.refusal = err
+		c.hidden.undecided(err)
 	}
 	return v, nil
 }
@@ -190,6 +206,9 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		for i, r := range resp.GetResponses() {
 			c.heard(n, batch.Requests[i], r)
 			verdicts[places[i]] = verdict(r)
+			if r.GetError().GetCode() == int32(codes.PermissionDenied) {
+				n.refused(ctx)
+			}
 		}
 		return nil
 	})

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -12,7 +14,6 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bounds"
@@ -34,6 +35,7 @@ type Client struct {
 	timeout  time.Duration
 	noAnswer *FailMode // nil: an error
 	unary    bool      // each check is a call of its own
+	hidden   warning   // of errors that noAnswer turns into verdicts
 }
 
 // A life is the time between New and Close, and owns the client's goroutines.
@@ -78,6 +80,11 @@ type settings struct {
 	roundRobin bool
 	noAnswer   *FailMode
 	lookUp     func(ctx context.Context, host string) ([]string, error)
+
+	tls          func() *tls.Config                    // nil: plaintext
+	key          func(context.Context) (string, error) // nil: none
+	keyErr       error                                 // why the key of WithKey cannot be sent
+	plaintextKey bool
 }
 
 // WithTimeout bounds calls whose context has no deadline; the default is
@@ -87,8 +94,8 @@ func WithTimeout(d time.Duration) Option {
 	return func(s *settings) { s.timeout = d }
 }
 
-// WithGRPC adds options to every connection, after the client's own. Without
-// transport credentials among them, connections are not encrypted.
+// WithGRPC adds options to every connection, after the client's own. Transport
+// credentials among them replace those of [WithTLS].
 //
 // With such options each check is a unary call, so that interceptors see it and its context's
 // metadata is sent. [WithSharedFrames] turns that off.
@@ -113,6 +120,9 @@ func WithRoundRobin() Option {
 // if no node answers: [FailOpen] allows, [FailClosed] denies with reason unavailable. Both are
 // degraded by "no_answer", and nothing is counted. Reserve and Report also return such a
 // verdict in place of [ErrUnknownOutcome]; their hits may have been counted then.
+//
+// The mode also decides if nodes refuse the client's credential or TLS fails. Waiting does not
+// mend that, so it is logged to [log/slog.Default], at most once a minute.
 func WithNoAnswer(mode FailMode) Option {
 	return func(s *settings) { s.noAnswer = &mode }
 }
@@ -143,8 +153,10 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	case s.timeout <= 0:
 		return nil, fmt.Errorf("client: timeout %v is not positive", s.timeout)
 	}
+	if err := s.checkKey(addrs); err != nil {
+		return nil, err
+	}
 	dial := append([]grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithNoProxy(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDisableRetry(), // another attempt is another address
@@ -158,7 +170,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, unary: len(s.grpc) > 0 && !s.frames, life: &life{ctx: ctx, stop: stop}}
 	c.pool = pool{
 		given: addrs, roundRobin: s.roundRobin, lookUp: s.lookUp,
-		connect: func(addr string) (*grpc.ClientConn, error) { return grpc.NewClient(addr, dial...) },
+		connect: func(at endpoint) (*node, error) { return s.connect(at, dial) },
 	}
 	if err := c.pool.open(c.life); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -213,7 +225,11 @@ func (c *Client) awaitAny(ctx context.Context) error {
 		c.pool.prefer(n)
 		return nil
 	default:
-		return fmt.Errorf("connect to any of %d addresses: %w: %w", len(nodes), ErrNoNode, context.Cause(ctx))
+		var why string
+		for _, n := range nodes {
+			why = cmp.Or(why, n.link.failure())
+		}
+		return fmt.Errorf("connect to any of %d addresses: %w: %w%s", len(nodes), ErrNoNode, context.Cause(ctx), why)
 	}
 }
 

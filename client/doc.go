@@ -18,6 +18,13 @@
 // [Middleware] puts an http.Handler behind limits, [UnaryServerInterceptor] and the other
 // interceptors a gRPC server or client.
 //
+// # TLS and credentials
+//
+// [WithTLS] encrypts, and [WithKey] or a client certificate says who calls. A node that refuses the
+// credential is not passed over, since all nodes would say the same: the call fails with
+// UNAUTHENTICATED or PERMISSION_DENIED. The middleware and the interceptors report that to OnError
+// and follow their [FailMode]. Their own callers never see these codes.
+//
 // # At most once, or at least once
 //
 // A node that breaks off in the middle of a check may have counted it before it broke,

@@ -118,6 +118,12 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 				return failed
 			}
 		default:
+			if refuses(code) {
+				n.refused(ctx)
+				if i > 0 {
+					c.pool.prefer(n) // it has answered
+				}
+			}
 			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, err})
 		}
 	}

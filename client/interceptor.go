@@ -20,7 +20,7 @@ type CallRequest func(ctx context.Context, method string) Request
 
 // CallOptions change how the interceptors work. The zero value is ready.
 type CallOptions struct {
-	// NoAnswer says what happens while no node answers.
+	// NoAnswer says what happens while no node answers, and while nodes refuse the client's credential.
 	NoAnswer FailMode
 	// Skip reports the methods that are not checked, as those for health; nil checks all.
 	Skip func(method string) bool
@@ -160,7 +160,7 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 		return ctx, end, nil
 	}
 	if v.DegradedReason == reasonNoAnswer {
-		g.opts.OnError(ctx, method, ErrNoNode)
+		g.opts.OnError(ctx, method, v.whyUnanswered())
 	}
 	if held := v.Permits(); len(held) > 0 {
 		end = func() { g.release(ctx, method, held) }

@@ -43,7 +43,7 @@ const (
 // MiddlewareOptions change how [Middleware] works. The zero value is ready. Its functions
 // are called by the goroutines of requests and must not block.
 type MiddlewareOptions struct {
-	// NoAnswer says what happens while no node answers.
+	// NoAnswer says what happens while no node answers, and while nodes refuse the client's credential.
 	NoAnswer FailMode
 	// Skip reports the requests that are served without a check, as those for health; nil
 	// checks all.
@@ -133,7 +133,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		return
 	}
 	if v.DegradedReason == reasonNoAnswer {
-		m.opts.OnError(r, ErrNoNode)
+		m.opts.OnError(r, v.whyUnanswered())
 	}
 	if held := v.Permits(); len(held) > 0 {
 		defer m.release(r, held)

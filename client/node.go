@@ -31,6 +31,9 @@ type node struct {
 	conn   *grpc.ClientConn
 	stream stream
 
+	link    *tlsLink                  // nil without TLS
+	renewed atomic.Pointer[time.Time] // when a refusal last made the client look for a newer credential
+
 	// silent is the node's breaker. It is set when a call got no answer and the node said
 	// nothing to any other call meanwhile. Calls pass the node over until it answers a
 	// probe, so that a frozen node costs the calls of one moment some time, and no more.
@@ -112,7 +115,7 @@ func (n *node) ready(ctx context.Context) error {
 		return err
 	}
 	if n.conn.GetState() != connectivity.Ready {
-		return status.Error(codes.Unavailable, "not connected")
+		return status.Error(codes.Unavailable, "not connected"+n.link.failure())
 	}
 	return nil
 }

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc"
 )
 
 const (
@@ -28,7 +26,7 @@ const (
 // A pool has the nodes of a client: one for each address that was given, and one for each
 // address that a name has.
 type pool struct {
-	connect    func(addr string) (*grpc.ClientConn, error)
+	connect    func(endpoint) (*node, error)
 	lookUp     func(ctx context.Context, host string) ([]string, error)
 	given      []string
 	roundRobin bool
@@ -43,11 +41,18 @@ type pool struct {
 	err     error   // of the last look-up; guarded by mu
 }
 
+// An endpoint is the address of one node, and the name that was looked up to find it, if one was.
+type endpoint struct{ addr, name string }
+
 // open connects to the addresses that need no look-up, and begins to look names up.
 func (p *pool) open(life *life) error {
 	p.found, p.demand = make(chan struct{}), make(chan struct{}, 1)
 	if !slices.ContainsFunc(p.given, func(a string) bool { return strings.HasPrefix(a, dnsScheme) }) {
-		return p.set(p.given)
+		all := make([]endpoint, len(p.given))
+		for i, addr := range p.given {
+			all[i].addr = addr
+		}
+		return p.set(all)
 	}
 	for _, a := range p.given {
 		if name, ok := strings.CutPrefix(a, dnsScheme); ok {
@@ -63,7 +68,7 @@ func (p *pool) open(life *life) error {
 // A lookup is the result of looking up one of the given addresses.
 type lookup struct {
 	at    int // place in given
-	addrs []string
+	addrs []endpoint
 	err   error
 }
 
@@ -119,7 +124,7 @@ func (p *pool) watch(ctx context.Context) {
 func (p *pool) resolve(ctx context.Context, i int) lookup {
 	name, ok := strings.CutPrefix(p.given[i], dnsScheme)
 	if !ok {
-		return lookup{at: i, addrs: []string{name}}
+		return lookup{at: i, addrs: []endpoint{{addr: name}}}
 	}
 	host, port, _ := net.SplitHostPort(name) // open has checked it
 	ips, err := p.lookUp(ctx, host)
@@ -131,20 +136,20 @@ func (p *pool) resolve(ctx context.Context, i int) lookup {
 	}
 	found := lookup{at: i}
 	for _, ip := range slices.Sorted(slices.Values(ips)) {
-		found.addrs = append(found.addrs, net.JoinHostPort(ip, port))
+		found.addrs = append(found.addrs, endpoint{net.JoinHostPort(ip, port), host})
 	}
 	return found
 }
 
 // publish makes the list that of the known addresses, if there are any.
 func (p *pool) publish(known []lookup) {
-	var addrs []string
+	var addrs []endpoint
 	var err error
 	for _, l := range known {
 		err = errors.Join(err, l.err)
-		for _, addr := range l.addrs {
-			if !slices.Contains(addrs, addr) {
-				addrs = append(addrs, addr)
+		for _, at := range l.addrs {
+			if !slices.ContainsFunc(addrs, func(e endpoint) bool { return e.addr == at.addr }) {
+				addrs = append(addrs, at)
 			}
 		}
 	}
@@ -157,27 +162,27 @@ func (p *pool) publish(known []lookup) {
 }
 
 // set makes the list that of addrs. Nodes that are in it already stay.
-func (p *pool) set(addrs []string) error {
+func (p *pool) set(addrs []endpoint) error {
 	var old []*node
 	if l := p.list.Load(); l != nil {
 		old = *l
 	}
 	list := make([]*node, 0, len(addrs))
-	for _, addr := range addrs {
-		if i := slices.IndexFunc(old, func(n *node) bool { return n.addr == addr }); i >= 0 {
+	for _, at := range addrs {
+		if i := slices.IndexFunc(old, func(n *node) bool { return n.addr == at.addr }); i >= 0 {
 			list = append(list, old[i])
 			continue
 		}
-		conn, err := p.connect(addr)
+		added, err := p.connect(at)
 		if err != nil {
 			for _, n := range list {
 				if !slices.Contains(old, n) {
 					_ = n.conn.Close() // it was never used
 				}
 			}
-			return fmt.Errorf("client: address %q: %w", addr, err)
+			return fmt.Errorf("client: address %q: %w", at.addr, err)
 		}
-		list = append(list, newNode(addr, conn))
+		list = append(list, added)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

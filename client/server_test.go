@@ -54,9 +54,11 @@ func startServer(t testing.TB, check func(context.Context, *weirv1.CheckRequest)
 	return serveOn(t, l, check)
 }
 
-func serveOn(t testing.TB, l net.Listener, check func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error)) *server {
+func serveOn(
+	t testing.TB, l net.Listener, check func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error), opts ...grpc.ServerOption,
+) *server {
 	t.Helper()
-	s := &server{addr: l.Addr().String(), grpc: grpc.NewServer(), check: check}
+	s := &server{addr: l.Addr().String(), grpc: grpc.NewServer(opts...), check: check}
 	weirv1.RegisterLimiterServer(s.grpc, s)
 	healthv1.RegisterHealthServer(s.grpc, probes{s: s})
 	var wg sync.WaitGroup

@@ -38,6 +38,8 @@ type stream struct {
 	conn *grpc.ClientConn
 	wake chan struct{} // tells the sender that there may be something to send
 
+	key func(context.Context) (string, error) // the client's; nil = none
+
 	mu      sync.Mutex
 	stop    context.CancelCauseFunc // of the stream under way; nil = none is; guarded by mu
 	waiting []*question             // not sent yet; guarded by mu
@@ -45,6 +47,9 @@ type stream struct {
 	last    uint64                  // id of the newest frame; guarded by mu
 	passed  uint64                  // the newest id that was answered; guarded by mu
 	heard   time.Time               // when the last answer came; guarded by mu
+	began   string                  // the key with which the stream under way began; guarded by mu
+	refusal error                   // of the client's credential, by the last stream; guarded by mu
+	retryAt time.Time               // until then, checks get refusal and no stream begins; guarded by mu
 
 	undecided bool // the node ended the stream, and decided no frame without an answer; run reads it after receive
 }
@@ -55,6 +60,8 @@ type question struct {
 	answer  chan answer // holds one
 	// sent is set when the check is put into a frame, and cleared if the node refuses that frame.
 	sent atomic.Bool
+	// outdated is set if the stream's credential was good at first and is refused now. The client may have a newer one.
+	outdated atomic.Bool
 }
 
 // unrepeatable reports whether the node may have counted a check that must not count twice.
@@ -72,7 +79,11 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
 	q := &question{request: r, answer: make(chan answer, 1)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waiting = append(s.waiting, q)
+	if s.refusal != nil && time.Now().Before(s.retryAt) {
+		q.answer <- answer{err: s.refusal}
+		return q
+	}
+	s.waiting, s.refusal = append(s.waiting, q), nil
 	if s.stop == nil {
 		ctx, stop := context.WithCancelCause(life.ctx)
 		s.stop, s.frames, s.passed = stop, map[uint64][]*question{}, s.last
@@ -122,6 +133,25 @@ func (s *stream) abort(err error) {
 	}
 }
 
+// renew ends the stream under way if the client has another key than the stream began with.
+func (s *stream) renew(ctx context.Context) {
+	key := s.presentKey(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stop != nil && key != "" && s.began != "" && key != s.began {
+		s.stop(status.Error(codes.Unauthenticated, "the client's key has changed"))
+	}
+}
+
+// presentKey returns the client's key, "" if it has none.
+func (s *stream) presentKey(ctx context.Context) string {
+	if s.key == nil {
+		return ""
+	}
+	key, _ := s.key(ctx) // calls report its error
+	return key
+}
+
 // free reports whether a frame may be sent. The caller holds mu.
 func (s *stream) free() bool {
 	fresh := 0
@@ -143,6 +173,11 @@ func (s *stream) notify() {
 
 // run opens the stream and sends until it breaks, then fails what was under way.
 func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
+	key := s.presentKey(ctx)
+	s.mu.Lock()
+	before := s.passed
+	s.began = key
+	s.mu.Unlock()
 	err := s.send(ctx, stop)
 	if cause := context.Cause(ctx); cause != nil && status.Code(cause) != codes.Unknown {
 		err = cause // why it was ended says more than that it was
@@ -152,16 +187,23 @@ func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	refused := refuses(status.Code(err))
+	outdated := refused && s.passed > before
+	if refused && !outdated {
+		s.refusal, s.retryAt = err, time.Now().Add(refusedFor)
+	}
 	for _, questions := range s.frames {
 		for _, q := range questions {
 			q.sent.Store(!s.undecided)
+			q.outdated.Store(outdated)
 			q.answer <- answer{err: err}
 		}
 	}
 	for _, q := range s.waiting {
+		q.outdated.Store(outdated)
 		q.answer <- answer{err: err}
 	}
-	s.stop, s.frames, s.waiting, s.undecided = nil, nil, nil, false
+	s.stop, s.frames, s.waiting, s.undecided, s.began = nil, nil, nil, false, ""
 }
 
 // send sends frames, and returns why no more can be sent after the receiver has ended.

@@ -23,7 +23,7 @@ func Attr(key, value string) Attribute { return Attribute{key, value} }
 
 // A Request is what a client asks about.
 type Request struct {
-	// Domain of the policies.
+	// Domain of the policies. It may be empty if the client's credential has one domain.
 	Domain string
 	// Attributes, at most 32 and no key twice. One with an empty value is left out:
 	// what is not known about a request is not an attribute of it.
@@ -178,6 +178,15 @@ type Verdict struct {
 	Err      error // of one item of a batch: it was not decided, all else is unset
 
 	reservation []byte // for Settle
+	refusal     error  // of the client's credential or TLS, if that is why [WithNoAnswer] gave the verdict
+}
+
+// whyUnanswered returns what OnError is told of a verdict that [WithNoAnswer] gave.
+func (v *Verdict) whyUnanswered() error {
+	if v.refusal != nil {
+		return v.refusal
+	}
+	return ErrNoNode
 }
 
 // A Response is an answer to a denied request over HTTP. Fields that are unset change nothing.

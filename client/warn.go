@@ -22,11 +22,13 @@ func (w *warning) due() bool {
 // logErrors returns what is done with errors if a program sets no OnError. Requests may pass without a
 // limit meanwhile, and nothing else would show that.
 func logErrors() func(error) {
-	var w warning
-	return func(err error) {
-		if w.due() {
-			slog.Warn("weir: requests are not decided or not counted", "error", err)
-		}
+	return new(warning).undecided
+}
+
+// undecided logs why a request got no verdict, if the warning is due.
+func (w *warning) undecided(err error) {
+	if w.due() {
+		slog.Warn("weir: requests are not decided or not counted", "error", err)
 	}
 }
 
