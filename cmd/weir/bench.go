@@ -29,6 +29,7 @@ type benchCmd struct {
 	Domain      string        `default:"bench" help:"Domain to ask in."`
 	Attribute   string        `name:"key-attribute" default:"key" placeholder:"NAME" help:"Attribute that holds the key (default ${default})."`
 	Attributes  []string      `name:"attribute" sep:"none" placeholder:"NAME=VALUE" help:"Attribute that every check has beside the key; repeatable. NAME alone is --key-attribute."`
+	nodes.Security
 }
 
 // Help is shown by --help.
@@ -38,6 +39,8 @@ func (benchCmd) Help() string {
 Without --addr a node is started in this process, with a limit of a billion hits a key and day in domain "bench". With --nodes 3 it is a cluster of three, of which one is asked: first for keys of its own, then for keys of the others, which it forwards. More than 100,000 keys are not told apart.
 
 A call that a node does not answer is counted as failed, and the next goes to another node, so a run outlasts a restart.
+
+With --addr, checks and empty calls both use TLS and the key, which needs the role limiter. Compare runs with and without them to see their cost.
 
 Examples:
 
@@ -86,7 +89,11 @@ func (c *benchCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	}
 	addrs, all := c.Addr, keysBelow(c.Keys)
 	kinds := []*bench.Kind{{Name: "checks", Keys: all}}
+	target := &nodes.Flags{Addr: addrs, Timeout: probeTimeout, Security: c.Security}
 	if len(addrs) == 0 {
+		if c.Security != (nodes.Security{}) {
+			s.Warn("TLS and key are for the nodes of --addr: the node in this process is measured without them")
+		}
 		cluster, err := local.Start(ctx, local.Config{Nodes: c.Nodes})
 		if err != nil {
 			return fmt.Errorf("bench: %w", err)
@@ -104,7 +111,7 @@ func (c *benchCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 			}
 			kinds = []*bench.Kind{{Name: "local checks", Keys: own}, {Name: "forwarded checks", Keys: others}}
 		}
-	} else if addrs, err = nodes.Answering(ctx, s, &nodes.Flags{Addr: addrs, Timeout: probeTimeout}); err != nil {
+	} else if addrs, err = nodes.Answering(ctx, s, target); err != nil {
 		return err
 	}
 	var conns []*grpc.ClientConn
@@ -113,9 +120,13 @@ func (c *benchCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 			_ = conn.Close() // nothing is under way
 		}
 	}()
+	dial := target.Dial
+	if len(c.Addr) == 0 {
+		dial = nodes.Dial
+	}
 	for range c.Connections {
 		for _, addr := range addrs {
-			conn, err := nodes.Dial(addr)
+			conn, err := dial(addr)
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -19,11 +20,15 @@ import (
 type healthcheckCmd struct {
 	HTTPAddr string        `name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"HTTP address of the node (default ${default}, ${env})."`
 	Timeout  time.Duration `default:"2s" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
+	nodes.Security
+	PublicCert string `env:"WEIR_PUBLIC_CERT" placeholder:"FILE" help:"Certificate that the node shows to clients, if it has such a setting (${env})."`
 }
 
 // Help is shown by --help.
 func (healthcheckCmd) Help() string {
 	return `Exits 0 when the node is ready: policies and a table that names it are applied. Exits 1 and says what is missing when it is not, or does not answer. Made for containers that hold nothing but this binary.
+
+It needs no key and sends none. With the settings of a node that has TLS, it accepts that node's own certificate whichever hosts it names.
 
 Example:
 
@@ -35,8 +40,15 @@ func (c *healthcheckCmd) Run(ctx context.Context, s *console.Streams) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	c.HTTPAddr = nodes.Reachable(c.HTTPAddr, nodes.HTTPPort)
-	ready, detail, err := c.ask(ctx)
+	config, err := c.OwnNodeTLS(c.HTTPAddr, c.PublicCert)
 	if err != nil {
+		return err
+	}
+	ready, detail, err := c.ask(ctx, config)
+	if err != nil {
+		if explained := nodes.ExplainTLS(err, c.HTTPAddr); explained != nil {
+			return explained
+		}
 		if strings.Contains(err.Error(), "malformed HTTP") {
 			err = errors.New("what listens there does not speak HTTP")
 		}
@@ -59,7 +71,7 @@ func (c *healthcheckCmd) Run(ctx context.Context, s *console.Streams) error {
 }
 
 // ask uses a connection of its own. A gRPC server speaks first, and http.Transport has no usable error for that.
-func (c *healthcheckCmd) ask(ctx context.Context) (ready bool, detail string, err error) {
+func (c *healthcheckCmd) ask(ctx context.Context, config *tls.Config) (ready bool, detail string, err error) {
 	network, addr, host := "tcp", c.HTTPAddr, c.HTTPAddr
 	if path, ok := listen.Socket(c.HTTPAddr); ok {
 		network, addr, host = "unix", path, "localhost"
@@ -67,6 +79,9 @@ func (c *healthcheckCmd) ask(ctx context.Context) (ready bool, detail string, er
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
 		return false, "", err
+	}
+	if config != nil {
+		conn = tls.Client(conn, config)
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
@@ -81,6 +96,9 @@ func (c *healthcheckCmd) ask(ctx context.Context) (ready bool, detail string, er
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	if err != nil {
 		return false, "", err
+	}
+	if resp.StatusCode == http.StatusBadRequest && config == nil && strings.Contains(string(body), "HTTPS") {
+		return false, "", errors.New(string(body))
 	}
 	return resp.StatusCode == http.StatusOK, strings.TrimSpace(string(body)), nil
 }

@@ -39,6 +39,7 @@ type proxyCmd struct {
 	DenyBody       string           `placeholder:"FILE" help:"Body of denials; its ending says what it is, as .html. Default: a problem document."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Connections of clients at a time; further ones are closed (default ${default})."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
+	nodes.Security
 }
 
 // Help is shown by --help.
@@ -46,6 +47,8 @@ func (proxyCmd) Help() string {
 	return `Stands before an HTTP service and passes on what its policies allow; the service is not changed. Denied requests are answered 429 with Retry-After, and clients see their quota in the fields RateLimit and RateLimit-Policy.
 
 Requests have the attributes client_ip, method, path and host. Requests of leaky buckets wait for their turn, permits of concurrency limits are given back when a request ends. Streams and WebSockets pass.
+
+The flags of TLS and the key are for the way to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
 
 SIGTERM lets requests in flight end, which takes 20 s at most.
 
@@ -83,18 +86,25 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 			return err
 		}
 	}
-	weir, err := client.New(nodes.Addresses(c.Addr), client.WithTimeout(c.Timeout))
+	repeated := slog.New(collapse.New(logger.Handler()))
+	secure, err := c.Options(func(err error) { repeated.Warn("a file cannot be used: keeping its last good content", "error", err) })
 	if err != nil {
+		return err
+	}
+	weir, err := client.New(nodes.Addresses(c.Addr), append(secure, client.WithTimeout(c.Timeout))...)
+	if errors.Is(err, client.ErrPlaintextKey) {
+		return nodes.ErrPlaintextKey
+	} else if err != nil {
 		return console.Usage("--addr or --timeout: %v", err)
 	}
 	defer func() { err = errors.Join(err, weir.Close()) }()
 	cfg.Checker = weir
 	if c.Async {
-		lost := slog.New(collapse.New(logger.Handler()))
-		async := client.NewAsync(weir, client.AsyncOptions{OnError: func(err error) { lost.Warn("requests were served and not counted", "error", err) }})
+		async := client.NewAsync(weir, client.AsyncOptions{OnError: func(err error) { repeated.Warn("requests were served and not counted", "error", err) }})
 		defer func() { err = errors.Join(async.Close(), err) }()
 		cfg.Checker = async
 	}
+	cfg.Checker = explaining{cfg.Checker}
 	p, err := proxy.New(cfg)
 	if err != nil {
 		return console.Usage("--attribute or --trusted-proxies: %v", err)
@@ -105,6 +115,20 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	}
 	logger.Info("proxy started", "listen", listen.Addr(listener), "service", c.Upstream, "domain", c.Domain, "nodes", c.Addr)
 	return p.Serve(ctx, listen.Limit(listener, c.MaxConnections), proxyGrace)
+}
+
+// explaining is a checker whose errors about TLS and credentials say which flag to give.
+type explaining struct{ client.Checker }
+
+// Check returns the verdict on one request.
+func (e explaining) Check(ctx context.Context, r client.Request) (client.Verdict, error) {
+	v, err := e.Checker.Check(ctx, r)
+	if err != nil {
+		if explained := nodes.Explained(err); nodes.Refused(explained) {
+			err = explained
+		}
+	}
+	return v, err
 }
 
 // proxyAttributes reads NAME=header:FIELD and NAME=VALUE.

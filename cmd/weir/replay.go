@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
+	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/replay"
 )
 
@@ -16,6 +17,7 @@ type replayCmd struct {
 	Speed    float64       `default:"0" placeholder:"FACTOR" help:"Pace: 1 as the log, 60 sixty times as fast, 0 as fast as the cluster answers."`
 	InFlight int           `default:"64" placeholder:"N" help:"How many checks may wait for an answer at a time (default ${default})."`
 	Timeout  time.Duration `default:"5s" placeholder:"TIME" help:"How long to wait for one answer."`
+	nodes.Security
 }
 
 // Help is shown by --help.
@@ -33,6 +35,6 @@ Examples:
 
 // Run replays.
 func (c *replayCmd) Run(ctx context.Context, s *console.Streams) error {
-	cfg := replay.Config{Logs: c.Flags, Addr: c.Addr, Domain: c.Domain, Speed: c.Speed, InFlight: c.InFlight, Timeout: c.Timeout}
+	cfg := replay.Config{Logs: c.Flags, Addr: c.Addr, Domain: c.Domain, Speed: c.Speed, InFlight: c.InFlight, Timeout: c.Timeout, Security: c.Security}
 	return cfg.Run(ctx, s)
 }

@@ -25,7 +25,7 @@ import (
 // cli is the command line.
 type cli struct {
 	Output string            `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Print text for people or json for scripts (default ${default})."`
-	Config settings.FileFlag `env:"WEIR_CONFIG" placeholder:"FILE" help:"Settings of weir serve as YAML. Commands that talk to a node take its address from there (${env})."`
+	Config settings.FileFlag `env:"WEIR_CONFIG" placeholder:"FILE" help:"Settings of weir serve as YAML. Commands that talk to a node take its address and tls_ca from there (${env})."`
 
 	Serve       serveCmd             `cmd:"" group:"Run" help:"Run a node."`
 	Proxy       proxyCmd             `cmd:"" group:"Run" help:"Stand before an HTTP service and limit its requests."`
@@ -53,7 +53,7 @@ Start with:
   weir serve                                one node with sample policies
   weir check demo user=alice path=/login    ask it
 
-Commands that talk to a node take --addr, WEIR_ADDR or the address in the --config file. Exit codes: 0 yes, 1 error, 2 wrong usage, 3 the answer is no.`
+Commands that talk to a node take --addr, WEIR_ADDR or the address in the --config file, and --tls-ca and --key-file or WEIR_KEY if the node asks for them. Exit codes: 0 yes, 1 error, 2 wrong usage, 3 the answer is no.`
 
 // run runs one command line and returns its exit code. Ending ctx asks it to stop.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {

@@ -80,6 +80,15 @@ func TestCommandsAreConsistent(t *testing.T) {
 				t.Errorf("weir %s has --addr and no --timeout", words)
 			}
 		}
+		if flags["addr"] != nil || words == "healthcheck" {
+			for name, env := range map[string]string{
+				"tls-ca": "WEIR_TLS_CA", "tls-cert": "WEIR_TLS_CERT", "tls-key": "WEIR_TLS_KEY", "key-file": "WEIR_KEY_FILE",
+			} {
+				if flags[name] == nil || !slices.Contains(flags[name].Envs, env) {
+					t.Errorf("weir %s talks to a node and lacks --%s or %s", words, name, env)
+				}
+			}
+		}
 		if changes := words == "policy apply" || words == "policy diff"; changes && flags["timeout"].Default != "60s" {
 			t.Errorf("weir %s: --timeout is %s by default, want 60s", words, flags["timeout"].Default)
 		}

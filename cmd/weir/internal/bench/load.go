@@ -242,6 +242,8 @@ func (m *measured) read(c *Config, answer []byte) error {
 	for _, r := range responses {
 		v.Read++
 		switch {
+		case r.GetError().GetCode() == int32(codes.PermissionDenied): // the figures would be those of refusals
+			return status.Error(codes.PermissionDenied, r.GetError().GetMessage())
 		case r.GetError() != nil:
 			v.Errors++
 		case !r.GetAllowed():

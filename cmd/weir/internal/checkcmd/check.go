@@ -22,7 +22,7 @@ type Check struct {
 
 // Help is shown by --help.
 func (Check) Help() string {
-	return `Exits 0 when the request is allowed, 3 when it is denied, 2 when it was not a request that can be checked, 1 when no node could say.
+	return `Exits 0 when the request is allowed, 3 when it is denied, 2 when it was not a request that can be checked, 1 when no node could say. A credential of one domain may leave the domain out.
 
 Examples:
 
@@ -34,7 +34,10 @@ Examples:
 
 // Run asks and prints the verdict.
 func (c *Check) Run(ctx context.Context, s *console.Streams) error {
-	domain, attrs, err := c.Read()
+	if err := c.Load(); err != nil {
+		return err
+	}
+	domain, attrs, err := c.ReadOwn(c.HasCredential())
 	if err != nil {
 		return err
 	}
@@ -52,7 +55,9 @@ func (c *Check) Run(ctx context.Context, s *console.Streams) error {
 			if c.Explain {
 				return err
 			}
-			s.Warn("%v", err) // the verdict is there all the same
+			if !nodes.Refused(err) { // a key for checks alone gets no hints
+				s.Warn("%v", err) // the verdict is there all the same
+			}
 		}
 	}
 	if s.JSON {

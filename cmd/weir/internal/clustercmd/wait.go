@@ -44,6 +44,9 @@ func (c *waitCmd) Run(ctx context.Context, s *console.Streams) error {
 	if c.Timeout <= 0 {
 		return console.Usage("--timeout: %v is not positive: give a duration like 2m", c.Timeout)
 	}
+	if err := c.Load(); err != nil {
+		return err
+	}
 	end := time.Now().Add(c.Timeout)
 	var calm, saidAt time.Time // since when nothing is pending, and when the last line was printed
 	var said string
@@ -62,7 +65,7 @@ func (c *waitCmd) Run(ctx context.Context, s *console.Streams) error {
 			return fmt.Errorf("stopped while waiting: %w", ctx.Err())
 		case what == "" && (late || began.Sub(calm) >= waitCalm):
 			return settled(s, table)
-		case late && err != nil:
+		case late && err != nil, nodes.Refused(err):
 			return err
 		case late:
 			return &console.Exit{Code: console.ExitDenied, Err: fmt.Errorf("not settled after %v: %s", c.Timeout, what)}
@@ -79,7 +82,7 @@ func (c *waitCmd) Run(ctx context.Context, s *console.Streams) error {
 
 // look returns a node's table and what is pending, which is the error if no node answers.
 func (c *waitCmd) look(ctx context.Context) (*weirv1.GetTableResponse, string, error) {
-	flags := &nodes.Flags{Addr: c.Addr, Timeout: min(max(c.Timeout, time.Second), waitCall)}
+	flags := &nodes.Flags{Addr: c.Addr, Timeout: min(max(c.Timeout, time.Second), waitCall), Security: c.Security}
 	members, err := nodes.Call(ctx, flags, nodes.Service.ListMembers, &weirv1.ListMembersRequest{})
 	if err != nil {
 		return nil, err.Error(), err

@@ -17,13 +17,20 @@ type Request struct {
 
 // Read returns the domain and the attributes.
 func (r *Request) Read() (domain string, attributes []*weirv1.Attribute, err error) {
+	return r.ReadOwn(false)
+}
+
+// ReadOwn is Read for a caller whose credential may imply the domain. If implied is set, attributes alone are a
+// request too.
+func (r *Request) ReadOwn(implied bool) (domain string, attributes []*weirv1.Attribute, err error) {
 	domain, pairs := r.First, r.Pairs
-	if r.InDomain != "" {
+	implied = implied && strings.Contains(r.First, "=")
+	if r.InDomain != "" || implied {
 		if domain = r.InDomain; r.First != "" {
 			pairs = append([]string{r.First}, pairs...)
 		}
 	}
-	if domain == "" || strings.Contains(domain, "=") {
+	if domain == "" && !implied || strings.Contains(domain, "=") {
 		return "", nil, console.Usage("name a domain first, as in weir check shop-api user=42\nsee weir check --help; weir policy get shows the domains")
 	}
 	for _, pair := range pairs {

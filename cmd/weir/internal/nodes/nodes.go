@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -29,6 +30,7 @@ import (
 type Flags struct {
 	Addr    []string      `env:"WEIR_ADDR,WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; any of them answers for the cluster (default ${default}, ${env})."`
 	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
+	Security
 }
 
 // A Service is all calls that a node answers.
@@ -45,9 +47,9 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 	if n.Timeout <= 0 {
 		return nil, console.Usage("--timeout: %v is not positive: give a duration like 5s", n.Timeout)
 	}
-	c, err := client.Dial(Addresses(n.Addr)...)
+	c, err := n.Client(n.Addr)
 	if err != nil {
-		return nil, fmt.Errorf("--addr: %w", err)
+		return nil, err
 	}
 	defer func() { _ = c.Close() }() // the answer is there, or there is none
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
@@ -81,7 +83,8 @@ func Apply(ctx context.Context, n *Flags, req *weirv1.ApplyPoliciesRequest) (*we
 	head.Documents = nil
 	return Call(ctx, n, func(s Service, ctx context.Context, head *weirv1.ApplyPoliciesRequest, _ ...grpc.CallOption) (*weirv1.ApplyPoliciesResponse, error) {
 		// A stream does not fail over. It begins at the node that answered last.
-		if _, err := s.ListMembers(ctx, &weirv1.ListMembersRequest{}); err != nil {
+		_, err := s.ListMembers(ctx, &weirv1.ListMembersRequest{})
+		if err != nil && status.Code(err) != codes.PermissionDenied { // a refusal is an answer too
 			return nil, err
 		}
 		stream, err := s.ApplyPoliciesInParts(ctx)
@@ -110,13 +113,28 @@ func Explained(err error) error {
 	return errors.Join(all...)
 }
 
-// Connect returns a client that asks the nodes in turn, for commands that make many calls.
-func Connect(addrs []string) (*client.Client, error) {
-	c, err := client.New(Addresses(addrs), client.WithRoundRobin())
+// Refused reports whether the caller's credential or TLS is at fault, so that trying again does not help.
+func Refused(err error) bool {
+	code := status.Code(err)
+	_, unusable := errors.AsType[*unusableError](err)
+	return unusable || code == codes.Unauthenticated || code == codes.PermissionDenied ||
+		code == codes.Unavailable && strings.Contains(err.Error(), tlsFails)
+}
+
+// probe asks whether a node is at an address, by a call that every caller may make.
+func probe(ctx context.Context, n *Flags, addr string) error {
+	c, err := n.Client([]string{addr})
 	if err != nil {
-		return nil, fmt.Errorf("--addr: %w", err)
+		return err
 	}
-	return c, nil
+	defer func() { _ = c.Close() }() // the answer is there, or there is none
+	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
+	defer cancel()
+	r, err := healthv1.NewHealthClient(c.Conn()).Check(ctx, &healthv1.HealthCheckRequest{})
+	if err == nil && r.GetStatus() != healthv1.HealthCheckResponse_SERVING {
+		return fmt.Errorf("%s cannot answer now: it is starting or stopping", addr)
+	}
+	return Explained(err)
 }
 
 // Answering returns the addresses at which a node answers, and warns of the others. It is an error
@@ -124,8 +142,11 @@ func Connect(addrs []string) (*client.Client, error) {
 func Answering(ctx context.Context, s *console.Streams, n *Flags) ([]string, error) {
 	var addrs []string
 	var errs []error
+	if err := n.Load(); err != nil {
+		return nil, err
+	}
 	for _, addr := range n.Addr {
-		if _, err := Call(ctx, &Flags{Addr: []string{addr}, Timeout: n.Timeout}, Service.ListMembers, &weirv1.ListMembersRequest{}); err != nil {
+		if err := probe(ctx, n, addr); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -212,7 +233,14 @@ func Explain(err error, addr string) error {
 	}
 	say := func(format string, args ...any) error { return &failure{fmt.Sprintf(format, args...), err} }
 	switch st.Code() {
+	case codes.Unauthenticated:
+		return say("%s does not know who calls: %s: give a key with --key-file or in WEIR_KEY, or a client's certificate with --tls-cert", addr, st.Message())
+	case codes.PermissionDenied:
+		return say("%s does not allow this: %s (weir auth matrix shows the roles that each call needs)", addr, st.Message())
 	case codes.Unavailable:
+		if err := ExplainTLS(err, addr); err != nil {
+			return err
+		}
 		switch message := st.Message(); {
 		case strings.Contains(message, "looked like an HTTP/1.1 header"):
 			return say("what listens at %s speaks HTTP, not gRPC: give a node's gRPC address with --addr (weir serve listens for gRPC on port 7070)", addr)

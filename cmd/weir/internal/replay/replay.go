@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/client"
@@ -32,6 +34,7 @@ type Config struct {
 	Speed    float64  // 1 as the log, 60 sixty times as fast, 0 as fast as the cluster answers
 	InFlight int      // checks that may wait for an answer at a time
 	Timeout  time.Duration
+	Security nodes.Security
 }
 
 // Run replays the log and prints what came of it. Its error says that a check got no answer,
@@ -39,6 +42,9 @@ type Config struct {
 func (c *Config) Run(ctx context.Context, s *console.Streams) error {
 	if c.InFlight < 1 || c.Speed < 0 {
 		return console.Usage("--in-flight must be 1 or more, --speed 0 or more")
+	}
+	if err := c.Security.Load(); err != nil {
+		return err
 	}
 	log, err := c.Logs.Open(s.In, accesslog.Window)
 	if err != nil {
@@ -49,7 +55,7 @@ func (c *Config) Run(ctx context.Context, s *console.Streams) error {
 	if err := r.discover(ctx); err != nil {
 		return err
 	}
-	if r.nodes, err = nodes.Connect(r.addrs); err != nil {
+	if r.nodes, err = c.Security.Client(r.addrs, client.WithRoundRobin()); err != nil {
 		return err
 	}
 	defer func() { _ = r.nodes.Close() }() // nothing is under way
@@ -108,9 +114,9 @@ type Policy struct {
 // discover finds the domain and the nodes: those that were given, and if that is one, the members
 // that it names.
 func (r *replay) discover(ctx context.Context) error {
-	given := &nodes.Flags{Addr: r.cfg.Addr, Timeout: r.cfg.Timeout}
+	given := &nodes.Flags{Addr: r.cfg.Addr, Timeout: r.cfg.Timeout, Security: r.cfg.Security}
 	m, err := nodes.Call(ctx, given, nodes.Service.ListMembers, &weirv1.ListMembersRequest{})
-	if err != nil {
+	if err != nil && status.Code(err) != codes.PermissionDenied { // a key for checks alone stays at the given nodes
 		return err
 	}
 	r.addrs = slices.Clone(given.Addr)
@@ -124,6 +130,9 @@ func (r *replay) discover(ctx context.Context) error {
 		return nil
 	}
 	docs, err := nodes.Call(ctx, given, nodes.Service.GetPolicies, &weirv1.GetPoliciesRequest{})
+	if status.Code(err) == codes.PermissionDenied {
+		return r.ownDomain(ctx, given)
+	}
 	if err != nil {
 		return err
 	}
@@ -141,6 +150,15 @@ func (r *replay) discover(ctx context.Context) error {
 	}
 	r.domain = domains[0]
 	return nil
+}
+
+// ownDomain leaves the domain to the nodes, which know it if the caller's credential has only one.
+func (r *replay) ownDomain(ctx context.Context, given *nodes.Flags) error {
+	_, err := nodes.Call(ctx, given, nodes.Service.Check, &weirv1.CheckRequest{Peek: true})
+	if code := status.Code(err); code == codes.InvalidArgument || code == codes.PermissionDenied {
+		return console.Usage("--domain: name one, since this credential may not list the domains: %w", err)
+	}
+	return err
 }
 
 // send sends the log and returns when all answers are there.
@@ -257,7 +275,7 @@ func (r *replay) summary(log logfiles.Summary, took time.Duration) *Summary {
 // Print shows the summary to a person.
 func (sum *Summary) Print(s *console.Streams) {
 	sum.Summary.Print(s)
-	s.Printf("domain %s, through %s, in %.1f s\n\n", sum.Domain, strings.Join(sum.Nodes, ", "), sum.Seconds)
+	s.Printf("domain %s, through %s, in %.1f s\n\n", cmp.Or(sum.Domain, "of the credential"), strings.Join(sum.Nodes, ", "), sum.Seconds)
 	t := console.Table{Head: []string{"DECIDED BY", "REQUESTS", "ALLOWED", "DENIED", "DENIED SHARE"}}
 	for _, p := range sum.Policies {
 		name := p.Policy

@@ -16,7 +16,7 @@ import (
 
 // A File is the --config file: the settings of `weir serve` as a flat map whose
 // keys are its flags, spelt with underscores. Commands that talk to a node take the
-// addresses where it listens from there, and `weir snapshot` the place of its snapshots.
+// addresses where it listens and its tls_ca from there, and `weir snapshot` the place of its snapshots.
 // Flags and environment win over the file.
 type File struct {
 	path     string
@@ -40,12 +40,28 @@ type FileFlag string
 // another.
 func (FileFlag) BeforeResolve(ctx *kong.Context, trace *kong.Path, file *File) error {
 	path, ok := ctx.FlagValue(trace.Flag).(FileFlag)
-	if !ok || path == "" || ctx.Selected() == nil || !slices.ContainsFunc(ctx.Selected().Flags, func(f *kong.Flag) bool {
-		return settingOf(ctx, f) != "" && !isSet(ctx, f)
-	}) {
+	if !ok || path == "" || ctx.Selected() == nil {
 		return nil
 	}
-	text, err := readSettings(string(path))
+	wanted := func(f *kong.Flag) bool { return settingOf(ctx, f) != "" && !isSet(ctx, f) }
+	if !slices.ContainsFunc(ctx.Selected().Flags, wanted) {
+		return nil
+	}
+	err := file.read(ctx, string(path))
+	if ctx.Selected().Name != "serve" && !slices.ContainsFunc(ctx.Selected().Flags, func(f *kong.Flag) bool {
+		return wanted(f) && !slices.Contains(trustFlags, f.Name)
+	}) {
+		return nil // a command that has its address does not fail for a file that might have had a CA
+	}
+	return err
+}
+
+// trustFlags say which certificate of a node a command accepts.
+var trustFlags = []string{"tls-ca", "public-cert"}
+
+// read reads the file, and has the parser take values from it.
+func (f *File) read(ctx *kong.Context, path string) error {
+	text, err := readSettings(path)
 	if err != nil {
 		return fmt.Errorf("--config: %w", err)
 	}
@@ -57,10 +73,10 @@ func (FileFlag) BeforeResolve(ctx *kong.Context, trace *kong.Path, file *File) e
 			}
 		}
 	}
-	if err := file.parse(string(path), text, names); err != nil {
+	if err := f.parse(path, text, names); err != nil {
 		return err
 	}
-	ctx.AddResolver(kong.ResolverFunc(file.resolve))
+	ctx.AddResolver(kong.ResolverFunc(f.resolve))
 	return nil
 }
 
@@ -94,7 +110,7 @@ func settingOf(ctx *kong.Context, flag *kong.Flag) string {
 		return flag.Name
 	case flag.Name == "addr" && flag.HasDefault: // without a default, no address is a choice too
 		return "grpc-addr"
-	case flag.Name == "http-addr":
+	case flag.Name == "http-addr", slices.Contains(trustFlags, flag.Name):
 		return flag.Name
 	case namesSnapshot(flag):
 		return "snapshot"
