@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/keyring"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -36,6 +37,8 @@ type Config struct {
 	Join       []string    // gossip addresses of seeds
 	Expect     int         // nodes to wait for before a log is bootstrapped; 0 = never bootstrap
 	Voters     int         // 1, 3 or 5
+	// GossipKeys returns the keys that encrypt gossip, as [gossip.Config.Keys]; nil = it is not encrypted.
+	GossipKeys func() []keyring.Key
 	// ForwardTimeout bounds one hop of a check from its sending on: min of it and half of what is left
 	// of the deadline. Too low, and exact answers turn degraded. Default 250ms.
 	// Distance between nodes adds to it.
@@ -135,7 +138,7 @@ func (n *Node) Start() error {
 	self := nodeinfo.Info{Member: n.cfg.Self, Durable: n.cfg.Durable, Fresh: n.cfg.Founder.Fresh(), Expect: n.cfg.Expect, ClusterID: n.cfg.Founder.ClusterID()}
 	g, err := gossip.Start(gossip.Config{
 		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join, Changed: n.changed, Ends: n.cfg.Ends,
-		Met: n.cfg.Identity.Met, Logger: n.log,
+		Met: n.cfg.Identity.Met, Keys: n.cfg.GossipKeys, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -187,7 +190,7 @@ func (n *Node) Ready() error {
 		if err := g.Conflict(); err != nil {
 			return err
 		}
-		old = g.OldRelease()
+		old = cmp.Or(g.OldRelease(), g.OtherKeys())
 	}
 	switch v := n.view.Load(); {
 	case v.Self != ring.None:

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/geo"
 	"github.com/weir-io/weir/internal/audit"
+	"github.com/weir-io/weir/internal/gossipkeys"
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policystore"
@@ -73,6 +74,8 @@ type Node struct {
 	snapshots *snapshot.Copier  // nil = none are written
 	localCopy *localcopy.Writer // nil = none is kept
 
+	gossipKeys *gossipkeys.File // nil = gossip is not encrypted
+
 	stop    context.CancelFunc // ends the goroutines of Start
 	wg      sync.WaitGroup     // the goroutines of Start
 	closing sync.Once
@@ -125,6 +128,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.wg.Go(func() { n.followDistance(run) })
 	n.wg.Go(func() { n.rollouts.Run(run) })
 	n.wg.Go(func() { n.tendMemory(run) })
+	if n.gossipKeys != nil {
+		n.wg.Go(func() { n.gossipKeys.Watch(run) })
+	}
 	if len(n.cfg.GeoDB) == 0 {
 		n.wg.Go(func() { n.warnOfPlaces(run) })
 	}

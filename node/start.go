@@ -235,9 +235,13 @@ func (n *Node) makeCluster() (err error) {
 	if err := n.openSnapshots(); err != nil {
 		return err
 	}
+	gossipKeys, err := n.openGossipKeys()
+	if err != nil {
+		return err
+	}
 	n.cluster, err = cluster.New(cluster.Config{
 		Self: n.self, Durable: n.dir != nil, GossipAddr: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join,
-		Expect: n.cfg.expect(), Voters: n.cfg.Voters, ForwardTimeout: n.cfg.ForwardTimeout,
+		Expect: n.cfg.expect(), Voters: n.cfg.Voters, ForwardTimeout: n.cfg.ForwardTimeout, GossipKeys: gossipKeys,
 		Store:         n.buckets,
 		OverlayMemory: rights,
 		Clock:         n.cfg.Clock, Identity: n.identity, Listener: n.peers,
@@ -288,9 +292,10 @@ func (n *Node) makeServers() error {
 	n.http = httpapi.New(httpapi.Config{Limiter: l, Gate: gate, Budget: budget, Ready: n.Ready, Warning: n.cluster.Warning, Metrics: n.cfg.Registry, Insecure: n.beyondLoopback(), Logger: n.log})
 	n.rollouts = rollout.New(rollout.Config{Store: n.store, Members: n.cluster, Meter: l.Meter(), Clock: n.cfg.Clock, Logger: n.log})
 	n.cluster.Handle(geoTopic, n.answerGeo)
+	n.cluster.Handle(gossipKeysTopic, n.answerGossipKeys)
 	service := admin.New(admin.Config{
-		Rollouts: n.rollouts,
-		NodeID:   n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
+		Rollouts: n.rollouts, RotateGossipKeys: n.rotateGossipKeys,
+		NodeID: n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
 		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export, Cold: n.cluster.Cold,
 	})
 	weirv1.RegisterAdminServer(n.grpc, service)

@@ -97,6 +97,8 @@ type Config struct {
 	Regulator *adapt.Regulator // nil = no limit adapts
 	// WithoutGeo returns the members that have no geographic database; nil = none lacks one.
 	WithoutGeo func(context.Context) []string
+	// RotateGossipKeys gives all members a new gossip key, and returns their ids; nil = there is no gossip.
+	RotateGossipKeys func(context.Context) ([]string, error)
 	// Export passes the counts of a partition to send, as the chunks of a snapshot; nil = nothing is exported.
 	Export func(ctx context.Context, partition int, send func(chunk []byte) error) error
 	// Cold returns in how many partitions a member supposes lost counts, nil if it does not say; nil = none says.

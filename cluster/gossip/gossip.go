@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/keyring"
 )
 
 // Timings of gossip. A killed node is declared dead after 1.3 to 2 s. With shorter timings, live
@@ -54,6 +55,9 @@ type Config struct {
 	// the Gossip back. May be nil.
 	Met    func(clusterID string)
 	Logger *slog.Logger // nil = discard
+	// Keys returns at least one key: the first encrypts, and all decrypt. It is called for every message, and must
+	// not block. nil = nothing is encrypted.
+	Keys func() []keyring.Key
 }
 
 // A Gossip knows which nodes live. memberlist detects them; all that it reports is copied at once,
@@ -136,7 +140,7 @@ func Start(cfg Config) (*Gossip, error) {
 	}
 	lookup, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	if g.net, err = openNetwork(lookup, cfg.Bind, cfg.Advertise, g.log); err != nil {
+	if g.net, err = openNetwork(lookup, cfg.Bind, cfg.Advertise, cfg.Keys, g.log); err != nil {
 		return nil, err
 	}
 	g.own = net.JoinHostPort(g.net.advertise.String(), strconv.Itoa(g.net.port()))
@@ -160,6 +164,9 @@ func (g *Gossip) settings() *memberlist.Config {
 	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = gossipEvery, pushPullEvery, gossipTCP
 	c.DeadNodeReclaimTime = reclaimAfter
 	c.EnableCompression = false // see stream and plainDatagram
+	if g.cfg.Keys != nil {
+		c.UDPBufferSize -= sealOverhead
+	}
 	d := (*delegate)(g)
 	c.Delegate, c.Events, c.Alive, c.Merge = d, d, d, d
 	c.Logger = log.New(libraryLog{g}, "", 0)

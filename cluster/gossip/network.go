@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/keyring"
 )
 
 const (
@@ -30,9 +31,11 @@ type network struct {
 	listener  *net.TCPListener
 	datagrams *net.UDPConn
 	advertise net.IP
+	keys      func() []keyring.Key // nil = nothing is encrypted
 	log       *slog.Logger
 
 	oldRelease oldRelease
+	mismatch   mismatch
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -50,9 +53,9 @@ var _ memberlist.NodeAwareTransport = (*network)(nil)
 
 // openNetwork binds one port for tcp and udp; 0 picks one. The error wraps
 // syscall.EADDRINUSE if it is taken.
-func openNetwork(ctx context.Context, bind, advertise string, log *slog.Logger) (*network, error) {
+func openNetwork(ctx context.Context, bind, advertise string, keys func() []keyring.Key, log *slog.Logger) (*network, error) {
 	n := &network{
-		log: log, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
+		keys: keys, log: log, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		conns: make(map[*stream]struct{}), inbound: semaphore.NewWeighted(maxInbound),
 	}
 	if err := n.bind(bind); err != nil {
@@ -135,6 +138,9 @@ func (n *network) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := net.ResolveUDPAddr("udp", addr)
 	if err != nil {
 		return time.Time{}, err
+	}
+	if n.keys != nil {
+		b = seal(n.keys(), nil, b)
 	}
 	_, err = n.datagrams.WriteTo(b, to)
 	return time.Now(), err
@@ -244,11 +250,15 @@ func (n *network) receive() {
 			}
 			continue
 		}
-		if !plainDatagram(buf[:size]) {
+		message := buf[:size]
+		if n.keys != nil {
+			message, err = unseal(n.keys(), nil, message) // a node with other keys is logged when it opens a stream
+		}
+		if err != nil || !plainDatagram(message) {
 			continue
 		}
 		select {
-		case n.packets <- &memberlist.Packet{Buf: append([]byte(nil), buf[:size]...), From: from, Timestamp: at}:
+		case n.packets <- &memberlist.Packet{Buf: append([]byte(nil), message...), From: from, Timestamp: at}:
 		case <-n.ctx.Done():
 			return
 		}

@@ -11,7 +11,7 @@ import (
 
 func testNetwork(t *testing.T) *network {
 	t.Helper()
-	n, err := openNetwork(t.Context(), "127.0.0.1:0", "", testLog(t, "a"))
+	n, err := openNetwork(t.Context(), "127.0.0.1:0", "", nil, testLog(t, "a"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,20 +42,24 @@ type stream struct {
 	of      *network
 	inbound bool
 	opened  time.Time
-	spoke   atomic.Bool // a byte was read
+	spoke   atomic.Bool // a byte of plain text was read, so a stream without a key never keeps its room
 
-	in   io.Reader // what was read to check the stream, then the connection; nil before
+	in   io.Reader // what was read to check the stream, then the rest; nil before
 	left int       // bytes that may still be read
 }
 
 // Read reads from the connection, and checks what it says of itself first.
 func (s *stream) Read(b []byte) (int, error) {
 	if s.in == nil {
-		head, err := s.check()
+		plain, err := s.decrypted()
 		if err != nil {
 			return 0, err
 		}
-		s.in = io.MultiReader(bytes.NewReader(head), s.Conn)
+		head, err := s.check(plain)
+		if err != nil {
+			return 0, err
+		}
+		s.in = io.MultiReader(bytes.NewReader(head), plain)
 	}
 	if s.left <= 0 {
 		return 0, errTooLarge
@@ -65,10 +69,44 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// check reads the beginning of the stream and returns it.
-func (s *stream) check() (head []byte, err error) {
+// Write sends one whole message, as memberlist writes them.
+func (s *stream) Write(b []byte) (int, error) {
+	if s.of.keys == nil {
+		return s.Conn.Write(b)
+	}
+	if _, err := s.Conn.Write(sealStream(s.of.keys(), b)); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// decrypted returns the plain text of the stream. Each side sends one message.
+func (s *stream) decrypted() (io.Reader, error) {
+	if s.of.keys == nil {
+		return s.Conn, nil
+	}
+	var kind [1]byte
+	if _, err := io.ReadFull(s.Conn, kind[:]); err != nil {
+		return nil, err
+	}
+	switch kind[0] {
+	case sealedMessage:
+	case pingMessage, ackMessage, errorMessage, pushPullMessage, compressedMessage:
+		return nil, s.refuse(onlyHere)
+	default:
+		return nil, fmt.Errorf("a message of kind %d: %w", kind[0], errTooLarge)
+	}
+	plain, err := unsealStream(s.of.keys(), s.Conn)
+	if errors.Is(err, errNoKeyFits) {
+		return nil, s.refuse(otherKey)
+	}
+	return bytes.NewReader(plain), err
+}
+
+// check reads the beginning of the stream's plain text and returns it.
+func (s *stream) check(plain io.Reader) (head []byte, err error) {
 	var read bytes.Buffer
-	in := io.TeeReader(io.LimitReader(s.Conn, 256), &read)
+	in := io.TeeReader(io.LimitReader(plain, 256), &read)
 	var kind [1]byte
 	if _, err := io.ReadFull(in, kind[:]); err != nil {
 		return nil, err
@@ -78,6 +116,8 @@ func (s *stream) check() (head []byte, err error) {
 	case pingMessage, ackMessage, errorMessage:
 		return read.Bytes(), nil
 	case pushPullMessage:
+	case sealedMessage:
+		return nil, s.refuse(onlyThere)
 	case compressedMessage:
 		return nil, s.of.oldRelease.meet(s.RemoteAddr(), s.of.log)
 	default:

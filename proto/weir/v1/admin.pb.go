@@ -4131,6 +4131,89 @@ func (x *RemoveMemberResponse) GetEpoch() uint64 {
 	return 0
 }
 
+// Asks for a new gossip key. The node makes it, and no caller sees it.
+type RotateGossipKeysRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateGossipKeysRequest) Reset() {
+	*x = RotateGossipKeysRequest{}
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateGossipKeysRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateGossipKeysRequest) ProtoMessage() {}
+
+func (x *RotateGossipKeysRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateGossipKeysRequest.ProtoReflect.Descriptor instead.
+func (*RotateGossipKeysRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{52}
+}
+
+// The new gossip key is the only one.
+type RotateGossipKeysResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ids of the members that have it, sorted.
+	NodeIds       []string `protobuf:"bytes,1,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateGossipKeysResponse) Reset() {
+	*x = RotateGossipKeysResponse{}
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateGossipKeysResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateGossipKeysResponse) ProtoMessage() {}
+
+func (x *RotateGossipKeysResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateGossipKeysResponse.ProtoReflect.Descriptor instead.
+func (*RotateGossipKeysResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *RotateGossipKeysResponse) GetNodeIds() []string {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
 // Counts of one partition, from a snapshot of the same cluster.
 type AddCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4148,7 +4231,7 @@ type AddCountsRequest struct {
 
 func (x *AddCountsRequest) Reset() {
 	*x = AddCountsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +4243,7 @@ func (x *AddCountsRequest) String() string {
 func (*AddCountsRequest) ProtoMessage() {}
 
 func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +4256,7 @@ func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsRequest.ProtoReflect.Descriptor instead.
 func (*AddCountsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AddCountsRequest) GetClusterId() string {
@@ -4219,7 +4302,7 @@ type AddCountsResponse struct {
 
 func (x *AddCountsResponse) Reset() {
 	*x = AddCountsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4231,7 +4314,7 @@ func (x *AddCountsResponse) String() string {
 func (*AddCountsResponse) ProtoMessage() {}
 
 func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4244,7 +4327,7 @@ func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsResponse.ProtoReflect.Descriptor instead.
 func (*AddCountsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AddCountsResponse) GetBuckets() uint32 {
@@ -4287,7 +4370,7 @@ type ExplainResponse_Client struct {
 
 func (x *ExplainResponse_Client) Reset() {
 	*x = ExplainResponse_Client{}
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4299,7 +4382,7 @@ func (x *ExplainResponse_Client) String() string {
 func (*ExplainResponse_Client) ProtoMessage() {}
 
 func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4365,7 +4448,7 @@ type ExplainResponse_ListValue struct {
 
 func (x *ExplainResponse_ListValue) Reset() {
 	*x = ExplainResponse_ListValue{}
-	mi := &file_weir_v1_admin_proto_msgTypes[55]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4377,7 +4460,7 @@ func (x *ExplainResponse_ListValue) String() string {
 func (*ExplainResponse_ListValue) ProtoMessage() {}
 
 func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[55]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4431,7 +4514,7 @@ type ExplainResponse_Contender struct {
 
 func (x *ExplainResponse_Contender) Reset() {
 	*x = ExplainResponse_Contender{}
-	mi := &file_weir_v1_admin_proto_msgTypes[56]
+	mi := &file_weir_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4443,7 +4526,7 @@ func (x *ExplainResponse_Contender) String() string {
 func (*ExplainResponse_Contender) ProtoMessage() {}
 
 func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[56]
+	mi := &file_weir_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4502,7 +4585,7 @@ type ExplainResponse_Group struct {
 
 func (x *ExplainResponse_Group) Reset() {
 	*x = ExplainResponse_Group{}
-	mi := &file_weir_v1_admin_proto_msgTypes[57]
+	mi := &file_weir_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4514,7 +4597,7 @@ func (x *ExplainResponse_Group) String() string {
 func (*ExplainResponse_Group) ProtoMessage() {}
 
 func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[57]
+	mi := &file_weir_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4578,7 +4661,7 @@ type ExplainResponse_Charge struct {
 
 func (x *ExplainResponse_Charge) Reset() {
 	*x = ExplainResponse_Charge{}
-	mi := &file_weir_v1_admin_proto_msgTypes[58]
+	mi := &file_weir_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +4673,7 @@ func (x *ExplainResponse_Charge) String() string {
 func (*ExplainResponse_Charge) ProtoMessage() {}
 
 func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[58]
+	mi := &file_weir_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5029,7 +5112,10 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x13RemoveMemberRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\",\n" +
 	"\x14RemoveMemberResponse\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\"\x82\x01\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\"\x19\n" +
+	"\x17RotateGossipKeysRequest\"5\n" +
+	"\x18RotateGossipKeysResponse\x12\x19\n" +
+	"\bnode_ids\x18\x01 \x03(\tR\anodeIds\"\x82\x01\n" +
 	"\x10AddCountsRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1c\n" +
@@ -5049,7 +5135,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x11CHANGE_KIND_LISTS\x10\x04\x12\x19\n" +
 	"\x15CHANGE_KIND_EMERGENCY\x10\x05\x12\x17\n" +
 	"\x13CHANGE_KIND_ROLLOUT\x10\x06\x12\x14\n" +
-	"\x10CHANGE_KIND_WARM\x10\f2\xca\x0e\n" +
+	"\x10CHANGE_KIND_WARM\x10\f2\xa3\x0f\n" +
 	"\x05Admin\x12N\n" +
 	"\rApplyPolicies\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse\x12W\n" +
 	"\x14ApplyPoliciesInParts\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse(\x01\x12H\n" +
@@ -5076,7 +5162,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\vListMembers\x12\x1b.weir.v1.ListMembersRequest\x1a\x1c.weir.v1.ListMembersResponse\x12?\n" +
 	"\bGetTable\x12\x18.weir.v1.GetTableRequest\x1a\x19.weir.v1.GetTableResponse\x12H\n" +
 	"\vDrainMember\x12\x1b.weir.v1.DrainMemberRequest\x1a\x1c.weir.v1.DrainMemberResponse\x12K\n" +
-	"\fRemoveMember\x12\x1c.weir.v1.RemoveMemberRequest\x1a\x1d.weir.v1.RemoveMemberResponse\x12B\n" +
+	"\fRemoveMember\x12\x1c.weir.v1.RemoveMemberRequest\x1a\x1d.weir.v1.RemoveMemberResponse\x12W\n" +
+	"\x10RotateGossipKeys\x12 .weir.v1.RotateGossipKeysRequest\x1a!.weir.v1.RotateGossipKeysResponse\x12B\n" +
 	"\tAddCounts\x12\x19.weir.v1.AddCountsRequest\x1a\x1a.weir.v1.AddCountsResponse\x12S\n" +
 	"\x0eExportSnapshot\x12\x1e.weir.v1.ExportSnapshotRequest\x1a\x1f.weir.v1.ExportSnapshotResponse0\x01B.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
@@ -5093,7 +5180,7 @@ func file_weir_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_weir_v1_admin_proto_goTypes = []any{
 	(ChangeKind)(0),                   // 0: weir.v1.ChangeKind
 	(PlanEntry_Action)(0),             // 1: weir.v1.PlanEntry.Action
@@ -5151,26 +5238,28 @@ var file_weir_v1_admin_proto_goTypes = []any{
 	(*DrainMemberResponse)(nil),       // 53: weir.v1.DrainMemberResponse
 	(*RemoveMemberRequest)(nil),       // 54: weir.v1.RemoveMemberRequest
 	(*RemoveMemberResponse)(nil),      // 55: weir.v1.RemoveMemberResponse
-	(*AddCountsRequest)(nil),          // 56: weir.v1.AddCountsRequest
-	(*AddCountsResponse)(nil),         // 57: weir.v1.AddCountsResponse
-	(*ExplainResponse_Client)(nil),    // 58: weir.v1.ExplainResponse.Client
-	(*ExplainResponse_ListValue)(nil), // 59: weir.v1.ExplainResponse.ListValue
-	(*ExplainResponse_Contender)(nil), // 60: weir.v1.ExplainResponse.Contender
-	(*ExplainResponse_Group)(nil),     // 61: weir.v1.ExplainResponse.Group
-	(*ExplainResponse_Charge)(nil),    // 62: weir.v1.ExplainResponse.Charge
-	nil,                               // 63: weir.v1.ExplainResponse.DerivedEntry
-	nil,                               // 64: weir.v1.ExplainResponse.Client.LabelsEntry
-	nil,                               // 65: weir.v1.ExplainResponse.Contender.LabelsEntry
-	nil,                               // 66: weir.v1.ExplainResponse.Charge.KeyEntry
-	(*Attribute)(nil),                 // 67: weir.v1.Attribute
-	(*LimitStatus)(nil),               // 68: weir.v1.LimitStatus
-	(*timestamppb.Timestamp)(nil),     // 69: google.protobuf.Timestamp
-	(*CheckResponse)(nil),             // 70: weir.v1.CheckResponse
-	(*structpb.Struct)(nil),           // 71: google.protobuf.Struct
-	(*MoveRolloutRequest)(nil),        // 72: weir.v1.MoveRolloutRequest
-	(*ListRolloutsRequest)(nil),       // 73: weir.v1.ListRolloutsRequest
-	(*MoveRolloutResponse)(nil),       // 74: weir.v1.MoveRolloutResponse
-	(*ListRolloutsResponse)(nil),      // 75: weir.v1.ListRolloutsResponse
+	(*RotateGossipKeysRequest)(nil),   // 56: weir.v1.RotateGossipKeysRequest
+	(*RotateGossipKeysResponse)(nil),  // 57: weir.v1.RotateGossipKeysResponse
+	(*AddCountsRequest)(nil),          // 58: weir.v1.AddCountsRequest
+	(*AddCountsResponse)(nil),         // 59: weir.v1.AddCountsResponse
+	(*ExplainResponse_Client)(nil),    // 60: weir.v1.ExplainResponse.Client
+	(*ExplainResponse_ListValue)(nil), // 61: weir.v1.ExplainResponse.ListValue
+	(*ExplainResponse_Contender)(nil), // 62: weir.v1.ExplainResponse.Contender
+	(*ExplainResponse_Group)(nil),     // 63: weir.v1.ExplainResponse.Group
+	(*ExplainResponse_Charge)(nil),    // 64: weir.v1.ExplainResponse.Charge
+	nil,                               // 65: weir.v1.ExplainResponse.DerivedEntry
+	nil,                               // 66: weir.v1.ExplainResponse.Client.LabelsEntry
+	nil,                               // 67: weir.v1.ExplainResponse.Contender.LabelsEntry
+	nil,                               // 68: weir.v1.ExplainResponse.Charge.KeyEntry
+	(*Attribute)(nil),                 // 69: weir.v1.Attribute
+	(*LimitStatus)(nil),               // 70: weir.v1.LimitStatus
+	(*timestamppb.Timestamp)(nil),     // 71: google.protobuf.Timestamp
+	(*CheckResponse)(nil),             // 72: weir.v1.CheckResponse
+	(*structpb.Struct)(nil),           // 73: google.protobuf.Struct
+	(*MoveRolloutRequest)(nil),        // 74: weir.v1.MoveRolloutRequest
+	(*ListRolloutsRequest)(nil),       // 75: weir.v1.ListRolloutsRequest
+	(*MoveRolloutResponse)(nil),       // 76: weir.v1.MoveRolloutResponse
+	(*ListRolloutsResponse)(nil),      // 77: weir.v1.ListRolloutsResponse
 }
 var file_weir_v1_admin_proto_depIdxs = []int32{
 	6,  // 0: weir.v1.ApplyPoliciesRequest.documents:type_name -> weir.v1.Document
@@ -5191,19 +5280,19 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	0,  // 15: weir.v1.Revision.kind:type_name -> weir.v1.ChangeKind
 	32, // 16: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
 	9,  // 17: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
-	67, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
+	69, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
 	40, // 19: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
-	68, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
-	67, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
-	69, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
+	70, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
+	69, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
+	71, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
 	6,  // 23: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
-	69, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
-	70, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
-	63, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
-	58, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
-	59, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
-	61, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
-	62, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
+	71, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
+	72, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
+	65, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
+	60, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
+	61, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
+	63, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
+	64, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
 	45, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
 	48, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
 	48, // 33: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
@@ -5211,11 +5300,11 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	48, // 35: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
 	51, // 36: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
 	3,  // 37: weir.v1.Row.state:type_name -> weir.v1.Row.State
-	64, // 38: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
-	71, // 39: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
-	65, // 40: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
-	60, // 41: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
-	66, // 42: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
+	66, // 38: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
+	73, // 39: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
+	67, // 40: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
+	62, // 41: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
+	68, // 42: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
 	7,  // 43: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
 	7,  // 44: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
 	29, // 45: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
@@ -5223,8 +5312,8 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	35, // 47: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
 	37, // 48: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
 	10, // 49: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
-	72, // 50: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
-	73, // 51: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
+	74, // 50: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
+	75, // 51: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
 	23, // 52: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
 	25, // 53: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
 	25, // 54: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
@@ -5239,35 +5328,37 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	49, // 63: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
 	52, // 64: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
 	54, // 65: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
-	56, // 66: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
-	4,  // 67: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
-	8,  // 68: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 69: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
-	30, // 70: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
-	34, // 71: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
-	36, // 72: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
-	8,  // 73: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 74: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
-	74, // 75: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
-	75, // 76: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
-	24, // 77: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
-	26, // 78: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
-	26, // 79: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
-	12, // 80: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
-	14, // 81: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
-	18, // 82: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
-	16, // 83: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
-	39, // 84: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
-	42, // 85: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
-	44, // 86: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
-	47, // 87: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
-	50, // 88: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
-	53, // 89: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
-	55, // 90: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
-	57, // 91: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
-	5,  // 92: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
-	68, // [68:93] is the sub-list for method output_type
-	43, // [43:68] is the sub-list for method input_type
+	56, // 66: weir.v1.Admin.RotateGossipKeys:input_type -> weir.v1.RotateGossipKeysRequest
+	58, // 67: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
+	4,  // 68: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
+	8,  // 69: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 70: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
+	30, // 71: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
+	34, // 72: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
+	36, // 73: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
+	8,  // 74: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 75: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
+	76, // 76: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
+	77, // 77: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
+	24, // 78: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
+	26, // 79: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
+	26, // 80: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
+	12, // 81: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
+	14, // 82: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
+	18, // 83: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
+	16, // 84: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
+	39, // 85: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
+	42, // 86: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
+	44, // 87: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
+	47, // 88: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
+	50, // 89: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
+	53, // 90: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
+	55, // 91: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
+	57, // 92: weir.v1.Admin.RotateGossipKeys:output_type -> weir.v1.RotateGossipKeysResponse
+	59, // 93: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
+	5,  // 94: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
+	69, // [69:95] is the sub-list for method output_type
+	43, // [43:69] is the sub-list for method input_type
 	43, // [43:43] is the sub-list for extension type_name
 	43, // [43:43] is the sub-list for extension extendee
 	0,  // [0:43] is the sub-list for field type_name
@@ -5299,7 +5390,7 @@ func file_weir_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_admin_proto_rawDesc), len(file_weir_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   63,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -42,6 +42,7 @@ const (
 	Admin_GetTable_FullMethodName             = "/weir.v1.Admin/GetTable"
 	Admin_DrainMember_FullMethodName          = "/weir.v1.Admin/DrainMember"
 	Admin_RemoveMember_FullMethodName         = "/weir.v1.Admin/RemoveMember"
+	Admin_RotateGossipKeys_FullMethodName     = "/weir.v1.Admin/RotateGossipKeys"
 	Admin_AddCounts_FullMethodName            = "/weir.v1.Admin/AddCounts"
 	Admin_ExportSnapshot_FullMethodName       = "/weir.v1.Admin/ExportSnapshot"
 )
@@ -106,6 +107,9 @@ type AdminClient interface {
 	DrainMember(ctx context.Context, in *DrainMemberRequest, opts ...grpc.CallOption) (*DrainMemberResponse, error)
 	// RemoveMember forgets a member that will not come back.
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
+	// RotateGossipKeys gives all members a new gossip key in place of those that they have. It is
+	// FAILED_PRECONDITION if a member does not take part; the cluster stays whole then.
+	RotateGossipKeys(ctx context.Context, in *RotateGossipKeysRequest, opts ...grpc.CallOption) (*RotateGossipKeysResponse, error)
 	// AddCounts counts what a snapshot says of one partition, on top of what is counted.
 	AddCounts(ctx context.Context, in *AddCountsRequest, opts ...grpc.CallOption) (*AddCountsResponse, error)
 	// ExportSnapshot sends one part of a backup. The parts hold the cluster's secret.
@@ -353,6 +357,16 @@ func (c *adminClient) RemoveMember(ctx context.Context, in *RemoveMemberRequest,
 	return out, nil
 }
 
+func (c *adminClient) RotateGossipKeys(ctx context.Context, in *RotateGossipKeysRequest, opts ...grpc.CallOption) (*RotateGossipKeysResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RotateGossipKeysResponse)
+	err := c.cc.Invoke(ctx, Admin_RotateGossipKeys_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) AddCounts(ctx context.Context, in *AddCountsRequest, opts ...grpc.CallOption) (*AddCountsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AddCountsResponse)
@@ -442,6 +456,9 @@ type AdminServer interface {
 	DrainMember(context.Context, *DrainMemberRequest) (*DrainMemberResponse, error)
 	// RemoveMember forgets a member that will not come back.
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
+	// RotateGossipKeys gives all members a new gossip key in place of those that they have. It is
+	// FAILED_PRECONDITION if a member does not take part; the cluster stays whole then.
+	RotateGossipKeys(context.Context, *RotateGossipKeysRequest) (*RotateGossipKeysResponse, error)
 	// AddCounts counts what a snapshot says of one partition, on top of what is counted.
 	AddCounts(context.Context, *AddCountsRequest) (*AddCountsResponse, error)
 	// ExportSnapshot sends one part of a backup. The parts hold the cluster's secret.
@@ -524,6 +541,9 @@ func (UnimplementedAdminServer) DrainMember(context.Context, *DrainMemberRequest
 }
 func (UnimplementedAdminServer) RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveMember not implemented")
+}
+func (UnimplementedAdminServer) RotateGossipKeys(context.Context, *RotateGossipKeysRequest) (*RotateGossipKeysResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RotateGossipKeys not implemented")
 }
 func (UnimplementedAdminServer) AddCounts(context.Context, *AddCountsRequest) (*AddCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddCounts not implemented")
@@ -955,6 +975,24 @@ func _Admin_RemoveMember_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_RotateGossipKeys_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RotateGossipKeysRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).RotateGossipKeys(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_RotateGossipKeys_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).RotateGossipKeys(ctx, req.(*RotateGossipKeysRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_AddCounts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AddCountsRequest)
 	if err := dec(in); err != nil {
@@ -1078,6 +1116,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveMember",
 			Handler:    _Admin_RemoveMember_Handler,
+		},
+		{
+			MethodName: "RotateGossipKeys",
+			Handler:    _Admin_RotateGossipKeys_Handler,
 		},
 		{
 			MethodName: "AddCounts",

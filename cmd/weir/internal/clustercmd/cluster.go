@@ -22,6 +22,7 @@ type Cluster struct {
 	Drain   drainCmd   `cmd:"" help:"Move all partitions of a node to others."`
 	Remove  removeCmd  `cmd:"" help:"Forget a node that will never come back."`
 	Wait    waitCmd    `cmd:"" set:"timeout=2m" help:"Wait until no partition moves and every one has its replica."`
+	Keys    keysCmd    `cmd:"" help:"Manage the keys that encrypt gossip."`
 	Recover recoverCmd `cmd:"" help:"Make a stopped node the only voter, after most voters are lost for good."`
 }
 
