@@ -135,3 +135,36 @@ groups:
         annotations:
           summary: "one in a hundred forwarded checks takes {{ $value | humanizeDuration }}"
           description: A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at its processor. From forward_timeout on (250 ms) such checks turn degraded.
+
+      # The alerts on security have the severities critical and warning: route them as page and warn.
+      - alert: WeirAuditStopped
+        expr: weir_audit_up{job="weir"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log"
+          description: Changes are refused, and checks go on. The node's log says why. Look at the space and the permissions of audit_file.
+
+      - alert: WeirCertificateExpires
+        # It goes on beside the critical one, so that no "resolved" is sent on the last day.
+        expr: weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 7 days left"
+          description: Replace its file. The node reads it again without a restart.
+
+      - alert: WeirCertificateExpires
+        expr: weir_certificate_not_after_seconds{job="weir"} - time() < 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 24 hours left"
+          description: Replace its file now. Peers and clients refuse a certificate that has expired.
+
+      - alert: WeirLoginsFail
+        # Of all nodes and reasons together. The short window keeps one burst from lasting five minutes.
+        expr: sum by (job) (rate(weir_auth_failures_total{job="weir"}[2m])) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} logins fail each second"
+          description: weir_auth_failures_total has the reasons, and access.jsonl of each node the addresses. A client may still use an expired or revoked key.

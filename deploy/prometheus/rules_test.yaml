@@ -167,3 +167,64 @@ tests:
               summary: "snapshots of partitions are refused: version"
               description: Keys of these partitions start as their cold_start says, until their periods are over. `weir snapshot verify` names what is wrong.
       - {eval_time: 27m, alertname: WeirSnapshotRefused}
+
+  - name: the audit log stops briefly at one node, and for good at another
+    interval: 15s
+    input_series:
+      - {series: 'weir_audit_up{job="weir", instance="n1"}', values: 1x3 0x2 1x20}
+      - {series: 'weir_audit_up{job="weir", instance="n2"}', values: 1x3 0x23}
+    alert_rule_test:
+      - {eval_time: 1m45s, alertname: WeirAuditStopped}
+      - eval_time: 2m
+        alertname: WeirAuditStopped
+        exp_alerts:
+          - exp_labels: {severity: critical, job: weir, instance: n2}
+            exp_annotations:
+              summary: n2 cannot write its audit log
+              description: Changes are refused, and checks go on. The node's log says why. Look at the space and the permissions of audit_file.
+
+  - name: certificates end in 7 days and 5 minutes and in 24 hours and 5 minutes, and are replaced
+    interval: 1m
+    input_series:
+      - {series: 'weir_certificate_not_after_seconds{job="weir", instance="n1", use="ca"}', values: 605100x9 9000000x5}
+      - {series: 'weir_certificate_not_after_seconds{job="weir", instance="n2", use="node"}', values: 86700x9 9000000x5}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: WeirCertificateExpires
+        exp_alerts:
+          - &week
+            exp_labels: {severity: warning, job: weir, instance: n2, use: node}
+            exp_annotations:
+              summary: the node certificate of n2 has less than 7 days left
+              description: Replace its file. The node reads it again without a restart.
+      - eval_time: 6m
+        alertname: WeirCertificateExpires
+        exp_alerts:
+          - *week
+          - exp_labels: {severity: warning, job: weir, instance: n1, use: ca}
+            exp_annotations:
+              summary: the ca certificate of n1 has less than 7 days left
+              description: Replace its file. The node reads it again without a restart.
+          - exp_labels: {severity: critical, job: weir, instance: n2, use: node}
+            exp_annotations:
+              summary: the node certificate of n2 has less than 24 hours left
+              description: Replace its file now. Peers and clients refuse a certificate that has expired.
+      - {eval_time: 11m, alertname: WeirCertificateExpires}
+
+  - name: logins fail in one burst, then 0.8 a second at one node, then at two
+    interval: 15s
+    input_series:
+      - {series: 'weir_auth_failures_total{job="weir", instance="n1", reason="missing"}', values: 0x3 5000x120}
+      - {series: 'weir_auth_failures_total{job="weir", instance="n1", reason="unknown"}', values: 0+12x120}
+      - {series: 'weir_auth_failures_total{job="weir", instance="n2", reason="revoked"}', values: 0x59 0+12x60}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WeirLoginsFail}
+      - {eval_time: 14m, alertname: WeirLoginsFail}
+      - {eval_time: 20m, alertname: WeirLoginsFail}
+      - eval_time: 22m
+        alertname: WeirLoginsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: weir}
+            exp_annotations:
+              summary: 1.6 logins fail each second
+              description: weir_auth_failures_total has the reasons, and access.jsonl of each node the addresses. A client may still use an expired or revoked key.
