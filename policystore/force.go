@@ -37,6 +37,8 @@ func (s *Store) startInForce() error {
 	if st == nil {
 		return nil
 	}
+	s.principals.Store(st.Principals)
+	s.informed.Store(true)
 	s.activate(st)
 	if t := st.Table; !stale(t, s.Table()) {
 		s.cfg.OnTable(t)
@@ -87,6 +89,9 @@ func (s *Store) deliver() {
 			}
 			if stale(t, s.Table()) {
 				continue
+			}
+			if s.named(t) {
+				s.informed.Store(true)
 			}
 			s.cfg.OnTable(t)
 			if was := s.table.Swap(t); was.MembersEpoch == t.MembersEpoch {
@@ -190,6 +195,7 @@ func (s *Store) keep() {
 		began := time.Now()
 		good := *force.State
 		good.Index, good.Identity, good.Table = st.Index, st.Identity, s.Table()
+		good.Principals = s.principals.Load()
 		if err := writeBundle(s.cfg.Dir, &good); err != nil {
 			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err)
 		}

@@ -53,6 +53,7 @@ func (m *machine) publish(before, after *state.State) {
 	if !(*Store)(m).ours(after.Identity) {
 		return // nothing of another cluster comes in force
 	}
+	(*Store)(m).usePrincipals(after.Principals)
 	if after.Table != before.Table {
 		m.tables <- after.Table // deliver receives until raft is down
 	}

@@ -87,6 +87,9 @@ func (s *Store) checkKind(change *Change) Result {
 	if s.cfg.Kinds == nil {
 		return Result{}
 	}
+	if change.Principals != nil && s.applied.Load().Principals.Version > 0 {
+		return Result{} // all members knew the first one, and a member that is down must not hold a revocation up
+	}
 	kind, name := change.Kind()
 	older := s.lacking(kind)
 	if len(older) == 0 {

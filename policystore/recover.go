@@ -77,6 +77,10 @@ func (s *Survivor) read() error {
 	}
 	// The bundle is ahead of a log that was lost and has not caught up.
 	bundle, err := readBundle(s.dir)
+	if bundle != nil {
+		bundle.Principals = s.State.Principals.Newer(bundle.Principals)
+		s.State.Principals = bundle.Principals
+	}
 	if bundle != nil && (!s.State.Founded() || bundle.Version > s.State.Version) {
 		bundle.Index = max(bundle.Index, s.State.Index)
 		s.State, s.Servers = bundle, nil
@@ -140,8 +144,8 @@ func readSnapshot(snapshots raft.SnapshotStore, id string) (*state.State, error)
 	return state.Decode(raw)
 }
 
-// Recover makes the node the only voter and member of its cluster. Id, secret, policies and history stay, and
-// epochs go on rising. The cluster gets a new name among nodes, which shuts all former members out.
+// Recover makes the node the only voter and member of its cluster. Id, secret, policies, history and principals stay,
+// and epochs go on rising. The cluster gets a new name among nodes, which shuts all former members out.
 //
 // If the process dies meanwhile, the directory is as it was, or the next [Open] completes the recovery.
 func (s *Survivor) Recover() error {

@@ -17,7 +17,7 @@ import (
 const restoredAddr = "127.0.0.1:7071"
 
 // Restore makes a new data directory that of a cluster of one, which goes on from a saved
-// state: same id, same secret, same policies with their history. Its log continues behind
+// state: same id, same secret, same policies with their history, but no principals. Its log continues behind
 // index, so that nothing written for the cluster is newer than what it will write. The
 // members of the saved table count as silent once the node runs, and lose their partitions to
 // it.
@@ -36,7 +36,7 @@ func Restore(path, nodeID string, st *state.State, index ring.Epoch) (err error)
 	if err := dir.SetNodeID(nodeID); err != nil {
 		return err
 	}
-	restored := *st
+	restored := *st.WithoutPrincipals()
 	restored.Index = max(st.Index, uint64(index)) + 1
 	if err := writeSnapshot(dir, nodeID, &restored); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -152,6 +153,8 @@ type Store struct {
 	quarantined atomic.Uint64               // entries whose application panicked
 	table       atomic.Pointer[ring.Table]  // stored by deliver only, once it runs
 	force       atomic.Pointer[inforce.Set] // stored by activate only
+	principals  atomic.Pointer[auth.Table]  // stored by the state machine only, once it runs
+	informed    atomic.Bool                 // principals are of the bundle, or the log has caught up
 	tried       atomic.Uint64               // newest policy version activate has dealt with
 	foreign     atomic.Pointer[error]       // the log is of another cluster than the directory
 	damaged     atomic.Pointer[error]       // see guardedLog
@@ -207,6 +210,7 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s.applied.Store(state.New())
 	s.table.Store(state.New().Table)
+	s.principals.Store(state.New().Principals)
 	if err := s.startInForce(); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -44,6 +45,8 @@ type Change struct {
 	Move *weirv1.MoveRollout
 	// Warm, in place of documents, ends the cold state of a domain or of all.
 	Warm *weirv1.Warm
+	// Principals, in place of documents, changes a principal.
+	Principals *auth.Change
 }
 
 // A Document is the policies of one domain as they were written.
@@ -89,6 +92,9 @@ func (c *Change) command() *weirv1.Command {
 	if c.Emergency != nil {
 		return &weirv1.Command{Kind: &weirv1.Command_Emergency{Emergency: c.Emergency}, Origin: c.proto()}
 	}
+	if c.Principals != nil {
+		return c.principalsCommand()
+	}
 	if c.Warm != nil {
 		return &weirv1.Command{Kind: &weirv1.Command_Warm{Warm: c.Warm}, Origin: c.proto()}
 	}
@@ -129,6 +135,9 @@ func DecodeChange(entry []byte) (*Change, error) {
 	var m weirv1.Command
 	if err := proto.Unmarshal(entry, &m); err != nil {
 		return nil, fmt.Errorf("decode a change: %w", err)
+	}
+	if p := m.GetPrincipals(); p != nil {
+		return &Change{Origin: originOf(p.GetOrigin()), Principals: principalChangeOf(p)}, nil
 	}
 	policies := cmp.Or(m.GetPolicies(), m.GetStartRollout().GetPolicies())
 	if m.GetOrigin() == nil || policies == nil && m.GetEmergency() == nil && m.GetRecords() == nil && m.GetMoveRollout() == nil && m.GetWarm() == nil {

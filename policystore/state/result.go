@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/auth"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -18,6 +19,8 @@ type Result struct {
 	Epoch         ring.Epoch
 	refusal       weirv1.CommandResult_Refusal
 	why           string
+
+	PrincipalsVersion uint64
 }
 
 // The errors that Result.Err wraps. Nothing was changed.
@@ -45,6 +48,9 @@ var refusals = [...]error{
 	weirv1.CommandResult_REFUSAL_QUARANTINED: ErrQuarantined,
 	weirv1.CommandResult_REFUSAL_NOT_LEADER:  ErrNotLeader,
 	weirv1.CommandResult_REFUSAL_ROLLOUT:     ErrRollout,
+
+	weirv1.CommandResult_REFUSAL_NO_PRINCIPAL: auth.ErrNotFound,
+	weirv1.CommandResult_REFUSAL_PRINCIPALS:   auth.ErrConflict,
 }
 
 // A refusedError says in its own words why an entry changed nothing.
@@ -79,7 +85,10 @@ func (st *State) Refuse(kind error, format string, args ...any) Result {
 
 // Encode writes a result as nodes send it to each other.
 func (r Result) Encode() ([]byte, error) {
-	return proto.Marshal(&weirv1.CommandResult{PolicyVersion: uint64(r.PolicyVersion), Epoch: uint64(r.Epoch), Refusal: r.refusal, Refused: r.why})
+	return proto.Marshal(&weirv1.CommandResult{
+		PolicyVersion: uint64(r.PolicyVersion), Epoch: uint64(r.Epoch), Refusal: r.refusal, Refused: r.why,
+		PrincipalsVersion: r.PrincipalsVersion,
+	})
 }
 
 // DecodeResult reads what Result.Encode wrote.
@@ -88,5 +97,8 @@ func DecodeResult(b []byte) (Result, error) {
 	if err := proto.Unmarshal(b, &m); err != nil {
 		return Result{}, fmt.Errorf("decode the result of a change: %w", err)
 	}
-	return Result{PolicyVersion: bucket.PolicyVersion(m.GetPolicyVersion()), Epoch: ring.Epoch(m.GetEpoch()), refusal: m.GetRefusal(), why: m.GetRefused()}, nil
+	return Result{
+		PolicyVersion: bucket.PolicyVersion(m.GetPolicyVersion()), Epoch: ring.Epoch(m.GetEpoch()), refusal: m.GetRefusal(), why: m.GetRefused(),
+		PrincipalsVersion: m.GetPrincipalsVersion(),
+	}, nil
 }

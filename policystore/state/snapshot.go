@@ -41,6 +41,7 @@ const (
 	recordEmergency = 9  // a StoredEmergency, by name
 	recordRollout   = 10 // a StoredRollout, by domain
 	recordWarm      = 16 // a Warm, by domain
+	recordCallers   = 20 // a StoredPrincipals, unless there never were any
 )
 
 // A record is one of a kind that this version does not know.
@@ -91,6 +92,9 @@ func (st *State) Encode() ([]byte, error) {
 	}
 	for _, domain := range slices.Sorted(maps.Keys(st.Warm)) {
 		message(recordWarm, &weirv1.Warm{Domain: domain, TimeNanos: st.Warm[domain]})
+	}
+	if st.Principals.Version > 0 {
+		message(recordCallers, st.principalsProto())
 	}
 	text := func(kind byte, v any) {
 		payload, err := json.Marshal(v)
@@ -240,6 +244,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		st.putRollout(r)
 	case recordWarm:
 		return st.addWarm(payload)
+	case recordCallers:
+		return st.addPrincipals(payload)
 	case recordClient:
 		c, err := records.ParseClient(payload)
 		if err != nil {

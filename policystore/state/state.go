@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -38,6 +39,9 @@ type State struct {
 	Rollouts    []*weirv1.StoredRollout   // the newest of each domain, sorted by domain
 	Warm        policy.Warm               // when the cold state of domains was ended
 	Table       *ring.Table               // never nil
+	Principals  *auth.Table               // never nil
+
+	principalChanges []ID // of the newest changes of principals
 
 	textBytes int      // of the texts in Domains, with what they cost beside
 	foreign   []record // of a snapshot, of kinds that this version does not know
@@ -52,14 +56,14 @@ type Entry struct {
 }
 
 // New returns the state before the first entry.
-func New() *State { return &State{Table: ring.Empty(0)} }
+func New() *State { return &State{Table: ring.Empty(0), Principals: noPrincipals} }
 
 // Founded reports whether the cluster has an identity.
 func (st *State) Founded() bool { return st.Identity.Cluster != "" }
 
 // result returns the Result of an entry that succeeded.
 func (st *State) result() Result {
-	return Result{PolicyVersion: st.Version, Epoch: st.Table.Epoch}
+	return Result{PolicyVersion: st.Version, Epoch: st.Table.Epoch, PrincipalsVersion: st.Principals.Version}
 }
 
 // A Position is where an entry stands in raft's log.
@@ -90,6 +94,8 @@ func (st *State) Apply(at Position, entry []byte) (*State, Result) {
 		return &next, next.moveRollout(originOf(c.GetOrigin()), kind.MoveRollout)
 	case *weirv1.Command_Warm:
 		return &next, next.warm(originOf(c.GetOrigin()), kind.Warm)
+	case *weirv1.Command_Principals:
+		return &next, next.changePrincipals(kind.Principals)
 	case *weirv1.Command_Table:
 		return &next, next.changeTable(at, kind.Table)
 	default:
@@ -170,6 +176,10 @@ func domainsOf(c *weirv1.ChangePolicies) []string {
 // Check returns the refusal of a change that is malformed or not for this state, else a
 // result without error.
 func (st *State) Check(c *Change) Result {
+	if c.Principals != nil {
+		_, res := st.tryPrincipals(&c.Origin, c.Principals)
+		return res
+	}
 	if c.Warm != nil {
 		return st.checkWarm(&c.Origin, c.Warm)
 	}

@@ -43,31 +43,39 @@ const (
 	CommandResult_REFUSAL_NOT_LEADER CommandResult_Refusal = 7
 	// A rollout of the domain runs, or is not in the state that the command expects.
 	CommandResult_REFUSAL_ROLLOUT CommandResult_Refusal = 8
+	// There is no such principal or key.
+	CommandResult_REFUSAL_NO_PRINCIPAL CommandResult_Refusal = 9
+	// The change does not fit the principals as they are.
+	CommandResult_REFUSAL_PRINCIPALS CommandResult_Refusal = 10
 )
 
 // Enum value maps for CommandResult_Refusal.
 var (
 	CommandResult_Refusal_name = map[int32]string{
-		0: "REFUSAL_UNSPECIFIED",
-		1: "REFUSAL_INVALID",
-		2: "REFUSAL_STALE",
-		3: "REFUSAL_SEEDED",
-		4: "REFUSAL_IDENTITY",
-		5: "REFUSAL_UNKNOWN",
-		6: "REFUSAL_QUARANTINED",
-		7: "REFUSAL_NOT_LEADER",
-		8: "REFUSAL_ROLLOUT",
+		0:  "REFUSAL_UNSPECIFIED",
+		1:  "REFUSAL_INVALID",
+		2:  "REFUSAL_STALE",
+		3:  "REFUSAL_SEEDED",
+		4:  "REFUSAL_IDENTITY",
+		5:  "REFUSAL_UNKNOWN",
+		6:  "REFUSAL_QUARANTINED",
+		7:  "REFUSAL_NOT_LEADER",
+		8:  "REFUSAL_ROLLOUT",
+		9:  "REFUSAL_NO_PRINCIPAL",
+		10: "REFUSAL_PRINCIPALS",
 	}
 	CommandResult_Refusal_value = map[string]int32{
-		"REFUSAL_UNSPECIFIED": 0,
-		"REFUSAL_INVALID":     1,
-		"REFUSAL_STALE":       2,
-		"REFUSAL_SEEDED":      3,
-		"REFUSAL_IDENTITY":    4,
-		"REFUSAL_UNKNOWN":     5,
-		"REFUSAL_QUARANTINED": 6,
-		"REFUSAL_NOT_LEADER":  7,
-		"REFUSAL_ROLLOUT":     8,
+		"REFUSAL_UNSPECIFIED":  0,
+		"REFUSAL_INVALID":      1,
+		"REFUSAL_STALE":        2,
+		"REFUSAL_SEEDED":       3,
+		"REFUSAL_IDENTITY":     4,
+		"REFUSAL_UNKNOWN":      5,
+		"REFUSAL_QUARANTINED":  6,
+		"REFUSAL_NOT_LEADER":   7,
+		"REFUSAL_ROLLOUT":      8,
+		"REFUSAL_NO_PRINCIPAL": 9,
+		"REFUSAL_PRINCIPALS":   10,
 	}
 )
 
@@ -95,7 +103,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22, 0}
 }
 
 // One entry of the replicated log.
@@ -112,6 +120,7 @@ type Command struct {
 	//	*Command_Emergency
 	//	*Command_StartRollout
 	//	*Command_MoveRollout
+	//	*Command_Principals
 	//	*Command_Warm
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of the kinds that take a policy version, and only of these: whose change it is.
@@ -220,6 +229,15 @@ func (x *Command) GetMoveRollout() *MoveRollout {
 	return nil
 }
 
+func (x *Command) GetPrincipals() *ChangePrincipals {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Principals); ok {
+			return x.Principals
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetWarm() *Warm {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_Warm); ok {
@@ -275,6 +293,11 @@ type Command_MoveRollout struct {
 	MoveRollout *MoveRollout `protobuf:"bytes,7,opt,name=move_rollout,json=moveRollout,proto3,oneof"`
 }
 
+type Command_Principals struct {
+	// Changes a principal.
+	Principals *ChangePrincipals `protobuf:"bytes,8,opt,name=principals,proto3,oneof"`
+}
+
 type Command_Warm struct {
 	// Ends the cold state.
 	Warm *Warm `protobuf:"bytes,13,opt,name=warm,proto3,oneof"`
@@ -293,6 +316,8 @@ func (*Command_Emergency) isCommand_Kind() {}
 func (*Command_StartRollout) isCommand_Kind() {}
 
 func (*Command_MoveRollout) isCommand_Kind() {}
+
+func (*Command_Principals) isCommand_Kind() {}
 
 func (*Command_Warm) isCommand_Kind() {}
 
@@ -920,6 +945,379 @@ func (x *ChangeRecords) GetChanges() []*RecordChange {
 	return nil
 }
 
+// Changes one principal. It takes no policy version.
+type ChangePrincipals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whose change it is.
+	Origin *Origin `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	// 1 bootstrap, 2 create a key, 3 revoke a key, 4 rotate a key, 5 put, 6 delete.
+	Action uint32 `protobuf:"varint,2,opt,name=action,proto3" json:"action,omitempty"`
+	// The principal; empty if a key is revoked.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// A bit for each role, from limiter to admin.
+	Roles uint32 `protobuf:"varint,4,opt,name=roles,proto3" json:"roles,omitempty"`
+	// Its domains.
+	Domains []string `protobuf:"bytes,5,rep,name=domains,proto3" json:"domains,omitempty"`
+	// How long the principal or the key lasts from the time of the change on; 0 = no end.
+	LifetimeNanos int64 `protobuf:"varint,6,opt,name=lifetime_nanos,json=lifetimeNanos,proto3" json:"lifetime_nanos,omitempty"`
+	// How long the key that is replaced goes on working.
+	OverlapNanos int64 `protobuf:"varint,7,opt,name=overlap_nanos,json=overlapNanos,proto3" json:"overlap_nanos,omitempty"`
+	// The key that is added or revoked.
+	KeyId string `protobuf:"bytes,8,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	// SHA-256 of the key that is added.
+	KeyHash       []byte `protobuf:"bytes,9,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangePrincipals) Reset() {
+	*x = ChangePrincipals{}
+	mi := &file_weir_v1_log_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangePrincipals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangePrincipals) ProtoMessage() {}
+
+func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangePrincipals.ProtoReflect.Descriptor instead.
+func (*ChangePrincipals) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ChangePrincipals) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+func (x *ChangePrincipals) GetAction() uint32 {
+	if x != nil {
+		return x.Action
+	}
+	return 0
+}
+
+func (x *ChangePrincipals) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ChangePrincipals) GetRoles() uint32 {
+	if x != nil {
+		return x.Roles
+	}
+	return 0
+}
+
+func (x *ChangePrincipals) GetDomains() []string {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
+func (x *ChangePrincipals) GetLifetimeNanos() int64 {
+	if x != nil {
+		return x.LifetimeNanos
+	}
+	return 0
+}
+
+func (x *ChangePrincipals) GetOverlapNanos() int64 {
+	if x != nil {
+		return x.OverlapNanos
+	}
+	return 0
+}
+
+func (x *ChangePrincipals) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *ChangePrincipals) GetKeyHash() []byte {
+	if x != nil {
+		return x.KeyHash
+	}
+	return nil
+}
+
+// All principals, as a snapshot of the log holds them.
+type StoredPrincipals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Rises by one with each change.
+	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Whether there is or was an admin of all domains.
+	Bootstrapped bool `protobuf:"varint,2,opt,name=bootstrapped,proto3" json:"bootstrapped,omitempty"`
+	// Sorted by name.
+	Principals []*StoredPrincipal `protobuf:"bytes,3,rep,name=principals,proto3" json:"principals,omitempty"`
+	// Keys that no principal has any more, the newest last.
+	Ended []*StoredKey `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
+	// The change_id of the newest changes.
+	ChangeIds     [][]byte `protobuf:"bytes,5,rep,name=change_ids,json=changeIds,proto3" json:"change_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredPrincipals) Reset() {
+	*x = StoredPrincipals{}
+	mi := &file_weir_v1_log_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredPrincipals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredPrincipals) ProtoMessage() {}
+
+func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredPrincipals.ProtoReflect.Descriptor instead.
+func (*StoredPrincipals) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *StoredPrincipals) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *StoredPrincipals) GetBootstrapped() bool {
+	if x != nil {
+		return x.Bootstrapped
+	}
+	return false
+}
+
+func (x *StoredPrincipals) GetPrincipals() []*StoredPrincipal {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
+func (x *StoredPrincipals) GetEnded() []*StoredKey {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+func (x *StoredPrincipals) GetChangeIds() [][]byte {
+	if x != nil {
+		return x.ChangeIds
+	}
+	return nil
+}
+
+// A principal, as a snapshot of the log holds it.
+type StoredPrincipal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// A bit for each role, from limiter to admin.
+	Roles uint32 `protobuf:"varint,2,opt,name=roles,proto3" json:"roles,omitempty"`
+	// Its domains, sorted.
+	Domains []string `protobuf:"bytes,3,rep,name=domains,proto3" json:"domains,omitempty"`
+	// When it expires, nanoseconds since the Unix epoch; 0 = never.
+	ExpiresNanos int64 `protobuf:"varint,4,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"`
+	// The oldest first.
+	Keys []*StoredKey `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Whether it has or had a key.
+	HadKey        bool `protobuf:"varint,6,opt,name=had_key,json=hadKey,proto3" json:"had_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredPrincipal) Reset() {
+	*x = StoredPrincipal{}
+	mi := &file_weir_v1_log_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredPrincipal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredPrincipal) ProtoMessage() {}
+
+func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredPrincipal.ProtoReflect.Descriptor instead.
+func (*StoredPrincipal) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *StoredPrincipal) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StoredPrincipal) GetRoles() uint32 {
+	if x != nil {
+		return x.Roles
+	}
+	return 0
+}
+
+func (x *StoredPrincipal) GetDomains() []string {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
+func (x *StoredPrincipal) GetExpiresNanos() int64 {
+	if x != nil {
+		return x.ExpiresNanos
+	}
+	return 0
+}
+
+func (x *StoredPrincipal) GetKeys() []*StoredKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *StoredPrincipal) GetHadKey() bool {
+	if x != nil {
+		return x.HadKey
+	}
+	return false
+}
+
+// An API key, as a snapshot of the log holds it.
+type StoredKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its id.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// SHA-256 of the whole key.
+	Hash []byte `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
+	// When it was made, nanoseconds since the Unix epoch.
+	CreatedNanos int64 `protobuf:"varint,3,opt,name=created_nanos,json=createdNanos,proto3" json:"created_nanos,omitempty"`
+	// When it expires; 0 = with its principal.
+	ExpiresNanos int64 `protobuf:"varint,4,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"`
+	// Of a key that has ended: it was revoked, and did not expire.
+	Revoked       bool `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredKey) Reset() {
+	*x = StoredKey{}
+	mi := &file_weir_v1_log_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredKey) ProtoMessage() {}
+
+func (x *StoredKey) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
+func (*StoredKey) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *StoredKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StoredKey) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *StoredKey) GetCreatedNanos() int64 {
+	if x != nil {
+		return x.CreatedNanos
+	}
+	return 0
+}
+
+func (x *StoredKey) GetExpiresNanos() int64 {
+	if x != nil {
+		return x.ExpiresNanos
+	}
+	return 0
+}
+
+func (x *StoredKey) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
 // The text of a domain at one version.
 type StoredDocument struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -952,7 +1350,7 @@ type StoredDocument struct {
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1362,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1375,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -1070,7 +1468,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1480,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1493,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -1127,7 +1525,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1537,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1550,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -1189,7 +1587,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1599,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1612,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -1248,7 +1646,7 @@ type StoredTable struct {
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1658,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1671,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -1325,7 +1723,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1735,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1748,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -1407,7 +1805,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1817,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1830,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -1477,6 +1875,8 @@ type CommandResult struct {
 	PolicyVersion uint64 `protobuf:"varint,1,opt,name=policy_version,json=policyVersion,proto3" json:"policy_version,omitempty"`
 	// Epoch after the command.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Version of the principals after the command.
+	PrincipalsVersion uint64 `protobuf:"varint,8,opt,name=principals_version,json=principalsVersion,proto3" json:"principals_version,omitempty"`
 	// The refusal in words; empty when it was applied.
 	Refused string `protobuf:"bytes,3,opt,name=refused,proto3" json:"refused,omitempty"`
 	// Why it changed nothing.
@@ -1487,7 +1887,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1899,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1912,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -1525,6 +1925,13 @@ func (x *CommandResult) GetPolicyVersion() uint64 {
 func (x *CommandResult) GetEpoch() uint64 {
 	if x != nil {
 		return x.Epoch
+	}
+	return 0
+}
+
+func (x *CommandResult) GetPrincipalsVersion() uint64 {
+	if x != nil {
+		return x.PrincipalsVersion
 	}
 	return 0
 }
@@ -1547,7 +1954,7 @@ var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xd7\x03\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\x94\x04\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -1555,7 +1962,10 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\arecords\x18\x04 \x01(\v2\x16.weir.v1.ChangeRecordsH\x00R\arecords\x128\n" +
 	"\temergency\x18\x05 \x01(\v2\x18.weir.v1.ChangeEmergencyH\x00R\temergency\x12<\n" +
 	"\rstart_rollout\x18\x06 \x01(\v2\x15.weir.v1.StartRolloutH\x00R\fstartRollout\x129\n" +
-	"\fmove_rollout\x18\a \x01(\v2\x14.weir.v1.MoveRolloutH\x00R\vmoveRollout\x12#\n" +
+	"\fmove_rollout\x18\a \x01(\v2\x14.weir.v1.MoveRolloutH\x00R\vmoveRollout\x12;\n" +
+	"\n" +
+	"principals\x18\b \x01(\v2\x19.weir.v1.ChangePrincipalsH\x00R\n" +
+	"principals\x12#\n" +
 	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
 	"\x04kind\"\xc6\x01\n" +
@@ -1602,7 +2012,39 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\temergency\x18\x01 \x01(\v2\x12.weir.v1.EmergencyR\temergency\x125\n" +
 	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"@\n" +
 	"\rChangeRecords\x12/\n" +
-	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\"\xd3\x02\n" +
+	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\"\x95\x02\n" +
+	"\x10ChangePrincipals\x12'\n" +
+	"\x06origin\x18\x01 \x01(\v2\x0f.weir.v1.OriginR\x06origin\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\rR\x06action\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05roles\x18\x04 \x01(\rR\x05roles\x12\x18\n" +
+	"\adomains\x18\x05 \x03(\tR\adomains\x12%\n" +
+	"\x0elifetime_nanos\x18\x06 \x01(\x03R\rlifetimeNanos\x12#\n" +
+	"\roverlap_nanos\x18\a \x01(\x03R\foverlapNanos\x12\x15\n" +
+	"\x06key_id\x18\b \x01(\tR\x05keyId\x12\x19\n" +
+	"\bkey_hash\x18\t \x01(\fR\akeyHash\"\xd3\x01\n" +
+	"\x10StoredPrincipals\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\"\n" +
+	"\fbootstrapped\x18\x02 \x01(\bR\fbootstrapped\x128\n" +
+	"\n" +
+	"principals\x18\x03 \x03(\v2\x18.weir.v1.StoredPrincipalR\n" +
+	"principals\x12(\n" +
+	"\x05ended\x18\x04 \x03(\v2\x12.weir.v1.StoredKeyR\x05ended\x12\x1d\n" +
+	"\n" +
+	"change_ids\x18\x05 \x03(\fR\tchangeIds\"\xbb\x01\n" +
+	"\x0fStoredPrincipal\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05roles\x18\x02 \x01(\rR\x05roles\x12\x18\n" +
+	"\adomains\x18\x03 \x03(\tR\adomains\x12#\n" +
+	"\rexpires_nanos\x18\x04 \x01(\x03R\fexpiresNanos\x12&\n" +
+	"\x04keys\x18\x05 \x03(\v2\x12.weir.v1.StoredKeyR\x04keys\x12\x17\n" +
+	"\ahad_key\x18\x06 \x01(\bR\x06hadKey\"\x93\x01\n" +
+	"\tStoredKey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\x12#\n" +
+	"\rcreated_nanos\x18\x03 \x01(\x03R\fcreatedNanos\x12#\n" +
+	"\rexpires_nanos\x18\x04 \x01(\x03R\fexpiresNanos\x12\x18\n" +
+	"\arevoked\x18\x05 \x01(\bR\arevoked\"\xd3\x02\n" +
 	"\x0eStoredDocument\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06packed\x18\x02 \x01(\fR\x06packed\x12\x12\n" +
@@ -1643,12 +2085,13 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\x11R\x05owner\x12\x18\n" +
 	"\areplica\x18\x04 \x01(\x11R\areplica\x12\x16\n" +
-	"\x06target\x18\x05 \x01(\x11R\x06target\"\xf8\x02\n" +
+	"\x06target\x18\x05 \x01(\x11R\x06target\"\xd9\x03\n" +
 	"\rCommandResult\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12-\n" +
+	"\x12principals_version\x18\b \x01(\x04R\x11principalsVersion\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\tR\arefused\x128\n" +
-	"\arefusal\x18\x05 \x01(\x0e2\x1e.weir.v1.CommandResult.RefusalR\arefusal\"\xcf\x01\n" +
+	"\arefusal\x18\x05 \x01(\x0e2\x1e.weir.v1.CommandResult.RefusalR\arefusal\"\x81\x02\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\x01\x12\x11\n" +
@@ -1658,7 +2101,10 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x0fREFUSAL_UNKNOWN\x10\x05\x12\x17\n" +
 	"\x13REFUSAL_QUARANTINED\x10\x06\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\a\x12\x13\n" +
-	"\x0fREFUSAL_ROLLOUT\x10\bJ\x04\b\x04\x10\x05B.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\x0fREFUSAL_ROLLOUT\x10\b\x12\x18\n" +
+	"\x14REFUSAL_NO_PRINCIPAL\x10\t\x12\x16\n" +
+	"\x12REFUSAL_PRINCIPALS\x10\n" +
+	"J\x04\b\x04\x10\x05B.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_log_proto_rawDescOnce sync.Once
@@ -1673,7 +2119,7 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
@@ -1687,56 +2133,65 @@ var file_weir_v1_log_proto_goTypes = []any{
 	(*ChangeEmergency)(nil),    // 9: weir.v1.ChangeEmergency
 	(*StoredEmergency)(nil),    // 10: weir.v1.StoredEmergency
 	(*ChangeRecords)(nil),      // 11: weir.v1.ChangeRecords
-	(*StoredDocument)(nil),     // 12: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 13: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 14: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 15: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 16: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 17: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 18: weir.v1.RowChange
-	(*CommandResult)(nil),      // 19: weir.v1.CommandResult
-	(*RolloutTerms)(nil),       // 20: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 21: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 22: weir.v1.Rollout
-	(*Emergency)(nil),          // 23: weir.v1.Emergency
-	(*RecordChange)(nil),       // 24: weir.v1.RecordChange
-	(*Revision)(nil),           // 25: weir.v1.Revision
-	(*Member)(nil),             // 26: weir.v1.Member
-	(*Row)(nil),                // 27: weir.v1.Row
+	(*ChangePrincipals)(nil),   // 12: weir.v1.ChangePrincipals
+	(*StoredPrincipals)(nil),   // 13: weir.v1.StoredPrincipals
+	(*StoredPrincipal)(nil),    // 14: weir.v1.StoredPrincipal
+	(*StoredKey)(nil),          // 15: weir.v1.StoredKey
+	(*StoredDocument)(nil),     // 16: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 17: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 18: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 19: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 20: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 21: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 22: weir.v1.RowChange
+	(*CommandResult)(nil),      // 23: weir.v1.CommandResult
+	(*RolloutTerms)(nil),       // 24: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 25: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 26: weir.v1.Rollout
+	(*Emergency)(nil),          // 27: weir.v1.Emergency
+	(*RecordChange)(nil),       // 28: weir.v1.RecordChange
+	(*Revision)(nil),           // 29: weir.v1.Revision
+	(*Member)(nil),             // 30: weir.v1.Member
+	(*Row)(nil),                // 31: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
 	4,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	17, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	21, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
 	11, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
 	9,  // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
 	6,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
 	7,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
-	5,  // 7: weir.v1.Command.warm:type_name -> weir.v1.Warm
-	2,  // 8: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	12, // 9: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	4,  // 10: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	20, // 11: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	21, // 12: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	22, // 13: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	22, // 14: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	12, // 15: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	12, // 16: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	23, // 17: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	12, // 18: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	24, // 19: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	12, // 20: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	25, // 21: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	26, // 22: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	27, // 23: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	26, // 24: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	18, // 25: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 26: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	12, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
+	5,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
+	2,  // 9: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	16, // 10: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	4,  // 11: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	24, // 12: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	25, // 13: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	26, // 14: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	26, // 15: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	16, // 16: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	16, // 17: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	27, // 18: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	16, // 19: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	28, // 20: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	2,  // 21: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	14, // 22: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	15, // 23: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	15, // 24: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	16, // 25: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	29, // 26: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	30, // 27: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	31, // 28: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	30, // 29: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	22, // 30: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 31: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -1754,6 +2209,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_Emergency)(nil),
 		(*Command_StartRollout)(nil),
 		(*Command_MoveRollout)(nil),
+		(*Command_Principals)(nil),
 		(*Command_Warm)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
@@ -1763,7 +2219,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

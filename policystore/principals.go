@@ -1,0 +1,62 @@
+package policystore
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/internal/auth"
+)
+
+// greetWait is how long the first change of principals waits for the leader to learn that all members know
+// such changes. In a cluster that has just started, it has not heard from all of them.
+const greetWait = time.Second
+
+// Principals returns the newest principals that this node has, never nil. They are not to be trusted until known
+// is true: a node without a last-good bundle passes through keys that were revoked while it reads the log.
+func (s *Store) Principals() (t *auth.Table, known bool) {
+	known = s.informed.Load() // first, so that the table is not older than it
+	return s.principals.Load(), known
+}
+
+// usePrincipals puts principals in force if they are newer. They wait for no compilation.
+func (s *Store) usePrincipals(t *auth.Table) {
+	if t.Version > s.principals.Load().Version {
+		s.principals.Store(t)
+		broadcast.Notify(s.unsaved)
+	}
+}
+
+// ChangePrincipals makes a change through the leader, and returns the principals once this node has applied it.
+// A refusal wraps [ErrInvalid], [ErrUnknown], [auth.ErrNotFound] or [auth.ErrConflict]: nothing was changed. After
+// [ErrLags] the change is made, and after any other error it may be.
+func (s *Store) ChangePrincipals(ctx context.Context, o Origin, c *auth.Change) (*auth.Table, error) {
+	change := Change{Origin: o, Principals: c}
+	if _, err := rand.Read(change.ID[:]); err != nil {
+		return nil, fmt.Errorf("make an id for the change: %w", err)
+	}
+	res, err := s.applyAnywhere(ctx, &change)
+	for tries := greetWait / retryEvery; tries > 0 && err == nil && errors.Is(res.Err(), ErrUnknown); tries-- {
+		select {
+		case <-time.After(retryEvery):
+			res, err = s.applyAnywhere(ctx, &change)
+		case <-ctx.Done():
+			return nil, res.Err()
+		}
+	}
+	if err == nil {
+		err = res.Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	soon, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	if err := s.await(soon, func() bool { return s.principals.Load().Version >= res.PrincipalsVersion }); err != nil {
+		return nil, fmt.Errorf("the change is committed, but %w", ErrLags)
+	}
+	return s.principals.Load(), nil
+}
