@@ -210,6 +210,7 @@ func (c *Config) Validate() error {
 	if !bounds.IsName(c.RESPDomain) {
 		bad("resp-domain", "%q is not a name: use %s", c.RESPDomain, bounds.NameRule)
 	}
+	errs = append(errs, c.checkOIDC())
 	if c.BucketMemory < MinBucketMemory {
 		bad("bucket-memory", "%d bytes are too few: give at least 1MiB", c.BucketMemory)
 	}

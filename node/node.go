@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/gossipkeys"
 	"github.com/weir-io/weir/internal/localcopy"
+	"github.com/weir-io/weir/internal/login"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
@@ -62,6 +63,7 @@ type Node struct {
 	buckets  *bucket.Store
 	cluster  *cluster.Node
 	reach    atomic.Pointer[cluster.Node] // cluster, for the log, which begins before it
+	login    *login.Authenticator
 	rollouts *rollout.Steerer
 	limiter  *limiter.Limiter
 	grpc     *grpcapi.Server

@@ -43,7 +43,7 @@ func (n *Node) openSnapshots() error {
 			if !n.store.Leading() || !st.Founded() {
 				return 0, nil
 			}
-			return st.Index, st.Encode
+			return st.Index, st.WithoutPrincipals().Encode
 		},
 		Clock: n.cfg.Clock, Metrics: n.cfg.Registry, Log: n.log,
 	})

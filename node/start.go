@@ -25,6 +25,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/internal/authapi"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/policy"
@@ -75,6 +76,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.makeRegulator(); err != nil {
 		return err
 	}
+	n.makeLogin()
 	if err := n.makeServers(); err != nil {
 		return err
 	}
@@ -299,6 +301,7 @@ func (n *Node) makeServers() error {
 		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export, Cold: n.cluster.Cold,
 	})
 	weirv1.RegisterAdminServer(n.grpc, service)
+	weirv1.RegisterAuthServer(n.grpc, authapi.New(n.store, n.cfg.Clock))
 	service.Mount(n.http)
 	n.http.HandleBodiless(openapi.Path, openapi.Methods())
 	n.http.HandleBodiless(decide.Path, decide.New(decide.Config{

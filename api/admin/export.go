@@ -36,7 +36,7 @@ func (a *Admin) ExportSnapshot(in *weirv1.ExportSnapshotRequest, out grpc.Server
 	if !st.Founded() {
 		return status.Error(codes.Unavailable, "this node has not joined a cluster yet")
 	}
-	data, err := st.Encode()
+	data, err := st.WithoutPrincipals().Encode()
 	if err != nil {
 		return status.Errorf(codes.Internal, "encode the policies: %v", err)
 	}
