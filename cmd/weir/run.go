@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/willabides/kongplete"
 
+	"github.com/weir-io/weir/cmd/weir/internal/certcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/checkcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/clustercmd"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -37,6 +38,7 @@ type cli struct {
 	Lists       recordcmd.Lists      `cmd:"" group:"Operate" help:"Keep lists of values that policies name, or that block and allow."`
 	Cluster     clustercmd.Cluster   `cmd:"" group:"Operate" help:"Show, change and recover the members."`
 	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Look at snapshots of counts and policies, copy and restore them."`
+	Cert        certcmd.Cert         `cmd:"" group:"Operate" help:"Make a certificate authority, and certificates of nodes and clients."`
 	Healthcheck healthcheckCmd       `cmd:"" group:"Operate" help:"Ask a node whether it is ready."`
 	Simulate    simulateCmd          `cmd:"" group:"Try" help:"Replay access logs through policies, offline."`
 	Replay      replayCmd            `cmd:"" group:"Try" help:"Send an access log to a live cluster."`
