@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +22,8 @@ type founderConfig struct {
 	founding.Config
 	Founder Founder
 	Alive   func() []nodeinfo.Info
+	// Uncertified reports whether a live node is left out, since it has not shown its certificate. nil = none is.
+	Uncertified func(nodeinfo.Info) bool
 	// Searched reports whether every seed was tried once.
 	Searched func() bool
 	Update   func(func(self *nodeinfo.Info))
@@ -109,12 +112,24 @@ func (f *founder) run(ctx context.Context) {
 // step steps the machine with what the node sees now.
 func (f *founder) step(m *founding.Machine) founding.Effects {
 	searched := f.cfg.Searched() // before Alive, which then has what the search found
-	v := founding.View{Nodes: f.cfg.Alive(), ClusterID: f.cfg.Founder.ClusterID(), Searching: !searched}
+	alive := f.cfg.Alive()
+	v := founding.View{ClusterID: f.cfg.Founder.ClusterID(), Searching: !searched}
+	var uncertified []string
+	for _, n := range alive {
+		if f.cfg.Uncertified != nil && f.cfg.Uncertified(n) {
+			uncertified = append(uncertified, n.ID)
+		} else {
+			v.Nodes = append(v.Nodes, n)
+		}
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	v.Pinned = f.pinned
 	e := m.Step(f.now(), v)
 	f.chosen = e.Chosen
+	if e.Waits != "" && len(uncertified) > 0 {
+		e.Waits += "; heard by gossip, but not reached with a valid certificate: " + strings.Join(uncertified, ", ")
+	}
 	return e
 }
 

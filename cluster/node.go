@@ -119,7 +119,7 @@ func New(cfg Config) (*Node, error) {
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
 		Raft: n.leadership, Alive: n.answering, Candidates: n.candidates, Propose: cfg.Log.ChangeTable,
-		Observed: n.observed, Served: n.tables.Send, Logger: cfg.Logger,
+		Observed: n.observed, Served: n.tables.Send, Sender: peer.CheckSender, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -145,8 +145,8 @@ func (n *Node) Start() error {
 	}
 	n.founder = newFounder(founderConfig{
 		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0},
-		Founder: n.cfg.Founder,
-		Alive:   n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
+		Founder: n.cfg.Founder, Uncertified: n.uncertified,
+		Alive: n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
 	})
 	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
 	n.Handle(removedTopic, n.removed)

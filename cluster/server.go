@@ -45,7 +45,7 @@ func newServer(n *Node) *grpc.Server {
 	g := grpc.NewServer(
 		grpc.ForceServerCodecV2(grpccodec.New()), // for the strict service below
 		grpc.MaxRecvMsgSize(maxPeerMessage), grpc.MaxConcurrentStreams(maxPeerStreams), grpc.MaxHeaderListSize(maxPeerHeader),
-		grpc.ConnectionTimeout(peerHandshake),
+		grpc.ConnectionTimeout(peerHandshake), grpc.Creds(peer.Credentials()),
 		grpc.InitialWindowSize(peer.Window), grpc.InitialConnWindowSize(peer.Window),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPeerPing, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: peerIdle, Timeout: peerPingTime}),
@@ -82,7 +82,12 @@ func (n *Node) stopServer(ctx context.Context) {
 const finishTime = 250 * time.Millisecond
 
 // Ping tells that this node lives.
-func (s *server) Ping(context.Context, *weirv1.PingRequest) (*weirv1.PingResponse, error) {
+func (s *server) Ping(ctx context.Context, in *weirv1.PingRequest) (*weirv1.PingResponse, error) {
+	if sender := in.GetSender(); sender != nil {
+		if err := peer.CheckSender(ctx, sender.GetNodeId()); err != nil {
+			return nil, err
+		}
+	}
 	n := s.node
 	policies := n.cfg.Policies()
 	filling, lag := n.ownReplicas()
@@ -124,6 +129,9 @@ func (n *Node) atLeader(ctx context.Context, here func() error, there func(conte
 // Join lets a node follow the log.
 func (s *server) Join(ctx context.Context, in *weirv1.JoinRequest) (*weirv1.JoinResponse, error) {
 	n := s.node
+	if err := n.checkJoin(ctx, in); err != nil {
+		return nil, err
+	}
 	if err := n.noLeader(); err != nil {
 		return nil, statusOf(err)
 	}
@@ -143,6 +151,9 @@ func (s *server) Join(ctx context.Context, in *weirv1.JoinRequest) (*weirv1.Join
 
 // Leave takes a node out of the table, or back in.
 func (s *server) Leave(ctx context.Context, in *weirv1.LeaveRequest) (*weirv1.LeaveResponse, error) {
+	if err := s.node.checkLeave(ctx, in); err != nil {
+		return nil, err
+	}
 	epoch, err := s.node.leave(ctx, in)
 	if err != nil {
 		return nil, statusOf(err)

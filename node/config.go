@@ -191,6 +191,7 @@ func (c *Config) Validate() error {
 			bad(a.flag, "%q is beyond loopback, where nothing protects it: bind a loopback address, or give --insecure on a network you trust", a.addr)
 		}
 	}
+	errs = append(errs, c.validateTLS())
 	for _, seed := range c.Join {
 		if err := gossip.ValidSeed(seed); err != nil {
 			bad("join", "%v", err)

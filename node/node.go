@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/geo"
 	"github.com/weir-io/weir/internal/audit"
+	"github.com/weir-io/weir/internal/certs"
 	"github.com/weir-io/weir/internal/gossipkeys"
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/internal/login"
@@ -55,6 +56,7 @@ type Node struct {
 	self   ring.Member
 
 	dir      *datadir.Dir // nil in memory
+	certs    *certs.Store // nil without TLS
 	identity *peer.Identity
 	peers    *peer.Listener
 	store    *policystore.Store
@@ -126,6 +128,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.wg.Go(func() { n.regulator.Run(run) })
 	if system != nil {
 		n.wg.Go(func() { n.followClock(run, system) })
+	}
+	if n.certs != nil {
+		n.wg.Go(func() { n.certs.Follow(run) })
 	}
 	n.wg.Go(func() { n.followDistance(run) })
 	n.wg.Go(func() { n.rollouts.Run(run) })

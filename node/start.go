@@ -26,6 +26,7 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/geo"
 	"github.com/weir-io/weir/internal/authapi"
+	"github.com/weir-io/weir/internal/certs"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/policy"
@@ -43,6 +44,9 @@ const rightsShare = 20
 // start makes the parts of the node, the lower ones first. If it fails, Kill takes down the parts
 // that were made.
 func (n *Node) start(ctx context.Context) error {
+	if err := n.openCerts(); err != nil {
+		return err
+	}
 	if err := n.openDir(); err != nil {
 		return err
 	}
@@ -89,10 +93,10 @@ func (n *Node) start(ctx context.Context) error {
 	n.addr.Gossip = n.cluster.GossipAddr()
 	n.startSnapshots()
 	unserved = nil
-	n.wg.Go(func() { n.served(n.grpc.Serve(grpcListener)) })
-	n.wg.Go(func() { n.served(n.http.Serve(httpListener)) })
+	n.wg.Go(func() { n.served(n.grpc.Serve(n.secured(grpcListener, certs.GRPC))) })
+	n.wg.Go(func() { n.served(n.http.Serve(n.secured(httpListener, certs.HTTP))) })
 	if respListener != nil {
-		n.wg.Go(func() { n.served(n.resp.Serve(respListener)) })
+		n.wg.Go(func() { n.served(n.resp.Serve(n.secured(respListener, certs.RESP))) })
 	}
 	n.log.Info("node started", "node", n.self.ID, "boot", n.self.Boot, "grpc", n.addr.GRPC, "http", n.addr.HTTP, "peers", n.addr.Peer, "gossip", n.addr.Gossip)
 	return nil
@@ -107,6 +111,10 @@ func (n *Node) openDir() error {
 			return fmt.Errorf("--data-dir: %w", err)
 		}
 		n.dir, n.self.ID = dir, dir.NodeID()
+	}
+	var err error
+	if n.self.ID, err = n.certifiedID(n.self.ID); err != nil {
+		return err
 	}
 	if n.self.ID == "" {
 		id, err := hostID()
@@ -135,7 +143,7 @@ func (n *Node) bind() (grpc, http net.Listener, err error) {
 		return nil, nil, errors.Join(err, grpc.Close())
 	}
 	n.identity = &peer.Identity{
-		Process: event.Process{ID: n.self.ID, Boot: n.self.Boot}, ClusterID: n.clusterName, Refuse: n.refuse, Met: n.met,
+		Process: event.Process{ID: n.self.ID, Boot: n.self.Boot}, ClusterID: n.clusterName, Refuse: n.refuse, Met: n.met, TLS: n.certs,
 		Member: func(a netip.Addr) bool {
 			c := n.reach.Load()
 			return c != nil && c.IsMember(a)

@@ -4,6 +4,7 @@ package admission
 
 import (
 	"context"
+	"crypto/x509"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,6 +58,9 @@ type Client struct {
 	unread  atomic.Int64        // bytes of answers that wait for the client
 	taken   atomic.Int64        // bytes of answers that have left
 	waiting atomic.Int32        // streams that wait for memory
+
+	encrypted   bool              // the connection has TLS
+	certificate *x509.Certificate // see Certificate
 
 	used    int64 // guarded by budget.mu
 	refused bool  // guarded by budget.mu: the last batch of a stream found no memory

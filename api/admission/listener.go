@@ -2,12 +2,15 @@ package admission
 
 import (
 	"context"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"runtime"
 	"time"
 
 	"google.golang.org/grpc/peer"
+
+	"github.com/weir-io/weir/internal/certs"
 )
 
 // AnswerTimeout is how long a client may take to read an answer. After that its connection is
@@ -35,8 +38,29 @@ func (l listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	ctx, end := context.WithCancel(context.Background())
-	return &conn{c, l.budget.Client(func() { _ = c.Close() }), ctx, end}, nil // gRPC notices and reports it
+	return &conn{c, l.budget.ClientOf(c), ctx, end}, nil
 }
+
+// ClientOf returns the account of a new connection, which is closed if its client stalls. TLS must lie beneath it.
+func (b *Budget) ClientOf(c net.Conn) *Client {
+	client := b.Client(func() { _ = c.Close() }) // its server notices
+	if secure, ok := c.(*certs.Conn); ok {
+		client.encrypted, client.certificate = true, secure.Certificate()
+	}
+	return client
+}
+
+// Certificate returns the certificate that the client has shown and that was verified in the handshake, nil if there
+// is none. It may have expired since. c may be nil.
+func (c *Client) Certificate() *x509.Certificate {
+	if c == nil {
+		return nil
+	}
+	return c.certificate
+}
+
+// Encrypted reports whether the client's connection has TLS. c may be nil.
+func (c *Client) Encrypted() bool { return c != nil && c.encrypted }
 
 // A conn is a connection that returns what its client holds when it is closed.
 type conn struct {

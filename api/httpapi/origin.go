@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/httpattr"
 )
 
@@ -34,7 +35,10 @@ func sameOrigin(r *http.Request, origin string) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site == "same-origin"
 	}
-	_, host, ok := strings.Cut(origin, "://")
+	scheme, host, ok := strings.Cut(origin, "://")
+	if admission.OfHTTP(r).Encrypted() && scheme != "https" {
+		return false // at the default ports, Host is the same for both schemes
+	}
 	return ok && strings.EqualFold(host, r.Host)
 }
 

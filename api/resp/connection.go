@@ -40,7 +40,7 @@ type connection struct {
 func newConnection(s *Server, c net.Conn) *connection {
 	conn := &connection{server: s, conn: c, reader: newReader(make([]byte, smallBuffer)), writer: writer{conn: c}}
 	if s.cfg.Budget != nil {
-		conn.client = s.cfg.Budget.Client(func() { _ = c.Close() })
+		conn.client = s.cfg.Budget.ClientOf(c)
 		conn.writer.hold = conn.client.Hold()
 	}
 	conn.writer.changed = sync.NewCond(&conn.writer.mu)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/internal/certs"
 )
 
 const (
@@ -40,12 +41,15 @@ func (w *writer) write(b []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.active && w.err == nil {
-		_ = w.conn.SetWriteDeadline(time.Now().Add(writePatience))
-		n, err := w.conn.Write(b)
-		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
-			return err
+		// TLS cannot go on after a write that has timed out, so drain sends all of its answers.
+		if _, secure := w.conn.(*certs.Conn); !secure {
+			_ = w.conn.SetWriteDeadline(time.Now().Add(writePatience))
+			n, err := w.conn.Write(b)
+			if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
+				return err
+			}
+			b = b[n:]
 		}
-		b = b[n:]
 		w.active = true
 		w.wg.Go(w.drain)
 	}

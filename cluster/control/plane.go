@@ -48,6 +48,8 @@ type Config struct {
 	// Served is called when the process decides again for rows that it could not decide
 	// for. It must not block, nor call the Plane.
 	Served func()
+	// Sender returns a gRPC error if a call does not come from the node that it names. nil = every name is believed.
+	Sender func(call context.Context, id string) error
 	Logger *slog.Logger
 }
 

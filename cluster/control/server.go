@@ -37,6 +37,12 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 	case start.GetClusterId() == "" || start.GetClusterId() != p.cfg.ClusterID():
 		return p.refuse(codes.FailedPrecondition, "notes of cluster %q came to cluster %q", start.GetClusterId(), p.cfg.ClusterID())
 	}
+	if p.cfg.Sender != nil {
+		if err := p.cfg.Sender(stream.Context(), from.ID); err != nil {
+			p.StreamRefused()
+			return err
+		}
+	}
 	for {
 		next, err := stream.Recv()
 		if code := status.Code(err); code == codes.ResourceExhausted || code == codes.Internal {

@@ -39,7 +39,7 @@ func (i *Identity) dialCalls(to event.Process, addr string, protocol *atomic.Uin
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
-			MinConnectTimeout: time.Second,
+			MinConnectTimeout: time.Second + i.handshakeTime(),
 		}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
 		grpc.WithInitialWindowSize(Window), grpc.WithInitialConnWindowSize(Window))

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/certs"
 	"github.com/weir-io/weir/internal/lineage"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -58,6 +60,8 @@ type Identity struct {
 	Logger *slog.Logger // nil = discard; a node that is refused comes again several times a second
 	// Protocols are the versions of the peer protocol that this node speaks. Zero = those of this release.
 	Protocols Protocols
+	// TLS, unless it is nil, puts TLS beneath every greeting. The names in a greeting must then be those of the certificates.
+	TLS *certs.Store
 
 	bound netip.Addr // where Listen has bound this node's listener: it dials from there
 }
@@ -82,7 +86,7 @@ func (i *Identity) connect(ctx context.Context, addr string, to event.Process, p
 	if from := nodeinfo.Source(i.bound, addr); from.IsValid() {
 		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
 	}
-	c, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -90,10 +94,15 @@ func (i *Identity) connect(ctx context.Context, addr string, to event.Process, p
 	if most := time.Now().Add(greetingTime); !limited || end.After(most) {
 		end = most
 	}
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // ends the greeting
+	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) }) // ends the greeting
 	ours, theirs, protocol := i.ClusterID(), "", uint32(0)
-	err = c.SetDeadline(end)
+	c, certified := raw, ""
+	err = raw.SetDeadline(end)
 	if err == nil {
+		c, certified, err = i.secureDialled(raw, to)
+	}
+	if err == nil {
+		to.ID = cmp.Or(to.ID, certified)
 		theirs, protocol, err = i.greet(c, to, p)
 	}
 	if !stop() && err == nil {
@@ -103,6 +112,7 @@ func (i *Identity) connect(ctx context.Context, addr string, to event.Process, p
 		err = c.SetDeadline(time.Time{})
 	}
 	if err != nil {
+		i.logTLS(to, addr, err)
 		return nil, 0, errors.Join(fmt.Errorf("greet %s at %s: %w", to.ID, addr, err), c.Close())
 	}
 	return i.guard(c, ours, theirs), protocol, nil
@@ -168,6 +178,8 @@ func (i *Identity) greet(c net.Conn, to event.Process, p purpose) (theirs string
 	there := process(out.GetReceiver())
 	i.meet(cluster, out.GetClusterId())
 	switch {
+	case out.GetRefused() == needsTLS:
+		return "", 0, errNeedsTLS
 	case out.GetRefused() != "":
 		return "", 0, fmt.Errorf("%w: %s", errRefused, out.GetRefused())
 	case differ(cluster, out.GetClusterId()):
@@ -178,8 +190,9 @@ func (i *Identity) greet(c net.Conn, to event.Process, p purpose) (theirs string
 	return out.GetClusterId(), min(max(out.GetProtocol(), spoken.Oldest), spoken.Newest), nil
 }
 
-// answer answers the greeting of a connection whose purpose was read.
-func (i *Identity) answer(c net.Conn, p purpose) (from Caller, err error) {
+// answer answers the greeting of a connection whose purpose was read. certified is the id in the other end's
+// certificate, empty without TLS.
+func (i *Identity) answer(c net.Conn, p purpose, certified string) (from Caller, err error) {
 	var in weirv1.HelloRequest
 	if err := readMessage(c, &in); err != nil {
 		return from, err
@@ -187,8 +200,11 @@ func (i *Identity) answer(c net.Conn, p purpose) (from Caller, err error) {
 	from = Caller{Process: process(in.GetSender()), ClusterID: in.GetClusterId(), Raft: p == forRaft}
 	out := &weirv1.HelloResponse{Receiver: nodeBoot(i.Process), ClusterId: i.ClusterID()}
 	out.Protocol = i.Speaks().agree(offered(&in))
-	i.meet(out.GetClusterId(), in.GetClusterId())
-	refusal := i.refusal(&in, out)
+	refusal := checkName(from.Process.ID, certified)
+	if refusal == nil {
+		i.meet(out.GetClusterId(), in.GetClusterId())
+		refusal = i.refusal(&in, out)
+	}
 	if refusal != nil {
 		i.log().Warn("connection of another node refused", "peer", from.Process.ID, "addr", host(c), "reason", refusal)
 	} else if i.Refuse != nil {

@@ -125,10 +125,9 @@ func (l *Listener) open(c net.Conn) {
 	}
 	l.opening = append(l.opening, o)
 	l.wg.Go(func() {
-		ours := l.self.ClusterID()
-		to, from := l.greet(o)
-		if to == nil || !to.offer(&greeted{Conn: l.self.guard(c, ours, from.ClusterID), from: from.Process}, l.done) {
-			_ = c.Close() // no other goroutine has used it
+		g := &greeted{Conn: c}
+		if to := l.greet(o, g); to == nil || !to.offer(g, l.done) {
+			_ = g.Close() // no other goroutine has used it
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -169,34 +168,42 @@ func (l *Listener) isMember(c net.Conn) bool {
 	return err == nil && l.self.Member != nil && l.self.Member(addr.Addr().Unmap())
 }
 
-// greet reads the greeting of a connection. It returns the inlet for the connection's purpose and
-// the process that dialled. The inlet is nil if the connection is refused.
-func (l *Listener) greet(o *opening) (*inlet, Caller) {
-	if o.SetDeadline(time.Now().Add(greetingTime)) != nil {
-		return nil, Caller{}
+// greet runs the handshake of a connection, reads its greeting, and fills g in. It returns the inlet for the
+// connection's purpose, nil if the connection is refused.
+func (l *Listener) greet(o *opening, g *greeted) *inlet {
+	ours := l.self.ClusterID()
+	err := o.SetDeadline(time.Now().Add(greetingTime))
+	if err == nil {
+		g.Conn, g.certified, err = l.self.secureAccepted(o.Conn)
+	}
+	if err != nil {
+		return nil
 	}
 	head := make([]byte, len(forRaft))
-	if _, err := io.ReadFull(o, head); err != nil {
-		return nil, Caller{}
+	if _, err := io.ReadFull(g, head); err != nil {
+		return nil
 	}
 	to := map[purpose]*inlet{forRaft: l.raft, forCalls: l.calls, forChecks: l.checks}[purpose(head)]
 	if to == nil {
-		return nil, Caller{}
+		l.self.refuseTLS(g.Conn, head)
+		return nil
 	}
-	from, err := l.self.answer(o, purpose(head))
+	from, err := l.self.answer(g, purpose(head), g.certified)
 	if err != nil || o.SetDeadline(time.Time{}) != nil {
-		return nil, Caller{}
+		return nil
 	}
+	g.Conn, g.from = l.self.guard(g.Conn, ours, from.ClusterID), from.Process
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o.greeted = true
-	return to, from
+	return to
 }
 
 // A greeted connection is one whose other end is known.
 type greeted struct {
 	net.Conn
-	from event.Process
+	from      event.Process
+	certified string // the id in its certificate, which is that of from; empty without TLS
 }
 
 // An inlet is a listener of connections that another one accepted.

@@ -96,7 +96,7 @@ func Start(cfg Config) (*Peer, error) {
 	p.calls.Store(calls)
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
-	p.sender = &sender{out: p.out, dial: p.openStream, log: p.log}
+	p.sender = &sender{out: p.out, dial: p.openStream, log: p.log, handshake: cfg.Self.handshakeTime()}
 	p.wg.Go(func() { p.sender.run(ctx) })
 	p.wg.Go(func() { p.pingAll(ctx) })
 	return p, nil
@@ -262,6 +262,11 @@ func (p *Peer) lastHeard() time.Time { return p.begun.Add(time.Duration(p.heard.
 func (p *Peer) pingOnce(ctx context.Context) error {
 	sent := p.cfg.Now()
 	res, err := p.pingInTime(ctx)
+	if p.cfg.Self.TLS != nil && status.Code(err) == codes.Unavailable && p.State().Answers {
+		// Either end closes a connection whose authority was taken out. A new one carries the renewed certificates.
+		sent = p.cfg.Now()
+		res, err = p.pingInTime(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("ping %s at %s: %w", p.cfg.Process.ID, p.cfg.Addr, err)
 	}

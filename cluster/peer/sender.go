@@ -30,7 +30,8 @@ type sender struct {
 	log    *slog.Logger
 	stream atomic.Pointer[Stream] // the newest; nil before the first
 
-	timer *time.Timer // of pause
+	handshake time.Duration // what TLS adds to openTimeout
+	timer     *time.Timer   // of pause
 }
 
 // run sends until ctx ends. Items that are not answered by then are given up.
@@ -77,7 +78,7 @@ func (s *sender) connected(ctx context.Context) {
 }
 
 func (s *sender) open(ctx context.Context) (*Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	ctx, cancel := context.WithTimeout(ctx, openTimeout+s.handshake)
 	defer cancel()
 	stream, err := s.dial(ctx)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/weir-io/weir/internal/poll"
@@ -122,7 +123,7 @@ func (c *Cluster) start(ctx context.Context, cfg node.Config) (*Node, error) {
 	}
 	n := &Node{Node: started, Config: cfg}
 	c.Nodes = append(c.Nodes, n)
-	if n.Conn, err = Dial(started.Addresses().GRPC); err != nil {
+	if n.Conn, err = dial(started.Addresses().GRPC, transportOf(&cfg)); err != nil {
 		return nil, err
 	}
 	n.Limiter, n.Admin = weirv1.NewLimiterClient(n.Conn), weirv1.NewAdminClient(n.Conn)
@@ -130,9 +131,11 @@ func (c *Cluster) start(ctx context.Context, cfg node.Config) (*Node, error) {
 }
 
 // Dial connects to the gRPC server of one node; the connection is made by the first call.
-func Dial(addr string) (*grpc.ClientConn, error) {
+func Dial(addr string) (*grpc.ClientConn, error) { return dial(addr, insecure.NewCredentials()) }
+
+func dial(addr string, transport credentials.TransportCredentials) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
+		grpc.WithTransportCredentials(transport), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
