@@ -2,11 +2,14 @@ package client_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"time"
 
 	"github.com/weir-io/weir/client"
@@ -103,6 +106,22 @@ func ExampleClient_Check() {
 	default:
 		log.Printf("denied by %s/%s: again in %v", v.Policy, v.LimitName, v.RetryAfter)
 	}
+}
+
+// ExampleWithTLS asks nodes that have TLS and credentials.
+func ExampleWithTLS() {
+	ca, err := os.ReadFile("ca.crt")
+	if err != nil {
+		log.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	weir, err := client.New([]string{"n1.example:7070", "n2.example:7070"},
+		client.WithTLS(&tls.Config{RootCAs: roots}), client.WithKey(os.Getenv("WEIR_KEY")))
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Print(weir.Allow(context.Background(), "shop-api", client.Attr("client", "acme")))
 }
 
 // ExampleClient_Release holds a place in a concurrency limit while it works.

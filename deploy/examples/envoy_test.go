@@ -1,13 +1,18 @@
 package examples
 
 import (
+	"errors"
 	"os"
+	"slices"
 	"testing"
 
 	bootstrapv3 "github.com/envoyproxy/go-control-plane/envoy/config/bootstrap/v3"
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ratelimit/v3"
 	_ "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3" // types that the file names
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	_ "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	"github.com/goccy/go-yaml"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -19,6 +24,21 @@ func TestEnvoyIsValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	tryEnvoy(t, text)
+	cluster, service := tryEnvoy(t, secured(text))
+	var upstream tlsv3.UpstreamTlsContext
+	if err := errors.Join(cluster.GetTransportSocket().GetTypedConfig().UnmarshalTo(&upstream), upstream.ValidateAll()); err != nil {
+		t.Fatal(err)
+	}
+	common, sent := upstream.GetCommonTlsContext(), service.GetInitialMetadata()
+	if !slices.Contains(common.GetAlpnProtocols(), "h2") || common.GetValidationContext().GetTrustedCa() == nil ||
+		len(sent) != 1 || sent[0].GetKey() != "authorization" {
+		t.Errorf("with TLS and a key: %v and %v", common, sent)
+	}
+}
+
+// tryEnvoy checks a configuration, and returns how it reaches the nodes.
+func tryEnvoy(t *testing.T, text []byte) (*clusterv3.Cluster, *corev3.GrpcService) {
 	json, err := yaml.YAMLToJSON(text)
 	if err != nil {
 		t.Fatal(err)
@@ -50,4 +70,5 @@ func TestEnvoyIsValid(t *testing.T) {
 	if filter.GetDomain() != "edge" || asked != config.GetStaticResources().GetClusters()[1].GetName() {
 		t.Errorf("the filter asks cluster %q in domain %q", asked, filter.GetDomain())
 	}
+	return config.GetStaticResources().GetClusters()[1], filter.GetRateLimitService().GetGrpcService()
 }

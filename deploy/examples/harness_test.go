@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,8 @@ type site struct {
 	cluster *nodetest.Cluster
 	service *httptest.Server
 	client  *http.Client
+	// The folder that stands for /etc/weir if the nodes have TLS and credentials.
+	etc string
 }
 
 func newSite(t testing.TB, nodes int, policies string) *site {
@@ -89,6 +92,9 @@ func (s *site) configure(t testing.TB, file, dir string, replace map[string]stri
 	if err != nil {
 		t.Fatal(err)
 	}
+	if s.etc != "" {
+		text = bytes.ReplaceAll(secured(text), []byte("/etc/weir"), []byte(s.etc))
+	}
 	all := map[string]string{"127.0.0.1:8080": strings.TrimPrefix(s.service.URL, "http://")}
 	for i, addr := range []string{"127.0.0.1:7072", "127.0.0.1:7172", "127.0.0.1:7272"} {
 		all[addr] = s.cluster.Nodes[i%len(s.cluster.Nodes)].Addresses().HTTP
@@ -108,6 +114,11 @@ func (s *site) configure(t testing.TB, file, dir string, replace map[string]stri
 		t.Fatal(err)
 	}
 	return path
+}
+
+// secured returns an example with its lines for TLS and a key in use.
+func secured(text []byte) []byte {
+	return regexp.MustCompile(`(?m)^(\s*)(#|--)secure `).ReplaceAll(text, []byte("$1"))
 }
 
 // run runs a proxy until the test ends, and returns when it listens at addr.

@@ -74,6 +74,9 @@ func haproxyWith(t testing.TB, s *site, replace map[string]string) string {
 		_, to, _ := strings.Cut(s.cluster.Nodes[i%len(s.cluster.Nodes)].Addresses().HTTP, ":")
 		nodes["port = "+port] = "port = " + to
 	}
+	relay := freeaddr.Free(t)
+	_, port, _ := strings.Cut(relay, ":")
+	nodes["port = 7080"], replace["127.0.0.1:7080"] = "port = "+port, relay
 	s.configure(t, "haproxy/weir.lua", dir, nodes)
 	replace["bind :80"] = "bind " + addr
 	path := s.configure(t, "haproxy/haproxy.cfg", dir, replace)

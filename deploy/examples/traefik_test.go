@@ -27,6 +27,16 @@ type traefikDynamic struct {
 				Address            string
 				TrustForwardHeader *bool
 			}
+			Headers struct{ CustomRequestHeaders map[string]string }
+			Errors  struct {
+				Status         []string
+				StatusRewrites map[string]int
+				Service, Query string
+			}
+		}
+		ServersTransports map[string]struct {
+			RootCAs      []string
+			DisableHTTP2 bool
 		}
 		Routers map[string]struct {
 			Rule, Service            string
@@ -35,8 +45,9 @@ type traefikDynamic struct {
 		Services map[string]struct {
 			Failover     struct{ Service, Fallback string }
 			LoadBalancer struct {
-				HealthCheck struct{ Path, Interval, Timeout string }
-				Servers     []struct{ URL string }
+				HealthCheck      struct{ Path, Interval, Timeout string }
+				ServersTransport string
+				Servers          []struct{ URL string }
 			}
 		}
 	}
@@ -58,6 +69,28 @@ func readTraefik[T any](t *testing.T, name string) (config T) {
 		t.Fatalf("%s: %v", name, err)
 	}
 	return config
+}
+
+func TestTraefikSendsItsKeyToNodesAlone(t *testing.T) {
+	config := readTraefik[traefikDynamic](t, "secure.yaml").HTTP
+	for name, status := range map[string]int{"open": 200, "closed": 503} {
+		refused := config.Middlewares["refused-"+name].Errors
+		if !slices.Equal(config.Routers["weir-"+name].Middlewares, []string{"refused-" + name, "weir-key"}) ||
+			refused.StatusRewrites["401"] != status || refused.StatusRewrites["403"] != status ||
+			!strings.Contains(config.Middlewares["weir-"+name].ForwardAuth.Address, "deny=429") {
+			t.Errorf("%s: router %+v, refusals %+v", name, config.Routers["weir-"+name], refused)
+		}
+	}
+	if got := config.Middlewares["weir-key"].Headers.CustomRequestHeaders["Weir-Authorization"]; !strings.HasPrefix(got, "Bearer ") ||
+		slices.Contains(config.Routers["shop"].Middlewares, "weir-key") {
+		t.Errorf("the key is %q, and the service's router %+v", got, config.Routers["shop"])
+	}
+	nodes := config.Services["nodes"].LoadBalancer
+	for _, server := range nodes.Servers {
+		if !strings.HasPrefix(server.URL, "https://") || len(config.ServersTransports[nodes.ServersTransport].RootCAs) == 0 {
+			t.Errorf("%s is not verified", server.URL)
+		}
+	}
 }
 
 // Traefik is not run: its files are parsed, and the references between their parts are followed.

@@ -2,7 +2,8 @@
 #
 #   envoy -c envoy.yaml
 #
-# docs/envoy.md has policies for it.
+# docs/envoy.md has policies for it. For nodes with TLS and credentials, remove the word #secure and
+# the space behind it from the lines that begin with it, and put in Envoy's key.
 static_resources:
   listeners:
     - name: site
@@ -24,7 +25,9 @@ static_resources:
                       failure_mode_deny: false
                       rate_limit_service:
                         transport_api_version: V3
-                        grpc_service: {envoy_grpc: {cluster_name: weir}}
+                        grpc_service:
+                          envoy_grpc: {cluster_name: weir}
+                          #secure initial_metadata: [{key: authorization, value: Bearer weir_...}]
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -65,3 +68,13 @@ static_resources:
           - lb_endpoints:
               - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 7070}}}
       outlier_detection: {consecutive_5xx: 3}
+      #secure transport_socket:
+      #secure   name: envoy.transport_sockets.tls
+      #secure   typed_config:
+      #secure     "@type": type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
+      #secure     common_tls_context:
+      #secure       alpn_protocols: [h2]    # gRPC servers close connections without it
+      #secure       validation_context:
+      #secure         trusted_ca: {filename: /etc/weir/ca.crt}
+      #secure         # One name for all nodes; weir cert node always adds this one.
+      #secure         match_typed_subject_alt_names: [{san_type: DNS, matcher: {exact: localhost}}]

@@ -3,7 +3,7 @@
 --
 -- http-request lua.weir QUERY asks /v1/decide?QUERY, with the fields that its header.NAME name.
 -- It answers a denied request as the node did. For others it sets, in the transaction:
---   txn.weir        "allowed", or "none" if no node answered
+--   txn.weir        "allowed", or "none" if no node answered or HAProxy's key was refused
 --   txn.weir_policy, txn.weir_limit   RateLimit-Policy and RateLimit, if a limit applies
 
 -- The nodes' --http-addr. One is enough; others stand in for one that is away.
@@ -12,9 +12,13 @@ local nodes = {
 	{ host = "127.0.0.1", port = 7172 },
 	{ host = "127.0.0.1", port = 7272 },
 }
+local key -- HAProxy's own; nil for nodes without credentials
+--secure nodes = { { host = "127.0.0.1", port = 7080 } } -- the relay of haproxy.cfg
+--secure key = assert(os.getenv("WEIR_KEY"), "give HAProxy its key in WEIR_KEY"):match("%S+")
 local timeout = 0.5 -- seconds for each step of a question
 
 local first = 0 -- node to ask first: the one that answered last
+local warned = 0 -- when a refusal of the key was last logged, in seconds
 
 -- get asks one node. It returns the status, the header fields in lower case and the body, or nil.
 -- A socket is used since core.httpclient tries a node that is away again for seconds.
@@ -65,6 +69,9 @@ local function describe(txn, query)
 		end
 		sent[name] = nil -- two attributes may name one field
 	end
+	if key then
+		fields[#fields + 1] = "Weir-Authorization: Bearer " .. key
+	end
 	return fields
 end
 
@@ -86,7 +93,13 @@ core.register_action("weir", { "http-req" }, function(txn, query)
 		local n = (first + i) % #nodes
 		-- With deny, no denial has a status of 500 or more, which would count as no answer.
 		local status, header, body = get(nodes[n + 1], "/v1/decide?deny=429&" .. query, fields)
-		if status and status < 500 then
+		if status == 401 or status == 403 then -- about HAProxy, not its client; every node would say so
+			if core.now().sec - warned >= 60 then
+				warned = core.now().sec
+				core.Warning("weir: requests are not decided: a node refuses HAProxy's key with " .. status)
+			end
+			return
+		elseif status and status < 500 then
 			first = n
 			if status ~= 200 then
 				return deny(txn, status, header, body)

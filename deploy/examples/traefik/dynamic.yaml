@@ -1,6 +1,7 @@
 # Traefik asks weir before each request: dynamic configuration for the file provider.
 # traefik.yaml has the entry points. The tests parse both files and do not run Traefik.
 # Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
+# secure.yaml is this file for nodes with TLS and credentials.
 #
 # forwardAuth takes one address, so it asks Traefik itself, which chooses a node that is ready.
 # Requests that go to a dead node fail until the next health check has failed, also with weir-open.

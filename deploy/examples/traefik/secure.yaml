@@ -1,0 +1,74 @@
+# dynamic.yaml for nodes with TLS and credentials; name this file in traefik.yaml.
+# It needs a Traefik whose errors middleware has statusRewrites, as 3.8.
+# The tests parse it and do not run Traefik. Give Traefik its key in the variable WEIR_KEY.
+# Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
+#
+# The key is added to questions at the internal entry points, so it never reaches the service.
+# Every denial is 429, so that 401 and 403 can only be about Traefik's own key.
+
+http:
+  middlewares:
+    weir-open: # serves requests while no node is ready
+      forwardAuth:
+        address: "http://127.0.0.1:7080/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
+        trustForwardHeader: false # the client's own X-Forwarded-For is not believed
+    weir-closed: # refuses them with 503
+      forwardAuth:
+        address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
+        trustForwardHeader: false
+    weir-key:
+      headers:
+        customRequestHeaders:
+          Weir-Authorization: 'Bearer {{ env "WEIR_KEY" }}'
+    refused-open: # a node that refuses the key is as good as none
+      errors: {status: ["401", "403"], statusRewrites: {"401": 200, "403": 200}, service: allow, query: /v1/decide}
+    refused-closed:
+      errors: {status: ["401", "403"], statusRewrites: {"401": 503, "403": 503}, service: allow, query: /v1/decide}
+
+  serversTransports:
+    weir:
+      rootCAs: [/etc/weir/ca.crt]
+      disableHTTP2: true
+
+  routers:
+    shop:
+      entryPoints: [web] # without this, a router also serves the internal entry points
+      rule: "Host(`shop.example.com`)"
+      middlewares: [weir-open] # or weir-closed
+      service: shop
+    weir-open:
+      entryPoints: [weir-open]
+      rule: "Path(`/v1/decide`)"
+      middlewares: [refused-open, weir-key]
+      service: nodes-or-allow
+    weir-closed:
+      entryPoints: [weir-closed]
+      rule: "Path(`/v1/decide`)"
+      middlewares: [refused-closed, weir-key]
+      service: nodes
+    allow:
+      entryPoints: [allow]
+      rule: "Path(`/v1/decide`)"
+      service: ping@internal # answers 200; noop@internal answers 418, which is a denial
+
+  services:
+    shop:
+      loadBalancer:
+        servers:
+          - url: "http://127.0.0.1:8080"
+    nodes:
+      loadBalancer:
+        serversTransport: weir
+        healthCheck: {path: /readyz, interval: 1s, timeout: 500ms}
+        servers:
+          - url: "https://127.0.0.1:7072"
+          - url: "https://127.0.0.1:7172"
+          - url: "https://127.0.0.1:7272"
+    nodes-or-allow:
+      failover:
+        service: nodes
+        fallback: allow # only recent versions of Traefik 3 accept ping@internal here
+    allow:
+      loadBalancer:
+        servers:
+          - url: "http://127.0.0.1:7082"
