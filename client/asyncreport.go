@@ -21,12 +21,22 @@ func (a *Async) run(ctx context.Context) {
 		select {
 		case <-a.wake:
 			a.report()
-			_ = pause(ctx, reportEvery) // its error is ctx's
+			_ = pause(ctx, a.interval()) // its error is ctx's
 		case <-ctx.Done():
 			a.report()
 			return
 		}
 	}
+}
+
+// interval returns the time until the next report.
+func (a *Async) interval() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if refuses(status.Code(a.down)) {
+		return longestRefusal
+	}
+	return reportEvery
 }
 
 // report tells the nodes what passed, and learns what they say now.

@@ -23,9 +23,11 @@ import (
 const (
 	// maxKey is the most bytes of a key or token.
 	maxKey = 16 << 10
-	// refusedFor is how long a node's refusal of the client's credential stands for further checks. Without it,
-	// every check would be a failed login.
-	refusedFor = 100 * time.Millisecond
+	// A node's refusal of the client's credential stands for further checks: at first for refusedFor, since a new
+	// key may not have reached the node yet, and then twice as long each time. Otherwise every check would be a
+	// failed login, and nodes would delay their refusals until they seemed silent.
+	refusedFor     = 100 * time.Millisecond
+	longestRefusal = time.Second
 )
 
 // ErrPlaintextKey is wrapped by the error of [New] if a key would leave the machine unencrypted.

@@ -50,6 +50,7 @@ type stream struct {
 	began   string                  // the key with which the stream under way began; guarded by mu
 	refusal error                   // of the client's credential, by the last stream; guarded by mu
 	retryAt time.Time               // until then, checks get refusal and no stream begins; guarded by mu
+	held    time.Duration           // how long the last refusal stood; 0 once a stream is answered; guarded by mu
 
 	undecided bool // the node ended the stream, and decided no frame without an answer; run reads it after receive
 }
@@ -189,8 +190,11 @@ func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
 	defer s.mu.Unlock()
 	refused := refuses(status.Code(err))
 	outdated := refused && s.passed > before
-	if refused && !outdated {
-		s.refusal, s.retryAt = err, time.Now().Add(refusedFor)
+	if s.passed > before {
+		s.held = 0
+	} else if refused {
+		s.held = min(max(2*s.held, refusedFor), longestRefusal)
+		s.refusal, s.retryAt = err, time.Now().Add(s.held)
 	}
 	for _, questions := range s.frames {
 		for _, q := range questions {
