@@ -16,8 +16,10 @@ const (
 	InvalidArgument  Code = 3
 	DeadlineExceeded Code = 4
 	NotFound         Code = 5
+	PermissionDenied Code = 7
 	Internal         Code = 13
 	Shed             Code = 14 // UNAVAILABLE: overload, starting or out of reach; safe to retry
+	Unauthenticated  Code = 16
 )
 
 // An Error says why a request could not be decided: what was wrong, where, and

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -14,7 +15,10 @@ import (
 // whether or not the policy matches. The error is an *Error.
 func (l *Limiter) Reset(ctx context.Context, r Request, policyName string) ([]LimitStatus, error) {
 	var b Batch
-	if err := l.find(&b, l.policies(), &r, policyName); err != nil {
+	if err := l.find(ctx, &b, l.policies(), &r, policyName); err != nil {
+		return nil, err
+	}
+	if err := b.dropGlobal(auth.CallerOf(ctx), policyName); err != nil {
 		return nil, err
 	}
 	if len(b.limits) == 0 {
@@ -43,7 +47,7 @@ type Inspection struct {
 func (l *Limiter) Inspect(ctx context.Context, r Request, policyName string) (Inspection, error) {
 	var b Batch
 	snapshot := l.policies()
-	if err := l.find(&b, snapshot, &r, policyName); err != nil {
+	if err := l.find(ctx, &b, snapshot, &r, policyName); err != nil {
 		return Inspection{}, err
 	}
 	if len(b.limits) > 0 {
@@ -57,8 +61,12 @@ func (l *Limiter) Inspect(ctx context.Context, r Request, policyName string) (In
 }
 
 // find appends the charges of r, as a peek, to b.
-func (l *Limiter) find(b *Batch, snapshot *policy.Snapshot, r *Request, policyName string) error {
-	r.Intent, r.Reserve = bucket.Ask, false
+func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot, r *Request, policyName string) error {
+	domain, refused := Confine(auth.CallerOf(ctx), r.Domain)
+	if refused != nil {
+		return refused
+	}
+	r.Domain, r.Intent, r.Reserve = domain, bucket.Ask, false
 	b.begin(snapshot.Version, l.clock.Now())
 	b.facts = l.facts(b.At)
 	if r.Domain == "*" && policyName != "" {

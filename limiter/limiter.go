@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/rollout/compare"
@@ -117,6 +118,10 @@ func (l *Limiter) facts(now int64) policy.Facts {
 func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	began := l.clock.Now()
 	snapshot := l.policies()
+	limited := auth.CallerOf(ctx).Limited()
+	if limited {
+		b.confine(auth.CallerOf(ctx))
+	}
 	b.begin(snapshot.Version, began)
 	b.facts, b.choice.Stopwatch = l.facts(began), l.now
 	b.choice.SetFacts(b.facts)
@@ -137,7 +142,7 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	}
 	forwarded := b.compose()
 	if b.permits {
-		b.signPermits(l, snapshot)
+		b.signPermits(snapshot, limited || l.members.readSignedPermits(b.At))
 	}
 	if b.split {
 		b.compare(ctx, l, snapshot)

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -46,9 +47,9 @@ func (s *LimitStatus) AppendPermit(dst []byte) []byte {
 	return s.issuer.sign(append(dst, domain[:permitDomainSize]...), first)
 }
 
-// signPermits has the permits of the verdicts signed, unless a member could not release them then.
-func (b *Batch) signPermits(l *Limiter, snapshot *policy.Snapshot) {
-	signed := l.members.readSignedPermits(b.At)
+// signPermits says whether the permits of the verdicts are signed. Old members release only unsigned ones, and
+// a caller that is limited to some domains only signed ones. No cluster has both.
+func (b *Batch) signPermits(snapshot *policy.Snapshot, signed bool) {
 	for i := range b.Verdicts {
 		v := &b.Verdicts[i]
 		v.issuer = issuer{snapshot, &b.Requests[i]}
@@ -85,6 +86,9 @@ func (l *Limiter) Release(ctx context.Context, permits [][]byte) (int, error) {
 		var ok bool
 		if held[i], ok = parsePermit(p, snapshot); !ok {
 			return 0, &Error{Code: InvalidArgument, Field: fmt.Sprintf("permits[%d]", i), Message: "is not a permit of this cluster: send back the bytes of a verdict's permit field as they came"}
+		}
+		if !ownsPermit(auth.CallerOf(ctx), p, snapshot) {
+			return 0, errOutOfScope
 		}
 	}
 	if len(held) == 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/auth"
 )
 
 // ownHits is the name of the cost that a request gives as its hits, and not by an attribute.
@@ -31,6 +32,9 @@ func (l *Limiter) SettleCosts(ctx context.Context, reservation []byte, costs map
 	if !ok {
 		return &Error{Code: InvalidArgument, Field: "reservation",
 			Message: "is not a reservation of this cluster: send back the bytes of a verdict's reservation field as they came"}
+	}
+	if len(charges) > 0 && !ownsReservation(auth.CallerOf(ctx), reservation, l.policies()) {
+		return errOutOfScope
 	}
 	final, bad := finalCosts(charges, costs)
 	if bad != nil {

@@ -163,6 +163,15 @@ func (c *Config) expect() int {
 	return c.BootstrapExpect
 }
 
+// A listener is an address to bind, with the flag that sets it.
+type listener struct{ flag, addr string }
+
+func (c *Config) listeners() []listener {
+	return []listener{
+		{"grpc-addr", c.GRPCAddr}, {"peer-addr", c.PeerAddr}, {"http-addr", c.HTTPAddr}, {"gossip-addr", c.GossipAddr}, {"resp-addr", c.RESPAddr},
+	}
+}
+
 // Validate reports every setting that cannot work, naming its flag and the remedy.
 func (c *Config) Validate() error {
 	var errs []error
@@ -174,24 +183,19 @@ func (c *Config) Validate() error {
 			bad("node-id", "%v", err)
 		}
 	}
-	for _, a := range []struct{ flag, addr string }{
-		{"grpc-addr", c.GRPCAddr}, {"peer-addr", c.PeerAddr}, {"http-addr", c.HTTPAddr}, {"gossip-addr", c.GossipAddr}, {"resp-addr", c.RESPAddr},
-	} {
+	for _, a := range c.listeners() {
 		if a.addr == "" && a.flag == "resp-addr" {
 			continue // off
 		}
 		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {
 			continue
 		}
-		host, _, err := net.SplitHostPort(a.addr)
-		switch {
-		case err != nil:
+		if _, _, err := net.SplitHostPort(a.addr); err != nil {
 			bad(a.flag, "%q is not host:port: %v", a.addr, err)
-		case !c.Insecure && !loopback(host):
-			bad(a.flag, "%q is beyond loopback, where nothing protects it: bind a loopback address, or give --insecure on a network you trust", a.addr)
 		}
 	}
 	errs = append(errs, c.validateTLS())
+	c.validateAccess(bad)
 	for _, seed := range c.Join {
 		if err := gossip.ValidSeed(seed); err != nil {
 			bad("join", "%v", err)

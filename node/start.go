@@ -298,8 +298,15 @@ func (n *Node) makeServers() error {
 	})
 	n.limiter = l
 	gate, budget := admission.New(n.answers), admission.NewBudget(n.cfg.RequestMemory)
-	n.grpc = grpcapi.New(grpcapi.Config{Limiter: l, Gate: gate, Budget: budget, Ready: n.Ready})
-	n.http = httpapi.New(httpapi.Config{Limiter: l, Gate: gate, Budget: budget, Ready: n.Ready, Warning: n.cluster.Warning, Metrics: n.cfg.Registry, Insecure: n.beyondLoopback(), Logger: n.log})
+	guard, err := n.makeGuard()
+	if err != nil {
+		return err
+	}
+	n.grpc = grpcapi.New(grpcapi.Config{Limiter: l, Gate: gate, Budget: budget, Guard: guard, Ready: n.Ready})
+	n.http = httpapi.New(httpapi.Config{
+		Limiter: l, Gate: gate, Budget: budget, Guard: guard, Ready: n.Ready, Warning: n.cluster.Warning,
+		Metrics: n.cfg.Registry, Insecure: len(n.cfg.unprotected()) > 0, Logger: n.log,
+	})
 	n.rollouts = rollout.New(rollout.Config{Store: n.store, Members: n.cluster, Meter: l.Meter(), Clock: n.cfg.Clock, Logger: n.log})
 	n.cluster.Handle(geoTopic, n.answerGeo)
 	n.cluster.Handle(gossipKeysTopic, n.answerGossipKeys)
@@ -316,27 +323,14 @@ func (n *Node) makeServers() error {
 		Limiter: l, Gate: gate, Proxies: n.cfg.TrustedProxies, Policies: n.store.Policies, Logger: n.log,
 	}).Methods())
 	if n.cfg.RESPAddr != "" {
-		n.resp = resp.New(resp.Config{Limiter: l, Gate: gate, Budget: budget, Domain: n.cfg.RESPDomain})
+		n.resp = resp.New(resp.Config{Limiter: l, Gate: gate, Budget: budget, Guard: guard, Domain: n.cfg.RESPDomain})
 	}
 	rls := envoy.New(envoy.Config{
 		Limiter: l, Policies: n.store.Policies, Gate: gate, Headers: n.cfg.EnvoyHeaders, CountRefused: n.cfg.EnvoyCountRefused, Metrics: n.cfg.Registry,
 	})
 	rls.Register(n.grpc)
 	rls.Mount(n.http)
-	return n.register()
-}
-
-// beyondLoopback reports whether others than this machine reach a listener.
-func (n *Node) beyondLoopback() bool {
-	for _, addr := range []string{n.addr.GRPC, n.addr.HTTP, n.addr.Peer, n.cfg.GossipAddr, n.addr.RESP} {
-		if _, ok := listen.Socket(addr); ok || addr == "" {
-			continue
-		}
-		if host, _, err := net.SplitHostPort(addr); err != nil || !loopback(host) {
-			return true
-		}
-	}
-	return false
+	return errors.Join(guard.Complete(), n.register())
 }
 
 // served records why a server of clients stopped by itself.

@@ -128,6 +128,14 @@ func (s *Snapshot) With(docs []*document.Document) (*Snapshot, error) {
 	return next, err
 }
 
+// Warnings returns those of the compilation that are about one domain.
+func (s *Snapshot) Warnings(domain string) []string {
+	if d := s.domain(domain); d != nil {
+		return d.warnings
+	}
+	return nil
+}
+
 // domain returns what a snapshot has of a domain, nil for none.
 func (s *Snapshot) domain(name string) *domainPolicies {
 	if name == document.Global {

@@ -182,7 +182,10 @@ func (a *Admin) apply(ctx context.Context, in *weirv1.ApplyPoliciesRequest) (*we
 		return nil, changeError(ctx, err)
 	}
 	change := *changeFrom(in)
-	var bad *limiter.Error
+	bad := confineDocuments(ctx, change.Documents)
+	if bad != nil {
+		return nil, bad
+	}
 	if change.Usage, bad = usageOf(in.GetUsage()); bad != nil {
 		return nil, bad
 	}
@@ -274,8 +277,8 @@ func changeError(ctx context.Context, err error) *limiter.Error {
 }
 
 // GetPolicies returns the documents in force.
-func (a *Admin) GetPolicies(_ context.Context, in *weirv1.GetPoliciesRequest) (*weirv1.GetPoliciesResponse, error) {
-	out, err := a.policies(in.GetDomain(), bucket.PolicyVersion(in.GetVersion()))
+func (a *Admin) GetPolicies(ctx context.Context, in *weirv1.GetPoliciesRequest) (*weirv1.GetPoliciesResponse, error) {
+	out, err := a.policies(ctx, in.GetDomain(), bucket.PolicyVersion(in.GetVersion()))
 	if err == nil && in.Cursor != nil {
 		err = cutDocuments(out, in.GetCursor())
 	}
@@ -291,19 +294,23 @@ func (a *Admin) GetPolicies(_ context.Context, in *weirv1.GetPoliciesRequest) (*
 
 // policies returns the documents of one domain, or all for "", as they were at a version; 0
 // stands for those in force.
-func (a *Admin) policies(domain string, version bucket.PolicyVersion) (*weirv1.GetPoliciesResponse, *limiter.Error) {
+func (a *Admin) policies(ctx context.Context, domain string, version bucket.PolicyVersion) (*weirv1.GetPoliciesResponse, *limiter.Error) {
+	wanted, refused := listed(ctx, domain)
+	if refused != nil {
+		return nil, refused
+	}
 	if version != 0 {
-		return a.policiesAt(domain, version)
+		return a.policiesAt(domain, wanted, version)
 	}
 	docs, snapshot := a.cfg.Policies.Documents()
 	out := &weirv1.GetPoliciesResponse{PolicyVersion: uint64(snapshot.Version), PolicyHash: snapshot.Hash}
 	for _, d := range docs {
-		if domain == "" || d.Domain == domain {
+		if wanted(d.Domain) {
 			out.Documents = append(out.Documents, d.Proto())
 		}
 	}
 	for _, q := range a.cfg.Policies.Quarantined() {
-		if domain == "" || q.Domain == domain {
+		if wanted(q.Domain) {
 			out.Quarantined = append(out.Quarantined, &weirv1.Quarantined{Domain: q.Domain, Version: uint64(q.Version), Reason: q.Reason})
 		}
 	}
@@ -317,14 +324,16 @@ func noPolicies(domain string) *limiter.Error {
 	return &limiter.Error{Code: limiter.NotFound, Field: "domain", Message: fmt.Sprintf("there are no policies of domain %q: `weir policy get` lists those there are", domain)}
 }
 
-func (a *Admin) policiesAt(domain string, version bucket.PolicyVersion) (*weirv1.GetPoliciesResponse, *limiter.Error) {
+func (a *Admin) policiesAt(domain string, wanted func(string) bool, version bucket.PolicyVersion) (*weirv1.GetPoliciesResponse, *limiter.Error) {
 	st := a.cfg.Policies.State()
 	out := &weirv1.GetPoliciesResponse{PolicyVersion: uint64(version)}
 	names := []string{domain}
 	if domain == "" {
 		names = nil
 		for _, d := range st.Domains {
-			names = append(names, d.Name)
+			if wanted(d.Name) {
+				names = append(names, d.Name)
+			}
 		}
 	}
 	for _, name := range names {

@@ -41,6 +41,9 @@ func (a *Admin) startEmergency(ctx context.Context, in *weirv1.StartEmergencyReq
 }
 
 func (a *Admin) applyEmergency(ctx context.Context, change policystore.Change) (uint64, *limiter.Error) {
+	if refused := confineAll(ctx, a.domainsOfEmergency(change.Emergency)...); refused != nil {
+		return 0, refused
+	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	result, err := a.cfg.Policies.Apply(bound, change)
@@ -66,12 +69,12 @@ func (a *Admin) endEmergency(ctx context.Context, in *weirv1.EndEmergencyRequest
 }
 
 // ListEmergencies returns the emergencies that have not ended.
-func (a *Admin) ListEmergencies(context.Context, *weirv1.ListEmergenciesRequest) (*weirv1.ListEmergenciesResponse, error) {
+func (a *Admin) ListEmergencies(ctx context.Context, _ *weirv1.ListEmergenciesRequest) (*weirv1.ListEmergenciesResponse, error) {
 	out := &weirv1.ListEmergenciesResponse{}
 	now := a.cfg.Limiter.Facts().Now
 	for _, e := range a.cfg.Policies.State().Emergencies {
-		if e.GetEmergency().GetUntilNanos() > now {
-			out.Emergencies = append(out.Emergencies, e.GetEmergency())
+		if own := ownEmergency(e.GetEmergency(), visible(ctx)); own.GetUntilNanos() > now {
+			out.Emergencies = append(out.Emergencies, own)
 		}
 	}
 	return out, nil

@@ -113,6 +113,13 @@ type question struct {
 // explain answers a question from what checks read. The verdict is that of a peek, nil if the
 // question is not about now and the policies in force.
 func (a *Admin) explain(ctx context.Context, q *question) (*policy.Explanation, *weirv1.CheckResponse, *limiter.Error) {
+	var refused *limiter.Error
+	if q.domain, refused = confine(ctx, q.domain); refused != nil {
+		return nil, nil, refused
+	}
+	if refused := confineSources(ctx, q.documents); refused != nil {
+		return nil, nil, refused
+	}
 	if q.hits < 0 || q.hits > bounds.MaxHits {
 		return nil, nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "hits", Message: fmt.Sprintf("%d is not in 0 to %d", q.hits, int64(bounds.MaxHits))}
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // ListFactors shows the factors by which this node scales adaptive limits.
-func (a *Admin) ListFactors(context.Context, *weirv1.ListFactorsRequest) (*weirv1.ListFactorsResponse, error) {
-	return a.listFactors(), nil
+func (a *Admin) ListFactors(ctx context.Context, _ *weirv1.ListFactorsRequest) (*weirv1.ListFactorsResponse, error) {
+	return a.listFactors(ctx), nil
 }
 
 // factorsHTTP answers GET /v1/factors.
@@ -23,15 +23,16 @@ func (a *Admin) factorsHTTP(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, bad)
 		return
 	}
-	out := body.OfFactors(a.listFactors())
+	out := body.OfFactors(a.listFactors(r.Context()))
 	out.Factors, out.NextCursor = pageOf(query, out.Factors, func(f body.Factor) string { return f.Domain + " " + f.Signal })
 	problem.WriteJSON(w, http.StatusOK, "application/json", out)
 }
 
-func (a *Admin) listFactors() *weirv1.ListFactorsResponse {
+func (a *Admin) listFactors(ctx context.Context) *weirv1.ListFactorsResponse {
 	all, round := a.factors()
 	out := &weirv1.ListFactorsResponse{Round: round}
-	for _, s := range all {
+	sees := visible(ctx)
+	for _, s := range kept(all, func(s adapt.Status) bool { return sees(s.Domain) }) {
 		out.Factors = append(out.Factors, &weirv1.Factor{
 			Domain: s.Domain, Signal: s.Settings.Signal, Control: s.Settings.Control.String(), Factor: s.State.Factor,
 			State: string(s.State.Condition(s.Settings)), Latency: s.State.Latency, Errors: s.State.Errors, Cpu: s.State.CPU,

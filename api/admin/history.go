@@ -21,30 +21,37 @@ const (
 )
 
 // GetHistory lists the changes that were made.
-func (a *Admin) GetHistory(_ context.Context, in *weirv1.GetHistoryRequest) (*weirv1.GetHistoryResponse, error) {
-	out, err := a.history(in)
+func (a *Admin) GetHistory(ctx context.Context, in *weirv1.GetHistoryRequest) (*weirv1.GetHistoryResponse, error) {
+	out, err := a.history(ctx, in)
 	if err != nil {
 		return nil, problem.Status(err)
 	}
 	return out, nil
 }
 
-func (a *Admin) history(in *weirv1.GetHistoryRequest) (*weirv1.GetHistoryResponse, *limiter.Error) {
+func (a *Admin) history(ctx context.Context, in *weirv1.GetHistoryRequest) (*weirv1.GetHistoryResponse, *limiter.Error) {
+	if _, refused := listed(ctx, in.GetDomain()); refused != nil {
+		return nil, refused
+	}
 	limit, bad := pageSize(uint64(in.GetLimit()))
 	if bad != nil {
 		return nil, bad
 	}
 	st := a.cfg.Policies.State()
-	out := &weirv1.GetHistoryResponse{}
+	out, sees := &weirv1.GetHistoryResponse{}, visible(ctx)
 	for _, r := range slices.Backward(st.History) {
-		if in.GetBefore() != 0 && r.Version >= bucket.PolicyVersion(in.GetBefore()) || !about(r, in.GetDomain(), in.GetPolicy()) {
+		if in.GetBefore() != 0 && r.Version >= bucket.PolicyVersion(in.GetBefore()) {
+			continue
+		}
+		own := ownPart(r, sees)
+		if own == nil || !about(own, in.GetDomain(), in.GetPolicy()) {
 			continue
 		}
 		if len(out.Changes) == limit {
 			out.Next = out.Changes[limit-1].Version
 			break
 		}
-		out.Changes = append(out.Changes, r.Proto(st.TextKept(r)))
+		out.Changes = append(out.Changes, own.Proto(st.TextKept(own)))
 	}
 	return out, nil
 }
@@ -62,17 +69,21 @@ func about(r *state.Revision, domain, policy string) bool {
 }
 
 // DiffPolicies says what changed in a domain between two versions.
-func (a *Admin) DiffPolicies(_ context.Context, in *weirv1.DiffPoliciesRequest) (*weirv1.DiffPoliciesResponse, error) {
-	out, err := a.diff(in)
+func (a *Admin) DiffPolicies(ctx context.Context, in *weirv1.DiffPoliciesRequest) (*weirv1.DiffPoliciesResponse, error) {
+	out, err := a.diff(ctx, in)
 	if err != nil {
 		return nil, problem.Status(err)
 	}
 	return out, nil
 }
 
-func (a *Admin) diff(in *weirv1.DiffPoliciesRequest) (*weirv1.DiffPoliciesResponse, *limiter.Error) {
+func (a *Admin) diff(ctx context.Context, in *weirv1.DiffPoliciesRequest) (*weirv1.DiffPoliciesResponse, *limiter.Error) {
+	domain, refused := confine(ctx, in.GetDomain())
+	if refused != nil {
+		return nil, refused
+	}
 	st := a.cfg.Policies.State()
-	plan, err := history.Diff(st, in.GetDomain(), bucket.PolicyVersion(in.GetFrom()), bucket.PolicyVersion(in.GetTo()))
+	plan, err := history.Diff(st, domain, bucket.PolicyVersion(in.GetFrom()), bucket.PolicyVersion(in.GetTo()))
 	if err != nil {
 		return nil, versionError(err)
 	}
@@ -87,7 +98,7 @@ func (a *Admin) diff(in *weirv1.DiffPoliciesRequest) (*weirv1.DiffPoliciesRespon
 
 // Rollback makes an earlier document of a domain its newest one.
 func (a *Admin) Rollback(ctx context.Context, in *weirv1.RollbackRequest) (*weirv1.ApplyPoliciesResponse, error) {
-	change, bad := a.rollbackOf(in)
+	change, bad := a.rollbackOf(ctx, in)
 	if bad != nil {
 		return nil, problem.Status(bad)
 	}
@@ -99,15 +110,18 @@ func (a *Admin) Rollback(ctx context.Context, in *weirv1.RollbackRequest) (*weir
 }
 
 // rollbackOf returns the change that a rollback makes.
-func (a *Admin) rollbackOf(in *weirv1.RollbackRequest) (*policystore.Change, *limiter.Error) {
+func (a *Admin) rollbackOf(ctx context.Context, in *weirv1.RollbackRequest) (*policystore.Change, *limiter.Error) {
+	domain, bad := confine(ctx, in.GetDomain())
+	if bad != nil {
+		return nil, bad
+	}
 	if in.GetChangeReason() == "" && !in.GetDryRun() {
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "change_reason", Message: "is missing: say why the domain goes back, for the history"}
 	}
-	change, err := history.Rollback(a.cfg.Policies.State(), in.GetDomain(), bucket.PolicyVersion(in.GetTo()))
+	change, err := history.Rollback(a.cfg.Policies.State(), domain, bucket.PolicyVersion(in.GetTo()))
 	if err != nil {
 		return nil, versionError(err)
 	}
-	var bad *limiter.Error
 	if change.Usage, bad = usageOf(in.GetUsage()); bad != nil {
 		return nil, bad
 	}

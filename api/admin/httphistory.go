@@ -22,7 +22,7 @@ func (a *Admin) getHistory(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, bad)
 		return
 	}
-	got, bad := a.history(&weirv1.GetHistoryRequest{
+	got, bad := a.history(r.Context(), &weirv1.GetHistoryRequest{
 		Domain: r.PathValue("domain"), Policy: texts["policy"], Before: numbers["cursor"], Limit: uint32(min(numbers["limit"], maxPage+1)),
 	})
 	if bad != nil {
@@ -40,7 +40,7 @@ func (a *Admin) getDiff(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	from := numbers["from"]
-	got, bad := a.diff(&weirv1.DiffPoliciesRequest{Domain: r.PathValue("domain"), From: from, To: numbers["to"]})
+	got, bad := a.diff(r.Context(), &weirv1.DiffPoliciesRequest{Domain: r.PathValue("domain"), From: from, To: numbers["to"]})
 	if bad != nil {
 		problem.Write(w, bad)
 		return
@@ -65,7 +65,7 @@ func (a *Admin) postRollback(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, bad)
 		return
 	}
-	change, bad := a.rollbackOf(&weirv1.RollbackRequest{
+	change, bad := a.rollbackOf(r.Context(), &weirv1.RollbackRequest{
 		Domain: r.PathValue("domain"), To: in.To, DryRun: in.DryRun, IfVersion: in.IfVersion, Actor: in.Actor, ChangeReason: in.ChangeReason, Usage: in.Usage,
 	})
 	if bad != nil {

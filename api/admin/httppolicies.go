@@ -46,7 +46,7 @@ func (a *Admin) listPolicies(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, err)
 		return
 	}
-	got, err := a.policies("", bucket.PolicyVersion(query.numbers["version"]))
+	got, err := a.policies(r.Context(), "", bucket.PolicyVersion(query.numbers["version"]))
 	if err != nil {
 		problem.Write(w, err)
 		return
@@ -66,7 +66,7 @@ func (a *Admin) getPolicies(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, err)
 		return
 	}
-	got, err := a.policies(r.PathValue("domain"), bucket.PolicyVersion(version))
+	got, err := a.policies(r.Context(), r.PathValue("domain"), bucket.PolicyVersion(version))
 	if err != nil {
 		problem.Write(w, err)
 		return
@@ -100,7 +100,7 @@ func (a *Admin) deletePolicies(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	domain := r.PathValue("domain")
-	if _, bad := a.policies(domain, 0); bad != nil {
+	if _, bad := a.policies(r.Context(), domain, 0); bad != nil {
 		problem.Write(w, bad)
 		return
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -32,12 +33,12 @@ func (a *Admin) mountRecords(paths Paths) {
 	paths.Handle("/v1/lists/{domain}/{name}/entries", map[string]http.HandlerFunc{http.MethodPost: a.postEntries})
 }
 
-type getRecords func(*weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error)
+type getRecords func(context.Context, *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error)
 
 // oneOf answers with the record that the path names.
 func (a *Admin) oneOf(get getRecords) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		got, bad := get(&weirv1.GetRecordsRequest{Domain: r.PathValue("domain"), Name: r.PathValue("name")})
+		got, bad := get(r.Context(), &weirv1.GetRecordsRequest{Domain: r.PathValue("domain"), Name: r.PathValue("name")})
 		if bad != nil {
 			problem.Write(w, bad)
 			return
@@ -55,7 +56,7 @@ func (a *Admin) pageOf(name string, get getRecords) http.HandlerFunc {
 			problem.Write(w, bad)
 			return
 		}
-		got, bad := get(&weirv1.GetRecordsRequest{
+		got, bad := get(r.Context(), &weirv1.GetRecordsRequest{
 			Domain: r.PathValue("domain"), Prefix: texts["prefix"], Tier: texts["tier"], Access: texts["access"], Cursor: texts["cursor"],
 			Limit: uint32(min(numbers["limit"], maxPage+1)),
 		})
@@ -143,13 +144,18 @@ func (a *Admin) postClients(w http.ResponseWriter, r *http.Request) {
 			atLeast = "at least "
 			break
 		}
+		change := &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: o.Text}}
+		if refused := confineRecords(r.Context(), []*weirv1.RecordChange{change}, false); refused != nil {
+			problem.Write(w, refused)
+			return
+		}
 		if err == nil {
 			err = a.checkLine(o.Text, o.Line, seen)
 		}
 		if err != nil {
 			problems = append(problems, document.Problem{Line: o.Line, Message: err.Error()})
 		}
-		changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: o.Text}})
+		changes = append(changes, change)
 	}
 	if len(problems) > 0 {
 		message := fmt.Sprintf("%s%d lines are wrong, the first is line %d: %s",

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"iter"
@@ -21,7 +22,7 @@ const pageBytes = bounds.MaxAnswer / 2
 
 // listsInParts returns a page of lists whose first and last may be parts. The cursor of a page that
 // ends within a list has the position NAME/VALUE, with the last value that was sent.
-func (a *Admin) listsInParts(in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error) {
+func (a *Admin) listsInParts(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error) {
 	limit, bad := pageSize(uint64(in.GetLimit()))
 	if bad != nil {
 		return nil, bad
@@ -32,8 +33,11 @@ func (a *Admin) listsInParts(in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsRe
 	}
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
 	out := &weirv1.GetRecordsResponse{PolicyVersion: uint64(a.cfg.Snapshot().Version)}
-	last, size := "", 0
+	last, size, sees := "", 0, visible(ctx)
 	for l := range listsFrom(known, in, after) {
+		if !sees(l.Domain) { // a cursor may name any domain
+			continue
+		}
 		if len(out.Records) == limit || size >= pageBytes {
 			out.Next = last
 			break

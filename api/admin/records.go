@@ -31,10 +31,16 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if len(in.GetChanges()) == 0 {
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "changes", Message: "there are none: send the records to change"}
 	}
+	if refused := confineRecords(ctx, in.GetChanges(), false); refused != nil {
+		return nil, refused
+	}
 	for i, change := range in.GetChanges() {
 		if err := cmp.Or(a.keepsEntries(change.GetList()), normalize(change)); err != nil {
 			return nil, changeError(ctx, fmt.Errorf("%w: record %d: %w", policystore.ErrInvalid, i+1, err))
 		}
+	}
+	if refused := confineRecords(ctx, in.GetChanges(), true); refused != nil { // as the log will read them
+		return nil, refused
 	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -82,13 +88,13 @@ func normalize(change *weirv1.RecordChange) (err error) {
 }
 
 // GetClients returns records of clients.
-func (a *Admin) GetClients(_ context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, error) {
-	return answerRecords(a.clients(in))
+func (a *Admin) GetClients(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, error) {
+	return answerRecords(a.clients(ctx, in))
 }
 
 // GetLists returns lists.
-func (a *Admin) GetLists(_ context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, error) {
-	return answerRecords(a.lists(in))
+func (a *Admin) GetLists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, error) {
+	return answerRecords(a.lists(ctx, in))
 }
 
 func answerRecords(out *weirv1.GetRecordsResponse, err *limiter.Error) (*weirv1.GetRecordsResponse, error) {
@@ -99,7 +105,11 @@ func answerRecords(out *weirv1.GetRecordsResponse, err *limiter.Error) (*weirv1.
 }
 
 // clients returns one client or a page of them. Records that have expired are absent.
-func (a *Admin) clients(in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error) {
+func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error) {
+	in, refused := confineLookup(ctx, in)
+	if refused != nil {
+		return nil, refused
+	}
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
 	if in.GetName() != "" {
 		if c := known.GetClient(in.GetDomain(), in.GetName()); c != nil && !c.Expired(now) {
@@ -114,7 +124,7 @@ func (a *Admin) clients(in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsRespons
 	if bad != nil {
 		return nil, bad
 	}
-	return a.page(in, func(yield func(records.Position, any) bool) {
+	return a.page(ctx, in, func(yield func(records.Position, any) bool) {
 		for c := range known.ClientsAfter(in.GetDomain(), after) {
 			if wanted(in, c, now) && !yield(records.Position{Domain: c.Domain, Name: c.ID}, c) {
 				return
@@ -133,7 +143,11 @@ func wanted(in *weirv1.GetRecordsRequest, c *records.Client, now int64) bool {
 }
 
 // lists returns one list or a page of them. Entries that have ended are absent.
-func (a *Admin) lists(in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error) {
+func (a *Admin) lists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error) {
+	in, refused := confineLookup(ctx, in)
+	if refused != nil {
+		return nil, refused
+	}
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
 	if in.GetName() != "" && !in.GetInParts() {
 		if l := known.GetList(in.GetDomain(), in.GetName()); l != nil {
@@ -145,13 +159,13 @@ func (a *Admin) lists(in *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse,
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Message: "lists have no tier or access: filter them by prefix"}
 	}
 	if in.GetInParts() {
-		return a.listsInParts(in)
+		return a.listsInParts(ctx, in)
 	}
 	after, bad := positionOf(in.GetCursor())
 	if bad != nil {
 		return nil, bad
 	}
-	return a.page(in, func(yield func(records.Position, any) bool) {
+	return a.page(ctx, in, func(yield func(records.Position, any) bool) {
 		for l := range known.ListsAfter(in.GetDomain(), after) {
 			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(records.Position{Domain: l.Domain, Name: l.Name}, l.At(now)) {
 				return
@@ -189,14 +203,17 @@ func (a *Admin) one(record any) (*weirv1.GetRecordsResponse, *limiter.Error) {
 }
 
 // page returns the first records of a sequence, as many as are asked for and fit into an answer.
-func (a *Admin) page(in *weirv1.GetRecordsRequest, all iter.Seq2[records.Position, any]) (*weirv1.GetRecordsResponse, *limiter.Error) {
+func (a *Admin) page(ctx context.Context, in *weirv1.GetRecordsRequest, all iter.Seq2[records.Position, any]) (*weirv1.GetRecordsResponse, *limiter.Error) {
 	limit, bad := pageSize(uint64(in.GetLimit()))
 	if bad != nil {
 		return nil, bad
 	}
 	out := &weirv1.GetRecordsResponse{PolicyVersion: uint64(a.cfg.Snapshot().Version)}
-	last, size := records.Position{}, 0
+	last, size, sees := records.Position{}, 0, visible(ctx)
 	for name, record := range all {
+		if !sees(name.Domain) {
+			continue
+		}
 		raw, err := json.Marshal(record)
 		if err != nil {
 			return nil, &limiter.Error{Code: limiter.Internal, Message: "encode a record: " + err.Error()}

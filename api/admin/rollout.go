@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/filetext"
@@ -36,6 +38,10 @@ func (a *Admin) StartRollout(ctx context.Context, in *weirv1.StartRolloutRequest
 }
 
 func (a *Admin) startRollout(ctx context.Context, in *weirv1.StartRolloutRequest) (*weirv1.ApplyPoliciesResponse, *limiter.Error) {
+	change := candidatesOf(in)
+	if refused := confineDocuments(ctx, change.Documents); refused != nil {
+		return nil, refused
+	}
 	terms, err := rollout.ParseTerms(in)
 	switch {
 	case err != nil:
@@ -51,7 +57,6 @@ func (a *Admin) startRollout(ctx context.Context, in *weirv1.StartRolloutRequest
 	if bad != nil {
 		return nil, bad
 	}
-	change := candidatesOf(in)
 	change.Usage, change.Rollout = usage, terms
 	return a.change(ctx, *change, in.GetDryRun())
 }
@@ -63,7 +68,19 @@ func candidatesOf(in *weirv1.StartRolloutRequest) *policystore.Change {
 
 // ListRollouts returns the newest rollout of each domain.
 func (a *Admin) ListRollouts(ctx context.Context, in *weirv1.ListRolloutsRequest) (*weirv1.ListRolloutsResponse, error) {
-	return &weirv1.ListRolloutsResponse{Rollouts: a.cfg.Rollouts.List(ctx, in.GetDomain())}, nil
+	rollouts, bad := a.rollouts(ctx, in.GetDomain())
+	if bad != nil {
+		return nil, problem.Status(bad)
+	}
+	return &weirv1.ListRolloutsResponse{Rollouts: rollouts}, nil
+}
+
+func (a *Admin) rollouts(ctx context.Context, domain string) ([]*weirv1.Rollout, *limiter.Error) {
+	wanted, refused := listed(ctx, domain)
+	if refused != nil {
+		return nil, refused
+	}
+	return kept(a.cfg.Rollouts.List(ctx, domain), func(r *weirv1.Rollout) bool { return wanted(r.GetDomain()) }), nil
 }
 
 // MoveRollout steps, promotes or aborts a rollout.
@@ -76,6 +93,14 @@ func (a *Admin) MoveRollout(ctx context.Context, in *weirv1.MoveRolloutRequest) 
 }
 
 func (a *Admin) moveRollout(ctx context.Context, in *weirv1.MoveRolloutRequest) (*weirv1.MoveRolloutResponse, *limiter.Error) {
+	domain, refused := confine(ctx, in.GetDomain())
+	if refused != nil {
+		return nil, refused
+	}
+	if domain != in.GetDomain() {
+		in = proto.CloneOf(in)
+		in.Domain = domain
+	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	out, err := a.cfg.Rollouts.Move(bound, in)
@@ -101,7 +126,12 @@ func (a *Admin) getRollouts(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, bad)
 		return
 	}
-	out := body.OfRollouts(a.cfg.Rollouts.List(r.Context(), query.texts["domain"]))
+	rollouts, bad := a.rollouts(r.Context(), query.texts["domain"])
+	if bad != nil {
+		problem.Write(w, bad)
+		return
+	}
+	out := body.OfRollouts(rollouts)
 	out.Rollouts, out.NextCursor = pageOf(query, out.Rollouts, func(r body.Rollout) string { return r.Domain })
 	problem.WriteJSON(w, http.StatusOK, "application/json", out)
 }

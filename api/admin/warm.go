@@ -27,7 +27,15 @@ func (a *Admin) Warm(ctx context.Context, in *weirv1.WarmRequest) (*weirv1.WarmR
 
 func (a *Admin) warm(ctx context.Context, in *weirv1.WarmRequest) (*weirv1.WarmResponse, *limiter.Error) {
 	domain := in.GetDomain()
+	var refused *limiter.Error
+	if in.GetAll() {
+		refused = confineAll(ctx, document.Global)
+	} else {
+		domain, refused = confine(ctx, domain)
+	}
 	switch {
+	case refused != nil:
+		return nil, refused
 	case in.GetAll() == (domain != ""):
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "domain", Message: "give either a domain or all"}
 	case !in.GetAll() && domain != document.Global && !bounds.IsName(domain):

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/internal/httpsource"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -73,7 +74,7 @@ func (x *exchange) release() {
 
 // ServeHTTP answers one question. The body is ignored.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	q, err := parse(r.URL.RawQuery)
+	q, err := parse(r.URL.RawQuery, auth.CallerOf(r.Context()))
 	if err != nil {
 		h.log.Warn("a question to /v1/decide was refused: its query is wrong",
 			"parameter", fmt.Sprintf("%.80s", err.Field), "error", err.Message)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/internal/httpsource"
 	"github.com/weir-io/weir/limiter"
 )
@@ -25,13 +26,17 @@ type question struct {
 
 const parameters = "domain, hits, deny, legacy, header.NAME and attr.NAME"
 
-// parse reads a query.
-func parse(query string) (*question, *limiter.Error) {
+// parse reads the query of a caller.
+func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 	values, err := url.ParseQuery(query)
 	if err != nil {
 		return nil, bad("query", "%v: percent-encode everything but letters and digits", err)
 	}
-	q := &question{}
+	domain, refused := limiter.Confine(caller, values.Get("domain"))
+	if refused != nil {
+		return nil, refused
+	}
+	q := &question{domain: domain}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value := values[name][0]
 		if len(values[name]) > 1 {
@@ -39,7 +44,6 @@ func parse(query string) (*question, *limiter.Error) {
 		}
 		switch kind, attribute, named := strings.Cut(name, "."); {
 		case name == "domain":
-			q.domain = value
 		case name == "hits":
 			hits, err := strconv.ParseUint(value, 10, 32)
 			if err != nil {

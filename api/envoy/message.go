@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -102,9 +103,7 @@ func (m *message) ReadMessage(data mem.BufferSlice) error {
 	data.CopyTo(m.in)
 	if !m.read(m.in) {
 		m.err = invalid("", "the message is not valid protobuf: encode it with code generated from envoy/service/ratelimit/v3/rls.proto")
-		return nil
 	}
-	m.err = m.check()
 	return nil
 }
 
@@ -114,7 +113,16 @@ func invalid(field, format string, args ...any) *limiter.Error {
 
 // check returns what is wrong with how Envoy is configured. It finds no fault with anything that
 // Envoy's clients write.
-func (m *message) check() *limiter.Error {
+func (m *message) check(caller *auth.Caller) *limiter.Error {
+	if caller.Limited() {
+		var refused *limiter.Error
+		if m.domain != "" {
+			m.domain = envoyattr.Name(m.domain)
+		}
+		if m.domain, refused = limiter.Confine(caller, m.domain); refused != nil {
+			return refused
+		}
+	}
 	switch {
 	case m.domain == "":
 		return invalid("domain", "is missing: set the domain of Envoy's rate limit filter")

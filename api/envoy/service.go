@@ -12,6 +12,7 @@
 package envoy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,6 +25,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -107,7 +109,7 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		c.refused = true
 		return excessive(c), nil
 	}
-	if err := s.cfg.Gate.Check(); err != nil {
+	if err := cmp.Or(c.check(auth.CallerOf(ctx)), s.cfg.Gate.Check()); err != nil {
 		return nil, err
 	}
 	snapshot := s.cfg.Policies()

@@ -30,6 +30,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/access"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -39,6 +40,7 @@ type Config struct {
 	Limiter *limiter.Limiter
 	Gate    *admission.Gate   // refuses checks until the node can answer one; nil = open
 	Budget  *admission.Budget // bounds the memory of batches and answers; nil = no bound
+	Guard   *access.Guard     // admits calls; nil = all
 	// Ready returns nil while the node is ready, else what is missing. Health follows it.
 	// nil = always ready.
 	Ready func() error
@@ -49,6 +51,7 @@ type Server struct {
 	limiter *limiter.Limiter
 	gate    *admission.Gate
 	budget  *admission.Budget
+	guard   *access.Guard
 	lanes   lanes
 	ready   func() error // nil = always
 	server  *grpc.Server
@@ -84,6 +87,7 @@ const streamWorkers = 128
 // Call Shutdown even if Serve was never called.
 func New(cfg Config) *Server {
 	s := &Server{limiter: cfg.Limiter, gate: cfg.Gate, budget: cfg.Budget, lanes: newLanes(), ready: cfg.Ready, health: health.NewServer(), services: []string{"", weirv1.Limiter_ServiceDesc.ServiceName}, draining: make(chan struct{})}
+	s.guard = cfg.Guard
 	s.services = append(s.services, "ratelimit") // the name that probes of envoyproxy/ratelimit ask for
 	s.server = grpc.NewServer(
 		grpc.ForceServerCodecV2(grpccodec.New()),
@@ -98,9 +102,9 @@ func New(cfg Config) *Server {
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.WaitForHandlers(true),
 	)
-	s.server.RegisterService(limiterService(), s)
-	healthv1.RegisterHealthServer(guarded{s.server}, s.health)
-	s.files.serve(guarded{s.server})
+	s.server.RegisterService(protected(s.guard, limiterService()), s)
+	healthv1.RegisterHealthServer(guarded{s.server, s.guard}, s.health)
+	s.files.serve(guarded{s.server, s.guard})
 	s.reportHealth()
 	return s
 }
@@ -109,7 +113,7 @@ func New(cfg Config) *Server {
 // with INVALID_ARGUMENT, and health reports it together with the node. A service without generated
 // code gives its [protoreflect.FileDescriptor] as desc.Metadata, for reflection.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
-	guarded{s.server}.RegisterService(desc, service)
+	guarded{s.server, s.guard}.RegisterService(desc, service)
 	if file, ok := desc.Metadata.(protoreflect.FileDescriptor); ok {
 		s.files.add(file)
 	}
@@ -117,11 +121,14 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 	s.reportHealth()
 }
 
-// A guarded server checks the messages of its services, and counts them in the budget.
-type guarded struct{ *grpc.Server }
+// A guarded server admits the calls of its services, checks their messages, and counts them in the budget.
+type guarded struct {
+	*grpc.Server
+	guard *access.Guard
+}
 
 func (g guarded) RegisterService(desc *grpc.ServiceDesc, service any) {
-	g.Server.RegisterService(codec.Budgeted(grpccodec.Strict(desc, bounds.MaxAdminMessage)), service)
+	g.Server.RegisterService(codec.Budgeted(grpccodec.Strict(protected(g.guard, desc), bounds.MaxAdminMessage)), service)
 }
 
 // Serve answers the calls that arrive at l until Shutdown, and closes l.

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -159,13 +160,17 @@ func (s *Server) settle(ctx context.Context, in *weirv1.SettleRequest) error {
 }
 
 //nolint:revive // the order of parameters is gRPC's
-func handleReportSignal(srv any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+func handleReportSignal(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 	s := srv.(*Server)
 	var in weirv1.ReportSignalRequest
 	if err := s.receive(&in, decode); err != nil {
 		return nil, err
 	}
-	factor, err := s.limiter.ReportSignal(in.GetDomain(), in.GetSignal(), loop.Figures{
+	domain, refused := limiter.Confine(auth.CallerOf(ctx), in.GetDomain())
+	if refused != nil {
+		return nil, problem.Status(refused)
+	}
+	factor, err := s.limiter.ReportSignal(domain, in.GetSignal(), loop.Figures{
 		Count: uint64(in.GetCount()), Errors: uint64(in.GetErrors()), LatencySum: in.GetLatencySum(), InFlight: uint64(in.GetInFlight()),
 	})
 	if err != nil {

@@ -25,12 +25,13 @@ const maxInFlight = 16
 
 // A checkStream is one CheckStream call.
 type checkStream struct {
-	server  *Server
-	stream  grpc.ServerStream
-	ctx     context.Context
-	client  *admission.Client
-	slots   chan struct{} // one for each batch in flight, and one for the reader
-	stalled chan struct{} // closed by patience
+	server   *Server
+	stream   grpc.ServerStream
+	admitted *admittedStream // nil if its batches skip the guard
+	ctx      context.Context
+	client   *admission.Client
+	slots    chan struct{} // one for each batch in flight, and one for the reader
+	stalled  chan struct{} // closed by patience
 
 	mu       sync.Mutex
 	ended    bool           // guarded by mu: no batch may begin
@@ -50,6 +51,9 @@ func handleStream(srv any, stream grpc.ServerStream) error {
 	s := &checkStream{
 		server: server, stream: stream, ctx: noDeadline{stream.Context()}, client: admission.Of(stream.Context()),
 		slots: make(chan struct{}, maxInFlight+1), stalled: make(chan struct{}), turn: make(chan struct{}, 1),
+	}
+	if admitted, ok := stream.(*admittedStream); ok { // a batch that was decided gets its answer
+		s.stream, s.admitted = admitted.ServerStream, admitted
 	}
 	s.patience = time.AfterFunc(admission.AnswerTimeout, sync.OnceFunc(func() { close(s.stalled) }))
 	s.patience.Stop()
@@ -106,12 +110,22 @@ func (s *checkStream) read() error {
 			}
 			return err
 		}
-		if !s.begin() {
+		ctx, err := s.admit()
+		if err != nil || !s.begin() {
 			f.Release()
-			return nil
+			return err
 		}
-		go s.answer(f)
+		go s.answer(ctx, f)
 	}
+}
+
+// admit returns the context for a batch that has arrived, or the error that ends the stream.
+func (s *checkStream) admit() (context.Context, error) {
+	if s.admitted == nil {
+		return s.ctx, nil
+	}
+	ctx, err := s.admitted.renew()
+	return noDeadline{ctx}, err
 }
 
 // begin reports whether a batch may begin, and counts it.
@@ -126,14 +140,14 @@ func (s *checkStream) begin() bool {
 
 // answer decides a batch and sends its answer, or why there is none. The memory of the requests
 // is released before the answer is sent.
-func (s *checkStream) answer(f *codec.Frame) {
+func (s *checkStream) answer(ctx context.Context, f *codec.Frame) {
 	defer func() { <-s.slots; s.inFlight.Done() }()
-	f.Err = s.server.decide(s.ctx, f)
+	f.Err = s.server.decide(ctx, f)
 	s.turn <- struct{}{} // free within AnswerTimeout: then the stream ends, and sending fails
 	defer func() { <-s.turn }()
 	if f.Batch.Shed != nil && s.ctx.Err() == nil { // batches with too many limits for the budget pass one at a time
 		f.Err = nil
-		f.Err = s.server.decide(s.ctx, f)
+		f.Err = s.server.decide(ctx, f)
 	}
 	a, _ := f.Answer() // an error is the answer of a stream
 	s.patience.Reset(admission.AnswerTimeout)

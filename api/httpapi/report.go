@@ -5,6 +5,8 @@ import (
 
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/limiter"
 )
 
 // maxReport is the most bytes of a report: two names and four numbers.
@@ -21,6 +23,9 @@ func (s *Server) report(w http.ResponseWriter, r *http.Request) {
 		InFlight   uint32  `json:"in_flight"`
 	}
 	bad := problem.ReadJSON(w, r, maxReport, &in)
+	if bad == nil {
+		in.Domain, bad = limiter.Confine(auth.CallerOf(r.Context()), in.Domain)
+	}
 	if bad == nil {
 		bad = s.cfg.Gate.Check()
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/access"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -36,6 +37,7 @@ type Config struct {
 	Limiter *limiter.Limiter
 	Gate    *admission.Gate   // refuses checks until the node can answer one; nil = open
 	Budget  *admission.Budget // bounds the memory of large bodies; nil = no bound
+	Guard   *access.Guard     // admits requests; nil = all
 	// Warning returns what an operator should know of a node that is ready, nil if there is
 	// nothing: /readyz shows it. May be nil.
 	Warning func() error
@@ -43,7 +45,7 @@ type Config struct {
 	// nil = always ready.
 	Ready   func() error
 	Metrics prometheus.Gatherer // what /metrics shows; nil = no /metrics
-	// Insecure says that listeners beyond loopback are not encrypted; /healthz shows it.
+	// Insecure says that listeners beyond loopback lack encryption or credentials; /healthz shows it.
 	Insecure bool
 	Logger   *slog.Logger // nil discards
 }
@@ -114,7 +116,7 @@ func (s *Server) HandleBodiless(path string, methods map[string]http.HandlerFunc
 func (s *Server) route(path string, methods map[string]http.HandlerFunc, most int64, cost func(size int64) int64) {
 	var allowed []string
 	for method, handler := range methods {
-		s.mux.HandleFunc(method+" "+path, budgeted(handler, most, cost))
+		s.mux.HandleFunc(method+" "+path, protected(s.cfg.Guard.Call(method+" "+path), budgeted(handler, most, cost)))
 		allowed = append(allowed, method)
 	}
 	slices.Sort(allowed)

@@ -29,6 +29,7 @@ var httpStatus = map[limiter.Code]int{
 	limiter.NotFound: http.StatusNotFound, TooLarge: http.StatusRequestEntityTooLarge, Stale: http.StatusConflict,
 	unimplemented: http.StatusNotImplemented, limiter.Internal: http.StatusInternalServerError,
 	limiter.Shed: http.StatusServiceUnavailable, Conflict: http.StatusConflict,
+	limiter.Unauthenticated: http.StatusUnauthorized, limiter.PermissionDenied: http.StatusForbidden,
 }
 
 // Write answers an HTTP request with an error.
@@ -68,6 +69,9 @@ func WriteWith(w http.ResponseWriter, e *limiter.Error, v any) {
 func WriteStatus(w http.ResponseWriter, status int, detail, field string) {
 	if status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", RetryAfter)
+	}
+	if status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="weir"`)
 	}
 	WriteJSON(w, status, "application/problem+json", document{Type: "about:blank", Title: http.StatusText(status), Status: status, Detail: detail, Field: field})
 }

@@ -40,13 +40,11 @@ func init() { // COMMAND refers to the map
 		"ECHO":        {2, 0, ping},
 		"INFO":        {-1, 0, info},
 		"HELLO":       {-1, 0, hello},
-		"AUTH": {-2, 0, func(_ *connection, p *pipeline, _ [][]byte) {
-			p.fail("AUTH was sent, but no password is set: connect without one")
-		}},
-		"CLIENT":  {-2, 0, client},
-		"SELECT":  {2, 0, selectDB},
-		"COMMAND": {-1, 0, describe},
-		"QUIT":    {-1, 0, func(c *connection, p *pipeline, _ [][]byte) { c.quit = true; p.say("+OK\r\n") }},
+		"AUTH":        {-2, 0, authenticate},
+		"CLIENT":      {-2, 0, client},
+		"SELECT":      {2, 0, selectDB},
+		"COMMAND":     {-1, 0, describe},
+		"QUIT":        {-1, 0, func(c *connection, p *pipeline, _ [][]byte) { c.quit = true; p.say("+OK\r\n") }},
 	}
 }
 
@@ -66,6 +64,8 @@ func (c *connection) run(p *pipeline, args [][]byte) {
 	case !ok:
 		c.transaction.abort()
 		p.fail(fmt.Sprintf("unknown command %.64q: there are %s", args[0], commandNames))
+	case !c.admit(p, name):
+		c.transaction.abort()
 	case cmd.arity > 0 && len(args) != cmd.arity || len(args) < -cmd.arity:
 		c.transaction.abort()
 		p.fail("wrong number of arguments for '" + strings.ToLower(name) + "' command")
@@ -112,6 +112,9 @@ var throttleNumbers = [...]struct {
 
 // throttle is CL.THROTTLE key max_burst count period [quantity].
 func throttle(c *connection, p *pipeline, args [][]byte) {
+	if _, ok := c.confine(p, c.server.cfg.Domain); !ok {
+		return
+	}
 	if len(args) > 6 {
 		p.fail("wrong number of arguments for 'cl.throttle' command: give key, max_burst, count, period and perhaps quantity")
 		return
@@ -133,7 +136,11 @@ func throttle(c *connection, p *pipeline, args [][]byte) {
 }
 
 // check is WEIR.CHECK domain hits name value ….
-func check(_ *connection, p *pipeline, args [][]byte) {
+func check(c *connection, p *pipeline, args [][]byte) {
+	domain, ok := c.confine(p, view(args[1]))
+	if !ok {
+		return
+	}
 	hits, err := strconv.ParseInt(view(args[2]), 10, 64)
 	switch {
 	case err != nil || hits < -bounds.MaxHits || hits > bounds.MaxHits:
@@ -155,7 +162,7 @@ func check(_ *connection, p *pipeline, args [][]byte) {
 		}
 		attributes = append(attributes, policy.Attribute{Key: name, Value: envoyattr.Value(name, value)})
 	}
-	p.ask(limiter.Request{Domain: view(args[1]), Attributes: withEnds(withPath(attributes, args[3:]), args[3:])}, hits)
+	p.ask(limiter.Request{Domain: domain, Attributes: withEnds(withPath(attributes, args[3:]), args[3:])}, hits)
 }
 
 // withPath adds the attribute path for a request target that was sent as :path, as Envoy's calls have it.
@@ -234,8 +241,8 @@ func info(_ *connection, p *pipeline, args [][]byte) {
 	p.say(string(appendBulk(nil, strings.Join(sections, "\r\n"))))
 }
 
-// hello is HELLO [2|3 [SETNAME name]]. The replies to all other commands are the same in both
-// versions of the protocol.
+// hello is HELLO [2|3 [AUTH name key] [SETNAME name]]. The replies to all other commands are the same in
+// both versions of the protocol.
 func hello(c *connection, p *pipeline, args [][]byte) {
 	proto := "2"
 	if len(args) > 1 {
@@ -244,12 +251,21 @@ func hello(c *connection, p *pipeline, args [][]byte) {
 			return
 		}
 	}
-	for i := 2; i < len(args); i += 2 {
-		if !bytes.EqualFold(args[i], []byte("SETNAME")) || i+1 == len(args) {
+	for i, on := 2, c.server.cfg.Guard.On(); i < len(args); i += 2 {
+		switch {
+		case bytes.EqualFold(args[i], []byte("SETNAME")) && i+1 < len(args):
+			c.setName(args[i+1])
+		case !on:
 			p.fail(fmt.Sprintf("HELLO does not take %.32q here: no password is set, give HELLO %s, or HELLO %s SETNAME name", args[i], proto, proto))
 			return
+		case !bytes.EqualFold(args[i], []byte("AUTH")) || i+2 >= len(args):
+			p.fail(fmt.Sprintf("HELLO does not take these arguments: give HELLO %s AUTH default KEY", proto))
+			return
+		case !c.logIn(p, "RESP HELLO", args[i+2]):
+			return
+		default:
+			i++
 		}
-		c.setName(args[i+1])
 	}
 	b := []byte("*12\r\n")
 	if proto == "3" {

@@ -35,6 +35,7 @@ type connection struct {
 	quit   bool   // after the answers to what was read
 
 	transaction transaction
+	login       login
 }
 
 func newConnection(s *Server, c net.Conn) *connection {
@@ -183,6 +184,7 @@ func (c *connection) answer() error {
 // send decides the requests of a pipeline and sends all replies.
 func (c *connection) send(p *pipeline) error {
 	defer p.reset()
+	c.login.checked = false
 	if len(p.replies) == 0 {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/internal/access"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -18,6 +19,7 @@ type Config struct {
 	Limiter *limiter.Limiter
 	Gate    *admission.Gate   // refuses checks until the node can answer one; nil = open
 	Budget  *admission.Budget // bounds the memory of long commands and unread answers; nil = no bound
+	Guard   *access.Guard     // admits commands; nil = all
 	Domain  string            // of the keys of CL.THROTTLE
 
 	MaxConnections int // 0 = 10,000
@@ -31,9 +33,10 @@ const (
 
 // Server answers clients of Redis.
 type Server struct {
-	cfg Config
-	ctx context.Context // of all checks; ends when Shutdown does not wait any longer
-	end context.CancelFunc
+	cfg   Config
+	calls map[string]*access.Call // of the commands that pass the guard
+	ctx   context.Context         // of all checks; ends when Shutdown does not wait any longer
+	end   context.CancelFunc
 
 	wg sync.WaitGroup // connections
 
@@ -45,7 +48,7 @@ type Server struct {
 
 // New returns a server that listens nowhere yet.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, conns: map[*connection]bool{}}
+	s := &Server{cfg: cfg, calls: callsOf(cfg.Guard), conns: map[*connection]bool{}}
 	s.ctx, s.end = context.WithCancel(context.Background())
 	return s
 }

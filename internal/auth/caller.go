@@ -25,6 +25,40 @@ type Caller struct {
 	Address    string // where the call came from
 	Roles      Roles
 	Scope      Scope // shared with others: do not change it
+	// Refusing, if set, is told of each domain that is refused to the caller.
+	Refusing func(c *Caller, domain string)
+}
+
+// Limited reports whether the caller has only some domains. The nil Caller has all.
+func (c *Caller) Limited() bool { return c != nil && !c.Scope.All() }
+
+// Confine returns the domain that the caller means, and reports whether it may use it. If the domain is
+// left out, a caller with one domain means that one.
+func (c *Caller) Confine(domain string) (string, bool) {
+	switch {
+	case !c.Limited():
+	case domain == "" && len(c.Scope) == 1:
+		return c.Scope[0], true
+	case domain != "" && !c.Scope.Covers(domain):
+		c.refuse(domain)
+		return "", false
+	}
+	return domain, true
+}
+
+// Owns reports whether something that hides its domain is the caller's. of reports whether it is of a domain.
+func (c *Caller) Owns(of func(domain string) bool) bool {
+	if !c.Limited() || slices.ContainsFunc(c.Scope, of) {
+		return true
+	}
+	c.refuse("")
+	return false
+}
+
+func (c *Caller) refuse(domain string) {
+	if c.Refusing != nil {
+		c.Refusing(c, domain)
+	}
 }
 
 type callerKey struct{}

@@ -74,10 +74,11 @@ func (cp *Compiler) try(was *Set, known *records.Table, version bucket.PolicyVer
 		return nil, err
 	}
 	var err error
-	if d.snapshot, d.warnings, err = cp.compile(cp.drafts.compiled(was.Snapshot), d.after, version, secret); err != nil {
+	if d.snapshot, _, err = cp.compile(cp.drafts.compiled(was.Snapshot), d.after, version, secret); err != nil {
 		return nil, err
 	}
-	for _, doc := range d.changed {
+	for _, doc := range d.changed { // the author may have no right to see other domains
+		d.warnings = append(d.warnings, d.snapshot.Warnings(doc.Domain)...)
 		d.warnings = append(d.warnings, orphans(d.snapshot, known, doc.Domain)...)
 	}
 	return d, nil

@@ -1,0 +1,75 @@
+package node
+
+import (
+	"net"
+	"strings"
+
+	"github.com/weir-io/weir/internal/access"
+	"github.com/weir-io/weir/listen"
+)
+
+// The values of Config.Auth.
+const (
+	authOn  = "on"
+	authOff = "off"
+)
+
+// exposed returns the first listener that other machines can reach, with its flag. Both are empty if there is none.
+func (c *Config) exposed() (flag, addr string) {
+	for _, l := range c.listeners() {
+		if _, ok := listen.Socket(l.addr); ok {
+			continue
+		}
+		if host, _, err := net.SplitHostPort(l.addr); err == nil && !loopback(host) {
+			return l.flag, l.addr
+		}
+	}
+	return "", ""
+}
+
+// authOn reports whether callers need credentials.
+func (c *Config) authOn() bool {
+	flag, _ := c.exposed()
+	return c.Auth == authOn || c.Auth == "" && flag != "" && !c.Insecure
+}
+
+// unprotected returns the flags that the node lacks to be safe beyond loopback, none if it stays on loopback.
+func (c *Config) unprotected() (lacks []string) {
+	if flag, _ := c.exposed(); flag == "" {
+		return nil
+	}
+	for _, s := range []struct {
+		flag string
+		set  bool
+	}{
+		{"--tls-ca", c.TLSCA != ""}, {"--tls-cert", c.TLSCert != ""}, {"--tls-key", c.TLSKey != ""},
+		{"--gossip-keys", c.GossipKeys != ""}, {"--auth on", c.authOn()},
+	} {
+		if !s.set {
+			lacks = append(lacks, s.flag)
+		}
+	}
+	return lacks
+}
+
+// validateAccess reports the settings that would leave the node open to others.
+func (c *Config) validateAccess(bad func(flag, format string, args ...any)) {
+	if c.Auth != "" && c.Auth != authOn && c.Auth != authOff {
+		bad("auth", "%.32q is not on or off", c.Auth)
+	}
+	if lacks := c.unprotected(); len(lacks) > 0 && !c.Insecure {
+		flag, addr := c.exposed()
+		bad(flag, "%q is beyond loopback, where a node needs %s: give what is missing (`weir cert` makes the files), "+
+			"bind a loopback address, or give --insecure on a network you trust", addr, strings.Join(lacks, ", "))
+	}
+}
+
+// makeGuard returns the guard of all front ends.
+func (n *Node) makeGuard() (*access.Guard, error) {
+	cfg := access.Config{MetricsOpen: n.cfg.MetricsOpen, Record: n.accessLog.Record}
+	if n.cfg.authOn() {
+		cfg.Authenticator = n.login
+	}
+	guard := access.New(cfg)
+	return guard, n.cfg.Registry.Register(guard.Metrics())
+}
