@@ -47,6 +47,8 @@ func TestCommandsAreConsistent(t *testing.T) {
 				// Its settings are those of one node: one address, one folder of policies.
 			} else if f.Name == "from" || f.Name == "to" {
 				// Of snapshots they are places, of policies versions.
+			} else if strings.HasPrefix(words, "auth ") && (f.Name == "domain" || f.Name == "expires") {
+				// A principal has several domains, and lasts for a time.
 			} else if types[f.Name] == nil {
 				types[f.Name] = of
 			} else if types[f.Name] != of {

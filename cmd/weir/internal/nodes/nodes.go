@@ -37,6 +37,7 @@ type Flags struct {
 type Service interface {
 	weirv1.LimiterClient
 	weirv1.AdminClient
+	weirv1.AuthClient
 }
 
 // Call makes one call to a node, within the command's time limit, and says in words for a
@@ -57,7 +58,8 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 	resp, err := method(struct {
 		weirv1.LimiterClient
 		weirv1.AdminClient
-	}{weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn())}, ctx, req)
+		weirv1.AuthClient
+	}{weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()), weirv1.NewAuthClient(c.Conn())}, ctx, req)
 	if problems := problemsOf(err); len(problems) > 0 {
 		return nil, &failure{Explained(err).Error(), errors.Join(err, problems)}
 	}

@@ -194,6 +194,7 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 	printCounts(s, &sum)
 	if !c.DryRun {
 		s.Printf("%s is the data directory of node %s now: start it with --data-dir %s\n", c.DataDir, c.NodeID, c.DataDir)
+		s.Printf("a snapshot has no principals: if the cluster uses credentials, run weir auth bootstrap and make its keys anew\n")
 	}
 	return nil
 }
