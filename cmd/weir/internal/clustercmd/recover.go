@@ -114,6 +114,9 @@ func (r *recovery) print(s *console.Streams, from *policystore.Survivor) {
 	}
 	s.Printf("%s becomes the only voter and member. This cannot be undone.\n", r.NodeID)
 	s.Printf("- Changes of policies, clients and lists after version %d are lost, if there were any.\n", r.PolicyVersion)
+	if from.State.Principals.Version > 0 {
+		s.Printf("- A key whose revocation had not reached this node works again: look at weir auth list afterwards.\n")
+	}
 	s.Printf("- A change that reached this node but was reported as failed comes into force.\n")
 	s.Printf("- Counts are lost, unless this node's data directory or --snapshot has a copy of them.\n")
 	if len(r.Former) > 0 {
