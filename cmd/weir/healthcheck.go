@@ -97,8 +97,8 @@ func (c *healthcheckCmd) ask(ctx context.Context, config *tls.Config) (ready boo
 	if err != nil {
 		return false, "", err
 	}
-	if resp.StatusCode == http.StatusBadRequest && config == nil && strings.Contains(string(body), "HTTPS") {
-		return false, "", errors.New(string(body))
+	if resp.StatusCode == http.StatusBadRequest && strings.Contains(string(body), nodes.SpeaksTLS) {
+		return false, "", errors.New(nodes.SpeaksTLS)
 	}
 	return resp.StatusCode == http.StatusOK, strings.TrimSpace(string(body)), nil
 }

@@ -124,7 +124,7 @@ type explaining struct{ client.Checker }
 func (e explaining) Check(ctx context.Context, r client.Request) (client.Verdict, error) {
 	v, err := e.Checker.Check(ctx, r)
 	if err != nil {
-		if explained := nodes.Explained(err); nodes.Refused(explained) {
+		if explained := nodes.Explained(err); nodes.Refused(explained) || nodes.ExplainTLS(err, "") != nil {
 			err = explained
 		}
 	}

@@ -8,6 +8,9 @@ import (
 // tlsFails begins the errors of handshakes that will fail again.
 const tlsFails = "no TLS connection to "
 
+// SpeaksTLS stands in a node's answer to HTTP without TLS.
+const SpeaksTLS = "this port speaks TLS"
+
 // handshakeFaults are words of errors, and what to do about them. gRPC keeps only the words of a failed
 // handshake. The first row that matches holds.
 var handshakeFaults = []struct{ words, remedy string }{
@@ -25,12 +28,13 @@ var handshakeFaults = []struct{ words, remedy string }{
 	{"cannot validate certificate for", otherHost},
 	{"certificate has expired or is not yet valid", "its certificate is out of date: renew it with weir cert node, or set this machine's clock"},
 	{"x509: ", "its certificate is not accepted: look at it with weir cert show"},
-	{"HTTP request to an HTTPS server", "it speaks TLS: give the authority of its certificate with --tls-ca"},
+	{"no application protocol", "it does not speak gRPC: give a node's gRPC address with --addr"},
+	{SpeaksTLS, "give the authority of its certificate with --tls-ca"},
 }
 
 const otherHost = "its certificate is for another host: use an address that it names, or give that name with --tls-server-name"
 
-// ExplainTLS returns an error that says what to do if err is about TLS, and else nil.
+// ExplainTLS returns an error that says what to do if err is or may be about TLS, and else nil.
 func ExplainTLS(err error, addr string) error {
 	text := err.Error()
 	for _, fault := range handshakeFaults {
@@ -39,7 +43,11 @@ func ExplainTLS(err error, addr string) error {
 			return &failure{fmt.Sprintf("%s%s: %s (%s)", tlsFails, addr, fault.remedy, strings.TrimSpace(cause)), err}
 		}
 	}
-	// A server of TLS closes a connection that begins in plaintext, and so does one that is full or stops.
+	if strings.Contains(text, "looked like an HTTP/1.1 header") { // a node with TLS answers plaintext in HTTP
+		return &failure{fmt.Sprintf("what listens at %s wants TLS, or speaks HTTP, not gRPC: give --tls-ca if the node has TLS, "+
+			"or else its gRPC address with --addr (weir serve listens for gRPC on port 7070)", addr), err}
+	}
+	// Another server of TLS closes a connection that begins in plaintext, and so does one that is full or stops.
 	for _, words := range []string{"server preface: EOF", "connection reset by peer", "broken pipe"} {
 		if strings.Contains(text, words) && !strings.Contains(text, "handshake failed") &&
 			(strings.Contains(text, "connection error") || strings.Contains(text, "write: ")) {

@@ -236,7 +236,7 @@ func Explain(err error, addr string) error {
 	say := func(format string, args ...any) error { return &failure{fmt.Sprintf(format, args...), err} }
 	switch st.Code() {
 	case codes.Unauthenticated:
-		return say("%s does not know who calls: %s: give a key with --key-file or in WEIR_KEY, or a client's certificate with --tls-cert", addr, st.Message())
+		return say("%s does not know who calls: %s (give a key with --key-file or in WEIR_KEY, or a certificate with --tls-cert)", addr, st.Message())
 	case codes.PermissionDenied:
 		return say("%s does not allow this: %s (weir auth matrix shows the roles that each call needs)", addr, st.Message())
 	case codes.Unavailable:
@@ -244,8 +244,6 @@ func Explain(err error, addr string) error {
 			return err
 		}
 		switch message := st.Message(); {
-		case strings.Contains(message, "looked like an HTTP/1.1 header"):
-			return say("what listens at %s speaks HTTP, not gRPC: give a node's gRPC address with --addr (weir serve listens for gRPC on port 7070)", addr)
 		case strings.Contains(message, "connection error"), strings.Contains(message, "name resolver error"):
 			return say("no node answers at %s: start one with weir serve, or give its gRPC address with --addr (%s)", addr, lastPart(message))
 		default:
