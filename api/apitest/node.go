@@ -155,7 +155,8 @@ func serve(t testing.TB, serve func(net.Listener) error, shutdown func(context.C
 // Dial returns a connection to a gRPC server, which the test closes at its end.
 func Dial(t testing.TB, addr string, opts ...grpc.DialOption) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, append(opts, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(),
+	opts = append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, opts...) // the caller's come later, and count
+	conn, err := grpc.NewClient("passthrough:///"+addr, append(opts, grpc.WithNoProxy(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(8<<20)))...)
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
@@ -26,6 +27,8 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/certs/certstest"
 	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -53,7 +56,7 @@ func heap() int64 {
 
 // neverRead opens streams that send batches and read no answer, until the test ends. It returns
 // once no stream gets rid of another batch.
-func neverRead(t *testing.T, d *apitest.Node, connections, streams int) {
+func neverRead(t *testing.T, d *apitest.Node, connections, streams int, opts ...grpc.DialOption) {
 	t.Helper()
 	batch := &weirv1.CheckStreamRequest{}
 	for i := range 2000 {
@@ -68,7 +71,7 @@ func neverRead(t *testing.T, d *apitest.Node, connections, streams int) {
 	t.Cleanup(func() { cancel(); wg.Wait() })
 	var sent atomic.Int64
 	for range connections {
-		conn := apitest.Dial(t, d.Addr, grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
+		conn := apitest.Dial(t, d.Addr, append(opts, grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))...)
 		for range streams {
 			wg.Go(func() {
 				stream, err := weirv1.NewLimiterClient(conn).CheckStream(ctx, grpc.ForceCodecV2(encodedCodec{}))
@@ -95,10 +98,25 @@ func neverRead(t *testing.T, d *apitest.Node, connections, streams int) {
 
 // Clients that send batches and never read an answer cost no more memory than the budget, and
 // others are served meanwhile.
-func TestUnreadAnswers(t *testing.T) {
-	d := apitest.Open(t, sixLimits())
+func TestUnreadAnswers(t *testing.T) { besideUnreadAnswers(t, apitest.Open(t, sixLimits())) }
+
+func TestUnreadAnswersUnderTLS(t *testing.T) {
+	ca, d := certstest.New(t), apitest.New(t, sixLimits())
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure := ca.Store("n1").Listen(l, certs.GRPC)
+	go func() { _ = d.GRPC.Serve(secure) }()
+	transport := grpc.WithTransportCredentials(credentials.NewTLS(ca.Dialler(certs.Files{})))
+	d.Addr = l.Addr().String()
+	d.Client = weirv1.NewLimiterClient(apitest.Dial(t, d.Addr, transport))
+	besideUnreadAnswers(t, d, transport)
+}
+
+func besideUnreadAnswers(t *testing.T, d *apitest.Node, opts ...grpc.DialOption) {
 	before, began := heap(), time.Now()
-	neverRead(t, d, 4, 5)
+	neverRead(t, d, 4, 5, opts...)
 	timely := time.Since(began) < admission.AnswerTimeout/2 // else a slow machine has little time left
 	// The node may still be deciding the batches that were sent last.
 	poll.Eventually(t, "memory within the budget", func() error {
