@@ -159,7 +159,7 @@ func TestThePeerPortKnowsItsCallers(t *testing.T) {
 			t.Errorf("%s: %v, want %q", test.name, err, test.want)
 		}
 	}
-	for _, reason := range []string{"unknown authority", "is a client's", "didn't provide a certificate"} {
+	for _, reason := range []string{"unknown authority", "is a client's", "didn't provide a certificate", "the peer does not"} {
 		awaitLogged(t, log, reason, 1)
 	}
 
@@ -210,7 +210,7 @@ func TestThePeerPortKnowsItsCallers(t *testing.T) {
 	foreign := startChanged(t, "foreign", joining, loggingTo(foreignLog), certifiedBy(other))
 	awaitLogged(t, plainLog, "the peer speaks TLS, and this node does not", 2) // as it dials, and as it is dialled
 	awaitLogged(t, foreignLog, "unknown authority", 1)
-	awaitLogged(t, log, "peer=plain addr="+plain.Addresses().Peer+` reason="this node speaks TLS, and the peer does not`, 1)
+	awaitLogged(t, log, "peer=plain addr="+plain.Addresses().Peer+` reason="the peer closed the connection in the TLS handshake`, 1)
 	awaitLogged(t, log, "peer=foreign addr="+foreign.Addresses().Peer+` reason="certificate refused`, 1)
 	if after := raftIndex(); after != before || plain.Ready() == nil || foreign.Ready() == nil {
 		t.Errorf("raft's log went from %s to %s; the others wait for: %v; %v", before, after, plain.Ready(), foreign.Ready())

@@ -185,7 +185,7 @@ func (l *Listener) greet(o *opening, g *greeted) *inlet {
 	}
 	to := map[purpose]*inlet{forRaft: l.raft, forCalls: l.calls, forChecks: l.checks}[purpose(head)]
 	if to == nil {
-		l.self.refuseTLS(g.Conn, head)
+		l.self.logHello(g.Conn, head)
 		return nil
 	}
 	from, err := l.self.answer(g, purpose(head), g.certified)

@@ -40,6 +40,9 @@ func (i *Identity) secureDialled(raw net.Conn, to event.Process) (c net.Conn, ce
 		return raw, "", nil
 	}
 	secure, certified, err := i.TLS.DialNode(raw, to.ID)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		err = errHungUp
+	}
 	if err != nil {
 		return raw, "", err
 	}
@@ -67,11 +70,10 @@ func (i *Identity) secureAccepted(raw net.Conn) (c net.Conn, certified string, e
 	return raw, "", err
 }
 
-// refuseTLS answers a connection that began with head instead of a purpose, if that is a handshake of TLS.
-func (i *Identity) refuseTLS(c net.Conn, head []byte) {
+// logHello logs a connection that began with head instead of a purpose, if that is a handshake of TLS.
+func (i *Identity) logHello(c net.Conn, head []byte) {
 	if i.TLS == nil && bytes.HasPrefix(head, tlsHello) {
 		i.log().Warn("connection of another node refused", "addr", host(c), "reason", needsTLS)
-		certs.TurnAway(c, []byte(forCalls)) // no record of TLS, by which the other end knows
 	}
 }
 
@@ -79,11 +81,9 @@ func (i *Identity) refuseTLS(c net.Conn, head []byte) {
 func (i *Identity) logTLS(to event.Process, addr string, err error) {
 	var reason string
 	switch op, _ := errors.AsType[*net.OpError](err); {
-	case certs.Plaintext(err):
-		reason = lacksTLS
 	case errors.Is(err, errNeedsTLS):
 		reason = needsTLS
-	case errors.Is(err, certs.ErrRefused):
+	case errors.Is(err, certs.ErrRefused), errors.Is(err, errHungUp):
 		reason = err.Error()
 	case op != nil && op.Op == "remote error": // an alert of TLS
 		reason = "the peer refuses this node's certificate: compare their --tls-ca: " + err.Error()
@@ -92,6 +92,9 @@ func (i *Identity) logTLS(to event.Process, addr string, err error) {
 	}
 	i.log().Warn("no connection to another node", "peer", to.ID, "addr", addr, "reason", reason)
 }
+
+// errHungUp is how a node without TLS answers a handshake. A node that stops, or a proxy before one that is down, does the same.
+var errHungUp = errors.New("the peer closed the connection in the TLS handshake, as one without TLS does: " + mixedRemedy)
 
 // errNeedsTLS is the error of a greeting in plaintext to a node with TLS.
 var errNeedsTLS = fmt.Errorf("%w: %s", errRefused, needsTLS)

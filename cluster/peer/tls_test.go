@@ -38,7 +38,7 @@ func TestTheNodeDialledShowsItsCertificate(t *testing.T) {
 		{"n2", listenSecurely(t, ca, "n2", "n3"), "that of node n3, not of n2"},
 		{"", listenSecurely(t, ca, "n2", "n3"), "refused"}, // raft's address of an old log names no node
 		{"n2", listenSecurely(t, certstest.New(t), "n2", "n2"), "unknown authority"},
-		{"n1", listen(t), "does not look like a TLS handshake"},
+		{"n1", listen(t), "as one without TLS does"},
 	} {
 		_, err := from.dial(within(t), test.at.Addr().String(), event.Process{ID: test.to}, forChecks)
 		if err == nil || !strings.Contains(err.Error(), test.want) {

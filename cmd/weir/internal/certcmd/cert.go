@@ -26,6 +26,8 @@ type Cert struct {
 func (*Cert) Help() string {
 	return `A small certificate authority in a directory. Nodes need ca.crt, gossip.keys and their own two files; keep ca.key away from them.
 
+Examples:
+
   weir cert ca --dir certs
   weir cert node --dir certs --node-id a --host a.internal
   weir cert client --dir certs --name shop`
@@ -49,6 +51,8 @@ type caCmd struct {
 // Help returns the text of --help.
 func (*caCmd) Help() string {
 	return `Writes ca.crt, ca.key and gossip.keys. It never replaces an authority, and keeps gossip keys that are there.
+
+Examples:
 
   weir cert ca --dir certs`
 }
@@ -116,6 +120,8 @@ type nodeCmd struct {
 func (*nodeCmd) Help() string {
 	return `Writes ID.crt and ID.key, in place of earlier ones of that node. The certificate also names localhost, 127.0.0.1 and ::1.
 
+Examples:
+
   weir cert node --dir certs --node-id a --host a.internal --host 10.0.0.1`
 }
 
@@ -142,6 +148,8 @@ type clientCmd struct {
 // Help returns the text of --help.
 func (*clientCmd) Help() string {
 	return `Writes NAME.crt and NAME.key, in place of earlier ones of that client. Its rights are those of the principal NAME.
+
+Examples:
 
   weir cert client --dir certs --name shop --expires 90d`
 }

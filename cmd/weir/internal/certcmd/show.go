@@ -23,6 +23,8 @@ type showCmd struct {
 func (*showCmd) Help() string {
 	return `Prints the identity, hosts, issuer and validity of each certificate, and never a key.
 
+Examples:
+
   weir cert show certs/a.crt
   weir cert show --dir certs -o json`
 }
