@@ -2,10 +2,12 @@ package limiter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 )
@@ -24,12 +26,18 @@ func (l *Limiter) Reset(ctx context.Context, r Request, policyName string) ([]Li
 	if len(b.limits) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := l.withTimeout(ctx)
-	defer cancel()
 	for i := range b.decision.Charges {
 		b.decision.Charges[i].Hits = 0
 	}
-	if err := l.keys.Reset(ctx, b.decision.Charges); err != nil {
+	err := l.recorder.Do(ctx, resetRecord(r.Domain, b.limits), func() error {
+		ctx, cancel := l.withTimeout(ctx)
+		defer cancel()
+		return l.keys.Reset(ctx, b.decision.Charges)
+	})
+	switch {
+	case errors.Is(err, audit.ErrUnrecorded):
+		return nil, &Error{Code: Shed, Message: "reset buckets: " + err.Error()}
+	case err != nil:
 		return nil, unreached("reset buckets", err)
 	}
 	return b.limits, nil

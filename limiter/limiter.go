@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -56,6 +57,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
+	// Recorder puts resets into the audit log; nil = nothing does.
+	Recorder *audit.Recorder
 }
 
 // A Limiter decides requests. It is safe for concurrent use and starts no goroutine.
@@ -65,6 +68,7 @@ type Limiter struct {
 	geo      policy.Geography
 	decider  Decider
 	keys     Keys
+	recorder *audit.Recorder
 	signals  Signals
 	timeout  time.Duration
 	distance func() time.Duration
@@ -85,8 +89,8 @@ type Limiter struct {
 func New(cfg Config) *Limiter {
 	l := &Limiter{
 		policies: cfg.Policies, records: cfg.Records, geo: cfg.Geography, decider: cfg.Decider, keys: cfg.Keys, timeout: cfg.CheckTimeout,
-		distance: cfg.Distance,
-		clock:    cfg.Clock, metrics: newMetrics(cfg.Metrics), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
+		distance: cfg.Distance, recorder: cfg.Recorder,
+		clock: cfg.Clock, metrics: newMetrics(cfg.Metrics), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
 	}
 	if l.clock == nil {
 		l.clock = clock.NewSystem()

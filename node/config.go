@@ -228,6 +228,7 @@ func (c *Config) Validate() error {
 	if c.RequestMemory < minRequestMemory {
 		bad("request-memory", "%d bytes are too few for the largest batch: give at least 64MiB", c.RequestMemory)
 	}
+	c.validateAudit(bad)
 	if c.CheckTimeout <= 0 {
 		bad("check-timeout", "%v is not positive: give a duration like 500ms", c.CheckTimeout)
 	}

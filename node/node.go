@@ -72,6 +72,7 @@ type Node struct {
 	http     *httpapi.Server
 	resp     *resp.Server // nil = off
 
+	auditLog  *audit.Log
 	accessLog *audit.AccessLog // nil = none is kept
 
 	regulator *adapt.Regulator

@@ -189,6 +189,7 @@ func (n *Node) openLog() (err error) {
 	n.store, err = policystore.Open(policystore.Config{
 		NodeID: n.self.ID, Boot: n.self.Boot, Dir: n.dir, Layer: n.peers.Raft(n.self.PeerAddr), Clock: n.cfg.Clock, Log: n.log,
 		Snapshots: n.cfg.Snapshot != "" || n.dir != nil && !n.cfg.NoLocalCopy, OnTable: n.tables.apply, OnDamage: n.fail,
+		Audit: n.auditLog,
 		OnLead: func() {
 			if c := n.reach.Load(); c != nil {
 				c.LeadTaken()
@@ -294,7 +295,7 @@ func (n *Node) makeServers() error {
 	l := limiter.New(limiter.Config{
 		Geography: places, Policies: n.store.Policies, Records: n.records, Decider: n.cluster, Keys: n.cluster, CheckTimeout: n.cfg.CheckTimeout, Clock: n.cfg.Clock,
 		InlineLimits: n.cfg.InlineLimits, Signals: n.regulator, Metrics: n.cfg.Registry, Logger: n.log, Protocol: n.cluster.Protocol,
-		Distance: n.cluster.CheckTime,
+		Distance: n.cluster.CheckTime, Recorder: n.recorder(),
 	})
 	n.limiter = l
 	gate, budget := admission.New(n.answers), admission.NewBudget(n.cfg.RequestMemory)
@@ -311,13 +312,16 @@ func (n *Node) makeServers() error {
 	n.cluster.Handle(geoTopic, n.answerGeo)
 	n.cluster.Handle(gossipKeysTopic, n.answerGossipKeys)
 	service := admin.New(admin.Config{
-		Rollouts: n.rollouts, RotateGossipKeys: n.rotateGossipKeys,
+		Rollouts: n.rollouts, RotateGossipKeys: n.rotateGossipKeys, Recorder: n.recorder(),
 		NodeID: n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
 		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export, Cold: n.cluster.Cold,
 	})
 	weirv1.RegisterAdminServer(n.grpc, service)
 	weirv1.RegisterAuthServer(n.grpc, authapi.New(n.store, n.cfg.Clock))
 	service.Mount(n.http)
+	if err := n.serveAudit(); err != nil {
+		return err
+	}
 	n.http.HandleBodiless(openapi.Path, openapi.Methods())
 	n.http.HandleBodiless(decide.Path, decide.New(decide.Config{
 		Limiter: l, Gate: gate, Proxies: n.cfg.TrustedProxies, Policies: n.store.Policies, Logger: n.log,

@@ -196,6 +196,7 @@ func (s *Store) keep() {
 		good := *force.State
 		good.Index, good.Identity, good.Table = st.Index, st.Identity, s.Table()
 		good.Principals = s.principals.Load()
+		good.Audit = st.Audit.Bare()
 		if err := writeBundle(s.cfg.Dir, &good); err != nil {
 			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err)
 		}

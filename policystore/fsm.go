@@ -49,8 +49,12 @@ func (m *machine) Apply(entry *raft.Log) (result any) {
 
 // publish makes a state the applied one and passes on what is new in it.
 func (m *machine) publish(before, after *state.State) {
+	ours := (*Store)(m).ours(after.Identity)
+	if ours && after.Audit != before.Audit { // first, so that the lines of all that is applied can be read
+		m.cfg.Audit.Add(after.Audit.Since(before.Audit.Head().Index))
+	}
 	m.applied.Store(after)
-	if !(*Store)(m).ours(after.Identity) {
+	if !ours {
 		return // nothing of another cluster comes in force
 	}
 	(*Store)(m).usePrincipals(after.Principals)

@@ -31,12 +31,16 @@ func (s *Store) usePrincipals(t *auth.Table) {
 }
 
 // ChangePrincipals makes a change through the leader, and returns the principals once this node has applied it.
-// A refusal wraps [ErrInvalid], [ErrUnknown], [auth.ErrNotFound] or [auth.ErrConflict]: nothing was changed. After
-// [ErrLags] the change is made, and after any other error it may be.
+// A refusal wraps [ErrInvalid], [ErrUnknown], [ErrAudit], [auth.ErrNotFound] or [auth.ErrConflict]: nothing was
+// changed. After [ErrLags] the change is made, and after any other error it may be.
 func (s *Store) ChangePrincipals(ctx context.Context, o Origin, c *auth.Change) (*auth.Table, error) {
 	change := Change{Origin: o, Principals: c}
 	if _, err := rand.Read(change.ID[:]); err != nil {
 		return nil, fmt.Errorf("make an id for the change: %w", err)
+	}
+	takeCaller(ctx, &change.Origin)
+	if err := s.checkAudit(&change).Err(); err != nil {
+		return nil, err
 	}
 	res, err := s.applyAnywhere(ctx, &change)
 	for tries := greetWait / retryEvery; tries > 0 && err == nil && errors.Is(res.Err(), ErrUnknown); tries-- {
@@ -58,5 +62,6 @@ func (s *Store) ChangePrincipals(ctx context.Context, o Origin, c *auth.Change) 
 	if err := s.await(soon, func() bool { return s.principals.Load().Version >= res.PrincipalsVersion }); err != nil {
 		return nil, fmt.Errorf("the change is committed, but %w", ErrLags)
 	}
+	s.awaitRecord(ctx, res)
 	return s.principals.Load(), nil
 }

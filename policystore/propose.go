@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -57,6 +58,15 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if !s.Leading() {
 		return Result{}, s.notLeader()
 	}
+	if refused := s.checkAudit(asked); refused.Err() != nil {
+		if made, again := s.applied.Load().Made(asked.ID); again {
+			return made, nil
+		}
+		return refused, nil
+	}
+	if asked.Note != nil {
+		return s.proposeNote(ctx, asked)
+	}
 	select { // the dry run must hold until the change is applied
 	case s.propose <- struct{}{}:
 		defer func() { <-s.propose }()
@@ -76,6 +86,9 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 		return refused, err
 	}
 	entry, err := change.Entry()
+	if err == nil {
+		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords { return changeWords(st, &change) })
+	}
 	if err != nil {
 		return Result{}, err
 	}
@@ -202,6 +215,9 @@ func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epo
 		return 0, fmt.Errorf("change the table: %w", s.notLeader())
 	}
 	entry, err := state.TableEntry(c)
+	if err == nil {
+		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords { return memberWords(st.Table, c, s.cfg.NodeID) })
+	}
 	if err != nil {
 		return 0, fmt.Errorf("change the table: %w", err)
 	}
@@ -223,12 +239,16 @@ func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epo
 
 // Apply makes documents the policies of their domains, through the leader wherever it is,
 // and returns once this node applies the result too. A change that was refused is an error
-// that wraps ErrInvalid, ErrStale or ErrSeeded: nothing was changed. Without a leader it
+// that wraps ErrInvalid, ErrStale, ErrSeeded or ErrAudit: nothing was changed. Without a leader it
 // fails within 2 s with ErrNoLeader; after that and any other error the change may or may
-// not have been made.
+// not have been made. A principal that ctx names becomes the actor.
 func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
 	if _, err := rand.Read(change.ID[:]); err != nil {
 		return Result{}, fmt.Errorf("apply policies: make an id for the change: %w", err)
+	}
+	takeCaller(ctx, &change.Origin)
+	if err := s.checkAudit(&change).Err(); err != nil {
+		return Result{}, fmt.Errorf("apply policies: %w", err)
 	}
 	res, err := s.applyAnywhere(ctx, &change)
 	if err == nil {
@@ -240,6 +260,7 @@ func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
 	if err := s.Follow(ctx, res.PolicyVersion); err != nil {
 		return Result{}, fmt.Errorf("apply policies: version %d is committed but not in force here yet: %w", res.PolicyVersion, err)
 	}
+	s.awaitRecord(ctx, res)
 	for _, q := range s.Quarantined() {
 		if err := s.Policies().Lacking[q.Domain]; err != nil && q.Version == res.PolicyVersion {
 			return Result{}, fmt.Errorf("apply policies: version %d is committed, but %w", q.Version, err)

@@ -178,6 +178,7 @@ func (s *Survivor) begin() error {
 	if st.Table, _, err = was.Apply(ring.Epoch(st.Index), change); err != nil {
 		return err
 	}
+	recordOffline(&st, "cluster.recover", s.NodeID)
 	raw, err := st.Encode()
 	if err != nil {
 		return err

@@ -38,6 +38,7 @@ func Restore(path, nodeID string, st *state.State, index ring.Epoch) (err error)
 	}
 	restored := *st.WithoutPrincipals()
 	restored.Index = max(st.Index, uint64(index)) + 1
+	recordOffline(&restored, "cluster.restore", nodeID)
 	if err := writeSnapshot(dir, nodeID, &restored); err != nil {
 		return err
 	}

@@ -101,6 +101,8 @@ type Config struct {
 	OnLead func()
 	// OnDamage is called once if a damaged entry stops the store. It must not block.
 	OnDamage func(why error)
+	// Audit stores the lines of the audit chain; nil = nothing does.
+	Audit AuditLog
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool
@@ -131,6 +133,9 @@ func (c *Config) fill() error {
 	}
 	if c.OnDamage == nil {
 		c.OnDamage = func(error) {}
+	}
+	if c.Audit == nil {
+		c.Audit = noAuditLog{}
 	}
 	if c.Clock == nil {
 		c.Clock = clock.NewSystem()

@@ -25,6 +25,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -103,6 +104,8 @@ type Config struct {
 	Export func(ctx context.Context, partition int, send func(chunk []byte) error) error
 	// Cold returns in how many partitions a member supposes lost counts, nil if it does not say; nil = none says.
 	Cold func(id string) *uint32
+	// Recorder puts the changes that are no entries of the log into the audit log; nil = nothing does.
+	Recorder *audit.Recorder
 }
 
 // Admin answers the calls of weir.v1.Admin and the requests below /v1/policies.
@@ -267,6 +270,8 @@ func changeError(ctx context.Context, err error) *limiter.Error {
 		return &limiter.Error{Code: problem.Stale, Message: err.Error()}
 	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrUnknown):
 		return &limiter.Error{Code: problem.Conflict, Message: err.Error()}
+	case errors.Is(err, policystore.ErrAudit):
+		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}
 	case ctx.Err() != nil:
 		return &limiter.Error{Code: limiter.DeadlineExceeded, Message: "the deadline was over before the change was confirmed; it may still come into force: " + err.Error()}
 	case errors.Is(err, policystore.ErrNoLeader), errors.Is(err, policystore.ErrNotLeader), errors.Is(err, policystore.ErrClosed), errors.Is(err, policystore.ErrLags),
@@ -412,7 +417,15 @@ func (a *Admin) DrainMember(ctx context.Context, in *weirv1.DrainMemberRequest) 
 	if a.cfg.Members == nil {
 		return nil, errFixedMembers
 	}
-	epoch, err := a.cfg.Members.Drain(ctx, in.GetNodeId(), in.GetUndo())
+	record := a.memberRecord("members.drain", in.GetNodeId(), "leaving")
+	if in.GetUndo() {
+		record.Action, record.After = "members.undrain", "up"
+	}
+	var epoch ring.Epoch
+	err := a.recorded(ctx, record, func() (err error) {
+		epoch, err = a.cfg.Members.Drain(ctx, in.GetNodeId(), in.GetUndo())
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -424,7 +437,11 @@ func (a *Admin) RemoveMember(ctx context.Context, in *weirv1.RemoveMemberRequest
 	if a.cfg.Members == nil {
 		return nil, errFixedMembers
 	}
-	epoch, err := a.cfg.Members.Remove(ctx, in.GetNodeId())
+	var epoch ring.Epoch
+	err := a.recorded(ctx, a.memberRecord("members.remove", in.GetNodeId(), "none"), func() (err error) {
+		epoch, err = a.cfg.Members.Remove(ctx, in.GetNodeId())
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

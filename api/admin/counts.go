@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/audit/chain"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -35,11 +36,19 @@ func (a *Admin) AddCounts(ctx context.Context, in *weirv1.AddCountsRequest) (*we
 	for i := range charges {
 		out.Hits += uint64(charges[i].Hits)
 	}
-	if in.GetDryRun() {
+	if in.GetDryRun() || len(charges) == 0 {
 		return out, nil
 	}
-	if err := a.cfg.Limiter.Recount(ctx, charges); err != nil {
-		return nil, problem.Status(problem.Of(err))
+	record := chain.Record{
+		Action: "counts.add", Object: fmt.Sprintf("partition %d", p), After: fmt.Sprintf("%d more hits in %d buckets", out.Hits, out.Buckets),
+	}
+	if err := a.recorded(ctx, record, func() error {
+		if err := a.cfg.Limiter.Recount(ctx, charges); err != nil {
+			return problem.Status(problem.Of(err))
+		}
+		return nil
+	}); err != nil {
+		return nil, err
 	}
 	return out, nil
 }

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/audit/chain"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -15,7 +16,11 @@ func (a *Admin) RotateGossipKeys(ctx context.Context, _ *weirv1.RotateGossipKeys
 	if a.cfg.RotateGossipKeys == nil {
 		return nil, status.Error(codes.FailedPrecondition, "this server has no gossip")
 	}
-	members, err := a.cfg.RotateGossipKeys(ctx)
+	var members []string
+	err := a.cfg.Recorder.Do(ctx, chain.Record{Action: "gossip.rotate", Object: "*", After: "a new key"}, func() (err error) {
+		members, err = a.cfg.RotateGossipKeys(ctx)
+		return err
+	})
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}

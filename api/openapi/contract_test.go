@@ -111,6 +111,9 @@ var calls = []struct {
 	{"DELETE /v1/lists/shop/staff", "", 200},
 	{"DELETE /v1/policies/shop", "", 200},
 	{"GET /v1/history", "", 200},
+	{"GET /v1/audit", "", 200},
+	{"GET /v1/audit?limit=1&after_index=1&since=2020-01-01T00:00:00Z&actor=ann&action=policies", "", 200},
+	{"GET /v1/audit/head", "", 200},
 
 	{"POST /v1/members/n2/drain", `{"undo":true}`, 409},
 	{"POST /v1/members/n2/drain", "", 200},

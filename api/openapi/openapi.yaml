@@ -119,6 +119,32 @@ paths:
         "200": {description: The present factor of the signal., content: {application/json: {schema: {$ref: "#/components/schemas/ReportResult"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/audit:
+    get:
+      operationId: listAudit
+      tags: [audit]
+      summary: List the records of the audit log
+      description: The oldest come first. A page that is not the last may have fewer records than the limit, or none.
+      parameters:
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+        - {name: after_index, in: query, schema: {type: integer, minimum: 0}, description: Only records with a higher index.}
+        - {name: since, in: query, schema: {type: string, format: date-time}, description: Only records of this time or later.}
+        - {name: actor, in: query, schema: {type: string}, description: Only records of this actor.}
+        - {name: action, in: query, schema: {type: string}, description: "Only records of this action, or of all that begin with it and a dot."}
+      responses:
+        "200": {description: One page of the records that this node has., content: {application/json: {schema: {$ref: "#/components/schemas/AuditRecords"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/audit/head:
+    get:
+      operationId: getAuditHead
+      tags: [audit]
+      summary: Get the end of the audit chain
+      responses:
+        "200": {description: The end of the chain in the replicated state., content: {application/json: {schema: {$ref: "#/components/schemas/AuditHead"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/factors:
     get:
       operationId: listFactors
@@ -841,6 +867,39 @@ components:
       required: [factor]
       properties:
         factor: {type: number}
+    AuditRecords:
+      type: object
+      additionalProperties: false
+      required: [records]
+      properties:
+        records: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}
+        next_cursor: {type: string, description: The cursor of the next page; absent after the last.}
+    AuditRecord:
+      type: object
+      additionalProperties: false
+      required: [index, time, actor, credential, address, action, object, before, after, reason, outcome, prev, hash]
+      properties:
+        index: {type: integer, minimum: 0, description: Its place in the replicated log.}
+        time: {type: string, format: date-time}
+        actor: {type: string, description: "The principal. Without a credential it is what the client claimed, or a node."}
+        credential: {type: string}
+        address: {type: string}
+        action: {type: string}
+        object: {type: string}
+        before: {type: string}
+        after: {type: string}
+        reason: {type: string}
+        outcome: {type: string, enum: [ok, refused, accepted, failed]}
+        prev: {type: string, description: The hash of the record before it.}
+        hash: {type: string, description: SHA-256 of its line in audit.jsonl up to this field.}
+    AuditHead:
+      type: object
+      additionalProperties: false
+      required: [index, hash, records]
+      properties:
+        index: {type: integer, minimum: 0, description: Of the newest record; 0 if there is none.}
+        hash: {type: string, description: Of the newest record; 64 zeros if there is none.}
+        records: {type: integer, minimum: 0, description: How many records the chain has had since it began.}
     Factors:
       description: The factors of adaptive limits on this node.
       type: object

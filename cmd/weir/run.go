@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/willabides/kongplete"
 
+	"github.com/weir-io/weir/cmd/weir/internal/auditcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/authcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/certcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/checkcmd"
@@ -41,6 +42,7 @@ type cli struct {
 	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Look at snapshots of counts and policies, copy and restore them."`
 	Cert        certcmd.Cert         `cmd:"" group:"Operate" help:"Make a certificate authority, and certificates of nodes and clients."`
 	Auth        authcmd.Auth         `cmd:"" group:"Operate" help:"Say who may call: the first admin, API keys, principals."`
+	Audit       auditcmd.Audit       `cmd:"" group:"Operate" help:"List the records of all changes, and verify their files."`
 	Healthcheck healthcheckCmd       `cmd:"" group:"Operate" help:"Ask a node whether it is ready."`
 	Simulate    simulateCmd          `cmd:"" group:"Try" help:"Replay access logs through policies, offline."`
 	Replay      replayCmd            `cmd:"" group:"Try" help:"Send an access log to a live cluster."`

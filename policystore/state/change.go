@@ -25,6 +25,9 @@ type Origin struct {
 	Reason    string                // why, for the history
 	Time      int64                 // nanoseconds since the Unix epoch, set by the leader
 	Plan      []string              // what changes, a line each, for the history; set by the leader
+
+	// Credential and Address are those of the caller, for the audit log.
+	Credential, Address string
 }
 
 // A Change is a request to change the policies of the cluster. Domains that it does not name stay as they are.
@@ -47,6 +50,8 @@ type Change struct {
 	Warm *weirv1.Warm
 	// Principals, in place of documents, changes a principal.
 	Principals *auth.Change
+	// Note, in place of all else, only adds a record to the audit log.
+	Note *weirv1.AuditWords
 }
 
 // A Document is the policies of one domain as they were written.
@@ -89,6 +94,9 @@ func (d *Document) Proto() *weirv1.Document {
 func (c *Change) Entry() ([]byte, error) { return encode(c.command()) }
 
 func (c *Change) command() *weirv1.Command {
+	if c.Note != nil {
+		return noteCommand(c.Note)
+	}
 	if c.Emergency != nil {
 		return &weirv1.Command{Kind: &weirv1.Command_Emergency{Emergency: c.Emergency}, Origin: c.proto()}
 	}
@@ -118,7 +126,10 @@ func (c *Change) command() *weirv1.Command {
 }
 
 func (o *Origin) proto() *weirv1.Origin {
-	return &weirv1.Origin{ChangeId: o.ID[:], IfVersion: (*uint64)(o.IfVersion), Actor: o.Actor, ChangeReason: o.Reason, TimeNanos: o.Time, Plan: o.Plan}
+	return &weirv1.Origin{
+		ChangeId: o.ID[:], IfVersion: (*uint64)(o.IfVersion), Actor: o.Actor, ChangeReason: o.Reason, TimeNanos: o.Time, Plan: o.Plan,
+		Credential: o.Credential, Address: o.Address,
+	}
 }
 
 func originOf(m *weirv1.Origin) Origin {
@@ -126,6 +137,7 @@ func originOf(m *weirv1.Origin) Origin {
 		return Origin{}
 	}
 	o := Origin{IfVersion: (*bucket.PolicyVersion)(m.IfVersion), Actor: m.GetActor(), Reason: m.GetChangeReason(), Time: m.GetTimeNanos(), Plan: m.GetPlan()}
+	o.Credential, o.Address = m.GetCredential(), m.GetAddress()
 	copy(o.ID[:], m.GetChangeId())
 	return o
 }
@@ -138,6 +150,9 @@ func DecodeChange(entry []byte) (*Change, error) {
 	}
 	if p := m.GetPrincipals(); p != nil {
 		return &Change{Origin: originOf(p.GetOrigin()), Principals: principalChangeOf(p)}, nil
+	}
+	if m.GetNote() != nil && m.GetAudit() != nil {
+		return &Change{Note: m.GetAudit()}, nil
 	}
 	policies := cmp.Or(m.GetPolicies(), m.GetStartRollout().GetPolicies())
 	if m.GetOrigin() == nil || policies == nil && m.GetEmergency() == nil && m.GetRecords() == nil && m.GetMoveRollout() == nil && m.GetWarm() == nil {

@@ -17,6 +17,7 @@ import (
 type Result struct {
 	PolicyVersion bucket.PolicyVersion
 	Epoch         ring.Epoch
+	Index         uint64 // up to which the log was applied then; 0 = not known
 	refusal       weirv1.CommandResult_Refusal
 	why           string
 
@@ -32,6 +33,7 @@ var (
 	ErrUnknown     = errors.New("the entry is of an unknown kind")
 	ErrQuarantined = errors.New("the entry broke the state machine")
 	ErrRollout     = errors.New("the change conflicts with a rollout")
+	ErrAudit       = errors.New("the audit log cannot be written")
 	ErrNotLeader   = errors.New("this node does not lead") // ask the node that does
 )
 
@@ -51,6 +53,7 @@ var refusals = [...]error{
 
 	weirv1.CommandResult_REFUSAL_NO_PRINCIPAL: auth.ErrNotFound,
 	weirv1.CommandResult_REFUSAL_PRINCIPALS:   auth.ErrConflict,
+	weirv1.CommandResult_REFUSAL_AUDIT:        ErrAudit,
 }
 
 // A refusedError says in its own words why an entry changed nothing.
@@ -87,7 +90,7 @@ func (st *State) Refuse(kind error, format string, args ...any) Result {
 func (r Result) Encode() ([]byte, error) {
 	return proto.Marshal(&weirv1.CommandResult{
 		PolicyVersion: uint64(r.PolicyVersion), Epoch: uint64(r.Epoch), Refusal: r.refusal, Refused: r.why,
-		PrincipalsVersion: r.PrincipalsVersion,
+		PrincipalsVersion: r.PrincipalsVersion, Index: r.Index,
 	})
 }
 
@@ -99,6 +102,6 @@ func DecodeResult(b []byte) (Result, error) {
 	}
 	return Result{
 		PolicyVersion: bucket.PolicyVersion(m.GetPolicyVersion()), Epoch: ring.Epoch(m.GetEpoch()), refusal: m.GetRefusal(), why: m.GetRefused(),
-		PrincipalsVersion: m.GetPrincipalsVersion(),
+		PrincipalsVersion: m.GetPrincipalsVersion(), Index: m.GetIndex(),
 	}, nil
 }

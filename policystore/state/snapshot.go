@@ -41,6 +41,7 @@ const (
 	recordEmergency = 9  // a StoredEmergency, by name
 	recordRollout   = 10 // a StoredRollout, by domain
 	recordWarm      = 16 // a Warm, by domain
+	recordAudit     = 19 // a StoredAudit
 	recordCallers   = 20 // a StoredPrincipals, unless there never were any
 )
 
@@ -95,6 +96,9 @@ func (st *State) Encode() ([]byte, error) {
 	}
 	if st.Principals.Version > 0 {
 		message(recordCallers, st.principalsProto())
+	}
+	if st.Audit != nil {
+		message(recordAudit, st.storedAudit())
 	}
 	text := func(kind byte, v any) {
 		payload, err := json.Marshal(v)
@@ -246,6 +250,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		return st.addWarm(payload)
 	case recordCallers:
 		return st.addPrincipals(payload)
+	case recordAudit:
+		return st.addAudit(payload)
 	case recordClient:
 		c, err := records.ParseClient(payload)
 		if err != nil {

@@ -38,6 +38,7 @@ type State struct {
 	Emergencies []*weirv1.StoredEmergency // sorted by name; some may have ended
 	Rollouts    []*weirv1.StoredRollout   // the newest of each domain, sorted by domain
 	Warm        policy.Warm               // when the cold state of domains was ended
+	Audit       *Audit                    // the end of the audit chain
 	Table       *ring.Table               // never nil
 	Principals  *auth.Table               // never nil
 
@@ -63,7 +64,7 @@ func (st *State) Founded() bool { return st.Identity.Cluster != "" }
 
 // result returns the Result of an entry that succeeded.
 func (st *State) result() Result {
-	return Result{PolicyVersion: st.Version, Epoch: st.Table.Epoch, PrincipalsVersion: st.Principals.Version}
+	return Result{PolicyVersion: st.Version, Epoch: st.Table.Epoch, PrincipalsVersion: st.Principals.Version, Index: st.Index}
 }
 
 // A Position is where an entry stands in raft's log.
@@ -73,10 +74,17 @@ type Position struct{ Index, Term uint64 }
 // the envelope of an entry only and stores what it carries as it came: a document that
 // does not compile must never stop the log, today or on replay by another version.
 func (st *State) Apply(at Position, entry []byte) (*State, Result) {
+	var c weirv1.Command
+	next, res := st.apply(at, entry, &c)
+	next.Audit = st.auditAfter(at.Index, c.GetAudit(), res)
+	return next, res
+}
+
+// apply is Apply without the audit record. It reads the entry into c.
+func (st *State) apply(at Position, entry []byte, c *weirv1.Command) (*State, Result) {
 	next, index := *st, at.Index
 	next.Index = index
-	var c weirv1.Command
-	if err := proto.Unmarshal(entry, &c); err != nil {
+	if err := proto.Unmarshal(entry, c); err != nil {
 		return &next, st.Refuse(ErrInvalid, "entry %d is not a command: %v", index, err)
 	}
 	switch kind := c.GetKind().(type) {
@@ -98,6 +106,8 @@ func (st *State) Apply(at Position, entry []byte) (*State, Result) {
 		return &next, next.changePrincipals(kind.Principals)
 	case *weirv1.Command_Table:
 		return &next, next.changeTable(at, kind.Table)
+	case *weirv1.Command_Note:
+		return &next, next.result()
 	default:
 		return &next, next.keep(index, entry, c.GetOrigin() != nil)
 	}
@@ -122,7 +132,7 @@ func (st *State) catchUp() {
 	for _, e := range kept {
 		at := *st
 		at.Version = max(e.Version, 1) - 1
-		after, res := at.Apply(Position{Index: e.Index}, e.Raw)
+		after, res := at.apply(Position{Index: e.Index}, e.Raw, &weirv1.Command{}) // its place in the chain has passed
 		if errors.Is(res.Err(), ErrUnknown) {
 			st.Unknown = append(st.Unknown, e)
 			continue

@@ -47,6 +47,8 @@ const (
 	CommandResult_REFUSAL_NO_PRINCIPAL CommandResult_Refusal = 9
 	// The change does not fit the principals as they are.
 	CommandResult_REFUSAL_PRINCIPALS CommandResult_Refusal = 10
+	// The audit log cannot be written: nothing was appended.
+	CommandResult_REFUSAL_AUDIT CommandResult_Refusal = 11
 )
 
 // Enum value maps for CommandResult_Refusal.
@@ -63,6 +65,7 @@ var (
 		8:  "REFUSAL_ROLLOUT",
 		9:  "REFUSAL_NO_PRINCIPAL",
 		10: "REFUSAL_PRINCIPALS",
+		11: "REFUSAL_AUDIT",
 	}
 	CommandResult_Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":  0,
@@ -76,6 +79,7 @@ var (
 		"REFUSAL_ROLLOUT":      8,
 		"REFUSAL_NO_PRINCIPAL": 9,
 		"REFUSAL_PRINCIPALS":   10,
+		"REFUSAL_AUDIT":        11,
 	}
 )
 
@@ -122,7 +126,10 @@ type Command struct {
 	//	*Command_MoveRollout
 	//	*Command_Principals
 	//	*Command_Warm
+	//	*Command_Note
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
+	// Of an entry of any kind: its record in the audit log. Unset: it has none.
+	Audit *AuditWords `protobuf:"bytes,14,opt,name=audit,proto3" json:"audit,omitempty"`
 	// Of the kinds that take a policy version, and only of these: whose change it is.
 	Origin        *Origin `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -247,6 +254,22 @@ func (x *Command) GetWarm() *Warm {
 	return nil
 }
 
+func (x *Command) GetNote() *AuditNote {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Note); ok {
+			return x.Note
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAudit() *AuditWords {
+	if x != nil {
+		return x.Audit
+	}
+	return nil
+}
+
 func (x *Command) GetOrigin() *Origin {
 	if x != nil {
 		return x.Origin
@@ -303,6 +326,11 @@ type Command_Warm struct {
 	Warm *Warm `protobuf:"bytes,13,opt,name=warm,proto3,oneof"`
 }
 
+type Command_Note struct {
+	// Only adds a record to the audit log.
+	Note *AuditNote `protobuf:"bytes,9,opt,name=note,proto3,oneof"`
+}
+
 func (*Command_Init) isCommand_Kind() {}
 
 func (*Command_Policies) isCommand_Kind() {}
@@ -321,6 +349,8 @@ func (*Command_Principals) isCommand_Kind() {}
 
 func (*Command_Warm) isCommand_Kind() {}
 
+func (*Command_Note) isCommand_Kind() {}
+
 // Whose change an entry is, and on what condition it is made.
 type Origin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -336,7 +366,11 @@ type Origin struct {
 	// When, nanoseconds since the Unix epoch, by the leader's clock.
 	TimeNanos int64 `protobuf:"varint,5,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
 	// The changes, a line each, as the history shows them.
-	Plan          []string `protobuf:"bytes,6,rep,name=plan,proto3" json:"plan,omitempty"`
+	Plan []string `protobuf:"bytes,6,rep,name=plan,proto3" json:"plan,omitempty"`
+	// The credential that the author showed, never its secret.
+	Credential string `protobuf:"bytes,7,opt,name=credential,proto3" json:"credential,omitempty"`
+	// Where the author called from.
+	Address       string `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -411,6 +445,20 @@ func (x *Origin) GetPlan() []string {
 		return x.Plan
 	}
 	return nil
+}
+
+func (x *Origin) GetCredential() string {
+	if x != nil {
+		return x.Credential
+	}
+	return ""
+}
+
+func (x *Origin) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 // Names the cluster.
@@ -1880,7 +1928,9 @@ type CommandResult struct {
 	// The refusal in words; empty when it was applied.
 	Refused string `protobuf:"bytes,3,opt,name=refused,proto3" json:"refused,omitempty"`
 	// Why it changed nothing.
-	Refusal       CommandResult_Refusal `protobuf:"varint,5,opt,name=refusal,proto3,enum=weir.v1.CommandResult_Refusal" json:"refusal,omitempty"`
+	Refusal CommandResult_Refusal `protobuf:"varint,5,opt,name=refusal,proto3,enum=weir.v1.CommandResult_Refusal" json:"refusal,omitempty"`
+	// Index up to which the log was applied then.
+	Index         uint64 `protobuf:"varint,9,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1950,11 +2000,337 @@ func (x *CommandResult) GetRefusal() CommandResult_Refusal {
 	return CommandResult_REFUSAL_UNSPECIFIED
 }
 
+func (x *CommandResult) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+// An entry that changes nothing but the audit log: it records a change that is made outside the log.
+type AuditNote struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditNote) Reset() {
+	*x = AuditNote{}
+	mi := &file_weir_v1_log_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditNote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditNote) ProtoMessage() {}
+
+func (x *AuditNote) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditNote.ProtoReflect.Descriptor instead.
+func (*AuditNote) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
+}
+
+// The audit record of an entry, in the leader's words. The state machine adds index, outcome and hashes.
+type AuditWords struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 random bytes: an entry that is proposed again is recorded once. Empty: it is never proposed again.
+	ChangeId []byte `protobuf:"bytes,1,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
+	// When, nanoseconds since the Unix epoch, by the leader's clock.
+	TimeNanos int64 `protobuf:"varint,2,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
+	// As in AuditRecord.
+	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	// As in AuditRecord.
+	Credential string `protobuf:"bytes,4,opt,name=credential,proto3" json:"credential,omitempty"`
+	// As in AuditRecord.
+	Address string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
+	// As in AuditRecord.
+	Action string `protobuf:"bytes,6,opt,name=action,proto3" json:"action,omitempty"`
+	// As in AuditRecord.
+	Object string `protobuf:"bytes,7,opt,name=object,proto3" json:"object,omitempty"`
+	// As in AuditRecord.
+	Before string `protobuf:"bytes,8,opt,name=before,proto3" json:"before,omitempty"`
+	// As in AuditRecord.
+	After string `protobuf:"bytes,9,opt,name=after,proto3" json:"after,omitempty"`
+	// As in AuditRecord.
+	Reason string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Of a note; empty: ok or refused, by the result of the entry.
+	Outcome string `protobuf:"bytes,11,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// The head that the leader had when it proposed the entry.
+	Base          *AuditHead `protobuf:"bytes,12,opt,name=base,proto3" json:"base,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditWords) Reset() {
+	*x = AuditWords{}
+	mi := &file_weir_v1_log_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditWords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditWords) ProtoMessage() {}
+
+func (x *AuditWords) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditWords.ProtoReflect.Descriptor instead.
+func (*AuditWords) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *AuditWords) GetChangeId() []byte {
+	if x != nil {
+		return x.ChangeId
+	}
+	return nil
+}
+
+func (x *AuditWords) GetTimeNanos() int64 {
+	if x != nil {
+		return x.TimeNanos
+	}
+	return 0
+}
+
+func (x *AuditWords) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *AuditWords) GetCredential() string {
+	if x != nil {
+		return x.Credential
+	}
+	return ""
+}
+
+func (x *AuditWords) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *AuditWords) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *AuditWords) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *AuditWords) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *AuditWords) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *AuditWords) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *AuditWords) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *AuditWords) GetBase() *AuditHead {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+// The end of the audit chain at one entry of the log.
+type AuditHead struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the entry up to which the log was applied.
+	AsOf uint64 `protobuf:"varint,1,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	// Index of the newest record.
+	Index uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// Its hash, in hex.
+	Hash string `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
+	// How many records there were.
+	Records       uint64 `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditHead) Reset() {
+	*x = AuditHead{}
+	mi := &file_weir_v1_log_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditHead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditHead) ProtoMessage() {}
+
+func (x *AuditHead) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
+func (*AuditHead) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *AuditHead) GetAsOf() uint64 {
+	if x != nil {
+		return x.AsOf
+	}
+	return 0
+}
+
+func (x *AuditHead) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *AuditHead) GetHash() string {
+	if x != nil {
+		return x.Hash
+	}
+	return ""
+}
+
+func (x *AuditHead) GetRecords() uint64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
+// The audit chain, as a snapshot of the log holds it.
+type StoredAudit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its end.
+	Head *AuditHead `protobuf:"bytes,1,opt,name=head,proto3" json:"head,omitempty"`
+	// The newest lines, the oldest first.
+	Lines []string `protobuf:"bytes,2,rep,name=lines,proto3" json:"lines,omitempty"`
+	// The newest changes that were recorded, 16 bytes each.
+	Recorded      []byte `protobuf:"bytes,3,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredAudit) Reset() {
+	*x = StoredAudit{}
+	mi := &file_weir_v1_log_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredAudit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredAudit) ProtoMessage() {}
+
+func (x *StoredAudit) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredAudit.ProtoReflect.Descriptor instead.
+func (*StoredAudit) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *StoredAudit) GetHead() *AuditHead {
+	if x != nil {
+		return x.Head
+	}
+	return nil
+}
+
+func (x *StoredAudit) GetLines() []string {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
+func (x *StoredAudit) GetRecorded() []byte {
+	if x != nil {
+		return x.Recorded
+	}
+	return nil
+}
+
 var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\x94\x04\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xe9\x04\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -1966,9 +2342,11 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"principals\x18\b \x01(\v2\x19.weir.v1.ChangePrincipalsH\x00R\n" +
 	"principals\x12#\n" +
-	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12'\n" +
+	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12(\n" +
+	"\x04note\x18\t \x01(\v2\x12.weir.v1.AuditNoteH\x00R\x04note\x12)\n" +
+	"\x05audit\x18\x0e \x01(\v2\x13.weir.v1.AuditWordsR\x05audit\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
-	"\x04kind\"\xc6\x01\n" +
+	"\x04kind\"\x80\x02\n" +
 	"\x06Origin\x12\x1b\n" +
 	"\tchange_id\x18\x01 \x01(\fR\bchangeId\x12\"\n" +
 	"\n" +
@@ -1977,7 +2355,11 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\rchange_reason\x18\x04 \x01(\tR\fchangeReason\x12\x1d\n" +
 	"\n" +
 	"time_nanos\x18\x05 \x01(\x03R\ttimeNanos\x12\x12\n" +
-	"\x04plan\x18\x06 \x03(\tR\x04planB\r\n" +
+	"\x04plan\x18\x06 \x03(\tR\x04plan\x12\x1e\n" +
+	"\n" +
+	"credential\x18\a \x01(\tR\n" +
+	"credential\x12\x18\n" +
+	"\aaddress\x18\b \x01(\tR\aaddressB\r\n" +
 	"\v_if_version\"D\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -2085,13 +2467,14 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\x11R\x05owner\x12\x18\n" +
 	"\areplica\x18\x04 \x01(\x11R\areplica\x12\x16\n" +
-	"\x06target\x18\x05 \x01(\x11R\x06target\"\xd9\x03\n" +
+	"\x06target\x18\x05 \x01(\x11R\x06target\"\x82\x04\n" +
 	"\rCommandResult\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12-\n" +
 	"\x12principals_version\x18\b \x01(\x04R\x11principalsVersion\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\tR\arefused\x128\n" +
-	"\arefusal\x18\x05 \x01(\x0e2\x1e.weir.v1.CommandResult.RefusalR\arefusal\"\x81\x02\n" +
+	"\arefusal\x18\x05 \x01(\x0e2\x1e.weir.v1.CommandResult.RefusalR\arefusal\x12\x14\n" +
+	"\x05index\x18\t \x01(\x04R\x05index\"\x94\x02\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\x01\x12\x11\n" +
@@ -2104,7 +2487,36 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x0fREFUSAL_ROLLOUT\x10\b\x12\x18\n" +
 	"\x14REFUSAL_NO_PRINCIPAL\x10\t\x12\x16\n" +
 	"\x12REFUSAL_PRINCIPALS\x10\n" +
-	"J\x04\b\x04\x10\x05B.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\x12\x11\n" +
+	"\rREFUSAL_AUDIT\x10\vJ\x04\b\x04\x10\x05\"\v\n" +
+	"\tAuditNote\"\xd0\x02\n" +
+	"\n" +
+	"AuditWords\x12\x1b\n" +
+	"\tchange_id\x18\x01 \x01(\fR\bchangeId\x12\x1d\n" +
+	"\n" +
+	"time_nanos\x18\x02 \x01(\x03R\ttimeNanos\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x1e\n" +
+	"\n" +
+	"credential\x18\x04 \x01(\tR\n" +
+	"credential\x12\x18\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06action\x18\x06 \x01(\tR\x06action\x12\x16\n" +
+	"\x06object\x18\a \x01(\tR\x06object\x12\x16\n" +
+	"\x06before\x18\b \x01(\tR\x06before\x12\x14\n" +
+	"\x05after\x18\t \x01(\tR\x05after\x12\x16\n" +
+	"\x06reason\x18\n" +
+	" \x01(\tR\x06reason\x12\x18\n" +
+	"\aoutcome\x18\v \x01(\tR\aoutcome\x12&\n" +
+	"\x04base\x18\f \x01(\v2\x12.weir.v1.AuditHeadR\x04base\"d\n" +
+	"\tAuditHead\x12\x13\n" +
+	"\x05as_of\x18\x01 \x01(\x04R\x04asOf\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04hash\x18\x03 \x01(\tR\x04hash\x12\x18\n" +
+	"\arecords\x18\x04 \x01(\x04R\arecords\"g\n" +
+	"\vStoredAudit\x12&\n" +
+	"\x04head\x18\x01 \x01(\v2\x12.weir.v1.AuditHeadR\x04head\x12\x14\n" +
+	"\x05lines\x18\x02 \x03(\tR\x05lines\x12\x1a\n" +
+	"\brecorded\x18\x03 \x01(\fR\brecordedB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_log_proto_rawDescOnce sync.Once
@@ -2119,7 +2531,7 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
@@ -2145,14 +2557,18 @@ var file_weir_v1_log_proto_goTypes = []any{
 	(*ChangeTable)(nil),        // 21: weir.v1.ChangeTable
 	(*RowChange)(nil),          // 22: weir.v1.RowChange
 	(*CommandResult)(nil),      // 23: weir.v1.CommandResult
-	(*RolloutTerms)(nil),       // 24: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 25: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 26: weir.v1.Rollout
-	(*Emergency)(nil),          // 27: weir.v1.Emergency
-	(*RecordChange)(nil),       // 28: weir.v1.RecordChange
-	(*Revision)(nil),           // 29: weir.v1.Revision
-	(*Member)(nil),             // 30: weir.v1.Member
-	(*Row)(nil),                // 31: weir.v1.Row
+	(*AuditNote)(nil),          // 24: weir.v1.AuditNote
+	(*AuditWords)(nil),         // 25: weir.v1.AuditWords
+	(*AuditHead)(nil),          // 26: weir.v1.AuditHead
+	(*StoredAudit)(nil),        // 27: weir.v1.StoredAudit
+	(*RolloutTerms)(nil),       // 28: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 29: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 30: weir.v1.Rollout
+	(*Emergency)(nil),          // 31: weir.v1.Emergency
+	(*RecordChange)(nil),       // 32: weir.v1.RecordChange
+	(*Revision)(nil),           // 33: weir.v1.Revision
+	(*Member)(nil),             // 34: weir.v1.Member
+	(*Row)(nil),                // 35: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
@@ -2164,34 +2580,38 @@ var file_weir_v1_log_proto_depIdxs = []int32{
 	7,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
 	12, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
 	5,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
-	2,  // 9: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	16, // 10: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	4,  // 11: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	24, // 12: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	25, // 13: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	26, // 14: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	26, // 15: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	16, // 16: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	16, // 17: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	27, // 18: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	16, // 19: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	28, // 20: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	2,  // 21: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	14, // 22: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	15, // 23: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	15, // 24: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	16, // 25: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	29, // 26: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	30, // 27: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	31, // 28: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	30, // 29: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	22, // 30: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 31: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	24, // 9: weir.v1.Command.note:type_name -> weir.v1.AuditNote
+	25, // 10: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	2,  // 11: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	16, // 12: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	4,  // 13: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	28, // 14: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	29, // 15: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	30, // 16: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	30, // 17: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	16, // 18: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	16, // 19: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	31, // 20: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	16, // 21: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	32, // 22: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	2,  // 23: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	14, // 24: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	15, // 25: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	15, // 26: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	16, // 27: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	33, // 28: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	34, // 29: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	35, // 30: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	34, // 31: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	22, // 32: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 33: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	26, // 34: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	26, // 35: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -2211,6 +2631,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_MoveRollout)(nil),
 		(*Command_Principals)(nil),
 		(*Command_Warm)(nil),
+		(*Command_Note)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
@@ -2219,7 +2640,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
