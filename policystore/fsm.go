@@ -57,7 +57,9 @@ func (m *machine) publish(before, after *state.State) {
 	if !ours {
 		return // nothing of another cluster comes in force
 	}
-	(*Store)(m).usePrincipals(after.Principals)
+	if after.Principals != before.Principals {
+		(*Store)(m).usePrincipals(after.Principals)
+	}
 	if after.Table != before.Table {
 		m.tables <- after.Table // deliver receives until raft is down
 	}
