@@ -1,5 +1,5 @@
 // Package keyring reads and writes files of AES-256 keys: a key in base64 on each line. The first key
-// encrypts, and all decrypt.
+// encrypts, and all decrypt. A key may also be 64 hex digits, and a file may be the 32 bytes of one key.
 //
 // All functions are safe for concurrent use. No error holds a part of a key.
 package keyring
@@ -7,11 +7,15 @@ package keyring
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
+	"unicode"
 
+	"github.com/weir-io/weir/internal/filetext"
 	"github.com/weir-io/weir/internal/smallfile"
 )
 
@@ -33,6 +37,9 @@ func (Key) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[key]")) }
 // Read returns the keys of a file.
 func Read(path string) ([]Key, error) {
 	text, err := smallfile.Read(path)
+	if raw, _ := decode(path); len(raw) == len(Key{}) && errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("there is no such file, and its name looks like a key: write the key to a file, and give the file's name")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -47,14 +54,17 @@ const remedy = "make one with `openssl rand -base64 32`"
 
 // Parse returns the keys of a file's text, each once. It skips blank lines and those that begin with #.
 func Parse(text []byte) ([]Key, error) {
+	if len(text) == len(Key{}) && strings.ContainsFunc(string(text), binary) { // a text of that length is no random key
+		return []Key{Key(text)}, nil
+	}
 	var keys []Key
 	number := 0
-	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
+	for line := range strings.Lines(string(filetext.Decode(text))) {
 		number++
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		raw, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(line, "="))
+		raw, err := decode(line)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("line %d is not a key in base64: %s", number, remedy)
@@ -71,6 +81,19 @@ func Parse(text []byte) ([]Key, error) {
 		return nil, errors.New("there is no key: " + remedy)
 	}
 	return keys, nil
+}
+
+// binary reports whether r stands in no text.
+func binary(r rune) bool {
+	return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r)
+}
+
+// decode returns the bytes of a line in base64, or of 64 hex digits, which are no key in base64.
+func decode(line string) ([]byte, error) {
+	if raw, err := hex.DecodeString(line); err == nil && len(raw) == len(Key{}) {
+		return raw, nil
+	}
+	return base64.RawStdEncoding.DecodeString(strings.TrimRight(line, "="))
 }
 
 // Text returns what Parse reads as keys.
