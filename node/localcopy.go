@@ -25,7 +25,7 @@ func (n *Node) openLocalCopy() error {
 	copies := n.cluster.Copies()
 	copies.Await()
 	n.localCopy = localcopy.New(localcopy.Config{
-		Path: n.dir.CountsFile(), Cluster: n.store.ClusterID, Buckets: n.buckets, Node: copies, Now: n.cfg.Clock.Now,
+		Path: n.dir.CountsFile(), Keys: n.dataKeys, Cluster: n.store.ClusterID, Buckets: n.buckets, Node: copies, Now: n.cfg.Clock.Now,
 		MaxBytes: 4*n.cfg.BucketMemory + 64<<20, Interval: n.cfg.SnapshotInterval, HasSnapshot: n.cfg.Snapshot != "", Logger: n.log,
 	})
 	n.localCopy.Start()

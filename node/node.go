@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/internal/gossipkeys"
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/internal/login"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
@@ -57,6 +58,7 @@ type Node struct {
 
 	dir      *datadir.Dir // nil in memory
 	certs    *certs.Store // nil without TLS
+	dataKeys *seal.Keys   // nil = nothing is encrypted
 	identity *peer.Identity
 	peers    *peer.Listener
 	store    *policystore.Store

@@ -36,6 +36,7 @@ func (n *Node) openSnapshots() error {
 	if store == nil {
 		return nil
 	}
+	store = snapshot.Sealed(store, n.dataKeys, at.String())
 	n.snapshots, err = snapshot.New(snapshot.Config{
 		Store: store, Cluster: n.store.ClusterID, Buckets: n.buckets, Owned: n.owned, Interval: n.cfg.SnapshotInterval,
 		State: func() (uint64, func() ([]byte, error)) {

@@ -27,6 +27,7 @@ import (
 	"github.com/weir-io/weir/geo"
 	"github.com/weir-io/weir/internal/authapi"
 	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/policy"
@@ -104,15 +105,18 @@ func (n *Node) start(ctx context.Context) error {
 
 // openDir opens the data directory and settles the node's id.
 func (n *Node) openDir() error {
+	var err error
+	if n.dataKeys, err = seal.Load(n.cfg.DataKey); err != nil {
+		return err
+	}
 	n.self = ring.Member{ID: n.cfg.NodeID, Zone: n.cfg.Zone, State: ring.Up}
 	if n.cfg.DataDir != "" {
-		dir, err := datadir.Open(n.cfg.DataDir, n.cfg.NodeID)
+		dir, err := datadir.OpenSealed(n.cfg.DataDir, n.cfg.NodeID, n.dataKeys)
 		if err != nil {
 			return fmt.Errorf("--data-dir: %w", err)
 		}
 		n.dir, n.self.ID = dir, dir.NodeID()
 	}
-	var err error
 	if n.self.ID, err = n.certifiedID(n.self.ID); err != nil {
 		return err
 	}

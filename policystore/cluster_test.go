@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/internal/volume"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -56,6 +57,7 @@ func (l memberLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.C
 
 // testCluster is stores that call each other's ProposeLocal.
 type testCluster struct {
+	keys   map[string]*seal.Keys // by node id
 	t      testing.TB
 	mu     sync.Mutex
 	byAddr map[string]*testNode // guarded by mu; those that run
@@ -102,7 +104,7 @@ func (c *testCluster) tryStart(id, path string) (*testNode, error) {
 	}
 	n := &testNode{id: id, addr: l.Addr().String(), path: path, c: c}
 	if path != "" {
-		if n.dir, err = datadir.Open(path, id); err != nil {
+		if n.dir, err = datadir.OpenSealed(path, id, c.keys[id]); err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
 	}

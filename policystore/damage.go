@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"
@@ -13,6 +14,9 @@ import (
 
 // unusableLog adds the file and the remedy to the reason why a log cannot be used.
 func unusableLog(dir *datadir.Dir, why error) error {
+	if seal.LacksKey(why) {
+		return fmt.Errorf("raft's log %s: %w", dir.RaftLog(), why)
+	}
 	return fmt.Errorf("raft's log %s: %w: move the folder %s away and start again, then the node gets the log from its cluster; "+
 		"a node that is alone needs an empty --data-dir and its policies applied again", dir.RaftLog(), why, dir.RaftFolder())
 }

@@ -158,7 +158,7 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 		g.bolt, err = openBolt(path)
 	}
 	if err == nil {
-		err = raftdisk.New(raftdisk.Bolt{BoltStore: g.bolt}).Check(covered)
+		err = raftdisk.NewSealed(raftdisk.Bolt{BoltStore: g.bolt}, cfg.Dir.Keys()).Check(covered)
 	}
 	if err != nil {
 		return nil, nil, nil, unusableLog(cfg.Dir, err)
@@ -177,19 +177,19 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 	if cfg.wrapDisk != nil {
 		store = cfg.wrapDisk(store)
 	}
-	g.disk = raftdisk.New(store)
+	g.disk = raftdisk.NewSealed(store, cfg.Dir.Keys())
 	if logs, err = raft.NewLogCache(cachedEntries, g.disk); err != nil {
 		return nil, nil, nil, fmt.Errorf("cache raft's log: %w", err)
 	}
 	return snapshotLog{logs, snapshots}, g.disk, snapshots, nil
 }
 
-func openSnapshots(dir *datadir.Dir, log *slog.Logger) (raft.SnapshotStore, error) {
+func openSnapshots(dir *datadir.Dir, log *slog.Logger) (raftdisk.Snapshots, error) {
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir.RaftFolder(), keptSnapshots, newRaftLog(log))
 	if err != nil {
-		return nil, fmt.Errorf("open raft's snapshots in %s: %w", dir.RaftFolder(), err)
+		return raftdisk.Snapshots{}, fmt.Errorf("open raft's snapshots in %s: %w", dir.RaftFolder(), err)
 	}
-	return snapshots, nil
+	return raftdisk.Snapshots{FileSnapshotStore: snapshots, Dir: dir}, nil
 }
 
 // A snapshotLog knows also the entry that the newest snapshot ends with. A follower that

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/internal/lineage"
 	"github.com/weir-io/weir/internal/migrate"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
@@ -37,8 +38,11 @@ type Survivor struct {
 
 // OpenSurvivor reads a data directory. It refuses one that is in use, that has no state of a cluster, or whose
 // cluster is known to be recovered already. It completes a recovery that was interrupted.
-func OpenSurvivor(path string) (*Survivor, error) {
-	dir, err := datadir.OpenExisting(path)
+func OpenSurvivor(path string) (*Survivor, error) { return OpenSealedSurvivor(path, nil) }
+
+// OpenSealedSurvivor is OpenSurvivor with data keys, which may be nil.
+func OpenSealedSurvivor(path string, keys *seal.Keys) (*Survivor, error) {
+	dir, err := datadir.OpenExistingSealed(path, keys)
 	if err != nil {
 		return nil, err
 	}

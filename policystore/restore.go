@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
@@ -21,11 +22,16 @@ const restoredAddr = "127.0.0.1:7071"
 // index, so that nothing written for the cluster is newer than what it will write. The
 // members of the saved table count as silent once the node runs, and lose their partitions to
 // it.
-func Restore(path, nodeID string, st *state.State, index ring.Epoch) (err error) {
+func Restore(path, nodeID string, st *state.State, index ring.Epoch) error {
+	return RestoreSealed(path, nodeID, st, index, nil)
+}
+
+// RestoreSealed is Restore with data keys, which may be nil.
+func RestoreSealed(path, nodeID string, st *state.State, index ring.Epoch, keys *seal.Keys) (err error) {
 	if !st.Founded() {
 		return errors.New("the saved state names no cluster")
 	}
-	dir, err := datadir.Open(path, nodeID)
+	dir, err := datadir.OpenSealed(path, nodeID, keys)
 	if err != nil {
 		return err
 	}

@@ -193,7 +193,7 @@ type Store struct {
 // Open starts raft on what the directory holds. A store without state waits, for
 // Bootstrap here or for a leader that adds this node. Before it returns, the last-good
 // bundle's table was delivered and its policies are in force. A directory of an earlier
-// release is migrated first.
+// release is migrated first, and one with a new data key is rewritten.
 func Open(cfg Config) (*Store, error) {
 	if err := cfg.fill(); err != nil {
 		return nil, err
@@ -209,6 +209,9 @@ func Open(cfg Config) (*Store, error) {
 			return nil, FormerMember(name)
 		}
 		if err := prepareDir(cfg.Dir, cfg.Log); err != nil {
+			return nil, err
+		}
+		if err := sealDir(cfg.Dir, cfg.Log); err != nil {
 			return nil, err
 		}
 		s.home = cfg.Dir.ClusterName()

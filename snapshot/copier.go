@@ -73,6 +73,7 @@ type Copier struct {
 	scratch  *bucket.Store // for replays, nil before the first
 	state    storedState
 	complain complaint
+	reported bool // see reportSealed
 }
 
 // New returns a Copier that does nothing yet.
@@ -171,6 +172,7 @@ func (c *Copier) round(ctx context.Context) (took time.Duration, err error) {
 	began := time.Now()
 	if err = cmp.Or(err, c.saveState(ctx), c.copyRows(ctx), c.tend(ctx)); err == nil {
 		c.metrics.copied(met)
+		c.reportSealed()
 	}
 	if ctx.Err() == nil {
 		c.complain.about(err)

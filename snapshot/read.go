@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
@@ -62,8 +63,8 @@ func (s *source) get(ctx context.Context, partition int, id chunk.ID) (*chunk.Ch
 	return c, nil
 }
 
-// withoutNewer returns ids without the copies that a newer release wrote. It reads one chunk of each copy,
-// but none of the owner since an epoch, which is this process.
+// withoutNewer returns ids without the copies that a newer release wrote or whose key is missing. It reads one chunk
+// of each copy, but none of the owner since an epoch, which is this process.
 func (s *source) withoutNewer(ctx context.Context, partition int, ids []chunk.ID, own ring.Epoch) ([]chunk.ID, error) {
 	newer := map[chunk.ID]bool{} // by copy
 	var others []chunk.ID
@@ -71,10 +72,10 @@ func (s *source) withoutNewer(ctx context.Context, partition int, ids []chunk.ID
 		of := chunk.ID{Since: id.Since, Copy: id.Copy}
 		if _, read := newer[of]; !read && id.Since != own {
 			_, err := s.get(ctx, partition, id)
-			if err != nil && !isRefusal(err) {
+			if err != nil && !isRefusal(err) && !seal.LacksKey(err) {
 				return nil, err
 			}
-			newer[of] = errors.As(err, new(*format.NewerError))
+			newer[of] = errors.As(err, new(*format.NewerError)) || seal.LacksKey(err)
 		}
 		if !newer[of] {
 			others = append(others, id)

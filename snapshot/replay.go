@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 
@@ -37,19 +38,23 @@ type recalled struct {
 func (c *Copier) replay(ctx context.Context) error {
 	var done replayed
 	defer done.report(c.log, time.Now())
+	c.unlock()
 	for {
 		cold := c.cold()
 		c.metrics.replaying.Store(int64(len(cold)))
 		if len(cold) == 0 {
-			return nil
+			return c.locked()
 		}
 		batch := cold[:min(len(cold), maxReplays)]
 		inParallel(len(batch), func(i int) { batch[i].chunks, batch[i].err = c.read(ctx, &batch[i]) })
 		var failed error
 		for i := range batch {
-			if r := &batch[i]; r.err != nil && !isRefusal(r.err) {
+			switch r := &batch[i]; {
+			case seal.LacksKey(r.err):
+				c.rows[r.Partition].lock = lock{r.err, time.Now()}
+			case r.err != nil && !isRefusal(r.err):
 				failed = r.err
-			} else {
+			default:
 				c.settle(r, &done)
 			}
 		}
@@ -112,7 +117,7 @@ func (c *Copier) cold() []recalled {
 			r.settled = true
 			continue
 		}
-		if c.cfg.Buckets.State(o.Partition) == bucket.Serving {
+		if c.cfg.Buckets.State(o.Partition) == bucket.Serving && r.lock.err == nil {
 			cold = append(cold, recalled{Row: o, busy: c.cfg.Buckets.Live(o.Partition), lost: h.ColdSince})
 		}
 	}

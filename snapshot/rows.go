@@ -18,6 +18,7 @@ type row struct {
 	since   ring.Epoch // of the ownership that the copy belongs to; 0 = not owned
 	met     int64      // when the Copier learnt of that ownership
 	settled bool       // it was not cold, or was replayed, or there is nothing to replay
+	lock    lock
 
 	id         chunk.ID // of the last chunk
 	whole      bool     // the copy has every bucket
@@ -56,6 +57,7 @@ func (c *Copier) meet() bool {
 		mine[o.Partition] = true
 		if r := &c.rows[o.Partition]; r.since != o.Since {
 			*r = row{since: o.Since, met: c.cfg.Clock.Now(), id: chunk.ID{Since: o.Since}}
+			c.reported = false
 		}
 	}
 	for p := range c.rows {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 
@@ -90,6 +91,7 @@ func (c *Copier) tendRow(ctx context.Context, p int) error {
 		}
 		stored, err := s.get(ctx, p, id)
 		switch {
+		case later && seal.LacksKey(err): // the next owner has another data key
 		case err != nil && !isRefusal(err):
 			return err
 		case later && r.obstructedBy(stored, err):

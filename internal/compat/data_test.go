@@ -87,6 +87,7 @@ type reopened struct {
 	t     *testing.T
 	dir   string
 	rec   *recording
+	key   string    // file of data keys; empty = none
 	began time.Time // of the first start
 	seeds []string
 	nodes []*node.Node
@@ -118,6 +119,7 @@ func (c *reopened) add(id string) {
 func (c *reopened) launch(id string) *node.Node {
 	cfg := nodetest.Config(c.t, id)
 	cfg.DataDir, cfg.Clock, cfg.Join = filepath.Join(c.dir, id), c, c.seeds
+	cfg.DataKey = c.key
 	if id == "new" {
 		cfg.DataDir = ""
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/policystore/datadir"
 )
 
 const (
@@ -27,7 +28,7 @@ type output struct {
 	buffer    *bufio.Writer
 	unnamed   bool      // the file is unfinished
 	unsynced  bool      // records were written since the last commit
-	size      int64     // in bytes
+	size      int64     // in bytes, before encryption
 	wholeSize int64     // when it had every partition
 	obsolete  time.Time // since when it has partitions that the node does not hold; zero = it has none
 
@@ -105,11 +106,14 @@ func (o *output) begin() error {
 	if err != nil {
 		return err
 	}
-	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(file, bufferBytes), true, true
+	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(o.cfg.Keys.Writer(datadir.CountsPurpose, o), bufferBytes), true, true
 	n, err := o.buffer.WriteString(firstLine(o.cfg.Cluster()))
 	o.size = int64(n)
 	return err
 }
+
+// Write appends to the file, which is another one after rename.
+func (o *output) Write(b []byte) (int, error) { return o.file.Write(b) }
 
 // writeRow writes what the file lacks of a partition.
 func (o *output) writeRow(p int) error {
@@ -183,7 +187,6 @@ func (o *output) rename() (err error) {
 	if o.file, err = os.OpenFile(o.cfg.Path, os.O_WRONLY|os.O_APPEND, 0); err != nil {
 		return err
 	}
-	o.buffer.Reset(o.file)
 	o.unnamed, o.wholeSize = false, o.size
 	dir, err := os.Open(filepath.Dir(o.cfg.Path))
 	if err != nil {

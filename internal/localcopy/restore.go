@@ -1,10 +1,13 @@
 package localcopy
 
-import "github.com/weir-io/weir/internal/recall"
+import (
+	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/seal"
+)
 
 // Restore writes the file of a node that does not run, with copies that its next process hands to their owners.
-func Restore(path, cluster string, copies []recall.Copy) error {
-	o := output{cfg: &Config{Path: path, Cluster: func() string { return cluster }}}
+func Restore(path, cluster string, copies []recall.Copy, keys *seal.Keys) error {
+	o := output{cfg: &Config{Path: path, Keys: keys, Cluster: func() string { return cluster }}}
 	defer o.close()
 	if err := o.begin(); err != nil {
 		return err

@@ -19,6 +19,8 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/format"
 	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/policystore/datadir"
 )
 
 // A Node knows whose counts its store has, and hands copies to their owners.
@@ -34,6 +36,7 @@ type Node interface {
 // Config configures a Writer.
 type Config struct {
 	Path    string
+	Keys    *seal.Keys    // nil = the file is plain
 	Cluster func() string // id of the cluster, empty until it has one
 	Buckets *bucket.Store
 	Node    Node
@@ -129,7 +132,7 @@ func (w *Writer) load() bool {
 	}
 	w.cfg.Node.Loaded(copies)
 	switch {
-	case errors.As(err, new(*format.NewerError)):
+	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
 		w.log.Warn("the local copy of counts is neither read nor written", "err", err)
 		return false
 	case err != nil:
@@ -151,7 +154,7 @@ func (w *Writer) read() ([]recall.Copy, error) {
 	if err != nil {
 		return nil, err
 	}
-	copies, err := read(f, min(info.Size(), w.cfg.MaxBytes), w.cfg.Cluster())
+	copies, err := read(w.cfg.Keys.Reader(datadir.CountsPurpose, f), min(info.Size(), w.cfg.MaxBytes), w.cfg.Cluster())
 	if err == nil && info.Size() > w.cfg.MaxBytes {
 		err = fmt.Errorf("it has %d bytes, and at most %d are read: was bucket_memory lowered?", info.Size(), w.cfg.MaxBytes)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-io/weir/internal/format"
 	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/internal/smallfile"
 )
 
@@ -40,6 +41,7 @@ const (
 type Dir struct {
 	path string
 	lock *os.File
+	keys *seal.Keys // nil = nothing is encrypted
 
 	mu   sync.Mutex
 	meta meta // guarded by mu; as it is on disk
@@ -56,6 +58,12 @@ type meta struct {
 	// Boots is a number that release 0215ba2 counted. That release reads no format, but refuses a directory
 	// that has a text here.
 	Boots any `json:"boots,omitempty"`
+
+	// DataKeys are the ids of the data keys that the directory needs.
+	DataKeys []string `json:"data_keys,omitempty"`
+	// Refusal is a text in an encrypted directory. Release 6bfe06e reads names in any letter case, takes it for
+	// Boot, and so refuses the directory before it writes to it.
+	Refusal string `json:"BOOT,omitempty"`
 }
 
 // current returns m as that of a directory in the format of this release.
@@ -68,9 +76,16 @@ func (m meta) current() meta {
 // number above those of all processes that used the directory before. nodeID may be empty:
 // the directory's is used then. A directory of another node and one that a live process uses
 // are refused. So is one of a newer release, before anything is written to it.
-func Open(path, nodeID string) (*Dir, error) {
+func Open(path, nodeID string) (*Dir, error) { return OpenSealed(path, nodeID, nil) }
+
+// OpenSealed is Open with data keys, which may be nil. A directory that needs another key is refused before
+// anything is written to it.
+func OpenSealed(path, nodeID string, keys *seal.Keys) (*Dir, error) {
 	if err := checkFormat(path); err != nil {
 		return nil, fmt.Errorf("data dir %s: %w", path, err)
+	}
+	if err := checkKeys(path, keys); err != nil {
+		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Join(path, raftFolder), 0o700); err != nil {
 		return nil, fmt.Errorf("data dir %s: %w: give --data-dir a folder that this process may write", path, err)
@@ -79,7 +94,7 @@ func Open(path, nodeID string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{path: path, lock: lock}
+	d := &Dir{path: path, lock: lock, keys: keys}
 	if err := d.open(nodeID); err != nil {
 		return nil, errors.Join(fmt.Errorf("data dir %s%w", path, err), d.Close())
 	}
@@ -276,16 +291,10 @@ func (d *Dir) CountsFile() string { return filepath.Join(d.path, countsFile) }
 func (d *Dir) BundleFile() string { return filepath.Join(d.path, bundleFile) }
 
 // Bundle returns the last-good bundle, nil if there is none.
-func (d *Dir) Bundle() ([]byte, error) {
-	raw, err := os.ReadFile(d.BundleFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return raw, err
-}
+func (d *Dir) Bundle() ([]byte, error) { return d.readSealed(bundleFile) }
 
 // SaveBundle replaces the last-good bundle. Calls must not overlap.
-func (d *Dir) SaveBundle(content []byte) error { return replaceFile(d.BundleFile(), content) }
+func (d *Dir) SaveBundle(content []byte) error { return d.writeSealed(bundleFile, content) }
 
 // Close releases the lock.
 func (d *Dir) Close() error {
@@ -298,11 +307,19 @@ func (d *Dir) Close() error {
 // replaceFile replaces a file as a whole: after a crash at any time the old one or the new
 // one is there. Only the file's owner may read it. Calls for one path must not overlap.
 func replaceFile(path string, content []byte) error {
+	return replaceFileBy(path, func(to io.Writer) error {
+		_, err := to.Write(content)
+		return err
+	})
+}
+
+// replaceFileBy is replaceFile for the content that a function writes.
+func replaceFileBy(path string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
+	err = write(f)
 	if err == nil {
 		err = f.Sync()
 	}

@@ -3,12 +3,12 @@ package datadir
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/internal/smallfile"
 )
 
@@ -19,11 +19,14 @@ const (
 )
 
 // OpenExisting is Open for a directory that a node has used. It makes none.
-func OpenExisting(path string) (*Dir, error) {
+func OpenExisting(path string) (*Dir, error) { return OpenExistingSealed(path, nil) }
+
+// OpenExistingSealed is OpenExisting with data keys, which may be nil.
+func OpenExistingSealed(path string, keys *seal.Keys) (*Dir, error) {
 	if _, err := os.Stat(filepath.Join(path, metaFile)); err != nil {
 		return nil, fmt.Errorf("%s is no data dir of a node: %w: give the --data-dir that the node ran with", path, err)
 	}
-	return Open(path, "")
+	return OpenSealed(path, "", keys)
 }
 
 // ClusterName returns the name that the cluster has among its nodes: its id, with a suffix if it was recovered.
@@ -35,17 +38,11 @@ func (d *Dir) ClusterName() string {
 
 // BeginRecovery stores the state that a recovery goes on from. From then on, Recovery returns it until EndRecovery.
 func (d *Dir) BeginRecovery(state []byte) error {
-	return replaceFile(filepath.Join(d.path, recoveryFile), state)
+	return d.writeSealed(recoveryFile, state)
 }
 
 // Recovery returns the state of a recovery that has not ended, nil if there is none.
-func (d *Dir) Recovery() ([]byte, error) {
-	raw, err := os.ReadFile(filepath.Join(d.path, recoveryFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return raw, err
-}
+func (d *Dir) Recovery() ([]byte, error) { return d.readSealed(recoveryFile) }
 
 // EndRecovery ties the directory to the cluster's new name, lets it vote, and drops the state of BeginRecovery.
 func (d *Dir) EndRecovery(name string) error {

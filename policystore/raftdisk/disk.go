@@ -21,6 +21,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore/boltfile"
 	"github.com/weir-io/weir/policystore/datadir"
 )
@@ -33,6 +34,7 @@ import (
 // extensions, so it also travels to other nodes, which replace it by an equal one.
 type Disk struct {
 	store Store
+	keys  *seal.Keys // nil = entries are stored as they are
 	end   chan struct{}
 
 	mu     sync.Mutex
@@ -58,7 +60,7 @@ type Bolt struct {
 // StoreLogs appends entries and moves the mark to the last one.
 func (b Bolt) StoreLogs(logs []*raft.Log) error {
 	err := b.BoltStore.StoreLogs(logs)
-	if err == nil && len(logs) > 0 {
+	if err == nil && len(logs) > 0 && b.Mark != nil {
 		b.Mark.move(logs[len(logs)-1].Index)
 	}
 	return err
@@ -142,6 +144,7 @@ func entrySum(l *raft.Log) []byte {
 
 // StoreLogs writes entries with their checksums.
 func (d *Disk) StoreLogs(logs []*raft.Log) error {
+	logs = d.sealed(logs)
 	for _, l := range logs {
 		l.Extensions = entrySum(l)
 	}
@@ -164,7 +167,7 @@ func (d *Disk) GetLog(index uint64, l *raft.Log) (err error) {
 	case l.Index != index, string(l.Extensions) != string(entrySum(l)):
 		return &DamagedError{fmt.Sprintf("entry %d", index), wrongSum}
 	}
-	return nil
+	return d.unseal(l)
 }
 
 // FirstIndex returns the index of the oldest entry, 0 if there is none.
@@ -276,6 +279,9 @@ func CheckSnapshot(store raft.SnapshotStore, meta *raft.SnapshotMeta) error {
 		return fmt.Errorf("snapshot %s is damaged: its metadata names term %d and entry %d", meta.ID, meta.Term, meta.Index)
 	}
 	_, state, err := store.Open(meta.ID) // compares the checksum
+	if seal.LacksKey(err) {
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("snapshot %s is damaged: %w", meta.ID, err)
 	}

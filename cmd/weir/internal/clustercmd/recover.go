@@ -9,11 +9,13 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore"
 )
 
 type recoverCmd struct {
 	DataDir string `required:"" placeholder:"DIR" help:"Data directory of the stopped survivor."`
+	DataKey string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Data keys of that node; default: data_key of the --config file (${env})."`
 	Yes     bool   `short:"y" help:"Do not ask."`
 	DryRun  bool   `help:"Say what would happen only."`
 }
@@ -62,7 +64,11 @@ func recoveryOf(from *policystore.Survivor) recovery {
 
 // Run says what may be lost, asks, and recovers.
 func (c *recoverCmd) Run(ctx context.Context, s *console.Streams) (err error) {
-	from, err := policystore.OpenSurvivor(c.DataDir)
+	keys, err := seal.Load(c.DataKey)
+	if err != nil {
+		return err
+	}
+	from, err := policystore.OpenSealedSurvivor(c.DataDir, keys)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -180,10 +181,10 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 		return err
 	}
 	if !c.DryRun {
-		if err := policystore.Restore(c.DataDir, c.NodeID, st.State, sum.Epoch); err != nil {
+		if err := policystore.RestoreSealed(c.DataDir, c.NodeID, st.State, sum.Epoch, c.keys); err != nil {
 			return err
 		}
-		if err := restoreCounts(c.DataDir, st.Identity.Cluster, copies); err != nil {
+		if err := restoreCounts(c.DataDir, st.Identity.Cluster, copies, c.keys); err != nil {
 			return fmt.Errorf("write the counts: %w: remove %s and try again", err, c.DataDir)
 		}
 	}
@@ -210,10 +211,10 @@ func copyOf(chunks []*chunk.Chunk) recall.Copy {
 }
 
 // restoreCounts makes copies the local copy of a data directory.
-func restoreCounts(path, cluster string, copies []recall.Copy) error {
-	dir, err := datadir.Open(path, "")
+func restoreCounts(path, cluster string, copies []recall.Copy, keys *seal.Keys) error {
+	dir, err := datadir.OpenSealed(path, "", keys)
 	if err != nil {
 		return err
 	}
-	return errors.Join(localcopy.Restore(dir.CountsFile(), cluster, copies), dir.Close())
+	return errors.Join(localcopy.Restore(dir.CountsFile(), cluster, copies, keys), dir.Close())
 }

@@ -34,7 +34,7 @@ With --addr on the command line, it reads them from a running cluster. --to must
 
 With --from, it copies the snapshot that the nodes write, whether they run or not. --from defaults to their setting in the environment or the --config file. Partitions that cannot be used are left out, and the command exits 1 then.
 
-The copy holds the secret that spreads keys over the cluster: keep it as you keep the data directories.
+The copy holds the secret that spreads keys over the cluster: keep it as you keep the data directories. With --data-key it is encrypted.
 
 Examples:
 

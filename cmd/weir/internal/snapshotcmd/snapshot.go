@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
+	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/location"
@@ -31,6 +32,9 @@ type snapshotFlags struct {
 	From         string `env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where the snapshot is: file:DIR or redis://HOST:PORT/DB; default: snapshot of the --config file (${env})."`
 	PasswordFile string `env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of a Redis server (${env})."`
 	Cluster      string `placeholder:"ID" help:"Id of the cluster, if the place has several."`
+	DataKey      string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Data keys: all decrypt what is read, the first encrypts what is written; default: data_key of the --config file (${env})."`
+
+	keys *seal.Keys // of DataKey, once a place is open
 }
 
 // open opens a place.
@@ -44,11 +48,16 @@ func (f *snapshotFlags) open(flag, text string) (snapshot.Store, error) {
 			return nil, fmt.Errorf("--password-file: %w", err)
 		}
 	}
+	if f.keys == nil { // a pipe can be read only once
+		if f.keys, err = seal.Load(f.DataKey); err != nil {
+			return nil, err
+		}
+	}
 	store := at.Open()
 	if store == nil {
 		return nil, console.Usage("--%s is empty: give file:DIR or redis://HOST:PORT/DB", flag)
 	}
-	return store, nil
+	return snapshot.Sealed(store, f.keys, at.String()), nil
 }
 
 // source opens the place to read.
@@ -265,6 +274,9 @@ func (c *verifyCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	defer func() { _ = store.Close() }() // nothing was written
 	st, err := saved(ctx, store, id)
+	if seal.LacksKey(err) {
+		return err
+	}
 	if err == nil && st == nil {
 		err = fmt.Errorf("the policies of cluster %s are missing", id)
 	}

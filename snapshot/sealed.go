@@ -1,0 +1,103 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/snapshot/chunk"
+)
+
+// Sealed returns a store that encrypts its values with data keys. With nil keys it writes plain values, and tells
+// encrypted ones from damaged ones. Errors name the store as place.
+func Sealed(store Store, keys *seal.Keys, place string) Store {
+	return &sealedStore{Store: store, keys: keys, place: place}
+}
+
+type sealedStore struct {
+	Store
+	keys  *seal.Keys
+	place string
+}
+
+func purposeOf(group, name string) string { return "snapshot " + group + "/" + name }
+
+func (s *sealedStore) Put(ctx context.Context, values []Value) error {
+	if s.keys != nil {
+		values = slices.Clone(values)
+		for i, v := range values {
+			values[i].Data = s.keys.Seal(purposeOf(v.Group, v.Name), v.Data)
+		}
+	}
+	return s.Store.Put(ctx, values)
+}
+
+func (s *sealedStore) Get(ctx context.Context, group, name string) ([]byte, error) {
+	data, err := s.Store.Get(ctx, group, name)
+	if err != nil {
+		return nil, err
+	}
+	switch data, err = s.keys.Open(purposeOf(group, name), data); {
+	case err == nil:
+		return data, nil
+	case errors.Is(err, seal.ErrDamaged):
+		err = chunk.ErrDamaged
+	case errors.As(err, new(*format.NewerError)):
+		err = fmt.Errorf("%w: %w", chunk.ErrVersion, err)
+	}
+	return nil, fmt.Errorf("%s/%s in %s: %w", group, name, s.place, err)
+}
+
+// lockedPause lies between two attempts to read a copy whose key is missing. An operator may have removed the copy.
+const lockedPause = 10 * time.Second
+
+// A lock says that a cold partition waits for its replay because the key of its copy is missing. The copy is neither
+// refused nor replaced: an owner that has the key replays it.
+type lock struct {
+	err error // nil = it does not wait
+	at  time.Time
+}
+
+// unlock lets the partitions that have waited for lockedPause be read again.
+func (c *Copier) unlock() {
+	for _, o := range c.owned {
+		if l := &c.rows[o.Partition].lock; l.err != nil && time.Since(l.at) >= lockedPause {
+			*l = lock{}
+		}
+	}
+}
+
+// locked returns an error if partitions wait for a key.
+func (c *Copier) locked() error {
+	var example error
+	waiting := 0
+	for _, o := range c.owned {
+		if r := &c.rows[o.Partition]; !r.settled && r.lock.err != nil {
+			example = r.lock.err
+			waiting++
+		}
+	}
+	if waiting == 0 {
+		return nil
+	}
+	c.metrics.replaying.Store(int64(waiting))
+	return fmt.Errorf("%d partitions wait for their counts, and are not copied: %w", waiting, example)
+}
+
+// reportSealed logs once that the partitions which the node has taken up have only copies with its first data key.
+// It is called after a round that has ended well.
+func (c *Copier) reportSealed() {
+	store, ok := c.cfg.Store.(*sealedStore)
+	if !ok || store.keys == nil || len(c.owned) == 0 || c.reported {
+		return
+	}
+	if slices.ContainsFunc(c.owned, func(o Row) bool { return !c.rows[o.Partition].whole || c.rows[o.Partition].prune }) {
+		return
+	}
+	c.reported = true
+	c.log.Info("the snapshot of this node's partitions is encrypted, and needs no other data key", "key_id", store.keys.First(), "partitions", len(c.owned))
+}
