@@ -49,9 +49,9 @@ func (FileFlag) BeforeResolve(ctx *kong.Context, trace *kong.Path, file *File) e
 	}
 	err := file.read(ctx, string(path))
 	if ctx.Selected().Name != "serve" && !slices.ContainsFunc(ctx.Selected().Flags, func(f *kong.Flag) bool {
-		return wanted(f) && !slices.Contains(trustFlags, f.Name)
+		return wanted(f) && !slices.Contains(trustFlags, f.Name) && f.Name != "data-key"
 	}) {
-		return nil // a command that has its address does not fail for a file that might have had a CA
+		return nil // a command that has its address does not fail for a file that might have had a CA or a data key
 	}
 	return err
 }
@@ -110,7 +110,7 @@ func settingOf(ctx *kong.Context, flag *kong.Flag) string {
 		return flag.Name
 	case flag.Name == "addr" && flag.HasDefault: // without a default, no address is a choice too
 		return "grpc-addr"
-	case flag.Name == "http-addr", slices.Contains(trustFlags, flag.Name):
+	case flag.Name == "http-addr", flag.Name == "data-key", slices.Contains(trustFlags, flag.Name):
 		return flag.Name
 	case namesSnapshot(flag):
 		return "snapshot"
