@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 
@@ -155,5 +156,11 @@ func misused(err error, file *settings.File) error {
 		remedy = "see weir " + parse.Context.Selected().Path() + " --help"
 		remedy = strings.Replace(remedy, "weir weir ", "weir ", 1)
 	}
+	if text := err.Error(); userInURL.MatchString(text) {
+		err = errors.New(userInURL.ReplaceAllString(text, "://…@"))
+	}
 	return console.Usage("%w\n%s", err, remedy)
 }
+
+// userInURL matches the user and password of a URL, which the parser quotes with an argument that it cannot place.
+var userInURL = regexp.MustCompile(`://\S*@`)

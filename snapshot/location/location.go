@@ -86,7 +86,7 @@ func parseRedis(rest string) (*redis.Config, error) {
 	}
 	authority, rest := rest[:end], rest[end:]
 	path, query, _ := strings.Cut(rest, "?")
-	if name, _, _ := strings.Cut(query, "="); strings.Contains(path+name, "@") {
+	if name, _, _ := strings.Cut(query, "="); strings.Contains(path+name, "@") || strings.Contains(query, "@") && endsInPassword(authority) {
 		return nil, fmt.Errorf("write / in a password as %%2F and ? as %%3F") // other errors would quote a part of it
 	}
 	user, hosts := "", authority
@@ -117,6 +117,16 @@ func parseRedis(rest string) (*redis.Config, error) {
 		return nil, err
 	}
 	return cfg, nil
+}
+
+// endsInPassword reports whether something else than a port follows the last colon of an authority.
+func endsInPassword(authority string) bool {
+	_, port, err := net.SplitHostPort(authority[strings.LastIndexAny(authority, "@,")+1:])
+	if err != nil {
+		return false
+	}
+	_, err = strconv.ParseUint(port, 10, 16)
+	return err != nil
 }
 
 // setParameters puts the parameters of an address into cfg, and checks that they fit together.

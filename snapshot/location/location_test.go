@@ -32,7 +32,7 @@ func TestParse(t *testing.T) {
 		"redis:a": "two slashes", "redis://": "a host is missing", "redis://:secret@": "a host is missing", "redis://a/x": `database "x"`, "redis://a?ttl=1": `unknown parameter "ttl"`,
 		"redis://a,b": "several hosts", "redis://a?prefix=": "prefix is empty", "redis://a/1?cluster=true": "database 0", "redis://u:secret%zz@a": "no URL",
 		"reddis://u:secret@a": "is no place", "u:secret@a": "is no place", "reddis://a?password=secret": "is no place", "file://u:secret@a": "names a host",
-		"redis://u:x/secret=@a": "%2F", "redis://u:x?secret@a": "%3F",
+		"redis://u:x/secret=@a": "%2F", "redis://u:x?secret@a": "%3F", "redis://u:x?secret=y@a": "%3F", "redis://u:x/secret?y=z@a": "%2F",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v, want %q", text, err, want)
