@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/format"
 	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
@@ -50,6 +53,59 @@ func (s *sealedStore) Get(ctx context.Context, group, name string) ([]byte, erro
 		err = fmt.Errorf("%w: %w", chunk.ErrVersion, err)
 	}
 	return nil, fmt.Errorf("%s/%s in %s: %w", group, name, s.place, err)
+}
+
+// KeysIn returns how many values of a cluster each data key has encrypted, by the key's id. Plain values count under
+// the empty id. It counts outdated copies too, and needs no key. Damaged values are left out.
+func KeysIn(ctx context.Context, store Store, cluster string) (map[string]int, error) {
+	if sealed, ok := store.(*sealedStore); ok {
+		store = sealed.Store
+	}
+	groups := []string{clusterGroup(cluster)}
+	for p := range bucket.Partitions {
+		groups = append(groups, rowGroup(cluster, p))
+	}
+	found := make([][]string, len(groups))
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(readers)
+	for i, group := range groups {
+		calls.Go(func() (err error) {
+			found[i], err = keysOfGroup(ctx, store, group)
+			return err
+		})
+	}
+	if err := calls.Wait(); err != nil {
+		return nil, err
+	}
+	counts := map[string]int{}
+	for _, id := range slices.Concat(found...) {
+		counts[id]++
+	}
+	return counts, nil
+}
+
+// keysOfGroup returns the id of the key of each value in a group.
+func keysOfGroup(ctx context.Context, store Store, group string) (ids []string, err error) {
+	var names []string
+	if err := bounded(ctx, "list", func(ctx context.Context) (err error) {
+		names, err = store.List(ctx, group)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		var data []byte
+		if err := bounded(ctx, "get", func(ctx context.Context) (err error) {
+			data, err = store.Get(ctx, group, name)
+			return err
+		}); err != nil && !errors.Is(err, chunk.ErrDamaged) {
+			return nil, err
+		}
+		if id, err := seal.KeyOf(data); data != nil && err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
 }
 
 // lockedPause lies between two attempts to read a copy whose key is missing. An operator may have removed the copy.
@@ -99,5 +155,5 @@ func (c *Copier) reportSealed() {
 		return
 	}
 	c.reported = true
-	c.log.Info("the snapshot of this node's partitions is encrypted, and needs no other data key", "key_id", store.keys.First(), "partitions", len(c.owned))
+	c.log.Info("the snapshot of this node's partitions is encrypted with the first data key", "key_id", store.keys.First(), "partitions", len(c.owned))
 }

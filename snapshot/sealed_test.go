@@ -41,7 +41,10 @@ func TestDataKeyIsTurnedOnAndRotated(t *testing.T) {
 					t.Errorf("keys %v: %s has the key %q, %v", keys, name, id, err)
 				}
 			}
-			if got, want := strings.Count(n.log.String(), "needs no other data key"), min(i, 1); got != want {
+			if got, err := snapshot.KeysIn(t.Context(), store, "c1"); !maps.Equal(got, map[string]int{keys.First(): len(values)}) {
+				t.Errorf("keys %v: KeysIn = %v, %v; want %d values of the first", keys, got, err, len(values))
+			}
+			if got, want := strings.Count(n.log.String(), "encrypted with the first data key"), min(i, 1); got != want {
 				t.Errorf("keys %v: the end is logged %d times, want %d", keys, got, want)
 			}
 			must(t, n.Close(t.Context()))

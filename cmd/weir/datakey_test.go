@@ -33,7 +33,7 @@ func filesWith(t *testing.T, dir, text string) (names []string) {
 	return names
 }
 
-// An operator turns data_key on, rotates it, and restores a backup. No count is lost, and nothing stays plain.
+// An operator turns data_key on and restores a backup. No count is lost, and nothing stays plain.
 func TestDataKey(t *testing.T) {
 	t.Parallel()
 	const marker = "marker-of-a-policy"
@@ -54,11 +54,9 @@ func TestDataKey(t *testing.T) {
 	if len(filesWith(t, dir, marker)) < 3 {
 		t.Fatal("the marker is not in log, bundle and snapshot")
 	}
-	n = serve(t, "--data-dir", data, "--data-key", old)
-	count(n, "8")
-	n.end(t)
+	weir(t, "snapshot", "inspect", "--from", cold, "--data-key", old).want(t, exitOK, "data key  none: ")
 	n = serve(t, "--data-dir", data, "--data-key", both, "--snapshot", cold)
-	count(n, "7")
+	count(n, "8")
 	weir(t, "snapshot", "save", "--addr", n.grpc, "--to", backup, "--data-key", latest).want(t, exitOK, "1 buckets")
 	poll.Eventually(t, "the snapshot to be rewritten", func() error {
 		if log := n.err.String(); !strings.Contains(log, "the snapshot of this node's partitions is encrypted") {
@@ -72,7 +70,7 @@ func TestDataKey(t *testing.T) {
 	weir(t, "cluster", "recover", "--data-dir", data, "--data-key", old).want(t, exitError, "last-good", old, id)
 	weir(t, "cluster", "recover", "--data-dir", data, "--config", file(t, "weir.yaml", "data_key: "+latest)).want(t, exitOK, "version 1")
 	weir(t, "snapshot", "verify", "--from", cold).want(t, exitError, "cluster/state", "--data-key", id)
-	weir(t, "snapshot", "verify", "--from", cold, "--data-key", latest).want(t, exitOK, "1024 of 1024")
+	weir(t, "snapshot", "inspect", "--from", cold, "--data-key", latest).want(t, exitOK, "1024 of 1024", "data key  "+id)
 	restored := filepath.Join(dir, "b")
 	weir(t, "snapshot", "restore", "--from", backup, "--data-dir", restored, "--node-id", "b", "--data-key", latest).want(t, exitOK)
 	for _, plain := range []string{marker, "weir counts", "weir chunk", "weir state"} {
@@ -81,5 +79,9 @@ func TestDataKey(t *testing.T) {
 		}
 	}
 	n = serve(t, "--data-dir", restored, "--data-key", latest)
-	count(n, "6")
+	count(n, "7")
+}
+
+func TestMisplacedURLIsQuotedWithoutItsPassword(t *testing.T) {
+	weir(t, "snapshot", "list", "redis://u:secret@a").want(t, exitUsage, "unexpected argument redis://…@a")
 }

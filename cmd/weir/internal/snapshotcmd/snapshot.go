@@ -216,7 +216,7 @@ type inspectCmd struct{ snapshotFlags }
 
 // Help is shown by --help.
 func (inspectCmd) Help() string {
-	return `Shows policies, and how many buckets there are and how old they are.
+	return `Shows policies, and how many buckets there are and how old they are. With --data-key, it also counts the values that each key has encrypted: a key that is not listed can be taken out.
 
 Example:
 
@@ -238,11 +238,16 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
+	keys, err := c.keysIn(ctx, store, id)
+	if err != nil {
+		return err
+	}
 	if s.JSON {
 		return s.PrintJSON(struct {
 			clusterJSON
-			Counts countsJSON `json:"counts"`
-		}{clusterOf(id, st), countsOf(&sum)})
+			Counts   countsJSON     `json:"counts"`
+			DataKeys map[string]int `json:"data_keys,omitempty"`
+		}{clusterOf(id, st), countsOf(&sum), keys})
 	}
 	s.Printf("cluster   %s\n", id)
 	if st != nil {
@@ -252,7 +257,23 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	}
 	printCounts(s, &sum)
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		s.Printf("data key  %s: %s values\n", key, console.Grouped(int64(keys[key])))
+	}
 	return nil
+}
+
+// keysIn returns how many values have each data key, or none. It returns nil without --data-key.
+func (c *inspectCmd) keysIn(ctx context.Context, store snapshot.Store, cluster string) (map[string]int, error) {
+	if c.keys == nil {
+		return nil, nil
+	}
+	keys, err := snapshot.KeysIn(ctx, store, cluster)
+	if plain := keys[""]; plain > 0 {
+		delete(keys, "")
+		keys["none"] = plain
+	}
+	return keys, err
 }
 
 type verifyCmd struct{ snapshotFlags }
