@@ -9,7 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/recall"
-	"github.com/weir-io/weir/policystore/datadir"
+	"github.com/weir-io/weir/internal/seal"
 )
 
 const (
@@ -106,7 +106,7 @@ func (o *output) begin() error {
 	if err != nil {
 		return err
 	}
-	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(o.cfg.Keys.Writer(datadir.CountsPurpose, o), bufferBytes), true, true
+	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(o.cfg.Keys.Writer(seal.Counts, o), bufferBytes), true, true
 	n, err := o.buffer.WriteString(firstLine(o.cfg.Cluster()))
 	o.size = int64(n)
 	return err

@@ -20,7 +20,6 @@ import (
 	"github.com/weir-io/weir/internal/format"
 	"github.com/weir-io/weir/internal/recall"
 	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/policystore/datadir"
 )
 
 // A Node knows whose counts its store has, and hands copies to their owners.
@@ -154,7 +153,7 @@ func (w *Writer) read() ([]recall.Copy, error) {
 	if err != nil {
 		return nil, err
 	}
-	copies, err := read(w.cfg.Keys.Reader(datadir.CountsPurpose, f), min(info.Size(), w.cfg.MaxBytes), w.cfg.Cluster())
+	copies, err := read(w.cfg.Keys.Reader(seal.Counts, f), min(info.Size(), w.cfg.MaxBytes), w.cfg.Cluster())
 	if err == nil && info.Size() > w.cfg.MaxBytes {
 		err = fmt.Errorf("it has %d bytes, and at most %d are read: was bucket_memory lowered?", info.Size(), w.cfg.MaxBytes)
 	}

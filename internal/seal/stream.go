@@ -10,6 +10,9 @@ import (
 // A sealed stream is a sequence of envelopes. The purpose of each ends with the head of the one before it, so none
 // can be dropped, moved or taken from another stream. The stream may end after any of them.
 
+// Counts is the purpose of the local copy of counts, which one package writes and another one rewrites.
+const Counts = "counts"
+
 // frameBytes is how much plain data an envelope of a stream has at most.
 const frameBytes = 256 << 10
 

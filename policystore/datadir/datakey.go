@@ -14,9 +14,6 @@ import (
 	"github.com/weir-io/weir/internal/smallfile"
 )
 
-// CountsPurpose is what the local copy of counts is sealed for. The purpose of each file is its name.
-const CountsPurpose = countsFile
-
 // sealedFiles are the files beside raft's folder that a data key encrypts. The others hold only names and numbers.
 var sealedFiles = []string{bundleFile, recoveryFile, countsFile}
 
@@ -132,7 +129,7 @@ func (d *Dir) resealCounts() error {
 	}
 	defer func() { _ = old.Close() }() // only read
 	return replaceFileBy(d.CountsFile(), func(to io.Writer) error {
-		return errors.Join(d.keys.Rewrite(CountsPurpose, to, old), old.Close()) // Windows replaces no open file
+		return errors.Join(d.keys.Rewrite(seal.Counts, to, old), old.Close()) // Windows replaces no open file
 	})
 }
 
