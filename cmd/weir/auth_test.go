@@ -2,6 +2,9 @@ package main
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -99,5 +103,70 @@ func TestAuthCommands(t *testing.T) {
 	}
 	if searched == 0 {
 		t.Error("the files that were searched do not even hold a key's id")
+	}
+}
+
+func TestChangesOfPrincipalsAreAudited(t *testing.T) {
+	t.Parallel()
+	cfg := nodetest.Config(t, "n1")
+	cfg.Auth = "on"
+	n, err := node.Start(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Kill)
+	nodetest.Eventually(t, "a ready node", n.Ready)
+	with := func(key map[string]string, line string) result {
+		args := append(strings.Fields(line), "--addr", n.Addresses().GRPC)
+		if key != nil {
+			args = append(args, "--key-file", file(t, "key", key["key"]))
+		}
+		return weir(t, args...)
+	}
+	admin := decode[map[string]string](t, with(nil, "auth bootstrap -o json"))
+	with(nil, "auth bootstrap").want(t, exitError, "once a cluster", "own loopback")
+	web := decode[map[string]string](t, with(admin, "auth key create --name web --role limiter --domain shop --expires 1d -o json"))
+	with(web, "check shop user=ann").want(t, exitOK, "no_policy")
+	next := decode[map[string]string](t, with(admin, "auth key rotate web -o json"))
+	with(admin, "auth key revoke --reason leaked "+web["id"]).want(t, exitOK)
+	with(web, "check shop user=ann").want(t, exitError, "revoked")
+	with(admin, "auth put web --role reader --domain blog").want(t, exitOK)
+	with(admin, "auth delete web").want(t, exitOK)
+
+	type record struct{ Actor, Credential, Address, Action, Before, After, Reason string }
+	var log []byte
+	records := map[string]record{}
+	nodetest.Eventually(t, "the last record", func() error {
+		log, _ = os.ReadFile(filepath.Join(cfg.DataDir, "audit.jsonl")) // a failure leaves no records
+		for line := range bytes.Lines(log) {
+			var r record
+			if json.Unmarshal(line, &r) == nil {
+				records[r.Action] = r
+			}
+		}
+		if _, there := records["auth.principal.delete"]; !there {
+			return fmt.Errorf("it is not in %s", log)
+		}
+		return nil
+	})
+	by := "key:" + admin["id"]
+	for action, want := range map[string]record{
+		"auth.bootstrap":        {Actor: "bootstrap", Before: "none", After: "[admin], keys [" + admin["id"] + "], domains [*]"},
+		"auth.key.create":       {Actor: "admin", Credential: by, Before: "none", After: "[limiter] until 2"},
+		"auth.key.rotate":       {Actor: "admin", Credential: by, Before: "keys [" + web["id"] + "]", After: next["id"]},
+		"auth.key.revoke":       {Actor: "admin", Credential: by, Before: web["id"], After: "keys [" + next["id"] + "]", Reason: "leaked"},
+		"auth.principal.put":    {Actor: "admin", Credential: by, Before: "[shop]", After: "[reader], keys [" + next["id"] + "], domains [blog]"},
+		"auth.principal.delete": {Actor: "admin", Credential: by, Before: "[blog]", After: "none"},
+	} {
+		got := records[action]
+		if got.Actor != want.Actor || got.Credential != want.Credential || got.Address == "" || want.Reason != "" && got.Reason != want.Reason ||
+			!strings.Contains(got.Before, want.Before) || !strings.Contains(got.After, want.After) {
+			t.Errorf("%s is recorded as %+v, want %+v", action, got, want)
+		}
+	}
+	for _, key := range []string{admin["key"], web["key"], next["key"]} {
+		if bytes.Contains(log, []byte(key[18:61])) || bytes.Contains(log, fmt.Appendf(nil, "%x", sha256.Sum256([]byte(key)))) {
+			t.Errorf("the audit log holds the secret or hash of key %s", key[5:17])
+		}
 	}
 }

@@ -49,6 +49,8 @@ func TestCommandsAreConsistent(t *testing.T) {
 				// Of snapshots they are places, of policies versions.
 			} else if strings.HasPrefix(words, "auth ") && (f.Name == "domain" || f.Name == "expires") {
 				// A principal has several domains, and lasts for a time.
+			} else if f.Name == "expires" && words == "clients put" {
+				// A record ends at a moment; certificates last for a time.
 			} else if types[f.Name] == nil {
 				types[f.Name] = of
 			} else if types[f.Name] != of {

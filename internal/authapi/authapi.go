@@ -142,9 +142,6 @@ func (s *Service) change(ctx context.Context, o policystore.Origin, c *auth.Chan
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	if caller := auth.CallerOf(ctx); caller != nil && caller.Name != "" {
-		o.Actor = caller.Name
-	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return s.store.ChangePrincipals(ctx, o, c)

@@ -56,8 +56,9 @@ func (c *Check) Run(ctx context.Context, s *console.Streams) error {
 				return err
 			}
 			if !nodes.Refused(err) { // a key for checks alone gets no hints
-				s.Warn("%v", err) // the verdict is there all the same
+				s.Warn("%v", err)
 			}
+			err = nil // the verdict is there all the same
 		}
 	}
 	if s.JSON {
