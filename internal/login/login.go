@@ -68,7 +68,10 @@ func (a *Authenticator) byKey(key string) (auth.Caller, *auth.Failure) {
 }
 
 func uninformed(credential string) *auth.Failure {
-	return &auth.Failure{Reason: auth.Unavailable, Credential: credential, Message: "this node has not read the cluster's principals yet: try again, or ask another"}
+	return &auth.Failure{
+		Reason: auth.Unavailable, Credential: credential,
+		Message: "this node has not read the cluster's principals yet: try again, or ask another",
+	}
 }
 
 // Bootstrapped reports whether the cluster has or had an admin of all domains, as far as this node knows.

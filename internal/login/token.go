@@ -66,7 +66,9 @@ func (t *tokens) caller(ctx context.Context, token string, throttled bool) (auth
 	t.mu.RUnlock()
 	if !seen {
 		if throttled {
-			return auth.Caller{}, &auth.Failure{Reason: auth.Unavailable, Message: "too many logins from this address have failed to verify a new token: try again later"}
+			return auth.Caller{}, &auth.Failure{
+				Reason: auth.Unavailable, Message: "no new token is verified while many logins from this address fail: try again later",
+			}
 		}
 		var bad *auth.Failure
 		if v, bad = t.verify(ctx, token); bad != nil {

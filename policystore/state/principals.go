@@ -115,7 +115,8 @@ func (st *State) addPrincipals(payload []byte) error {
 			return errors.New("principals are not sorted by name")
 		}
 		p := &auth.Principal{
-			Name: stored.GetName(), Roles: rolesOf(stored.GetRoles()), Scope: stored.GetDomains(), Expires: stored.GetExpiresNanos(), HadKey: stored.GetHadKey(),
+			Name: stored.GetName(), Roles: rolesOf(stored.GetRoles()), Scope: stored.GetDomains(),
+			Expires: stored.GetExpiresNanos(), HadKey: stored.GetHadKey(),
 		}
 		for _, k := range stored.GetKeys() {
 			p.Keys = append(p.Keys, auth.Key{ID: k.GetId(), Hash: keyHashOf(k.GetHash()), Created: k.GetCreatedNanos(), Expires: k.GetExpiresNanos()})
