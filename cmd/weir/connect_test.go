@@ -48,10 +48,12 @@ func TestCommandsReachASecureNode(t *testing.T) {
 		want string
 	}{
 		{"check demo user=a path=/login --key-file " + app, exitOK, "allowed"},
+		{"check demo --key-file " + app, exitOK, "no_policy"}, // without the hints that need the role reader
 		{"check user=a path=/login --key-file " + app, exitOK, "login"},
 		{"check demo user=a --tls-server-name n1.test --tls-cert " + in("app.crt") + " --tls-key " + in("app.key"), exitOK, "allowed"},
 		{"replay --generate 20 --key-file " + app, exitOK, "0 without an answer"},
 		{"bench --duration 20ms --turns 1 --keys 1 --concurrency 1 --domain demo --addr " + s.grpc + " --key-file " + app, exitOK, "checks"},
+		{"snapshot save --to file:" + t.TempDir() + " --addr " + s.grpc + " --key-file " + admin, exitOK, ""},
 		{"cluster members --key-file " + admin, exitOK, "n1"},
 		{"healthcheck", exitOK, "ready"},
 		{"check demo", exitError, "--key-file"},

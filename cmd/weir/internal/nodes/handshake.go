@@ -28,11 +28,15 @@ var handshakeFaults = []struct{ words, remedy string }{
 	{"cannot validate certificate for", otherHost},
 	{"certificate has expired or is not yet valid", "its certificate is out of date: renew it with weir cert node, or set this machine's clock"},
 	{"x509: ", "its certificate is not accepted: look at it with weir cert show"},
-	{"no application protocol", "it does not speak gRPC: give a node's gRPC address with --addr"},
+	{"no application protocol", otherPort},
+	{"missing selected ALPN property", otherPort},
 	{SpeaksTLS, "give the authority of its certificate with --tls-ca"},
 }
 
-const otherHost = "its certificate is for another host: use an address that it names, or give that name with --tls-server-name"
+const (
+	otherHost = "its certificate is for another host: use an address that it names, or give that name with --tls-server-name"
+	otherPort = "it does not speak gRPC: give a node's gRPC address with --addr, not that of HTTP or of peers"
+)
 
 // ExplainTLS returns an error that says what to do if err is or may be about TLS, and else nil.
 func ExplainTLS(err error, addr string) error {
