@@ -29,7 +29,8 @@ type benchCmd struct {
 	Domain      string        `default:"bench" help:"Domain to ask in."`
 	Attribute   string        `name:"key-attribute" default:"key" placeholder:"NAME" help:"Attribute that holds the key (default ${default})."`
 	Attributes  []string      `name:"attribute" sep:"none" placeholder:"NAME=VALUE" help:"Attribute that every check has beside the key; repeatable. NAME alone is --key-attribute."`
-	nodes.Security
+
+	nodes.Security `group:"TLS and key"`
 }
 
 // Help is shown by --help.

@@ -20,7 +20,9 @@ import (
 type healthcheckCmd struct {
 	HTTPAddr string        `name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"HTTP address of the node (default ${default}, ${env})."`
 	Timeout  time.Duration `default:"2s" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
-	nodes.Security
+
+	nodes.Security `group:"TLS and key"`
+
 	PublicCert string `env:"WEIR_PUBLIC_CERT" placeholder:"FILE" help:"Certificate that the node shows to clients, if it has such a setting (${env})."`
 }
 

@@ -39,7 +39,8 @@ type proxyCmd struct {
 	DenyBody       string           `placeholder:"FILE" help:"Body of denials; its ending says what it is, as .html. Default: a problem document."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Connections of clients at a time; further ones are closed (default ${default})."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
-	nodes.Security
+
+	nodes.Security `group:"TLS and key"`
 }
 
 // Help is shown by --help.

@@ -17,7 +17,8 @@ type replayCmd struct {
 	Speed    float64       `default:"0" placeholder:"FACTOR" help:"Pace: 1 as the log, 60 sixty times as fast, 0 as fast as the cluster answers."`
 	InFlight int           `default:"64" placeholder:"N" help:"How many checks may wait for an answer at a time (default ${default})."`
 	Timeout  time.Duration `default:"5s" placeholder:"TIME" help:"How long to wait for one answer."`
-	nodes.Security
+
+	nodes.Security `group:"TLS and key"`
 }
 
 // Help is shown by --help.

@@ -30,7 +30,8 @@ import (
 type Flags struct {
 	Addr    []string      `env:"WEIR_ADDR,WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; any of them answers for the cluster (default ${default}, ${env})."`
 	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
-	Security
+
+	Security `group:"TLS and key"`
 }
 
 // A Service is all calls that a node answers.

@@ -24,13 +24,13 @@ import (
 // Security has the flags by which a command trusts nodes and says who calls. The zero value is plaintext, with
 // the key in WEIR_KEY if there is one.
 type Security struct {
-	TLSCA         string `name:"tls-ca" env:"WEIR_TLS_CA" group:"TLS and key" placeholder:"FILE" help:"Authorities of the nodes' certificates; turns TLS on (${env})."`
-	TLSCert       string `name:"tls-cert" env:"WEIR_TLS_CERT" group:"TLS and key" placeholder:"FILE" help:"A client's certificate, as credential; turns TLS on (${env})."`
-	TLSKey        string `name:"tls-key" env:"WEIR_TLS_KEY" group:"TLS and key" placeholder:"FILE" help:"Key of that certificate (${env})."`
-	TLS           bool   `name:"tls" env:"WEIR_TLS" group:"TLS and key" help:"Use TLS, and trust the system's authorities too (${env})."`
-	TLSServerName string `name:"tls-server-name" env:"WEIR_TLS_SERVER_NAME" group:"TLS and key" placeholder:"HOST" help:"Host that the nodes' certificates name; default: that of the address (${env})."`
-	KeyFile       string `env:"WEIR_KEY_FILE" group:"TLS and key" placeholder:"FILE" help:"File with an API key or an OIDC token; default: the key in WEIR_KEY (${env})."`
-	PlaintextKey  bool   `env:"WEIR_PLAINTEXT_KEY" group:"TLS and key" help:"Send the key beyond loopback even without TLS (${env})."`
+	TLSCA         string `name:"tls-ca" env:"WEIR_TLS_CA" placeholder:"FILE" help:"Authorities of the nodes' certificates; turns TLS on (${env})."`
+	TLSCert       string `name:"tls-cert" env:"WEIR_TLS_CERT" placeholder:"FILE" help:"A client's certificate, as credential; turns TLS on (${env})."`
+	TLSKey        string `name:"tls-key" env:"WEIR_TLS_KEY" placeholder:"FILE" help:"Key of that certificate (${env})."`
+	TLS           bool   `name:"tls" env:"WEIR_TLS" help:"Use TLS, and trust the system's authorities too (${env})."`
+	TLSServerName string `name:"tls-server-name" env:"WEIR_TLS_SERVER_NAME" placeholder:"HOST" help:"Host that certificates name; default: that of the address (${env})."`
+	KeyFile       string `env:"WEIR_KEY_FILE" placeholder:"FILE" help:"File with an API key or an OIDC token; default: the key in WEIR_KEY (${env})."`
+	PlaintextKey  bool   `env:"WEIR_PLAINTEXT_KEY" help:"Send the key beyond loopback even without TLS (${env})."`
 
 	loaded *loaded // set by Load
 }
