@@ -183,6 +183,13 @@ image: ## the container image weir:dev, from scratch around a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -tags timetzdata -ldflags '-s -w' -o dist/image/weir ./cmd/weir
 	docker build -t $(IMAGE) -f Dockerfile dist/image
 
+CYCLONEDX := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+
+.PHONY: sbom
+sbom: ## the modules in the binary and their licences, as CycloneDX: dist/weir.cdx.json (the first run builds the tool)
+	mkdir -p dist
+	CGO_ENABLED=0 $(GO) run $(CYCLONEDX) app -json -licenses -std -main cmd/weir -output dist/weir.cdx.json .
+
 .PHONY: compose-test
 compose-test: ## three containers: check through each, kill one, check again; needs a Docker engine
 	WEIR_IMAGE=$(IMAGE) deploy/compose/test.sh
