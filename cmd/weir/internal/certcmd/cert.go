@@ -19,6 +19,7 @@ type Cert struct {
 	CA     caCmd     `cmd:"" name:"ca" help:"Make a certificate authority and gossip keys."`
 	Node   nodeCmd   `cmd:"" help:"Issue or renew the certificate of a node."`
 	Client clientCmd `cmd:"" help:"Issue or renew the certificate of a client."`
+	Key    keyCmd    `cmd:"" help:"Make a file with a random key, as for --data-key."`
 	Show   showCmd   `cmd:"" help:"Show whom certificates name, and when they expire."`
 }
 
@@ -46,6 +47,7 @@ func validity(expires time.Duration) (certs.Validity, error) {
 type caCmd struct {
 	Dir     string        `required:"" placeholder:"DIR" help:"Directory for ca.crt, ca.key and gossip.keys."`
 	Expires time.Duration `default:"3650d" placeholder:"TIME" help:"How long the authority is valid (default ${default})."`
+	Keep    bool          `help:"Succeed if the directory has an authority already, for scripts that run at every start."`
 }
 
 // Help returns the text of --help.
@@ -64,6 +66,9 @@ func (c *caCmd) Run(s *console.Streams) error {
 		return err
 	}
 	ca, err := certs.NewAuthority(c.Dir, valid)
+	if errors.Is(err, fs.ErrExist) && c.Keep {
+		ca, err = certs.OpenAuthority(c.Dir)
+	}
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%w: an authority is never replaced, so give another --dir", err)
 	}
@@ -114,6 +119,7 @@ type nodeCmd struct {
 	Issue  issueFlags `embed:""`
 	NodeID string     `required:"" placeholder:"ID" help:"Id of the node."`
 	Host   []string   `placeholder:"HOST" help:"DNS name or IP address under which clients dial it; may be repeated."`
+	Out    string     `placeholder:"DIR" help:"Also copy what the node needs there: its two files, ca.crt, and gossip.keys if it has none."`
 }
 
 // Help returns the text of --help.
@@ -136,7 +142,11 @@ func (c *nodeCmd) Run(s *console.Streams) error {
 		}
 	}
 	return c.Issue.issue(s, func(ca *certs.Authority, valid certs.Validity) (certs.Files, error) {
-		return ca.IssueNode(c.NodeID, c.Host, valid)
+		files, err := ca.IssueNode(c.NodeID, c.Host, valid)
+		if err != nil || c.Out == "" {
+			return files, err
+		}
+		return copyForNode(ca, files, c.Out)
 	})
 }
 
