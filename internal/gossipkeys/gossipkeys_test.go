@@ -154,7 +154,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		must(t, spoil(m["n2"].path))
 		_, err := Rotate(t.Context(), m.gather)
 		stopped, ok := errors.AsType[*Stopped](err)
-		if !ok || stopped.Changed() || !strings.Contains(err.Error(), "n2: ") || !strings.Contains(err.Error(), want) {
+		if !ok || stopped.step != claim || !strings.Contains(err.Error(), "n2: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("Rotate = %v, want a refusal of n2 with %q", err, want)
 		}
 		if keys, _ := keyring.Read(m["n1"].path); !slices.Equal(keys, []keyring.Key{old}) {

@@ -26,9 +26,6 @@ type Stopped struct {
 	why  string
 }
 
-// Changed reports whether a member's file may have changed.
-func (s *Stopped) Changed() bool { return s.step != claim }
-
 func (s *Stopped) Error() string {
 	left := map[step]string{
 		claim:   "no gossip key was changed",
