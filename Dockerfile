@@ -6,8 +6,9 @@
 FROM scratch
 COPY LICENSE /LICENSE
 COPY weir /weir
-# A volume mounted here starts with this directory's owner.
+# A volume mounted at one of these starts with that directory's owner.
 COPY --chown=65532:65532 data /data
+COPY --chown=65532:65532 data /keys
 USER 65532:65532
 VOLUME /data
 # State is kept in /data. Clients are answered on all addresses of the container, which

@@ -22,7 +22,7 @@
 # (`weir` stands for the project's name: the folder's, or what -p says.)
 #
 # Nothing is encrypted (the image sets WEIR_INSECURE): ports are published on loopback and `peers`
-# has no way out of this machine. Keep both so until you have put TLS before it.
+# has no way out of this machine. Keep both so, or add docker-compose.secure.yml, the secure profile.
 version: "3.8"
 
 x-node: &node

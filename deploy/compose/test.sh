@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The three containers of docker-compose.yml, tried from outside as their clients see
-# them: one count whichever node is asked, one node killed and the others answering on,
-# the killed one back, one stopped in order.
+# The three containers of docker-compose.yml in the secure profile, tried from outside as their
+# clients see them: no answer without a key, one count whichever node is asked, gossip keys
+# rotated, one node killed and the others answering on, the killed one back, one stopped in order.
 #
 #   make compose-test
 #
@@ -22,6 +22,7 @@ nodes=(n1 n2 n3)
 declare -A grpc=([n1]=127.0.0.1:7070 [n2]=127.0.0.1:7170 [n3]=127.0.0.1:7270)
 ports=(7070 7072 7170 7172 7270 7272)
 weir=dist/image/weir
+keys=dist/compose-test # ca.crt and the API keys of this run
 domain=compose-test # of compose-test.yaml: each user five times
 at_once=2000        # ms that an answer may take, the start of the asking process in it
 users=20            # so many that each node owns some
@@ -45,12 +46,13 @@ if [[ -z ${COMPOSE:-} ]]; then
 	fi
 fi
 read -ra compose_command <<<"$COMPOSE"
-compose() { "${compose_command[@]}" -p "$project" -f docker-compose.yml "$@"; }
-container() { compose ps -q "$1" </dev/null; }
+compose() { "${compose_command[@]}" -p "$project" -f docker-compose.yml -f docker-compose.secure.yml "$@"; }
+container() { docker ps --all --quiet --filter "label=com.docker.compose.project=$project" --filter "label=com.docker.compose.service=$1"; }
 
 # -- what is left behind: nothing ---------------------------------------------------
 
 down() {
+	rm -rf "$keys"
 	docker rm --force "${project}_one" >/dev/null 2>&1 || true
 	docker volume rm --force "${project}_one" >/dev/null 2>&1 || true
 	compose down --volumes --remove-orphans --timeout 5 >/dev/null 2>&1
@@ -108,6 +110,15 @@ expect() {
 	ask "$2" "$3"
 	[[ $answer == "$1" ]] || fail "$2 says $answer ($reason) for $3, want $1: the count is not one for all"
 	[[ $degraded == false ]] || fail "$2 answers for $3 degraded, with all its peers up"
+}
+
+# refused WHAT WORDS COMMAND... wants the command to fail, and to say these words.
+refused() {
+	local what=$1 words=$2 code=0 out
+	shift 2
+	out=$("$@" 2>&1 </dev/null) || code=$?
+	[[ $code == 1 && $out == *"$words"* ]] || fail "$what: exit $code, want 1 and '$words' in: $out"
+	echo "$what: $out"
 }
 
 # one_count PREFIX NODE... spends five hits of fresh users in turn through the nodes and
@@ -201,7 +212,7 @@ exact() {
 # policies in /data when the container is replaced.
 step "one container"
 one=${project}_one
-one() { docker run --detach --name "$one" -p 127.0.0.1:7070:7070 -p 127.0.0.1:7072:7072 -v "$one:/data" "$WEIR_IMAGE" >/dev/null; }
+one() { docker run --detach --name "$one" --health-interval 500ms -p 127.0.0.1:7070:7070 -p 127.0.0.1:7072:7072 -v "$one:/data" "$WEIR_IMAGE" >/dev/null; }
 one_healthy() {
 	local state
 	state=$(docker inspect --format '{{.State.Status}} {{.State.Health.Status}}' "$one")
@@ -222,12 +233,29 @@ docker rm --force "$one" >/dev/null
 step "start"
 compose up -d
 poll 120 "all healthy" healthy "${nodes[@]}"
+
+step "credentials"
+mkdir -m 700 "$keys"
+docker cp "$(container n1):/keys/ca.crt" "$keys/ca.crt" >/dev/null
+refused "without TLS" TLS "$weir" check shop-api client=acme
+export WEIR_TLS_CA=$keys/ca.crt
+refused "without a key" "no credential" "$weir" check shop-api client=acme
+refused "bootstrap from outside" loopback "$weir" auth bootstrap
+docker exec "$(container n1)" /weir auth bootstrap >"$keys/admin.key"
+"$weir" auth key create --name test --role limiter --domain shop-api --domain "$domain" --key-file "$keys/admin.key" >"$keys/test.key"
+export WEIR_KEY_FILE=$keys/test.key
+refused "a limiter's key for a change" "role admin" "$weir" cluster keys rotate
+
 poll 15 "seeded everywhere" sees_domain shop-api
-"$weir" policy apply deploy/compose/compose-test.yaml --yes --reason "compose test" --addr "${grpc[n2]}" </dev/null
+"$weir" policy apply deploy/compose/compose-test.yaml --yes --reason "compose test" --addr "${grpc[n2]}" --key-file "$keys/admin.key" </dev/null
 poll 15 "policy everywhere" sees_domain "$domain"
 
 step "one count for all three"
 one_count a n1 n2 n3
+
+# n1 can come back below only if its file has the new key.
+step "gossip keys are rotated"
+"$weir" cluster keys rotate --key-file "$keys/admin.key"
 
 step "n1 is killed"
 docker kill --signal KILL "$(container n1)" >/dev/null

@@ -3,6 +3,10 @@
 #   scrape_configs:
 #     - job_name: weir
 #       static_configs: [{targets: [n1:7072, n2:7072, n3:7072]}]
+#       # With TLS and credentials; the key needs the role reader and domain *.
+#       scheme: https
+#       tls_config: {ca_file: ca.crt}
+#       authorization: {credentials_file: prometheus.key}
 #
 # Checked by: promtool check rules rules.yaml; promtool test rules rules_test.yaml
 groups:

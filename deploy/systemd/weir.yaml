@@ -1,18 +1,25 @@
 # Settings of a node under systemd: /etc/weir/weir.yaml. All of them, with defaults:
 # weir serve --help, whose flags are spelt with underscores here.
 #
-# As it stands: a cluster of one on loopback that remembers its policies. Commented out:
-# one of three nodes.
+# This is node a of three, with TLS, encrypted gossip, credentials and encrypted data. The lines
+# marked "own" differ from node to node. A single node on loopback needs only data_dir.
 data_dir: /var/lib/weir
 
-# node_id: a                       # default: the host's name
-# bootstrap_expect: 3              # on all three, for their first start
-# join: [10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]
-# grpc_addr: 10.0.0.1:7070
-# peer_addr: 10.0.0.1:7071
-# http_addr: 10.0.0.1:7072
-# gossip_addr: 10.0.0.1:7946
-# insecure: true                   # beyond loopback nothing is encrypted: a network you trust
+node_id: a                         # own; the id in its certificate
+bootstrap_expect: 3                # for the first start
+join: [10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]
+advertise: 10.0.0.1                # own
+peer_addr: 10.0.0.1:7071           # own
+gossip_addr: 10.0.0.1:7946         # own
+grpc_addr: ":7070"                 # all addresses: weir auth bootstrap needs loopback
+http_addr: ":7072"
+
+auth: "on"
+tls_ca: /etc/weir/keys/ca.crt
+tls_cert: /etc/weir/keys/a.crt     # own
+tls_key: /etc/weir/keys/a.key      # own
+gossip_keys: /etc/weir/keys/gossip.keys
+data_key: /etc/weir/keys/data.key
 
 # policies: /etc/weir/policies     # seeds an empty cluster, once
 # bucket_memory: 4GiB              # about 10M buckets for each GiB
