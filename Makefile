@@ -120,6 +120,10 @@ bench-proxies: ## what limits cost before a service, beside nginx (see deploy/ex
 bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
 	deploy/bench/run.sh cluster bin/weir $(OTHER)
 
+.PHONY: bench-security
+bench-security: build ## what credentials and TLS cost, on one node and on three
+	deploy/bench/run.sh security bin/weir
+
 .PHONY: bench-redis
 bench-redis: build ## CL.THROTTLE beside INCR of redis-server
 	deploy/bench/run.sh redis bin/weir

@@ -27,17 +27,27 @@ func (c *Config) exposed() (flag, addr string) {
 	return "", ""
 }
 
-// authOn reports whether callers need credentials.
+// authOn reports whether callers need credentials. Insecure alone does not turn them off for a node with
+// a certificate: the image sets it.
 func (c *Config) authOn() bool {
 	flag, _ := c.exposed()
-	return c.Auth == authOn || c.Auth == "" && flag != "" && !c.Insecure
+	return c.Auth == authOn || c.Auth == "" && flag != "" && (!c.Insecure || c.TLSCert != "")
 }
 
-// unprotected returns the flags that the node lacks to be safe beyond loopback, none if it stays on loopback.
-func (c *Config) unprotected() (lacks []string) {
-	if flag, _ := c.exposed(); flag == "" {
-		return nil
-	}
+// plaintext reports whether other machines can reach a node that does not encrypt everything.
+func (c *Config) plaintext() bool {
+	flag, _ := c.exposed()
+	return flag != "" && (c.TLSCert == "" || c.GossipKeys == "")
+}
+
+// unguarded reports whether other machines can call the node without credentials.
+func (c *Config) unguarded() bool {
+	flag, _ := c.exposed()
+	return flag != "" && !c.authOn()
+}
+
+// lacks returns the flags that the node needs beyond loopback and does not have.
+func (c *Config) lacks() (flags []string) {
 	for _, s := range []struct {
 		flag string
 		set  bool
@@ -46,10 +56,10 @@ func (c *Config) unprotected() (lacks []string) {
 		{"--gossip-keys", c.GossipKeys != ""}, {"--auth on", c.authOn()},
 	} {
 		if !s.set {
-			lacks = append(lacks, s.flag)
+			flags = append(flags, s.flag)
 		}
 	}
-	return lacks
+	return flags
 }
 
 // validateAccess reports the settings that would leave the node open to others.
@@ -57,10 +67,9 @@ func (c *Config) validateAccess(bad func(flag, format string, args ...any)) {
 	if c.Auth != "" && c.Auth != authOn && c.Auth != authOff {
 		bad("auth", "%.32q is not on or off", c.Auth)
 	}
-	if lacks := c.unprotected(); len(lacks) > 0 && !c.Insecure {
-		flag, addr := c.exposed()
+	if flag, addr := c.exposed(); !c.Insecure && (c.plaintext() || c.unguarded()) {
 		bad(flag, "%q is beyond loopback, where a node needs %s: give what is missing (`weir cert` makes the files), "+
-			"bind a loopback address, or give --insecure on a network you trust", addr, strings.Join(lacks, ", "))
+			"bind a loopback address, or give --insecure on a network you trust", addr, strings.Join(c.lacks(), ", "))
 	}
 }
 

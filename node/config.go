@@ -116,7 +116,8 @@ type Config struct {
 	PublicKey  string `yaml:"public_key"`
 	// GossipKeys is a file of keys in base64: the first encrypts gossip, and all decrypt it.
 	GossipKeys string `yaml:"gossip_keys"`
-	// Auth is on or off: whether callers need credentials. Default: on beyond loopback, unless Insecure is set.
+	// Auth is on or off: whether callers need credentials. Default: on beyond loopback, unless the node
+	// is Insecure and has no TLSCert.
 	Auth string `yaml:"auth"`
 	// OIDCIssuer is the URL of an OpenID provider whose tokens for OIDCAudience are credentials.
 	// OIDCRolesClaim names the claim with their roles; default: roles.

@@ -310,7 +310,7 @@ func (n *Node) makeServers() error {
 	n.grpc = grpcapi.New(grpcapi.Config{Limiter: l, Gate: gate, Budget: budget, Guard: guard, Ready: n.Ready})
 	n.http = httpapi.New(httpapi.Config{
 		Limiter: l, Gate: gate, Budget: budget, Guard: guard, Ready: n.Ready, Warning: n.cluster.Warning,
-		Metrics: n.cfg.Registry, Insecure: len(n.cfg.unprotected()) > 0, Logger: n.log,
+		Metrics: n.cfg.Registry, Insecure: n.cfg.plaintext(), Unguarded: n.cfg.unguarded(), Logger: n.log,
 	})
 	n.rollouts = rollout.New(rollout.Config{Store: n.store, Members: n.cluster, Meter: l.Meter(), Clock: n.cfg.Clock, Logger: n.log})
 	n.cluster.Handle(geoTopic, n.answerGeo)

@@ -45,9 +45,11 @@ type Config struct {
 	// nil = always ready.
 	Ready   func() error
 	Metrics prometheus.Gatherer // what /metrics shows; nil = no /metrics
-	// Insecure says that listeners beyond loopback lack encryption or credentials; /healthz shows it.
+	// Insecure says that listeners beyond loopback are not encrypted; /healthz shows it.
 	Insecure bool
-	Logger   *slog.Logger // nil discards
+	// Unguarded says that callers from beyond loopback need no credentials; /healthz shows it.
+	Unguarded bool
+	Logger    *slog.Logger // nil discards
 }
 
 // Server is the HTTP server of a node.
@@ -178,6 +180,8 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
 	text := "ok\n"
 	if s.cfg.Insecure {
 		text = "ok, but insecure: listeners beyond loopback are not encrypted\n"
+	} else if s.cfg.Unguarded {
+		text = "ok, but insecure: callers from beyond loopback need no credentials\n"
 	}
 	writeText(w, http.StatusOK, text)
 }

@@ -51,6 +51,7 @@ func (d *description) input(r *http.Request) (*openapi3filter.RequestValidationI
 		values[p.Value.Name] = r.PathValue(p.Value.Name)
 	}
 	options := &openapi3filter.Options{IncludeResponseStatus: true, SkipSettingDefaults: true}
+	options.AuthenticationFunc = openapi3filter.NoopAuthenticationFunc // auth is off; package access tests it
 	return &openapi3filter.RequestValidationInput{Request: r, PathParams: values, Route: route, Options: options}, nil
 }
 

@@ -4,6 +4,9 @@ info:
   version: "1"
   description: The HTTP API of the clustered rate limiter weir. Any node answers for the whole cluster. Unknown fields in requests are errors. Later versions may add fields to responses.
 
+# The empty requirement stands for a node with auth off, and for a client certificate.
+security: [{key: []}, {}]
+
 paths:
   /v1/check:
     post:
@@ -505,6 +508,7 @@ paths:
   /healthz:
     get:
       operationId: health
+      security: []
       tags: [node]
       summary: Ask whether the process is alive
       responses:
@@ -514,6 +518,7 @@ paths:
   /readyz:
     get:
       operationId: readiness
+      security: []
       tags: [node]
       summary: Ask whether the node decides checks
       responses:
@@ -524,6 +529,7 @@ paths:
   /healthcheck:
     get:
       operationId: envoyHealth
+      security: []
       tags: [node]
       summary: Ask whether the node decides checks, at the path of envoyproxy/ratelimit
       responses:
@@ -543,6 +549,7 @@ paths:
   /v1/openapi.json:
     get:
       operationId: describe
+      security: []
       tags: [node]
       summary: Get this description
       responses:
@@ -550,6 +557,11 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
 components:
+  securitySchemes:
+    key:
+      type: http
+      scheme: bearer
+      description: An API key or an OIDC token. A missing or bad one gets 401, and one without the role or the domain 403.
   parameters:
     domain: {name: domain, in: path, required: true, schema: {type: string}, description: "A domain, or * for the one that all domains see."}
     id: {name: id, in: path, required: true, schema: {type: string}, description: The id of the client.}

@@ -18,7 +18,7 @@ type securitySettings struct {
 	GossipKeys  string `env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env})."`
 	DataKey     string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Keys in base64: the first encrypts what the node stores, all decrypt it (${env})."`
 
-	Auth           string `env:"WEIR_AUTH" word:"" placeholder:"on|off" help:"Whether callers need credentials; default: on beyond loopback without --insecure (${env})."`
+	Auth           string `env:"WEIR_AUTH" word:"" placeholder:"on|off" help:"Whether callers need credentials; default: on beyond loopback, but off with --insecure and no TLS (${env})."`
 	OIDCIssuer     string `name:"oidc-issuer" env:"WEIR_OIDC_ISSUER" placeholder:"URL" help:"OpenID provider whose tokens are credentials (${env})."`
 	OIDCAudience   string `name:"oidc-audience" env:"WEIR_OIDC_AUDIENCE" placeholder:"NAME" help:"Audience that those tokens must name (${env})."`
 	OIDCRolesClaim string `name:"oidc-roles-claim" env:"WEIR_OIDC_ROLES_CLAIM" placeholder:"NAME" help:"Claim with their roles; default: roles (${env})."`

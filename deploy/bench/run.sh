@@ -3,6 +3,7 @@
 #
 #   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
 #   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server
+#   run.sh security WEIR     checks/s with and without credentials and TLS
 #
 # The first binary generates the load. ROUNDS (3) and DURATION (1s) say how long.
 set -euo pipefail
@@ -19,16 +20,21 @@ stop() {
 }
 trap 'stop; rmdir "$temp"' EXIT
 
-# start WEIR N starts a cluster with every front end open, and sets addrs to its gRPC addresses.
+# start WEIR N starts a cluster with every front end open, and sets addrs to its gRPC addresses. If certs
+# names a directory of weir cert, the nodes speak TLS.
 start() {
-	local i host join=() deadline=$((SECONDS + 20))
+	local i host join=() tls=() deadline=$((SECONDS + 20))
 	if (($2 > 1)); then join=(--bootstrap-expect "$2" --join "$net.1:7946"); fi
 	addrs=
 	for i in $(seq "$2"); do
 		host=$net.$i
+		if [[ ${certs:-} ]]; then
+			"$1" cert node --dir "$certs" --node-id "n$i" --host "$host" >/dev/null
+			tls=(--tls-cert "$certs/n$i.crt" --tls-key "$certs/n$i.key" --gossip-keys "$certs/gossip.keys")
+		fi
 		WEIR_RESP_ADDR=$host:6380 "$1" serve --node-id "n$i" --data-dir "$temp/$i" --policies "$policies" \
 			--grpc-addr "$host:7070" --peer-addr "$host:7071" --http-addr "$host:7072" --gossip-addr "$host:7946" \
-			"${join[@]}" >"$temp/$i.log" 2>&1 &
+			"${join[@]}" "${tls[@]}" >"$temp/$i.log" 2>&1 &
 		pids+=($!)
 		addrs+=${addrs:+,}$host:7070
 	done
@@ -78,8 +84,40 @@ redis() {
 	done
 }
 
-if (($# < 2)) || [[ $1 != cluster && $1 != redis ]]; then
-	echo "usage: $0 cluster|redis WEIR..." >&2
+# The nodes and the commands read WEIR_AUTH, WEIR_TLS_CA and WEIR_KEY.
+security() {
+	local nodes with certs bench row='%-9s %5s %10s %12s %12s\n'
+	printf "$row" with nodes unary 'batch 100' 'batch 1000'
+	for _ in $(seq "${ROUNDS:-3}"); do
+		for nodes in 1 3; do
+			for with in nothing key tls tls+key; do
+				unset WEIR_AUTH WEIR_TLS_CA WEIR_KEY
+				certs=
+				if [[ $with == *key ]]; then export WEIR_AUTH=on; fi
+				if [[ $with == tls* ]]; then
+					certs=$temp/certs
+					"$1" cert ca --dir "$certs" >/dev/null
+					export WEIR_TLS_CA=$certs/ca.crt
+				fi
+				start "$1" "$nodes"
+				if [[ $with == *key ]]; then
+					WEIR_KEY=$("$1" auth bootstrap --addr "$net.1" 2>/dev/null)
+					WEIR_KEY=$(WEIR_KEY=$WEIR_KEY "$1" auth key create --addr "$net.1" --name load --role limiter --domain bench 2>/dev/null)
+					export WEIR_KEY
+					sleep 0.5 # every node has the key
+				fi
+				bench=("$1" bench -o json --addr "$addrs" --connections $((6 / nodes)) --duration "${DURATION:-1s}")
+				printf "$row" "$with" "$nodes" "$("${bench[@]}" | figure checks_per_second)" \
+					"$("${bench[@]}" --mode batch --batch 100 | figure checks_per_second)" \
+					"$("${bench[@]}" --mode batch --batch 1000 | figure checks_per_second)"
+				stop
+			done
+		done
+	done
+}
+
+if (($# < 2)) || [[ $1 != cluster && $1 != redis && $1 != security ]]; then
+	echo "usage: $0 cluster|redis|security WEIR..." >&2
 	exit 2
 fi
 "$@"

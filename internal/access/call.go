@@ -114,7 +114,7 @@ func (g *Guard) Login(ctx context.Context, method string, r Request) (auth.Calle
 	g.cfg.Record(auth.Event{
 		Credential: failure.Credential, Address: r.Address, Action: method, Outcome: "unauthenticated", Reason: string(failure.Reason),
 	})
-	if failure.Reason != auth.Missing {
+	if failure.Reason == auth.Malformed || failure.Reason == auth.Unknown { // the others are no guesses
 		g.throttle.fail(ctx, r.Address)
 	}
 	return auth.Caller{}, &limiter.Error{Code: limiter.Unauthenticated, Message: failure.Message}
