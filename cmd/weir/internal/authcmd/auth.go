@@ -17,6 +17,7 @@ type Auth struct {
 	List      listCmd      `cmd:"" help:"List the principals and their keys."`
 	Put       putCmd       `cmd:"" help:"Make a principal without a key, or change its rights."`
 	Delete    deleteCmd    `cmd:"" help:"Remove a principal and revoke its keys."`
+	Matrix    matrixCmd    `cmd:"" help:"Show which roles may make which call."`
 }
 
 // rights are the flags that describe a principal.
