@@ -49,7 +49,7 @@ type Pass struct {
 }
 
 // Admit checks the credentials and rights of a request. If many logins from its address have failed, a
-// refusal takes up to a second.
+// refusal is delayed.
 func (c *Call) Admit(ctx context.Context, r Request) (Pass, *limiter.Error) {
 	p := Pass{call: c, request: r}
 	refused := p.Renew(ctx)

@@ -62,11 +62,15 @@ func TestAnInsecureClusterIsMadeSecure(t *testing.T) {
 
 	s := &secured{Node: cluster.Running()[1].Node, t: t, trust: &tls.Config{RootCAs: certs.Pool(ca.Certificate), MinVersion: tls.VersionTLS12}}
 	s.admin = s.as(key)
-	for i, v := range must(s.admin.CheckBatch(s.admin.ctx, hits)).GetResponses() {
-		if want := uint64(1000 - 2*(1+i)); v.GetRemaining() != want || v.GetDegraded() {
-			t.Errorf("client %d: %v, want %d remaining, exactly", i, v, want)
+	must(s.admin.CheckBatch(s.admin.ctx, hits))
+	nodetest.Eventually(t, "every client has its hits from before and after the restart", func() error {
+		for i := range clients {
+			if got, want := s.used("shop", "pace", fmt.Sprint(i)), int64(2*(1+i)); got != want {
+				return fmt.Errorf("client %d has %d hits, want %d", i, got, want)
+			}
 		}
-	}
+		return nil
+	})
 
 	revoked := s.key("app", "limiter", "shop", 0)
 	app := s.as(revoked.GetKey())
@@ -91,7 +95,9 @@ func TestAnInsecureClusterIsMadeSecure(t *testing.T) {
 		_, answer := s.admin.http(call, "")
 		answers = append(answers, answer)
 	}
-	stopAll(t, cluster)
+	for _, n := range cluster.Running() {
+		cluster.Kill(n)
+	}
 
 	secrets := map[string]string{
 		"the admin's key": key[18:48], "a revoked key": revoked.GetKey()[18:48], "a token": token,

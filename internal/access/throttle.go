@@ -13,7 +13,7 @@ import (
 const (
 	failureBurst = 100
 	failureEvery = 100 * time.Millisecond
-	longestDelay = time.Second
+	longestDelay = 200 * time.Millisecond // below the timeouts of clients, which would take the node for dead
 
 	tolerance = failureBurst * failureEvery
 )
