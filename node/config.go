@@ -191,7 +191,9 @@ func (c *Config) Validate() error {
 		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {
 			continue
 		}
-		if _, _, err := net.SplitHostPort(a.addr); err != nil {
+		if _, socket := listen.Socket(a.addr); socket {
+			bad(a.flag, "%q cannot be bound: give host:port; only the listeners of clients take unix:PATH", a.addr)
+		} else if _, _, err := net.SplitHostPort(a.addr); err != nil {
 			bad(a.flag, "%q is not host:port: %v", a.addr, err)
 		}
 	}
