@@ -25,8 +25,8 @@ var ErrAudit = state.ErrAudit
 type AuditLog interface {
 	// Add is given lines in the order of the chain, and again when the log is replayed. It must not block.
 	Add(lines []chain.Line)
-	// Err returns why lines cannot be stored, nil while they can.
-	Err() error
+	// Writable returns why lines cannot be stored, nil while they can.
+	Writable() error
 	// Flush waits for a short time until the lines that were added are stored.
 	Flush(ctx context.Context)
 }
@@ -35,7 +35,7 @@ type AuditLog interface {
 type noAuditLog struct{}
 
 func (noAuditLog) Add([]chain.Line)      {}
-func (noAuditLog) Err() error            { return nil }
+func (noAuditLog) Writable() error       { return nil }
 func (noAuditLog) Flush(context.Context) {}
 
 // maxName is how many bytes of a caller's name, credential and address are kept.
@@ -53,7 +53,7 @@ func takeCaller(ctx context.Context, o *Origin) {
 // weir itself go on, since checks depend on them; their records wait in memory.
 func (s *Store) checkAudit(c *Change) Result {
 	aborts := c.Move.GetMove() == weirv1.RolloutMove_ROLLOUT_MOVE_ABORT && c.Actor == "weir" && c.Address == ""
-	if err := s.cfg.Audit.Err(); err != nil && !c.Seed && !aborts {
+	if err := s.cfg.Audit.Writable(); err != nil && !c.Seed && !aborts {
 		return s.applied.Load().Refuse(ErrAudit, "node %s takes no change while its audit log cannot be written: %s",
 			s.cfg.NodeID, chain.Cut(err.Error(), chain.MaxField))
 	}

@@ -30,6 +30,7 @@ const (
 	lookEvery = time.Second     // between two looks at the file while nothing is written
 	hangTime  = 5 * time.Second // after which a write counts as failed
 	flushWait = time.Second
+	retryWait = 250 * time.Millisecond
 )
 
 // Config is what a Log is opened with.
@@ -63,6 +64,7 @@ type Log struct {
 	bytes   int          // of recent
 	stored  uint64       // index up to which lines are known to be stored
 	records uint64       // that this process has stored
+	steps   uint64       // tries to store what waits
 	failed  error        // of the last try
 	began   time.Time    // of the work on the disk that is under way; zero = none
 	filling bool         // lines wait for older ones from other nodes
@@ -155,6 +157,33 @@ func (l *Log) Err() error {
 		return errHangs
 	}
 	return l.failed
+}
+
+// Writable is Err, but first tries a file that has failed once more: it may just have been repaired.
+func (l *Log) Writable() error {
+	if err := l.Err(); err == nil || errors.Is(err, errHangs) {
+		return err
+	}
+	l.mu.Lock()
+	steps := l.steps
+	l.mu.Unlock()
+	late := time.NewTimer(retryWait)
+	defer late.Stop()
+	for {
+		news := l.news.Next()
+		l.mu.Lock()
+		tried, err := l.steps > steps+1, l.failed // the step that was under way may have begun before the repair
+		l.mu.Unlock()
+		if tried || err == nil {
+			return err
+		}
+		broadcast.Notify(l.wake)
+		select {
+		case <-news:
+		case <-late.C:
+			return err
+		}
+	}
 }
 
 // Flush waits for at most a second until the lines that were added are stored.

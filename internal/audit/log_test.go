@@ -176,9 +176,9 @@ func TestAFileThatIsNoAuditLogIsLeftAlone(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
+	poll.Eventually(t, "the log to recover", l.Writable)
 	l.Add(lines)
 	awaitLines(t, path, lines)
-	poll.Eventually(t, "the log to recover", l.Err)
 }
 
 func TestAFullDeviceIsSeenBeforeTheFirstRecord(t *testing.T) {

@@ -159,7 +159,7 @@ func (w *writer) note(change func()) {
 // report notes how a step has ended.
 func (w *writer) report(err error) {
 	var was error
-	w.note(func() { was, w.failed = w.failed, err })
+	w.note(func() { was, w.failed, w.steps = w.failed, err, w.steps+1 })
 	switch {
 	case err != nil && was == nil:
 		w.cfg.Logger.Error("the audit log cannot be written: changes are refused until it can", "err", err)
