@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,11 +14,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/audit"
+	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/internal/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
+	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -145,4 +154,38 @@ func TestChangesAreRefusedWhileTheAuditLogCannotBeWritten(t *testing.T) {
 		v, err := audit.Verify([]string{path}, 0, false)
 		return err == nil && v.Records == 3 && strings.Contains(metrics(), "\nweir_audit_records_total 3\n") && strings.Contains(metrics(), "\nweir_audit_up 1\n")
 	}))
+}
+
+func TestWithoutALeaderOnlyAResetWithoutANameGoesOn(t *testing.T) {
+	t.Parallel()
+	cfg := nodetest.Config(t, "n1")
+	identity := &peer.Identity{Process: event.Process{ID: "n1", Boot: 1}, ClusterID: func() string { return "" }, Logger: cfg.Logger}
+	peers, err := peer.Listen("127.0.0.1:0", identity)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = peers.Close() }()
+	store, err := policystore.Open(policystore.Config{NodeID: "n1", Layer: peers.Raft(peers.Addr().String())})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = store.Close() }()
+	path := filepath.Join(t.TempDir(), "access.jsonl")
+	recorder := &audit.Recorder{Store: store, Access: audit.NewAccessLog(path, clock.NewSystem(), cfg.Logger)}
+	for name, want := range map[string]bool{"": true, "ann": false} {
+		ctx, cancel := context.WithTimeout(auth.WithCaller(t.Context(), &auth.Caller{Name: name}), 200*time.Millisecond)
+		made := false
+		err := recorder.Do(ctx, chain.Record{Action: "keys.reset"}, func() error {
+			made = true
+			return nil
+		})
+		cancel()
+		if made != want || !want && !errors.Is(err, audit.ErrUnrecorded) {
+			t.Errorf("caller %q: made = %v with %v, want %v", name, made, err, want)
+		}
+	}
+	recorder.Access.Close()
+	if text, _ := os.ReadFile(path); !bytes.Contains(text, []byte(`"outcome":"unrecorded"`)) || !bytes.Contains(text, []byte(`"outcome":"denied"`)) {
+		t.Errorf("the access log lacks one of the two resets:\n%s", text)
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/weir-io/weir/internal/audit/chain"
 	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policystore"
@@ -14,8 +16,8 @@ import (
 
 // How long a change waits for its record, if the call allows twice as long.
 const (
-	namedWait   = 5 * time.Second
-	unnamedWait = time.Second
+	neededWait = 5 * time.Second
+	shortWait  = time.Second
 )
 
 // ErrUnrecorded is wrapped by the error of a change that was not made because its record could not be.
@@ -37,42 +39,44 @@ func (c *Recorder) Do(ctx context.Context, r chain.Record, change func() error) 
 		return change()
 	}
 	r.Actor, r.Outcome = cmp.Or(r.Actor, policystore.Anonymous), "accepted"
-	if err := c.note(ctx, r); err != nil {
-		return fmt.Errorf("%w: %w", ErrUnrecorded, err)
+	named := caller(ctx).Name != ""
+	missed := c.note(ctx, r, named)
+	switch {
+	case errors.Is(missed, policystore.ErrAudit), named && missed != nil && !errors.Is(missed, policystore.ErrUnknown):
+		c.logAccess(ctx, r, "denied", missed)
+		return fmt.Errorf("%w: %w", ErrUnrecorded, missed)
+	case missed != nil:
+		c.logAccess(ctx, r, "unrecorded", missed)
 	}
 	err := change()
-	if err != nil {
-		r.Outcome, r.Reason = "failed", err.Error()
-		_ = c.note(context.WithoutCancel(ctx), r) // the error of the change says more
+	if err != nil && missed == nil {
+		r.Outcome, r.Reason = "failed", status.Convert(err).Message()
+		if c.note(context.WithoutCancel(ctx), r, false) != nil {
+			c.logAccess(ctx, r, "failed", err)
+		}
 	}
 	return err
 }
 
-func (c *Recorder) note(ctx context.Context, r chain.Record) error {
-	caller := cmp.Or(auth.CallerOf(ctx), &auth.Caller{})
-	named, wait := caller.Name != "", unnamedWait
-	if named {
-		wait = namedWait
+func caller(ctx context.Context) *auth.Caller { return cmp.Or(auth.CallerOf(ctx), &auth.Caller{}) }
+
+// note adds a record. One that is needed waits longer, and for an election.
+func (c *Recorder) note(ctx context.Context, r chain.Record, needed bool) error {
+	wait := shortWait
+	if needed {
+		wait = neededWait
 	}
 	if end, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(end)/2)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	err := c.Store.Note(ctx, r, named)
-	if err == nil {
-		return nil
-	}
-	refused := errors.Is(err, policystore.ErrAudit) || named && !errors.Is(err, policystore.ErrUnknown)
-	event := auth.Event{
-		Actor: caller.Name, Credential: caller.Credential, Address: caller.Address, Action: r.Action, Object: r.Object,
-		Outcome: "unrecorded", Reason: err.Error(),
-	}
-	if refused {
-		event.Outcome = "denied"
-	} else {
-		err = nil
-	}
-	c.Access.Record(event)
-	return err
+	return c.Store.Note(ctx, r, needed)
+}
+
+func (c *Recorder) logAccess(ctx context.Context, r chain.Record, outcome string, why error) {
+	who := caller(ctx)
+	c.Access.Record(auth.Event{
+		Actor: who.Name, Credential: who.Credential, Address: who.Address, Action: r.Action, Object: r.Object, Outcome: outcome, Reason: why.Error(),
+	})
 }
