@@ -11,12 +11,12 @@ import (
 // resetRecord returns the audit record of a reset. It names each key by its hash: the value of an attribute may be
 // a secret, such as an API key.
 func resetRecord(domain string, limits []LimitStatus) chain.Record {
-	var keys []string
+	var keys, policies []string
 	for i := range limits {
 		l := &limits[i]
-		if key := fmt.Sprintf("%s/%s key %016x%016x", l.Policy.Domain, l.Policy.Name, l.Hash.Hi, l.Hash.Lo); !slices.Contains(keys, key) {
-			keys = append(keys, key)
+		if key := fmt.Sprintf("key %016x%016x", l.Hash.Hi, l.Hash.Lo); !slices.Contains(keys, key) {
+			keys, policies = append(keys, key), append(policies, l.Policy.Domain+"/"+l.Policy.Name)
 		}
 	}
-	return chain.Record{Action: "keys.reset", Object: domain, After: "fresh: " + strings.Join(keys, ", ")}
+	return chain.Record{Action: "keys.reset", Object: domain, Before: strings.Join(keys, ", "), After: "fresh in " + strings.Join(policies, ", ")}
 }

@@ -193,7 +193,7 @@ func (n *Node) openLog() (err error) {
 	n.store, err = policystore.Open(policystore.Config{
 		NodeID: n.self.ID, Boot: n.self.Boot, Dir: n.dir, Layer: n.peers.Raft(n.self.PeerAddr), Clock: n.cfg.Clock, Log: n.log,
 		Snapshots: n.cfg.Snapshot != "" || n.dir != nil && !n.cfg.NoLocalCopy, OnTable: n.tables.apply, OnDamage: n.fail,
-		Audit: n.auditLog,
+		Audit: n.auditLog, TerseAudit: n.cfg.DataKey != "",
 		OnLead: func() {
 			if c := n.reach.Load(); c != nil {
 				c.LeadTaken()

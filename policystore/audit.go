@@ -138,6 +138,9 @@ func (s *Store) proposeNote(ctx context.Context, note *Change) (Result, error) {
 	}
 	words := proto.CloneOf(note.Note)
 	words.TimeNanos = s.cfg.Clock.Now()
+	if s.cfg.TerseAudit && words.GetAction() == "keys.reset" {
+		words.After = "fresh" // without the names of policies
+	}
 	entry, err := s.applied.Load().NoteEntry(words)
 	if err != nil {
 		return Result{}, err

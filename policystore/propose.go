@@ -87,7 +87,7 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	}
 	entry, err := change.Entry()
 	if err == nil {
-		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords { return changeWords(st, &change) })
+		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords { return changeWords(st, &change, s.cfg.TerseAudit) })
 	}
 	if err != nil {
 		return Result{}, err

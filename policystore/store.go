@@ -103,6 +103,9 @@ type Config struct {
 	OnDamage func(why error)
 	// Audit stores the lines of the audit chain; nil = nothing does.
 	Audit AuditLog
+	// TerseAudit keeps the content of documents and records out of the audit records that this node words as the
+	// leader: the log is encrypted, and the audit files are not.
+	TerseAudit bool
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool

@@ -20,7 +20,10 @@ import (
 const maxDescribed = 16
 
 // A summary collects what an audit record says of the objects of a change.
-type summary struct{ objects, before, after []string }
+type summary struct {
+	terse                  bool // see Config.TerseAudit
+	objects, before, after []string
+}
 
 func (s *summary) add(object, before, after string) {
 	s.objects = append(s.objects, object)
@@ -42,8 +45,8 @@ func (s *summary) words(action string) *weirv1.AuditWords {
 
 // changeWords returns the audit record of a change that the leader has tried on st. The words may differ between
 // releases, since the entry carries them.
-func changeWords(st *state.State, c *Change) *weirv1.AuditWords {
-	var s summary
+func changeWords(st *state.State, c *Change, terse bool) *weirv1.AuditWords {
+	s := summary{terse: terse}
 	var action string
 	switch {
 	case c.Principals != nil:
@@ -61,7 +64,9 @@ func changeWords(st *state.State, c *Change) *weirv1.AuditWords {
 	default:
 		_, action = c.Kind()
 	}
-	s.after = append(s.after, c.Plan...)
+	if !terse {
+		s.after = append(s.after, c.Plan...)
+	}
 	w := s.words(action)
 	w.ChangeId, w.TimeNanos, w.Reason = c.ID[:], c.Time, c.Reason
 	w.Actor, w.Credential, w.Address = cmp.Or(c.Actor, Anonymous), c.Credential, c.Address
@@ -136,12 +141,12 @@ func (s *summary) records(was *records.Table, changes []*weirv1.RecordChange) (a
 		switch what := change.GetWhat().(type) {
 		case *weirv1.RecordChange_Client:
 			if c, err := records.ParseClient(what.Client); err == nil {
-				s.add(c.Domain+"/"+c.ID, clientWords(was.GetClient(c.Domain, c.ID)), clientWords(c))
+				s.client(c.Domain, c.ID, was.GetClient(c.Domain, c.ID), c)
 			}
 			action = "clients.change"
 		case *weirv1.RecordChange_RemoveClient:
 			domain, id := what.RemoveClient.GetDomain(), what.RemoveClient.GetName()
-			s.add(domain+"/"+id, clientWords(was.GetClient(domain, id)), "none")
+			s.client(domain, id, was.GetClient(domain, id), nil)
 			action = "clients.change"
 		case *weirv1.RecordChange_List:
 			if l, err := records.ParseList(what.List); err == nil {
@@ -159,15 +164,22 @@ func (s *summary) records(was *records.Table, changes []*weirv1.RecordChange) (a
 	return cmp.Or(action, "lists.change")
 }
 
+func (s *summary) client(domain, id string, before, after *records.Client) {
+	if s.terse {
+		id = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(id)))
+	}
+	s.add(domain+"/"+id, s.clientWords(before), s.clientWords(after))
+}
+
 // clientWords returns what a client's record enforces. Its labels and its note are left out: they are free text.
-func clientWords(c *records.Client) string {
+func (s *summary) clientWords(c *records.Client) string {
 	if c == nil {
 		return "none"
 	}
 	text, err := json.Marshal(&records.Client{
 		Domain: c.Domain, ID: c.ID, Tier: c.Tier, Access: c.Access, AccessUntil: c.AccessUntil, Limits: c.Limits, Expires: c.Expires,
 	})
-	if err != nil {
+	if err != nil || s.terse {
 		return "a record"
 	}
 	return string(text)

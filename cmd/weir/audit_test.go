@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -35,7 +37,7 @@ func TestAuditVerifyFindsEveryForgery(t *testing.T) {
 		doc := fmt.Sprintf("domain: shop\npolicies:\n  - name: pace\n    key: [user]\n    limits: [{name: slow, algorithm: token_bucket, burst: 5, rate: %d/h}]\n", i+1)
 		weir(t, "policy", "apply", addr, "--yes", "--reason", "sale\x1b[2J", file(t, "shop.yaml", doc)).want(t, 0)
 	}
-	listed := weir(t, "audit", "list", addr, "--action", "policies", "--since", "1h", "--limit", "3").want(t, 0, "policies.apply shop", "--after")
+	listed := weir(t, "audit", "list", addr, "--action", "policies", "--since", "1h", "--max", "3").want(t, 0, "policies.apply shop", "--after")
 	if strings.Count(listed.out, "policies.apply") != 3 || strings.Contains(listed.out, "\x1b") {
 		t.Errorf("want three records without control characters:\n%q", listed.out)
 	}
@@ -82,5 +84,20 @@ func TestAuditVerifyFindsEveryForgery(t *testing.T) {
 			}
 			weir(t, args...).want(t, 3, fmt.Sprintf("audit.jsonl: line %d: ", c.bad))
 		})
+	}
+}
+
+func TestAuditRecordsHoldNoContentUnderADataKey(t *testing.T) {
+	t.Parallel()
+	key := file(t, "data.key", string(keyring.Text(keyring.New())))
+	n := nodetest.Start(t, 1, func(cfg *node.Config) {
+		cfg.DataKey = key
+		cfg.SeedDocument = "domain: shop\npolicies: [{name: marker, key: [client], limits: [{algorithm: fixed_window, rate: 10/h}]}]"
+	}).Nodes[0]
+	addr := "--addr=" + n.Addresses().GRPC
+	weir(t, "clients", "put", "shop", "marker", "--tier", "marker", addr).want(t, 0)
+	weir(t, "keys", "reset", "shop", "client=marker", addr).want(t, 0)
+	if r := weir(t, "audit", "list", addr).want(t, 0, "policies.seed", "clients.change", "keys.reset"); strings.Contains(r.out, "marker") {
+		t.Errorf("the records name a policy or a client:\n%s", r.out)
 	}
 }

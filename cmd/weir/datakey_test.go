@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -74,7 +75,9 @@ func TestDataKey(t *testing.T) {
 	restored := filepath.Join(dir, "b")
 	weir(t, "snapshot", "restore", "--from", backup, "--data-dir", restored, "--node-id", "b", "--data-key", latest).want(t, exitOK)
 	for _, plain := range []string{marker, "weir counts", "weir chunk", "weir state"} {
-		if names := filesWith(t, dir, plain); len(names) > 0 {
+		// The audit log is never rewritten, so it keeps the plan of the seed, which came before the key.
+		seeded := func(name string) bool { return plain == marker && name == filepath.Join(data, "audit.jsonl") }
+		if names := slices.DeleteFunc(filesWith(t, dir, plain), seeded); len(names) > 0 {
 			t.Errorf("%d files have %q, such as %s", len(names), plain, names[0])
 		}
 	}

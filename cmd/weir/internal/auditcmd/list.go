@@ -21,7 +21,7 @@ type listCmd struct {
 	Actor  string `placeholder:"NAME" help:"Only records of this actor."`
 	Action string `placeholder:"NAME" help:"Only records of this action, as keys.reset, or of a group, as policies."`
 	After  uint64 `placeholder:"INDEX" help:"Only records with a higher index."`
-	Limit  uint32 `default:"10000" placeholder:"N" help:"The most records (default ${default})."`
+	Max    uint32 `default:"10000" placeholder:"N" help:"The most records (default ${default})."`
 }
 
 // Help is shown by --help.
@@ -40,8 +40,8 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	if c.Limit == 0 {
-		return console.Usage("--limit: give at least 1")
+	if c.Max == 0 {
+		return console.Usage("--max: give at least 1")
 	}
 	in := &weirv1.AuditListRequest{AfterIndex: c.After, SinceNanos: since, Actor: c.Actor, Action: c.Action}
 	var out struct {
@@ -49,7 +49,7 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 		Next    uint64            `json:"next_index,omitempty"`
 	}
 	out.Records = []json.RawMessage{}
-	for left := int64(c.Limit); left > 0; in.AfterIndex = out.Next {
+	for left := int64(c.Max); left > 0; in.AfterIndex = out.Next {
 		in.Limit = uint32(min(left, pageRecords)) //nolint:gosec // from 1 to pageRecords
 		page, err := call(ctx, &c.Flags, weirv1.AuditClient.List, in)
 		if err != nil {
@@ -63,7 +63,7 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 			}
 		}
 		if out.Next = page.GetNextIndex(); out.Next == 0 {
-			if left == int64(c.Limit) && !s.JSON {
+			if left == int64(c.Max) && !s.JSON {
 				s.Note("there are no such records")
 			}
 			break

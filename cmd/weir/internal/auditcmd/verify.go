@@ -21,7 +21,7 @@ const lagTime = 750 * time.Millisecond
 type verifyCmd struct {
 	Files   []string      `arg:"" name:"file" help:"The audit files of one node, in any order."`
 	Partial bool          `help:"The files may begin anywhere in the chain."`
-	Addr    []string      `placeholder:"HOST:PORT" help:"gRPC address of a node whose head the files must reach; without it no node is asked."`
+	Addr    []string      `env:"WEIR_ADDR" placeholder:"HOST:PORT" help:"gRPC address of a node whose head the files must reach; without one no node is asked (${env})."`
 	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
 	nodes.Security
 }
