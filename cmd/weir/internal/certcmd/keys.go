@@ -19,6 +19,8 @@ type keyCmd struct {
 func (*keyCmd) Help() string {
 	return `Writes a file with one random key, for --data-key or --gossip-keys. It keeps a file of keys that is there.
 
+Example:
+
   weir cert key data.key`
 }
 
