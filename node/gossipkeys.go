@@ -52,9 +52,23 @@ func (n *Node) rotateGossipKeys(ctx context.Context) ([]string, error) {
 	if err := n.cannotRotate(); err != nil {
 		return nil, err
 	}
-	return gossipkeys.Rotate(ctx, func(ctx context.Context, question []byte) (map[string][]byte, map[string]error) {
-		return n.cluster.Gather(ctx, gossipKeysTopic, question)
-	})
+	return gossipkeys.Rotate(ctx, n.gatherGossipKeys)
+}
+
+// gatherGossipKeys puts a step of a rotation to the table's members. A node that has stopped in order, or is joining,
+// is only in raft. It counts as one that does not answer, since it would be left with a key that nobody accepts.
+func (n *Node) gatherGossipKeys(ctx context.Context, question []byte) (answers map[string][]byte, failed map[string]error) {
+	servers, err := n.store.Servers()
+	if err != nil {
+		return nil, map[string]error{n.self.ID: err}
+	}
+	answers, failed = n.cluster.Gather(ctx, gossipKeysTopic, question)
+	for _, s := range servers {
+		if _, ok := answers[s.ID]; !ok && failed[s.ID] == nil {
+			failed[s.ID] = errors.New("it has stopped, or is still joining")
+		}
+	}
+	return answers, failed
 }
 
 // answerGossipKeys takes one step of a rotation. A refusal is the answer, as in [gossipkeys.File.Answer].

@@ -111,7 +111,7 @@ func TestGossipKeysRotateUnderLoad(t *testing.T) {
 		t.Errorf("gossip suspected or refused a member %d times", lines)
 	}
 
-	c.Kill(nodes[2])
+	c.Leave(nodes[2]) // it leaves the table, and keeps its vote
 	if _, err := rotate(nodes[0]); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "n3: no answer") {
 		t.Errorf("rotate without n3: %v, want FailedPrecondition that names it", err)
 	}
