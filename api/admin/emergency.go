@@ -41,7 +41,7 @@ func (a *Admin) startEmergency(ctx context.Context, in *weirv1.StartEmergencyReq
 }
 
 func (a *Admin) applyEmergency(ctx context.Context, change policystore.Change) (uint64, *limiter.Error) {
-	if refused := confineAll(ctx, a.domainsOfEmergency(change.Emergency)...); refused != nil {
+	if refused := a.confineEmergency(ctx, change.Emergency); refused != nil {
 		return 0, refused
 	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -133,8 +134,23 @@ func domainOfRecord(change *weirv1.RecordChange) string {
 	return record.Domain
 }
 
-// domainsOfEmergency returns the domains that an emergency changes when it starts or ends.
-func (a *Admin) domainsOfEmergency(change *weirv1.ChangeEmergency) (domains []string) {
+// confineEmergency refuses to start or end an emergency that has a domain which is not the caller's.
+func (a *Admin) confineEmergency(ctx context.Context, change *weirv1.ChangeEmergency) *limiter.Error {
+	if !auth.CallerOf(ctx).Limited() {
+		return nil
+	}
+	if change.GetForNanos() == 0 {
+		now := a.cfg.Limiter.Facts().Now
+		for _, stored := range a.cfg.Policies.State().Emergencies {
+			if e := stored.GetEmergency(); e.GetName() == change.GetName() && e.GetUntilNanos() > now {
+				return confineAll(ctx, e.GetDomains()...)
+			}
+		}
+		// The leader is not asked: if this node lags, it may have one of that name in any domain.
+		return &limiter.Error{Code: limiter.NotFound,
+			Message: fmt.Sprintf("emergency %.64q does not run: `weir policy emergency list` shows those that do", change.GetName())}
+	}
+	var domains []string
 	for _, d := range change.GetDocuments() {
 		domains = append(domains, d.GetDomain())
 	}
@@ -142,12 +158,7 @@ func (a *Admin) domainsOfEmergency(change *weirv1.ChangeEmergency) (domains []st
 		domain, _, _ := strings.Cut(target, "/")
 		domains = append(domains, domain)
 	}
-	for _, e := range a.cfg.Policies.State().Emergencies {
-		if change.GetForNanos() == 0 && e.GetEmergency().GetName() == change.GetName() {
-			domains = append(domains, e.GetEmergency().GetDomains()...)
-		}
-	}
-	return domains
+	return confineAll(ctx, domains...)
 }
 
 // kept returns a copy of items with those that keep accepts.
