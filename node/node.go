@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/adapt"
+	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/grpcapi"
 	"github.com/weir-io/weir/api/httpapi"
 	"github.com/weir-io/weir/api/resp"
@@ -70,6 +71,7 @@ type Node struct {
 	login    *login.Authenticator
 	rollouts *rollout.Steerer
 	limiter  *limiter.Limiter
+	admin    *admin.Admin
 	grpc     *grpcapi.Server
 	http     *httpapi.Server
 	resp     *resp.Server // nil = off

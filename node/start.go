@@ -315,14 +315,14 @@ func (n *Node) makeServers() error {
 	n.rollouts = rollout.New(rollout.Config{Store: n.store, Members: n.cluster, Meter: l.Meter(), Clock: n.cfg.Clock, Logger: n.log})
 	n.cluster.Handle(geoTopic, n.answerGeo)
 	n.cluster.Handle(gossipKeysTopic, n.answerGossipKeys)
-	service := admin.New(admin.Config{
+	n.admin = admin.New(admin.Config{
 		Rollouts: n.rollouts, RotateGossipKeys: n.rotateGossipKeys, Recorder: n.recorder(),
 		NodeID: n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
 		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export, Cold: n.cluster.Cold,
 	})
-	weirv1.RegisterAdminServer(n.grpc, service)
+	weirv1.RegisterAdminServer(n.grpc, n.admin)
 	weirv1.RegisterAuthServer(n.grpc, authapi.New(n.store, n.cfg.Clock))
-	service.Mount(n.http)
+	n.admin.Mount(n.http)
 	if err := n.serveAudit(); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/policystore/probation"
 	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // Addresses returns where the node's listeners are bound.
@@ -20,6 +22,11 @@ func (n *Node) Addresses() Addresses { return n.addr }
 
 // ID returns the node's id.
 func (n *Node) ID() string { return n.self.ID }
+
+// Members returns what the call ListMembers does, to the program that runs the node. It needs no credential.
+func (n *Node) Members(ctx context.Context) (*weirv1.ListMembersResponse, error) {
+	return n.admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+}
 
 // Ready returns nil while the node decides as a member of its cluster, else what is
 // missing.

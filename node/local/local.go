@@ -56,7 +56,8 @@ type Cluster struct {
 	temporary bool // cfg.Dir is to be removed
 }
 
-// A Node is one node and a connection to its gRPC server.
+// A Node is one node and a connection to its gRPC server. The connection has no credential: if auth is on, put a key
+// into the metadata of each call's context, also for [Cluster.Apply].
 type Node struct {
 	*node.Node
 	Config  node.Config
@@ -240,7 +241,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	return until(ctx, "every table to name every running node", func() error {
 		running := c.Running()
 		for _, n := range running {
-			m, err := n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+			m, err := n.members(ctx)
 			if err != nil {
 				return err
 			}
@@ -258,6 +259,14 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	})
 }
 
+// members asks the node for its members: over its connection, unless that may need a credential.
+func (n *Node) members(ctx context.Context) (*weirv1.ListMembersResponse, error) {
+	if n.Config.Auth == "on" || n.Config.TLSCert != "" { // with a certificate, auth is on by default beyond loopback
+		return n.Members(ctx)
+	}
+	return n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+}
+
 func (n *Node) waitReady(ctx context.Context) error {
 	return until(ctx, n.Config.NodeID+" to be ready", n.Ready)
 }
@@ -268,7 +277,7 @@ func (c *Cluster) Agree(ctx context.Context) error {
 	return until(ctx, "all nodes to agree on table and policies", func() error {
 		var first *weirv1.ListMembersResponse
 		for _, n := range c.Running() {
-			m, err := n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+			m, err := n.members(ctx)
 			if err != nil {
 				return err
 			}

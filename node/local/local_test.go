@@ -1,11 +1,16 @@
 package local_test
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
@@ -41,6 +46,28 @@ func TestCloseLeavesNothing(t *testing.T) {
 	left, err := os.ReadDir(os.Getenv("TMPDIR"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("%v are left, %v", left, err)
+	}
+}
+
+// The waits of a cluster need no credential, and leave the first admin to its user.
+func TestStartWithAuthOn(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	c, err := local.Start(ctx, local.Config{Dir: t.TempDir(), Change: func(cfg *node.Config) { cfg.Auth = "on" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }() // it has no folder to remove
+	const document = "domain: shop\npolicies: [{name: a, key: [], limits: [{algorithm: fixed_window, rate: 2/day}]}]"
+	if _, err := c.Apply(ctx, c.Nodes[0], document); status.Code(err) != codes.Unauthenticated {
+		t.Errorf("Apply without a key: %v, want UNAUTHENTICATED", err)
+	}
+	admin, err := weirv1.NewAuthClient(c.Nodes[0].Conn).Bootstrap(ctx, &weirv1.BootstrapRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Apply(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+admin.GetKey()), c.Nodes[0], document); err != nil {
+		t.Error(err)
 	}
 }
 
