@@ -106,6 +106,24 @@ func TestAuthCommands(t *testing.T) {
 	}
 }
 
+func TestCommandsTakeTheDomainFromTheKey(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, 1, func(cfg *node.Config) {
+		cfg.Auth = "on"
+		cfg.SeedDocument = "domain: shop\npolicies: [{name: pace, key: [user], limits: [{algorithm: fixed_window, rate: 2/day}]}]"
+	}).Nodes[0]
+	with := func(key result, line string) result {
+		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC, "--key-file", file(t, "key", key.out))...)
+	}
+	admin := weir(t, "auth", "bootstrap", "--addr", n.Addresses().GRPC).want(t, exitOK)
+	shop := with(admin, "auth key create --name shop --role operator --domain shop").want(t, exitOK)
+	for _, command := range []string{"keys inspect", "keys reset", "policy explain"} {
+		with(shop, command+" user=ann").want(t, exitOK, "pace")
+		with(admin, command+" user=ann").want(t, exitUsage, "domain")
+	}
+	with(shop, "keys inspect path=/").want(t, exitError, "no policy of the credential's domain")
+}
+
 func TestChangesOfPrincipalsAreAudited(t *testing.T) {
 	t.Parallel()
 	cfg := nodetest.Config(t, "n1")

@@ -2,6 +2,7 @@ package checkcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/weir-io/weir/api/body"
@@ -37,7 +38,10 @@ Example:
 
 // Run shows the buckets.
 func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
-	domain, attrs, err := c.Read()
+	if err := c.Load(); err != nil {
+		return err
+	}
+	domain, attrs, err := c.ReadOwn(c.HasCredential())
 	if err != nil {
 		return err
 	}
@@ -66,6 +70,9 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 
 // noBucket says that a request charges nothing.
 func noBucket(domain string) error {
+	if domain == "" {
+		return errors.New("no policy of the credential's domain with a limit applies to this: see weir policy get, or name one with --policy")
+	}
 	return fmt.Errorf("no policy of domain %q with a limit applies to this: see weir policy get %s, or name one with --policy", domain, domain)
 }
 
@@ -82,7 +89,10 @@ Example:
 
 // Run resets the buckets.
 func (c *resetCmd) Run(ctx context.Context, s *console.Streams) error {
-	domain, attrs, err := c.Read()
+	if err := c.Load(); err != nil {
+		return err
+	}
+	domain, attrs, err := c.ReadOwn(c.HasCredential())
 	if err != nil {
 		return err
 	}

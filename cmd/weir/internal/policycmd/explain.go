@@ -48,7 +48,12 @@ Examples:
 
 // Run explains.
 func (c *explainCmd) Run(ctx context.Context, s *console.Streams) error {
-	domain, attributes, err := c.Read()
+	if !c.Offline {
+		if err := c.Load(); err != nil {
+			return err
+		}
+	}
+	domain, attributes, err := c.ReadOwn(!c.Offline && c.HasCredential())
 	if err != nil {
 		return err
 	}
