@@ -56,3 +56,13 @@ func TestMistypedKeysAreNoKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyGivenAsRoleIsNotRepeated(t *testing.T) {
+	text, _, err := NewKey(rand.NewChaCha8([32]byte{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ParseRoles(text); err == nil || strings.Contains(err.Error(), text[18:26]) {
+		t.Errorf("error %v, want one without the secret", err)
+	}
+}

@@ -27,7 +27,7 @@ func ParseRoles(names ...string) (Roles, error) {
 	for _, name := range names {
 		bit := slices.Index(roleNames, strings.ToLower(name))
 		if bit < 0 {
-			return 0, fmt.Errorf("%.64q is not a role: use %s", name, strings.Join(roleNames, ", "))
+			return 0, fmt.Errorf("%.16q is not a role: use %s", name, strings.Join(roleNames, ", ")) // cut before a key's secret
 		}
 		roles |= 1 << bit
 	}
