@@ -121,7 +121,12 @@ func (s *Store) Note(ctx context.Context, r chain.Record, awaitLeader bool) erro
 	if id, _ := s.Leader(); id == "" && !awaitLeader {
 		return ErrNoLeader
 	}
+	giveBack, err := s.takeToken(ctx, s.noting)
+	if err != nil {
+		return err
+	}
 	res, err := s.applyAnywhere(ctx, change)
+	giveBack()
 	if err = cmp.Or(err, res.Err()); errors.Is(err, ErrInvalid) { // the leader cannot read a note
 		return errOldMembers
 	}
@@ -131,10 +136,30 @@ func (s *Store) Note(ctx context.Context, r chain.Record, awaitLeader bool) erro
 	return err
 }
 
+// maxNotes is how many notes a node hands to the leader at a time, and the leader to raft: one message to the followers,
+// and the next. Pings, changes and failovers take the same ways, and would wait behind all further ones.
+const maxNotes = 2 * batch
+
+// takeToken waits for room among tokens, and returns what gives it back.
+func (s *Store) takeToken(ctx context.Context, tokens chan struct{}) (giveBack func(), err error) {
+	select {
+	case tokens <- struct{}{}:
+		return func() { <-tokens }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("more records come than the log can take: %w", ctx.Err())
+	case <-s.ctx.Done():
+		return nil, ErrClosed
+	}
+}
+
 // proposeNote appends a note at the leader.
 func (s *Store) proposeNote(ctx context.Context, note *Change) (Result, error) {
 	if s.holdsNotesBack() {
 		return s.applied.Load().Refuse(ErrUnknown, "%v", errOldMembers), nil
+	}
+	answered, err := s.takeToken(ctx, s.notes)
+	if err != nil {
+		return Result{}, err
 	}
 	words := proto.CloneOf(note.Note)
 	words.TimeNanos = s.cfg.Clock.Now()
@@ -143,9 +168,10 @@ func (s *Store) proposeNote(ctx context.Context, note *Change) (Result, error) {
 	}
 	entry, err := s.applied.Load().NoteEntry(words)
 	if err != nil {
+		answered()
 		return Result{}, err
 	}
-	return s.commit(ctx, entry)
+	return s.commitThen(ctx, entry, answered)
 }
 
 // recordWait is how long a change that was committed waits for the log to bring its record to this node.

@@ -159,8 +159,15 @@ func (s *Store) dryRun(ctx context.Context, change *Change) (Result, error) {
 
 // commit appends an entry to the log and returns its result once it is applied here.
 func (s *Store) commit(ctx context.Context, entry []byte) (Result, error) {
+	return s.commitThen(ctx, entry, func() {})
+}
+
+// commitThen is commit. It calls answered when raft is done with the entry, which may be after ctx has ended, and
+// never if the store is closed.
+func (s *Store) commitThen(ctx context.Context, entry []byte, answered func()) (Result, error) {
 	var res any
 	err := s.wait(ctx, func() error {
+		defer answered()
 		f := s.group.raft.Apply(entry, transportTimeout)
 		err := f.Error()
 		if err == nil {

@@ -180,6 +180,8 @@ type Store struct {
 	changes   *prometheus.CounterVec // by kind
 	compiler  *inforce.Compiler      // used only while work or loops is not done
 	propose   chan struct{}          // holds one token: changes of policies are checked and appended one by one
+	notes     chan struct{}          // holds a token for each note that raft has not answered
+	noting    chan struct{}          // holds a token for each note of this node that is on its way to the leader
 	probe     probe
 
 	ctx     context.Context // ends when Close begins
@@ -206,6 +208,7 @@ func Open(cfg Config) (*Store, error) {
 		changes: newChangesCounter(),
 		tables:  make(chan *ring.Table, 64), recompile: make(chan struct{}, 1), unsaved: make(chan struct{}, 1),
 		watch: make(chan raft.Observation, 16), propose: make(chan struct{}, 1),
+		notes: make(chan struct{}, maxNotes), noting: make(chan struct{}, maxNotes),
 	}
 	if cfg.Dir != nil {
 		if name := cfg.Dir.Superseded(); name != "" {
