@@ -3,6 +3,7 @@ package audit
 import (
 	"errors"
 	"os"
+	"os/signal"
 	"strings"
 	"syscall"
 
@@ -45,11 +46,17 @@ func (s *stream) end() (chain.Line, error) {
 	return s.last, s.write(nil) // a full device refuses even that
 }
 
+// brokenPipe takes SIGPIPE, and is never read. Unless that signal is asked for, Go ends the process when the reader of
+// its standard output or error has gone.
+var brokenPipe = make(chan os.Signal, 1)
+
 func (s *stream) open() (*os.File, error) {
 	switch s.path { // these may be sockets, which cannot be opened by name
 	case "/dev/stdout":
+		signal.Notify(brokenPipe, syscall.SIGPIPE)
 		return os.Stdout, nil
 	case "/dev/stderr":
+		signal.Notify(brokenPipe, syscall.SIGPIPE)
 		return os.Stderr, nil
 	}
 	return os.OpenFile(s.path, os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0) // a pipe without a reader is an error
