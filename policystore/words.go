@@ -113,13 +113,13 @@ func (s *summary) emergency(c *Change) (action string) {
 		s.add(e.GetName(), "running", "ended")
 		return "emergency.end"
 	}
-	after := "until " + date(c.Time+e.GetForNanos())
+	after := []string{"until " + date(c.Time+e.GetForNanos())}
 	for _, d := range e.GetDocuments()[:min(len(e.GetDocuments()), maxDescribed)] {
 		if text, err := state.TextOf(d).Unpack(); err == nil {
-			after += fmt.Sprintf(", on top of %s sha256 %x", d.GetDomain(), sha256.Sum256([]byte(text)))
+			after = append(after, fmt.Sprintf("on top of %s sha256 %x", d.GetDomain(), sha256.Sum256([]byte(text))))
 		}
 	}
-	s.add(e.GetName(), "none", after)
+	s.add(e.GetName(), "none", strings.Join(after, ", "))
 	return "emergency.start"
 }
 

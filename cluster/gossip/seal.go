@@ -35,6 +35,7 @@ func aead(key *keyring.Key) cipher.AEAD {
 // seal returns head and a message that is encrypted with the first key.
 func seal(keys []keyring.Key, head, plain []byte) []byte {
 	out := make([]byte, 0, len(head)+sealOverhead+len(plain))
+	//nolint:gosec // the cipher draws a random nonce
 	return aead(&keys[0]).Seal(append(append(out, head...), sealVersion), nil, plain, head)
 }
 

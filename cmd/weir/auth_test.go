@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +26,16 @@ func TestAuthCommands(t *testing.T) {
 		return weir(t, append(strings.Fields("auth "+line), "--addr", c.Nodes[n].Addresses().GRPC)...)
 	}
 	at(0, "list").want(t, exitOK, "no principals")
+	at(0, "matrix").want(t, exitOK, "auditor,admin", "GET /v1/audit")
+	type rule struct {
+		Method, Scope string
+		Roles         []string
+	}
+	if rules := decode[[]rule](t, at(0, "matrix -o json")); !slices.ContainsFunc(rules, func(r rule) bool {
+		return r.Method == "/weir.v1.Limiter/Check" && r.Scope == "domain" && slices.Equal(r.Roles, []string{"limiter", "admin"})
+	}) {
+		t.Errorf("the matrix lacks the rule of checks: %v", rules)
+	}
 
 	var results [3]result
 	var all sync.WaitGroup

@@ -28,8 +28,8 @@ type securitySettings struct {
 	AuditRetention time.Duration `env:"WEIR_AUDIT_RETENTION" placeholder:"TIME" help:"How long rotated audit files are kept; default: 400d (${env})."`
 }
 
-// fill copies the settings into those of a node.
-func (s *securitySettings) fill(cfg *node.Config) {
+// fillSecurity copies the settings into those of a node.
+func (s *securitySettings) fillSecurity(cfg *node.Config) {
 	cfg.Insecure, cfg.GossipKeys, cfg.DataKey = s.Insecure, s.GossipKeys, s.DataKey
 	cfg.TLSCA, cfg.TLSCert, cfg.TLSKey = s.TLSCA, s.TLSCert, s.TLSKey
 	cfg.TLSClientCA, cfg.PublicCert, cfg.PublicKey = s.TLSClientCA, s.PublicCert, s.PublicKey

@@ -83,7 +83,8 @@ Examples:
   weir serve
   weir serve --data-dir /var/lib/weir --policies policies/
   weir serve --node-id a --data-dir /var/lib/weir --bootstrap-expect 3 --join a:7946,b:7946,c:7946 \
-      --grpc-addr :7070 --peer-addr :7071 --http-addr :7072 --gossip-addr :7946 --insecure
+      --grpc-addr :7070 --peer-addr :7071 --http-addr :7072 --gossip-addr :7946 \
+      --tls-ca ca.crt --tls-cert a.crt --tls-key a.key --gossip-keys gossip.keys
 
 A settings file:
 
@@ -158,7 +159,7 @@ func (c *serveCmd) config() node.Config {
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval
 	cfg.NoLocalCopy = c.NoLocalCopy
 	cfg.LogLevel, cfg.LogFormat = c.LogLevel, c.LogFormat
-	c.securitySettings.fill(&cfg)
+	c.fillSecurity(&cfg)
 	if c.plain() {
 		cfg.SeedDocument = sample
 	}

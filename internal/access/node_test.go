@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -124,8 +125,8 @@ func (c *caller) http(call, body string, fields ...string) (status int, answer s
 	if c.key != "" {
 		r.Header.Set("Authorization", "Bearer "+c.key)
 	}
-	for i := 0; i < len(fields); i += 2 {
-		r.Header.Set(fields[i], fields[i+1])
+	for field := range slices.Chunk(fields, 2) {
+		r.Header.Set(field[0], field[1])
 	}
 	got := must(c.web.Do(r))
 	defer func() { _ = got.Body.Close() }()

@@ -17,8 +17,8 @@ import (
 )
 
 func attributes(pairs ...string) (all []*weirv1.Attribute) {
-	for i := 0; i < len(pairs); i += 2 {
-		all = append(all, &weirv1.Attribute{Key: pairs[i], Value: pairs[i+1]})
+	for pair := range slices.Chunk(pairs, 2) {
+		all = append(all, &weirv1.Attribute{Key: pair[0], Value: pair[1]})
 	}
 	return all
 }

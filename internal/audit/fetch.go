@@ -29,7 +29,7 @@ func (w *writer) fetch(ctx context.Context, end, next chain.Line) (lines []chain
 	if ctx.Err() != nil || w.asks > 0 && time.Since(w.askedAt) < lookEvery/2 {
 		return nil, true
 	}
-	w.asks, w.askedAt = w.asks+1, time.Now() //nolint:forbidigo // no date: the time between two questions
+	w.asks, w.askedAt = w.asks+1, time.Now()
 	answers, silent := w.cfg.Ask(ctx, binary.BigEndian.AppendUint64(nil, end.Index))
 	for _, answer := range answers {
 		var got []chain.Line

@@ -143,7 +143,7 @@ func (w *writer) onDisk(f func() error) error {
 		defer w.mu.Unlock()
 		w.began = t
 	}
-	set(time.Now()) //nolint:forbidigo // no date: how long a write takes
+	set(time.Now())
 	defer set(time.Time{})
 	return f()
 }

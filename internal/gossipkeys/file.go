@@ -96,7 +96,7 @@ func (f *File) beside() (target string, next *os.File, err error) {
 	if target, err = filepath.EvalSymlinks(f.path); err != nil {
 		return "", nil, err
 	}
-	present, err := os.OpenFile(target, os.O_WRONLY, 0) //nolint:gosec // the operator names the file
+	present, err := os.OpenFile(target, os.O_WRONLY, 0)
 	if err != nil {
 		return "", nil, err
 	}

@@ -68,6 +68,7 @@ func (k *Keys) appendSealed(b, purpose, plain []byte) []byte {
 	binary.BigEndian.PutUint64(head[sizeAt:], uint64(len(plain)))
 	_, _ = rand.Read(head[saltAt:sumAt]) // it never fails
 	binary.BigEndian.PutUint32(head[sumAt:], crc32.Checksum(head[:sumAt], castagnoli))
+	//nolint:gosec // each envelope has a key of its own
 	return cipherOf(k.keys[0], head[:]).Seal(append(b, head[:]...), onlyNonce[:], plain, purpose)
 }
 

@@ -3,6 +3,7 @@ package seal
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"io"
 	"slices"
 )
@@ -47,7 +48,7 @@ func (w *writer) Write(b []byte) (n int, err error) {
 // [Keys.Open] and of r, and [io.ErrUnexpectedEOF] if the last envelope is cut short.
 func (k *Keys) Reader(purpose string, r io.Reader) io.Reader {
 	from := bufio.NewReader(r)
-	if first, err := from.Peek(len(magic)); err != nil && err != io.EOF { //nolint:errorlint // readers return it unwrapped
+	if first, err := from.Peek(len(magic)); err != nil && err != io.EOF {
 		return &reader{err: err}
 	} else if string(first) != magic {
 		return from
@@ -93,7 +94,7 @@ func (r *reader) next() ([]byte, error) {
 	}
 	rest := int(size) + tagBytes
 	r.frame = slices.Grow(r.frame, rest)[:HeadBytes+rest]
-	if _, err := io.ReadFull(r.from, r.frame[HeadBytes:]); err == io.EOF { //nolint:errorlint // ReadFull returns it unwrapped
+	if _, err := io.ReadFull(r.from, r.frame[HeadBytes:]); err == io.EOF {
 		return nil, io.ErrUnexpectedEOF
 	} else if err != nil {
 		return nil, err
@@ -104,10 +105,10 @@ func (r *reader) next() ([]byte, error) {
 // Rewrite copies a stream, plain or sealed with any of the keys, and seals it with the first. If the stream is cut
 // short or damaged, the copy is so from the same place on.
 func (k *Keys) Rewrite(purpose string, to io.Writer, from io.Reader) error {
-	switch _, err := io.Copy(k.Writer(purpose, to), k.Reader(purpose, from)); err { //nolint:errorlint // reader returns them unwrapped
-	case io.ErrUnexpectedEOF:
+	switch _, err := io.Copy(k.Writer(purpose, to), k.Reader(purpose, from)); {
+	case errors.Is(err, io.ErrUnexpectedEOF):
 		return nil
-	case ErrDamaged:
+	case errors.Is(err, ErrDamaged):
 		_, err := to.Write(make([]byte, HeadBytes)) // no envelope begins so
 		return err
 	default:

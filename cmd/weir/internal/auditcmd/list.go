@@ -50,7 +50,7 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	out.Records = []json.RawMessage{}
 	for left := int64(c.Max); left > 0; in.AfterIndex = out.Next {
-		in.Limit = uint32(min(left, pageRecords)) //nolint:gosec // from 1 to pageRecords
+		in.Limit = uint32(min(left, pageRecords))
 		page, err := call(ctx, &c.Flags, weirv1.AuditClient.List, in)
 		if err != nil {
 			return err
