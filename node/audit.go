@@ -28,14 +28,14 @@ func (c *Config) auditFiles() (chain, access string) {
 	return chain, filepath.Join(folder, "access.jsonl")
 }
 
-// openAudit starts the node's audit log and its access log.
-func (n *Node) openAudit() {
+// makeAudit makes the node's audit log and its access log. It touches no file.
+func (n *Node) makeAudit() {
 	chain, access := n.cfg.auditFiles()
 	cfg := audit.Config{Path: chain, Retention: n.cfg.AuditRetention, Ask: n.askAudit, Clock: n.cfg.Clock, Logger: n.log}
 	if n.dir != nil {
 		cfg.Mark = filepath.Join(n.cfg.DataDir, "audit.mark")
 	}
-	n.auditLog = audit.Open(cfg)
+	n.auditLog = audit.New(cfg)
 	if access != "" {
 		n.accessLog = audit.NewAccessLog(access, n.cfg.Clock, n.log)
 	}

@@ -71,10 +71,11 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.identify(); err != nil {
 		return err
 	}
-	n.openAudit()
+	n.makeAudit()
 	if err := n.openLog(); err != nil {
 		return err
 	}
+	n.auditLog.Start() // only now: a directory that the log refuses is left as it is
 	if err := n.makeCluster(); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ const (
 	retryWait = 250 * time.Millisecond
 )
 
-// Config is what a Log is opened with.
+// Config is what a Log is made of.
 type Config struct {
 	Path      string        // of the file, a device or a pipe; "" = the newest lines are only kept in memory
 	Mark      string        // a file that notes how far a device or a pipe was written; "" = none
@@ -71,12 +71,12 @@ type Log struct {
 
 	news broadcast.Broadcast // stored, failed or filling has changed
 	wake chan struct{}
-	stop context.CancelFunc
-	done chan struct{} // closed when the writer has returned
+	stop context.CancelFunc // nil = no writer was started
+	done chan struct{}      // closed when the writer has returned
 }
 
-// Open starts a log. A file that cannot be written is no error here: [Log.Err] reports it until it can.
-func Open(cfg Config) *Log {
+// New returns a log that keeps its lines in memory until Start.
+func New(cfg Config) *Log {
 	l := &Log{cfg: cfg, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	switch {
 	case cfg.Path == "":
@@ -86,24 +86,27 @@ func Open(cfg Config) *Log {
 		l.files = &files{path: cfg.Path, maxBytes: maxFileBytes}
 		l.sink = l.files
 	}
+	return l
+}
+
+// Start begins to write the log. A file that cannot be written is no error here: [Log.Err] reports it until it can.
+func (l *Log) Start() {
+	if l.sink == nil {
+		return
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	if l.sink == nil {
-		close(l.done)
-		return l
-	}
 	tried := l.news.Next()
 	go func() {
 		defer close(l.done)
 		(&writer{Log: l}).run(ctx)
 	}()
 	waitFor(tried)
-	return l
 }
 
 // Close writes the lines that wait, and stops the log. It leaves a write that hangs behind.
 func (l *Log) Close() {
-	if l != nil {
+	if l != nil && l.stop != nil {
 		l.stop()
 		waitFor(l.done)
 	}

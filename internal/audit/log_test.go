@@ -33,7 +33,8 @@ func open(t *testing.T, cfg Config, lines []chain.Line) *Log {
 	if cfg.Logger = quiet; cfg.Clock == nil {
 		cfg.Clock = &setClock{}
 	}
-	l := Open(cfg)
+	l := New(cfg)
+	l.Start()
 	t.Cleanup(l.Close)
 	l.Add(lines)
 	return l

@@ -59,8 +59,9 @@ type meta struct {
 	// that has a text here.
 	Boots any `json:"boots,omitempty"`
 
-	// DataKeys are the ids of the data keys that the directory needs.
-	DataKeys []string `json:"data_keys,omitempty"`
+	// DataKeys are the ids of the data keys that the directory needs, with blanks between them. A slice would keep
+	// programs from comparing a Dir.
+	DataKeys string `json:"data_keys,omitempty"`
 	// Refusal is a text in an encrypted directory. Release 6bfe06e reads names in any letter case, takes it for
 	// Boot, and so refuses the directory before it writes to it.
 	Refusal string `json:"BOOT,omitempty"`

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/internal/smallfile"
@@ -36,7 +37,7 @@ func checkKeys(path string, keys *seal.Keys) error {
 	var m meta
 	raw, _ := smallfile.Read(filepath.Join(path, metaFile)) // open reports it
 	_ = json.Unmarshal(raw, &m)
-	for _, id := range m.DataKeys {
+	for _, id := range strings.Fields(m.DataKeys) {
 		if err := keys.Need(id); err != nil {
 			return fmt.Errorf("data dir %s, by its %s: %w", path, metaFile, err)
 		}
@@ -66,14 +67,14 @@ func (d *Dir) Keys() *seal.Keys { return d.keys }
 func (d *Dir) BeginSealing() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.keys == nil || slices.Contains(d.meta.DataKeys, d.keys.First()) {
+	if d.keys == nil || slices.Contains(strings.Fields(d.meta.DataKeys), d.keys.First()) {
 		return nil
 	}
-	return d.saveKeys(append([]string{d.keys.First()}, d.meta.DataKeys...))
+	return d.saveKeys(strings.TrimSpace(d.keys.First() + " " + d.meta.DataKeys))
 }
 
 // saveKeys notes which keys the directory needs. d.mu is held.
-func (d *Dir) saveKeys(ids []string) error {
+func (d *Dir) saveKeys(ids string) error {
 	next := d.meta
 	next.DataKeys, next.Refusal = ids, "release 6bfe06e cannot read this encrypted directory"
 	if err := d.save(next); err != nil {
@@ -96,7 +97,7 @@ func (d *Dir) FinishSealing() error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if only := []string{d.keys.First()}; !slices.Equal(d.meta.DataKeys, only) {
+	if only := d.keys.First(); d.meta.DataKeys != only {
 		return d.saveKeys(only)
 	}
 	return nil
