@@ -1,12 +1,43 @@
 package limiter
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/internal/audit/chain"
 )
+
+// A Recorder keeps the audit log.
+type Recorder interface {
+	// Do records a change and then makes it. It does not call change if the record is refused.
+	Do(ctx context.Context, r chain.Record, change func() error) error
+}
+
+// resetRecorded resets the buckets of b, once the audit log has the record of it.
+func (l *Limiter) resetRecorded(ctx context.Context, domain string, b *Batch) *Error {
+	recorded := false
+	reset := func() error {
+		recorded = true
+		ctx, cancel := l.withTimeout(ctx)
+		defer cancel()
+		return l.keys.Reset(ctx, b.decision.Charges)
+	}
+	var err error
+	if l.recorder == nil {
+		err = reset()
+	} else {
+		err = l.recorder.Do(ctx, resetRecord(domain, b.limits), reset)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case !recorded:
+		return &Error{Code: Shed, Message: "reset buckets: " + err.Error()}
+	}
+	return unreached("reset buckets", err)
+}
 
 // resetRecord returns the audit record of a reset. It names each key by its hash: the value of an attribute may be
 // a secret, such as an API key.

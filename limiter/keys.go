@@ -2,12 +2,10 @@ package limiter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 )
@@ -29,16 +27,8 @@ func (l *Limiter) Reset(ctx context.Context, r Request, policyName string) ([]Li
 	for i := range b.decision.Charges {
 		b.decision.Charges[i].Hits = 0
 	}
-	err := l.recorder.Do(ctx, resetRecord(r.Domain, b.limits), func() error {
-		ctx, cancel := l.withTimeout(ctx)
-		defer cancel()
-		return l.keys.Reset(ctx, b.decision.Charges)
-	})
-	switch {
-	case errors.Is(err, audit.ErrUnrecorded):
-		return nil, &Error{Code: Shed, Message: "reset buckets: " + err.Error()}
-	case err != nil:
-		return nil, unreached("reset buckets", err)
+	if err := l.resetRecorded(ctx, r.Domain, &b); err != nil {
+		return nil, err
 	}
 	return b.limits, nil
 }

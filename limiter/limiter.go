@@ -11,7 +11,6 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -58,7 +57,7 @@ type Config struct {
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
 	// Recorder puts resets into the audit log; nil = nothing does.
-	Recorder *audit.Recorder
+	Recorder Recorder
 }
 
 // A Limiter decides requests. It is safe for concurrent use and starts no goroutine.
@@ -68,7 +67,7 @@ type Limiter struct {
 	geo      policy.Geography
 	decider  Decider
 	keys     Keys
-	recorder *audit.Recorder
+	recorder Recorder
 	signals  Signals
 	timeout  time.Duration
 	distance func() time.Duration
