@@ -101,12 +101,16 @@ func (c *conn) Close() error {
 }
 
 // RemoteAddr returns the address of the client, by which Of finds its account.
-func (c *conn) RemoteAddr() net.Addr { return addr{c.Conn.RemoteAddr(), c.client} }
+func (c *conn) RemoteAddr() net.Addr { return addr{c.Conn.RemoteAddr(), c.client, c.Conn.RemoteAddr().String()} }
 
 type addr struct {
 	net.Addr
 	client *Client
+	text   string
 }
+
+// String returns the address without formatting it: the guard asks for it at each call.
+func (a addr) String() string { return a.text }
 
 type clientKey struct{}
 
