@@ -101,7 +101,9 @@ func (c *conn) Close() error {
 }
 
 // RemoteAddr returns the address of the client, by which Of finds its account.
-func (c *conn) RemoteAddr() net.Addr { return addr{c.Conn.RemoteAddr(), c.client, c.Conn.RemoteAddr().String()} }
+func (c *conn) RemoteAddr() net.Addr {
+	return addr{c.Conn.RemoteAddr(), c.client, c.Conn.RemoteAddr().String()}
+}
 
 type addr struct {
 	net.Addr
