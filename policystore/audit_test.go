@@ -44,8 +44,8 @@ func TestAFollowerForwardsFewNotesAtATime(t *testing.T) {
 	var forwarded atomic.Int32
 	hold, release := context.WithCancel(t.Context())
 	defer release()
-	forward := follower.Store.cfg.Forward
-	follower.Store.cfg.Forward = func(ctx context.Context, leader string, entry []byte) ([]byte, error) {
+	forward := follower.cfg.Forward
+	follower.cfg.Forward = func(ctx context.Context, leader string, entry []byte) ([]byte, error) {
 		forwarded.Add(1)
 		<-hold.Done()
 		return forward(ctx, leader, entry)

@@ -37,7 +37,7 @@ func checkKeys(path string, keys *seal.Keys) error {
 	var m meta
 	raw, _ := smallfile.Read(filepath.Join(path, metaFile)) // open reports it
 	_ = json.Unmarshal(raw, &m)
-	for _, id := range strings.Fields(m.DataKeys) {
+	for id := range strings.FieldsSeq(m.DataKeys) {
 		if err := keys.Need(id); err != nil {
 			return fmt.Errorf("data dir %s, by its %s: %w", path, metaFile, err)
 		}
