@@ -51,7 +51,7 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 	out.Records = []json.RawMessage{}
 	for left := int64(c.Max); left > 0; in.AfterIndex = out.Next {
 		in.Limit = uint32(min(left, pageRecords))
-		page, err := call(ctx, &c.Flags, weirv1.AuditClient.List, in)
+		page, err := nodes.Call(ctx, &c.Flags, nodes.Service.List, in)
 		if err != nil {
 			return err
 		}

@@ -79,7 +79,7 @@ func (c *verifyCmd) verify(ctx context.Context) (audit.Verified, error) {
 		return audit.Verify(c.Files, 0, c.Partial)
 	}
 	flags := &nodes.Flags{Addr: c.Addr, Timeout: c.Timeout, Security: c.Security}
-	head, err := call(ctx, flags, weirv1.AuditClient.Head, &weirv1.AuditHeadRequest{})
+	head, err := nodes.Call(ctx, flags, nodes.Service.Head, &weirv1.AuditHeadRequest{})
 	if err != nil {
 		return audit.Verified{}, err
 	}
@@ -129,12 +129,12 @@ func (c *verifyCmd) compare(ctx context.Context, flags *nodes.Flags, head *weirv
 
 // leadsToHead reports whether the hashes of the records that a node has lead from a line to its present head.
 func leadsToHead(ctx context.Context, flags *nodes.Flags, last chain.Line) (bool, error) {
-	head, err := call(ctx, flags, weirv1.AuditClient.Head, &weirv1.AuditHeadRequest{})
+	head, err := nodes.Call(ctx, flags, nodes.Service.Head, &weirv1.AuditHeadRequest{})
 	if err != nil {
 		return false, err
 	}
 	for last.Index < head.GetIndex() {
-		page, err := call(ctx, flags, weirv1.AuditClient.List, &weirv1.AuditListRequest{AfterIndex: last.Index, Limit: pageRecords})
+		page, err := nodes.Call(ctx, flags, nodes.Service.List, &weirv1.AuditListRequest{AfterIndex: last.Index, Limit: pageRecords})
 		if err != nil || len(page.GetRecords()) == 0 {
 			return false, err
 		}

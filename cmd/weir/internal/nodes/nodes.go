@@ -39,6 +39,7 @@ type Service interface {
 	weirv1.LimiterClient
 	weirv1.AdminClient
 	weirv1.AuthClient
+	weirv1.AuditClient
 }
 
 // Call makes one call to a node, within the command's time limit, and says in words for a
@@ -60,7 +61,11 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 		weirv1.LimiterClient
 		weirv1.AdminClient
 		weirv1.AuthClient
-	}{weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()), weirv1.NewAuthClient(c.Conn())}, ctx, req)
+		weirv1.AuditClient
+	}{
+		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()),
+		weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()),
+	}, ctx, req)
 	if problems := problemsOf(err); len(problems) > 0 {
 		return nil, &failure{Explained(err).Error(), errors.Join(err, problems)}
 	}
