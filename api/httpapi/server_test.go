@@ -2,6 +2,8 @@ package httpapi_test
 
 import (
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -83,6 +85,29 @@ func TestBadChecks(t *testing.T) {
 		if got.StatusCode != s.status || field != s.field {
 			t.Errorf("%.80s: status %d, field %q, %s; want %d, %q", s.body, got.StatusCode, field, detail, s.status, s.field)
 		}
+	}
+}
+
+func TestHealthSaysThatCallersNeedNoCredentials(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, served := httpapi.New(httpapi.Config{Unguarded: true}), make(chan error)
+	go func() { served <- s.Serve(l) }()
+	defer func() {
+		if err := errors.Join(s.Shutdown(t.Context()), <-served); err != nil {
+			t.Error(err)
+		}
+	}()
+	got, err := http.Get("http://" + l.Addr().String() + "/healthz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = got.Body.Close() }()
+	const want = "ok, but insecure: callers from beyond loopback need no credentials\n"
+	if text, err := io.ReadAll(got.Body); err != nil || string(text) != want {
+		t.Errorf("/healthz = %q, %v; want %q", text, err, want)
 	}
 }
 

@@ -78,6 +78,7 @@ func TestSnapshotCommands(t *testing.T) {
 	counts := []string{"snapshot", "restore", "--from", from, "--counts", "--addr", n.grpc}
 	weir(t, append(counts, "--dry-run")...).want(t, exitOK, "3 hits are added to 3 buckets")
 	weir(t, append(counts, "--yes")...).want(t, exitOK, "3 hits are added to 3 buckets")
+	weir(t, "audit", "list", "--addr", n.grpc).want(t, exitOK, "counts.add", "more hits in")
 	// Without its snapshot a restarted cluster supposes that five of ten are used.
 	weir(t, "check", "shop", "client=a", "--addr", n.grpc, "-o", "json").want(t, exitOK, `"remaining": 3`)
 	damaged := []string{"snapshot", "restore", "--from", copied, "--counts", "--addr", n.grpc}

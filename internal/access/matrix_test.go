@@ -31,6 +31,7 @@ import (
 
 	"github.com/weir-io/weir/internal/access"
 	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -157,6 +158,18 @@ func TestEveryCallAgainstEveryCredential(t *testing.T) {
 		return nil
 	})
 	try(bad...)
+}
+
+func TestMetricsOpenOpensNothingElse(t *testing.T) {
+	t.Parallel()
+	nobody := startSecured(t, func(c *node.Config) { c.MetricsOpen = true }).as("")
+	if code, _ := nobody.http("GET /v1/members", ""); code != http.StatusUnauthorized {
+		t.Errorf("/v1/members: status %d, want 401", code)
+	}
+	const counted = `weir_auth_failures_total{reason="missing"} 1` + "\n"
+	if code, text := nobody.http("GET /metrics", ""); code != http.StatusOK || !strings.Contains(text, counted) {
+		t.Errorf("/metrics: status %d, want 200 and %s", code, counted)
+	}
 }
 
 // aboutShop gives domain shop things to list, and returns the JSON of every field by which a request can name it.
