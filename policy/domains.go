@@ -1,6 +1,9 @@
 package policy
 
-import "github.com/weir-io/weir/bucket"
+import (
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/policy/document"
+)
 
 // Domains returns how many domains have a document. "*" counts as one.
 func (s *Snapshot) Domains() int {
@@ -33,4 +36,15 @@ func (s *Snapshot) DomainsByID() map[uint64]string {
 		names[bucket.DomainID(s.global.name)] = s.global.name
 	}
 	return names
+}
+
+// Respond returns how attacks on a domain are answered: as its document says, else as that of "*" says,
+// else by a proposal. During a rollout, the current document counts.
+func (s *Snapshot) Respond(domain string) document.Respond {
+	for _, d := range [...]*domainPolicies{s.domains[domain], s.global} {
+		if d != nil && d.doc.Respond != 0 {
+			return d.doc.Respond
+		}
+	}
+	return document.RespondPropose
 }

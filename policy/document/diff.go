@@ -38,7 +38,7 @@ const none = pattern.None
 
 // Diff returns what turns old into new; either may be nil for no policies. Policies are those of
 // one name, or of one id where the name changed. Entries come in the order of new, what
-// goes last.
+// goes last. That of [WholeDocument] comes first.
 func Diff(old, new *Document) []PlanEntry {
 	var was, is []Policy
 	domain := ""
@@ -57,7 +57,7 @@ func Diff(old, new *Document) []PlanEntry {
 	for i := range is {
 		stays[is[i].Name] = true
 	}
-	var plan []PlanEntry
+	plan := diffRespond(domain, old, new)
 	kept, gone := map[*Policy]bool{}, lost(was, stays)
 	for i := range is {
 		p := &is[i]

@@ -43,6 +43,7 @@ type Document struct {
 	// ClientAttribute is the attribute whose value names the record of a client; "" = the
 	// default.
 	ClientAttribute string
+	Respond         Respond
 	File            string               // for messages
 	Text            []byte               // as written
 	Version         bucket.PolicyVersion // policy version that made it what it is; set by the log

@@ -20,7 +20,7 @@ import (
 const maxLimits = 64
 
 var (
-	documentFields = []string{"domain", "clients", "templates", "policies"}
+	documentFields = []string{"domain", "clients", "respond", "templates", "policies"}
 	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response"}
 )
 
@@ -155,6 +155,7 @@ func (r *reader) root(d *Document, rest *strictyaml.Piece, listed bool) {
 	d.ClientAttribute = r.clients(fields["clients"])
 	r.readTemplates(fields["templates"])
 	f := fields["policies"]
+	d.Respond = r.respond(fields["respond"], !listed && f != nil && emptyList(f.Value))
 	switch {
 	case listed:
 	case f == nil:

@@ -44,6 +44,9 @@ func StartEmergency(name string, lasts time.Duration, documents []state.Document
 		if err != nil {
 			return state.Change{}, err
 		}
+		if doc.Respond != 0 {
+			return state.Change{}, fmt.Errorf("%w: an emergency cannot change respond: remove it, and use weir policy apply", state.ErrInvalid)
+		}
 		for _, p := range doc.Policies {
 			if full := emergencyPolicy(name, p.Name); len(full) > bounds.MaxName || p.Unlimited {
 				return state.Change{}, fmt.Errorf("%w: policy %s: an emergency can only tighten, and %q has to have at most %d characters", state.ErrInvalid, p.Name, full, bounds.MaxName)
