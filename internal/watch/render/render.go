@@ -21,8 +21,12 @@ import (
 )
 
 // JSON returns a message on one line, with all fields under their names in the protocol. Unlike protojson
-// it writes 64-bit numbers as numbers, and gives the same bytes in every build. Absent messages are left out.
+// it writes 64-bit numbers as numbers, and gives the same bytes in every build. Absent messages are left out,
+// except that an incident always has a target and a proposal.
 func JSON(m proto.Message) []byte { return appendMessage(make([]byte, 0, 512), m.ProtoReflect()) }
+
+// absent has the JSON of the messages that are written even if they are absent.
+var absent = map[protoreflect.FullName]string{"weir.v1.Incident.target": "{}", "weir.v1.Incident.proposal": "null"}
 
 func appendMessage(b []byte, m protoreflect.Message) []byte {
 	if t, ok := m.Interface().(*timestamppb.Timestamp); ok {
@@ -33,6 +37,8 @@ func appendMessage(b []byte, m protoreflect.Message) []byte {
 	for i := range fields.Len() {
 		if f := fields.Get(i); !f.HasPresence() || m.Has(f) {
 			b = appendField(appendName(b, string(f.Name())), f, m.Get(f))
+		} else if text, ok := absent[f.FullName()]; ok {
+			b = append(appendName(b, string(f.Name())), text...)
 		}
 	}
 	return append(b, '}')

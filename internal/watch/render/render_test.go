@@ -24,6 +24,10 @@ func TestJSON(t *testing.T) {
 		{&weirv1.GetUsageResponse{LookedAt: math.NaN()}, `{"nodes":[],"missing":[],"looked_at":null,"rows":[],"distinct":0}`},
 		{&weirv1.ViolationEvent{Event: "dropped", Dropped: 1 << 60}, `{"id":"","event":"dropped","dropped":1152921504606846976}`},
 		{
+			&weirv1.Incident{Checks: 7},
+			`{"id":"","kind":"","severity":"","subjects":[],"target":{},"checks":7,"confidence":0,"evidence":[],"proposal":null,"domain":"","state":""}`,
+		},
+		{
 			&weirv1.TopKey{Key: map[string]string{"user": "<b>\n{", "ip": "1"}, Checks: 7},
 			`{"domain":"","policy":"","key":{"ip":"1","user":"\u003cb\u003e\n{"},"checks":7,"denied":0,"error":0,"mode":""}`,
 		},
