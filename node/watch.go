@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
+	"github.com/weir-io/weir/internal/watch/incidents"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -61,6 +62,7 @@ type watching struct {
 	violations *violations.Tracker
 	cost       *cost.Meter
 	accuracy   *accuracy.Meter
+	incidents  *incidents.Tracker
 	decisions  *decisionlog.Log // nil without Config.DecisionLog, whatever Config.Watch is
 }
 
@@ -157,6 +159,7 @@ func (n *Node) makeWatch() (limiter.Observer, error) {
 		w.accuracy = accuracy.New(accuracy.Config{
 			Config: n.watchConfig(accuracyShare), Offset: n.offsetOf, Epoch: func() uint64 { return uint64(n.cluster.Table().Epoch) },
 		})
+		w.incidents = incidents.New(incidents.Config{Config: n.watchConfig(100), Store: n.store, Recorder: n.recorder()})
 		watchers = append(watchers, w.stats, w.usage, w.violations, w.cost, w.accuracy)
 	}
 	if w.decisions != nil {

@@ -53,6 +53,9 @@ func New(cfg Config) *Namer {
 // Attributes returns the watched attributes. The caller must not change them.
 func (n *Namer) Attributes() []string { return n.attributes }
 
+// NoText reports whether all values are hashed.
+func (n *Namer) NoText() bool { return n.noText }
+
 // Hidden reports whether the values of an attribute are hashed.
 func (n *Namer) Hidden(attribute string) bool {
 	if n.noText {
