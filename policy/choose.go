@@ -20,6 +20,7 @@ type choiceScratch struct {
 	client     *Client // nil for none
 	place      Place   // of client_ip, once it was looked up
 	placed     bool    // whether it was
+	agent      agentFacts
 	guard      *guard  // that is being asked
 	failed     int     // conditions that could not be evaluated
 	overridden string  // see Choice.Overridden

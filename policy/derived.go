@@ -3,6 +3,7 @@ package policy
 import (
 	"strings"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -14,11 +15,13 @@ type clientSource interface {
 }
 
 // hasSource reports whether the node finds an attribute's value itself, so that the request's does not count.
-// That does not depend on the request's attributes: a client that leaves its id out gains nothing.
+// A client that leaves its id or address out gains nothing. Only user_agent is a source that the request brings.
 func (sc *choiceScratch) hasSource(name string) bool {
 	switch {
 	case reserved.OfPlace(name):
 		return sc.facts.Geography != nil
+	case reserved.OfAgent(name):
+		return sc.sent(httpattr.NameUserAgent) != ""
 	case !reserved.OfClient(name):
 		return name == document.DomainAttribute
 	case sc.client != nil:
@@ -46,11 +49,13 @@ func (sc *choiceScratch) derive(name string) string {
 	return value
 }
 
-// fromSource returns what the client's record or the geo database says of a derived attribute.
+// fromSource returns what the client's record, the geo database or user_agent says of a derived attribute.
 func (sc *choiceScratch) fromSource(name string) string {
 	switch {
 	case reserved.OfPlace(name):
 		return sc.geography(name)
+	case reserved.OfAgent(name):
+		return sc.ofAgent(name)
 	case sc.client == nil:
 		return ""
 	case name == reserved.Tier:

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -198,11 +200,15 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 		}
 	}
 	for name := range read {
-		if name != document.DomainAttribute && sc.hasSource(name) && sc.derive(name) != "" {
+		own := sc.hasSource(name) || reserved.OfAgent(name) && sc.sent(name) == ""
+		if name != document.DomainAttribute && own && sc.derive(name) != "" {
 			e.Derived[name] = sc.derive(name)
 		}
 	}
-	if sc.placed {
+	if sc.agent.read {
+		read[httpattr.NameUserAgent] = true
+	}
+	if sc.placed || sc.agent.compared {
 		read[document.ClientIP] = true
 	}
 	for _, a := range sc.attributes {

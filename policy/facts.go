@@ -33,7 +33,8 @@ type Place struct {
 // check: a call must not block nor allocate, and is made by many goroutines at a time.
 //
 // Records may also have a method HasClients(domain string) bool. In a domain for which it
-// reports false, client.tier and client.label.NAME come from the request.
+// reports false, client.tier and client.label.NAME come from the request. Without a method
+// HasRanges(domain, list string, now int64) bool, no request has agent.verified.
 type Records interface {
 	// Client returns what is known of a client, nil if there is no record or it has ended.
 	Client(domain, id string, now int64) *Client
@@ -100,6 +101,7 @@ func (sc *choiceScratch) ask(f Facts, domain string, attributes []Attribute) {
 func (sc *choiceScratch) begin(domain string, attributes []Attribute) {
 	sc.domain, sc.attributes = domain, attributes
 	sc.client, sc.placed, sc.ended, sc.failed, sc.overridden = nil, false, false, 0, ""
+	sc.agent.read, sc.agent.compared = false, false
 }
 
 // answered drops what belongs to the request's caller.

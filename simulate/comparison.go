@@ -65,7 +65,7 @@ func (s *Simulation) refusal(r Request) (name, key string) {
 	for at := range s.charges {
 		if !s.charges[at].Shadow && !s.store.statuses[at].Allowed {
 			p := s.choice.Winners[s.from[at]].Policy
-			return p.Name, keyName(p.Spec(), r.Domain, s.placed(r))
+			return p.Name, keyName(p.Spec(), r.Domain, s.derived(r))
 		}
 	}
 	return "", ""

@@ -3,6 +3,7 @@ package simulate
 import (
 	"slices"
 
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -12,8 +13,28 @@ import (
 // with these databases does. It is called before the first step.
 func (s *Simulation) Locate(g policy.Geography) { s.geography = g }
 
-// placed returns the attributes of a request with those of its place, by which reports name keys and
+// derived returns the attributes of a request with those of its place and agent, by which reports name keys and
 // find what a request lacks. The result is valid until the next call.
+func (s *Simulation) derived(r Request) []policy.Attribute {
+	if !s.byAgent {
+		return s.placed(r)
+	}
+	all := append(s.attributes[:0], s.placed(r)...)
+	all = slices.DeleteFunc(all, func(a policy.Attribute) bool { return reserved.OfAgent(a.Key) })
+	s.reader.Load(s.snapshot, policy.Facts{Now: r.Time, Records: s.records}, r.Domain, r.Attributes)
+	defer s.reader.Drop()
+	for _, name := range agentAttributes {
+		if value := s.reader.Value(name); value != "" {
+			all = append(all, policy.Attribute{Key: name, Value: value})
+		}
+	}
+	s.attributes = all
+	return all
+}
+
+var agentAttributes = []string{reserved.AgentClass, reserved.AgentBot, reserved.AgentVerified}
+
+// placed is derived for the place alone.
 func (s *Simulation) placed(r Request) []policy.Attribute {
 	if s.geography == nil {
 		return r.Attributes

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/needs"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -51,7 +52,9 @@ type Simulation struct {
 	totals  Result
 
 	geography  policy.Geography   // nil = none
-	attributes []policy.Attribute // memory of placed
+	attributes []policy.Attribute // memory of derived
+	byAgent    bool               // whether a policy names one of agentAttributes
+	reader     policy.Reader
 }
 
 // A timeline is buckets and what they said to the request at hand.
@@ -87,6 +90,7 @@ func New(docs []*document.Document, records policy.Records, memory int64) (*Simu
 		return nil, fmt.Errorf("compile policies: %w", err)
 	}
 	s := &Simulation{snapshot: snapshot, records: records, tallies: make([]tally, len(snapshot.Policies)), lacking: newLacking(snapshot)}
+	s.byAgent = len(needs.Of(snapshot, agentAttributes...)) > 0
 	s.memory, s.store.store = memory, bucket.NewStore(bucket.Config{Memory: memory})
 	if slices.ContainsFunc(snapshot.Policies, withinSecond) || hasOwnLimits(records) {
 		s.spread()
@@ -153,7 +157,7 @@ func (s *Simulation) Step(r Request) Answer {
 		s.totals.Refused++
 		return Refused
 	}
-	r.Attributes = s.placed(r)
+	r.Attributes = s.derived(r)
 	s.lacking.count(s.tallies, r.Domain, r.Attributes)
 	for _, p := range s.choice.Unlimited {
 		s.tallies[p.Ordinal].requests++

@@ -15,7 +15,10 @@ import (
 var described = []string{httpattr.NamePath, httpattr.NameMethod, httpattr.NameHost}
 
 // byAddress are the attributes that come from the client's address.
-var byAddress = []string{httpattr.NameClientIP, reserved.Country, reserved.Continent, reserved.ASN}
+var byAddress = []string{httpattr.NameClientIP, reserved.Country, reserved.Continent, reserved.ASN, reserved.AgentVerified}
+
+// byAgent are the attributes that come from user_agent.
+var byAgent = []string{reserved.AgentClass, reserved.AgentBot, reserved.AgentVerified}
 
 // warn logs what keeps limits from applying as the operator meant them to. The proxy shows none of it.
 func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribute) {
@@ -36,6 +39,11 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 			"send the field, or name another with header.client_ip",
 			"domain", q.domain, "caller", peer.String(), "field", clientField)
 	}
+	namesAgent := func(s httpsource.Source) bool { return s.Name == httpattr.NameUserAgent || reserved.OfAgent(s.Name) }
+	if h.needs(q.domain, byAgent...) && !slices.ContainsFunc(q.sources, namesAgent) {
+		h.log.Warn("a question to /v1/decide has no user_agent, so agent.class is none: add header.user_agent=User-Agent",
+			"domain", q.domain)
+	}
 	for _, name := range described {
 		has := slices.ContainsFunc(attributes, func(a policy.Attribute) bool { return a.Key == name })
 		if !has && h.needs(q.domain, name) {
@@ -51,14 +59,14 @@ type snapshotNeeds struct {
 	all map[needs.Need]bool
 }
 
-// needs reports whether a policy for the requests of a domain names one of some attributes of described or byAddress.
+// needs reports whether a policy for the requests of a domain names one of some attributes of the lists above.
 func (h *Handler) needs(domain string, attributes ...string) bool {
 	if h.cfg.Policies == nil {
 		return false
 	}
 	snapshot, known := h.cfg.Policies(), h.known.Load()
 	if known == nil || !snapshot.SamePolicies(known.of) {
-		known = &snapshotNeeds{of: snapshot, all: needs.Of(snapshot, slices.Concat(described, byAddress)...)}
+		known = &snapshotNeeds{of: snapshot, all: needs.Of(snapshot, slices.Concat(described, byAddress, byAgent)...)}
 		h.known.Store(known)
 	}
 	return slices.ContainsFunc(attributes, func(name string) bool {

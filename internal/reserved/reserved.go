@@ -10,14 +10,28 @@ const (
 	Country     = "geo.country"
 	Continent   = "geo.continent"
 	ASN         = "geo.asn"
+
+	AgentClass    = "agent.class"
+	AgentBot      = "agent.bot"
+	AgentVerified = "agent.verified"
 )
+
+// BotListPrefix and a value of agent.bot make the name of the list that has the bot's addresses.
+const BotListPrefix = "bot:"
 
 // Name reports whether nodes derive an attribute. A request's own value counts only where a node has no
 // source for it, and that of domain never does.
-func Name(name string) bool { return name == "domain" || OfClient(name) || OfPlace(name) }
+func Name(name string) bool {
+	return name == "domain" || OfClient(name) || OfPlace(name) || OfAgent(name)
+}
 
 // OfClient reports whether client records are the source of an attribute.
 func OfClient(name string) bool { return name == Tier || strings.HasPrefix(name, LabelPrefix) }
 
 // OfPlace reports whether a geo database is the source of an attribute.
 func OfPlace(name string) bool { return name == Country || name == Continent || name == ASN }
+
+// OfAgent reports whether user_agent is the source of an attribute.
+func OfAgent(name string) bool {
+	return name == AgentClass || name == AgentBot || name == AgentVerified
+}

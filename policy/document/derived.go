@@ -13,16 +13,19 @@ import (
 const maxNotedNames = 10
 
 // adviseName notes an ordinary attribute under client. or geo., once for each name. Its policy never
-// applies if the writer took it for a derived one.
+// applies if the writer took it for a derived one. It also notes those that come from user_agent, which proxies
+// send only if they are told to.
 func (r *reader) adviseName(at *token.Token, path, name string) {
-	var derived string
+	var note string
 	switch {
+	case reserved.OfAgent(name):
+		note = "requests must send user_agent, from which weir derives %s"
 	case reserved.Name(name):
 		return
 	case strings.HasPrefix(name, "client."):
-		derived = "client.tier and client.label.NAME"
+		note = "requests must send %s: weir derives only client.tier and client.label.NAME"
 	case strings.HasPrefix(name, "geo."):
-		derived = "geo.country, geo.continent and geo.asn"
+		note = "requests must send %s: weir derives only geo.country, geo.continent and geo.asn"
 	default:
 		return
 	}
@@ -31,6 +34,6 @@ func (r *reader) adviseName(at *token.Token, path, name string) {
 		if r.nameNotes == nil {
 			r.nameNotes = map[string]Problem{}
 		}
-		r.nameNotes[name] = r.Problem(at, path, "requests must send %s: weir derives only %s", strictyaml.Clip(name), derived)
+		r.nameNotes[name] = r.Problem(at, path, note, strictyaml.Clip(name))
 	}
 }

@@ -30,13 +30,16 @@ type spelling struct {
 
 // spellings are by attribute.
 var spellings = map[string]spelling{
-	"geo.country":       {"a country is the two capital letters of ISO 3166-1", country, strings.ToUpper},
-	"geo.continent":     {"a continent is AF, AN, AS, EU, NA, OC or SA", continent, strings.ToUpper},
-	"geo.asn":           {"an autonomous system is a number", autonomousSystem, withoutAS},
-	ClientIP:            {"an address has one spelling", address, nil},
-	httpattr.NameMethod: {"methods of HTTP are in upper case", method, methodGlob},
-	httpattr.NameHost:   {"hosts of HTTP requests are ASCII in lower case, without scheme, port and path", host, host},
-	httpattr.NamePath:   {"paths of HTTP requests begin with a slash, are decoded and have no query", cleanPath, cleanPath},
+	"geo.country":          {"a country is the two capital letters of ISO 3166-1", country, strings.ToUpper},
+	"geo.continent":        {"a continent is AF, AN, AS, EU, NA, OC or SA", continent, strings.ToUpper},
+	"geo.asn":              {"an autonomous system is a number", autonomousSystem, withoutAS},
+	reserved.AgentClass:    classSpelling,
+	reserved.AgentBot:      botSpelling,
+	reserved.AgentVerified: verifiedSpelling,
+	ClientIP:               {"an address has one spelling", address, nil},
+	httpattr.NameMethod:    {"methods of HTTP are in upper case", method, methodGlob},
+	httpattr.NameHost:      {"hosts of HTTP requests are ASCII in lower case, without scheme, port and path", host, host},
+	httpattr.NamePath:      {"paths of HTTP requests begin with a slash, are decoded and have no query", cleanPath, cleanPath},
 }
 
 func country(text string) string {

@@ -102,6 +102,7 @@ func (e *Edit) PutList(l *List) {
 		}
 	}
 	s.values = values.done()
+	s.noteRanges()
 	e.lists.put(name{l.Domain, l.Name}, s)
 	access, _ := parseAccess("", l.Action) // checked before
 	e.act(l.Domain, policy.ActingList{Name: l.Name, By: "list:" + l.Name, Attribute: l.Attribute, Access: access})
@@ -189,6 +190,7 @@ func (e *Edit) addEntries(domain, list string, entries []Entry) error {
 	if next.values = values.done(); next.values.size > maxEntries {
 		return fmt.Errorf("list %q would have %d entries: a list has at most %d", list, next.values.size, maxEntries)
 	}
+	next.noteRanges()
 	e.lists.put(name{domain, list}, &next)
 	return nil
 }

@@ -33,6 +33,8 @@ type set struct {
 	list   *List // without entries
 	values sharded[*entry]
 	nets   *bart.Table[*entry] // the values that are addresses or networks; nil if there never was one
+
+	rangesEnd int64 // of a list of a bot's addresses: when its last entry ends, in nanoseconds
 }
 
 // An entry is an Entry with its end in nanoseconds.
@@ -63,14 +65,19 @@ func (t *Table) HasClients(domain string) bool {
 
 // InList implements [policy.Records].
 func (t *Table) InList(domain, list, value string, now int64) bool {
-	if t == nil || t.lists.size == 0 {
-		return false
-	}
-	s := t.lists.get(name{domain, list})
-	if s == nil {
-		s = t.lists.get(name{document.Global, list})
-	}
+	s := t.seen(domain, list)
 	return s != nil && s.holds(value, now)
+}
+
+// seen returns the domain's own list of a name, or else that of all domains, or nil.
+func (t *Table) seen(domain, list string) *set {
+	if t == nil || t.lists.size == 0 {
+		return nil
+	}
+	if s := t.lists.get(name{domain, list}); s != nil {
+		return s
+	}
+	return t.lists.get(name{document.Global, list})
 }
 
 // holds reports whether a value is in the list, or in the longest network that has not

@@ -134,6 +134,7 @@ func warnOfCase(s *console.Streams, attribute string) {
 	made := []string{
 		httpattr.NameClientIP, httpattr.NameMethod, httpattr.NamePath, httpattr.NameHost, httpattr.NameUserAgent,
 		httpattr.NameReferer, remoteAddress, "domain", reserved.Tier, reserved.Country, reserved.Continent, reserved.ASN,
+		reserved.AgentClass, reserved.AgentBot, reserved.AgentVerified,
 	}
 	if lower := strings.ToLower(attribute); lower != attribute && slices.Contains(made, lower) {
 		s.Warn("letter case matters in attributes: unless your requests send %s, give --of %s", attribute, lower)

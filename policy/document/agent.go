@@ -1,0 +1,33 @@
+package document
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weir-io/weir/internal/useragent"
+)
+
+var (
+	agentClasses = []string{
+		useragent.Browser.String(), useragent.Tool.String(), useragent.Bot.String(), useragent.None.String(),
+	}
+
+	classSpelling    = spelling{"a class is browser, tool, bot or none", among(agentClasses...), strings.ToLower}
+	verifiedSpelling = spelling{"it is true or false", among("true", "false"), strings.ToLower}
+	botSpelling      = spelling{"the known bots are " + strings.Join(useragent.Names(), ", "), botName, strings.ToLower}
+)
+
+// among returns a function that finds a text among some words, in any letter case.
+func among(words ...string) func(string) string {
+	return func(text string) string {
+		if lower := strings.ToLower(text); slices.Contains(words, lower) {
+			return lower
+		}
+		return ""
+	}
+}
+
+func botName(text string) string {
+	_, name := useragent.Classify(text)
+	return name
+}

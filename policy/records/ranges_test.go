@@ -1,0 +1,52 @@
+package records_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
+)
+
+func TestAgentAttributes(t *testing.T) {
+	doc, err := document.Parse("web.yaml", []byte("domain: web\npolicies:\n"+
+		"  - {name: fake, match: {agent.verified: \"false\"}, key: [agent.bot], limits: [{algorithm: fixed_window, rate: 1/s}]}\n"))
+	if err != nil || doc.CheckOldNodes() == nil {
+		t.Fatalf("Parse: %v, or old nodes would get the document", err)
+	}
+	s, _, err := policy.Compile(nil, []*document.Document{doc}, 1, policy.Secret{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	edit := new(records.Table).Edit()
+	if err := edit.ReadLists("lists", []byte(`
+{"domain":"*","name":"bot:googlebot","attribute":"client_ip","entries":[{"value":"192.0.2.0/24"}]}
+{"domain":"*","name":"bot:bingbot","attribute":"client_ip","entries":[{"value":"192.0.2.0/24","until":"2020-01-01T00:00:00Z"}]}`)); err != nil {
+		t.Fatal(err)
+	}
+	f := policy.Facts{Now: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano(), Records: edit.Table()}
+	var r policy.Reader
+	var c policy.Choice
+	for _, tt := range []struct{ agent, ip, sent, class, verified string }{
+		{"Googlebot/2.1", "192.0.2.7", "", "bot", "true"},
+		{"Googlebot/2.1", "198.51.100.7", "true", "bot", "false"},
+		{"Googlebot/2.1", "", "", "bot", ""},
+		{"bingbot/2.0", "198.51.100.7", "", "bot", ""}, // its list has ended
+		{"curl/8", "192.0.2.7", "true", "tool", ""},
+		{"\x00", "192.0.2.7", "true", "none", ""},
+		{"", "192.0.2.7", "own", "none", "own"},
+	} {
+		sent := []policy.Attribute{
+			{Key: "user_agent", Value: tt.agent}, {Key: "client_ip", Value: tt.ip}, {Key: "agent.verified", Value: tt.sent},
+		}
+		r.Load(s, f, "web", sent)
+		if class, verified := r.Value("agent.class"), r.Value("agent.verified"); class != tt.class || verified != tt.verified {
+			t.Errorf("%+v: class %q, verified %q", tt, class, verified)
+		}
+		allocs := testing.AllocsPerRun(5, func() { s.Choose(f, "web", sent, &c) })
+		if allocs != 0 || (len(c.Winners) == 1) != (tt.verified == "false") {
+			t.Errorf("%+v: %d winners, %v allocations", tt, len(c.Winners), allocs)
+		}
+	}
+}
