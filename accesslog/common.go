@@ -56,7 +56,7 @@ func (f *Format) parseCommon(r *Record, line string) error {
 			i++
 		}
 	}
-	r.Referer, r.UserAgent = filled(texts[0]), filled(texts[1])
+	r.Referer, r.UserAgent, r.User = filled(texts[0]), filled(texts[1]), user(before)
 	if host != "" && r.Request.Host == "" {
 		r.Request.Host = host
 	}
@@ -84,6 +84,26 @@ func hosts(before string) (host string, addrs []netip.Addr) {
 		}
 	}
 	return host, addrs
+}
+
+// user returns the last of the fields before the time of a line. A name may have blanks if an address and
+// an empty ident stand before it.
+func user(before string) string {
+	before = strings.TrimSpace(withoutSyslog(before))
+	head, name, _ := strings.Cut(before, " - ")
+	if _, ok := httpattr.ParseAddr(head[strings.LastIndexByte(head, ' ')+1:]); !ok || strings.HasPrefix(name, "- ") {
+		if strings.Count(before, " ") < 2 {
+			return ""
+		}
+		name = before[strings.LastIndexByte(before, ' ')+1:]
+	}
+	if name == `""` { // Apache's empty name
+		return ""
+	}
+	if strings.Contains(name, `\`) {
+		return unescape(name)
+	}
+	return filled(name)
 }
 
 // withoutSyslog cuts the header that syslog puts before a message, as "Mar  4 10:00:07

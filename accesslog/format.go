@@ -34,7 +34,7 @@ type Format struct {
 	Proxies httpattr.Proxies
 	// Fields names the fields of JSON lines by attribute, as "client_ip":
 	// "request.remote_ip"; a dot leads into an object. Those of time, client_ip,
-	// forwarded_for, method, path, host, status, user_agent and referer are known for
+	// forwarded_for, method, path, host, status, user_agent, referer and user are known for
 	// Caddy, nginx and Traefik. Any other name makes an attribute of its own.
 	Fields map[string]string
 }

@@ -16,6 +16,7 @@ const (
 	fieldTime      = "time"
 	fieldForwarded = "forwarded_for"
 	fieldStatus    = "status"
+	fieldUser      = "user"
 )
 
 // jsonFields are the fields of JSON lines by what they say: those of Caddy, Traefik and
@@ -30,6 +31,7 @@ var jsonFields = map[string][]string{
 	fieldStatus:            {"status", "DownstreamStatus", "response_code"},
 	httpattr.NameUserAgent: {"request.headers.User-Agent", "request_User-Agent", "http_user_agent", "user_agent", "user-agent"},
 	httpattr.NameReferer:   {"request.headers.Referer", "request_Referer", "http_referer", "referer"},
+	fieldUser:              {"user_id", "ClientUsername", "remote_user", "user"},
 }
 
 // dockerFields is the most fields of a line that Docker has wrapped: log, stream, time and attrs.
@@ -82,6 +84,7 @@ func (f *Format) parseJSON(r *Record, line string) error {
 		r.setStatus(status)
 	}
 	r.UserAgent, r.Referer = find(httpattr.NameUserAgent), find(httpattr.NameReferer)
+	r.User = find(fieldUser)
 	client := find(httpattr.NameClientIP)
 	if client == "" && r.Request.Target == "" && r.Request.Method == "" {
 		return errors.New("request: no field for its client, method or path")

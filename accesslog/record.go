@@ -20,6 +20,7 @@ type Record struct {
 	Status    string // three digits
 	Referer   string
 	UserAgent string
+	User      string      // the name that the client gave, which may have been refused
 	More      []Attribute // those that [Format.Fields] names beyond the above
 
 	// Behind is set if the client's address comes from a list that a trusted proxy wrote,
@@ -35,8 +36,8 @@ type Record struct {
 type Attribute struct{ Name, Value string }
 
 // Attributes yields the attributes by which policies tell requests apart, as name and
-// value: client_ip, method, path, host, status, user_agent, referer and those of More, in
-// this order. Those that a log does not tell are left out, as is client_ip where the log
+// value: client_ip, method, path, host, status, user_agent, referer, user and those of More,
+// in this order. Those that a log does not tell are left out, as is client_ip where the log
 // has names in place of addresses. All values are ones that a check accepts.
 func (r *Record) Attributes() iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
@@ -45,7 +46,9 @@ func (r *Record) Attributes() iter.Seq2[string, string] {
 				return
 			}
 		}
-		for _, a := range [...]Attribute{{"status", r.Status}, {httpattr.NameUserAgent, r.UserAgent}, {httpattr.NameReferer, r.Referer}} {
+		for _, a := range [...]Attribute{
+			{"status", r.Status}, {httpattr.NameUserAgent, r.UserAgent}, {httpattr.NameReferer, r.Referer}, {fieldUser, r.User},
+		} {
 			if a.Value != "" && !yield(a.Name, httpattr.Value(a.Value)) {
 				return
 			}

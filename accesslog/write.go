@@ -1,10 +1,13 @@
 package accesslog
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // combinedLine returns r as a line of the combined format, without line end. parseLine
 // reads it back, all but what that format has no field for: a fraction of a second, the
-// host, and More. Ident, user and size are blank.
+// host, and More. Ident and size are blank.
 func (r *Record) combinedLine() string {
 	var b strings.Builder
 	if r.Request.Client.IsValid() {
@@ -12,7 +15,7 @@ func (r *Record) combinedLine() string {
 	} else {
 		b.WriteByte('-')
 	}
-	b.WriteString(" - - [")
+	b.WriteString(" - " + userField(r.User) + " [")
 	b.WriteString(r.Time.Format("02/Jan/2006:15:04:05 -0700"))
 	b.WriteString("] ")
 	request := ""
@@ -25,6 +28,19 @@ func (r *Record) combinedLine() string {
 	b.WriteByte(' ')
 	quote(&b, r.UserAgent)
 	return b.String()
+}
+
+// userField returns a name as one word, with escapes for all that could be read as another field.
+func userField(name string) string {
+	var b []byte
+	for _, c := range []byte(name) {
+		if c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '@' || c == '_' {
+			b = append(b, c)
+		} else {
+			b = fmt.Appendf(b, `\x%02x`, c)
+		}
+	}
+	return orDash(string(b))
 }
 
 func orDash(s string) string {

@@ -39,7 +39,7 @@ type simulateCmd struct {
 func (simulateCmd) Help() string {
 	return `Decides every request of the logs as a node would, at the time that the log gives it, and prints what each policy and limit denied. No node is needed.
 
-Lines may be of the common and the combined format, with a virtual host, syslog's header or a list of addresses before them and X-Forwarded-For after them; the default formats of Envoy and Istio; JSON as of Caddy, nginx, Traefik and Istio, or any with --field; and those of AWS application load balancers. Each request has, as far as its line tells them, the attributes client_ip, method, path, host, status, user_agent and referer.
+Lines may be of the common and the combined format, with a virtual host, syslog's header or a list of addresses before them and X-Forwarded-For after them; the default formats of Envoy and Istio; JSON as of Caddy, nginx, Traefik and Istio, or any with --field; and those of AWS application load balancers. Each request has, as far as its line tells them, the attributes client_ip, method, path, host, status, user_agent, referer and user.
 
 The report says what cannot be judged exactly. If a log tells whole seconds and a limit may live within one, the requests of a second are spread evenly over it, and the report also gives the result without that. It does not say when requests ended, so permits of concurrency limits are held for their ttl. 4,096 keys of a policy are counted at a time: if there are more, REQUESTS of a rare key is a range.
 
