@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
 	"github.com/weir-io/weir/cmd/weir/internal/recordcmd"
+	"github.com/weir-io/weir/cmd/weir/internal/securitycmd"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/cmd/weir/internal/snapshotcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/watchcmd"
@@ -52,6 +53,7 @@ type cli struct {
 	Audit       auditcmd.Audit       `cmd:"" group:"Operate" help:"List the records of all changes, and verify their files."`
 	Healthcheck healthcheckCmd       `cmd:"" group:"Operate" help:"Ask a node whether it is ready."`
 	Simulate    simulateCmd          `cmd:"" group:"Try" help:"Replay access logs through policies, offline."`
+	Detect      securitycmd.Detect   `cmd:"" group:"Try" help:"Find attacks in access logs, offline."`
 	Replay      replayCmd            `cmd:"" group:"Try" help:"Send an access log to a live cluster."`
 	Bench       benchCmd             `cmd:"" group:"Try" help:"Measure checks beside empty calls."`
 	Version     versionCmd           `cmd:"" group:"Run" help:"Print the version and what it was built from."`

@@ -1,0 +1,64 @@
+package securitycmd
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/printable"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// shownSubjects is how many subjects the text of an incident names.
+const shownSubjects = 10
+
+// printIncident says who attacks what and since when, gives the evidence, and says what to do.
+func printIncident(s *console.Streams, in *weirv1.Incident) {
+	s.Printf("%s  %s  %s  %s\n", in.GetId(), in.GetSeverity(), in.GetKind(), in.GetState())
+	s.Printf("  who       %s\n", subjectsText(in.GetSubjects()))
+	s.Printf("  what      %s to %s, confidence %.2f\n",
+		console.Counted(in.GetChecks(), "request"), cmp.Or(in.GetTarget().GetPath(), "any path"), in.GetConfidence())
+	s.Printf("  when      %s to %s, detected %s\n", in.GetSince().AsTime().Format(time.RFC3339),
+		in.GetUntil().AsTime().Format(time.RFC3339), in.GetDetected().AsTime().Format(time.RFC3339))
+	for _, e := range in.GetEvidence() {
+		s.Printf("  evidence  %s: %s, usually %s\n", e.GetWhat(),
+			humanize.CommafWithDigits(e.GetValue(), 3), humanize.CommafWithDigits(e.GetBaseline(), 3))
+	}
+	if p := in.GetProposal(); p != nil {
+		printProposal(s, p)
+	}
+}
+
+func printProposal(s *console.Streams, p *weirv1.Proposal) {
+	s.Printf("  response  %s: %s\n", p.GetState(), cmp.Or(p.GetSummary(), p.GetAction()))
+	if p.GetReason() != "" {
+		s.Printf("  reason    %s\n", p.GetReason())
+	}
+	if p.GetAttackChecks() > 0 {
+		s.Printf("  simulated it denies %s of %s of the attack, and hits %s of %s\n",
+			console.Grouped(p.GetAttackDenied()), console.Counted(p.GetAttackChecks(), "request"),
+			console.Grouped(p.GetOthersHit()), console.Counted(p.GetOtherClients(), "other client"))
+	}
+	if len(p.GetHit()) > 0 {
+		s.Printf("  also hit  %s\n", subjectsText(p.GetHit()))
+	}
+}
+
+// subjectsText returns the first subjects, as "client_ip 192.0.2.1, 192.0.2.2 and 7 more".
+func subjectsText(all []*weirv1.IncidentSubject) string {
+	var texts []string
+	for i, subject := range all[:min(len(all), shownSubjects)] {
+		text := printable.Cut(subject.GetValue(), 120)
+		if i == 0 || subject.GetAttribute() != all[i-1].GetAttribute() {
+			text = subject.GetAttribute() + " " + text
+		}
+		texts = append(texts, text)
+	}
+	if more := len(all) - len(texts); more > 0 {
+		return strings.Join(texts, ", ") + " and " + console.Grouped(more) + " more"
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,125 @@
+package securitycmd
+
+import (
+	"hash/crc32"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/accesslog"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/detect"
+	"github.com/weir-io/weir/internal/respond"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// A scan runs a detector over records in their own time.
+type scan struct {
+	domain   string
+	detector *detect.Detector
+	recent   respond.Recent
+	next     time.Time // the end of the present round; zero before the first record
+	open     map[string]*finding
+	all      []*finding // in the order of their detection
+
+	table      *records.Table
+	noPolicies *policy.Snapshot // finds what the records decide by themselves
+	choice     policy.Choice
+	attributes []policy.Attribute
+}
+
+// A finding is the latest version of an incident, and its proposal.
+type finding struct {
+	incident detect.Incident
+	proposal *weirv1.Proposal
+	proposed time.Time
+	subjects int // how many it had then
+}
+
+func newScan(domain string, table *records.Table) (*scan, error) {
+	none, _, err := policy.Compile(nil, nil, 1, policy.Secret{})
+	return &scan{
+		domain: domain, detector: detect.New(detect.Config{Domain: domain}), open: map[string]*finding{},
+		table: table, noPolicies: none,
+	}, err
+}
+
+// add ends the rounds before a record, and notes it.
+func (s *scan) add(rec *accesslog.Record) {
+	for !s.next.IsZero() && !rec.Time.Before(s.next) {
+		if s.step(); len(s.open) == 0 {
+			break
+		}
+	}
+	if !rec.Time.Before(s.next) {
+		s.next = rec.Time.Truncate(detect.Round).Add(detect.Round).UTC()
+	}
+	e := s.event(rec)
+	s.noPolicies.Choose(policy.Facts{Now: e.At, Records: s.table}, s.domain, s.attributes, &s.choice)
+	if s.choice.Access == policy.Allow {
+		return
+	}
+	e.Denied = e.Denied || s.choice.Access == policy.Block
+	s.detector.Add(&e)
+	s.recent.Add(&e)
+}
+
+// event returns the event of a record, and leaves its attributes in s.
+func (s *scan) event(rec *accesslog.Record) detect.Event {
+	e := detect.Event{At: rec.Time.UnixNano(), Addr: rec.Request.Client}
+	s.attributes = s.attributes[:0]
+	for name, value := range rec.Attributes() {
+		s.attributes = append(s.attributes, policy.Attribute{Key: name, Value: value})
+		switch name {
+		case detect.User:
+			e.User = value
+		case detect.UserAgent:
+			e.Agent = value
+		case detect.Path:
+			e.Path = value
+		case httpattr.NameMethod:
+			e.Method = value
+		case "status":
+			e.Status, _ = strconv.Atoi(value) // three digits
+			e.Denied = value == "429"
+		}
+	}
+	if _, query, _ := strings.Cut(rec.Request.Target, "?"); query != "" {
+		e.Query = max(crc32.ChecksumIEEE([]byte(query)), 1)
+	}
+	return e
+}
+
+// step ends the present round. An incident gets a new proposal if it has grown, at most once a minute.
+func (s *scan) step() {
+	now := s.next
+	s.next = now.Add(detect.Round)
+	for _, in := range s.detector.Step(now) {
+		f := s.open[in.ID]
+		if f == nil {
+			f = &finding{}
+			s.open[in.ID], s.all = f, append(s.all, f)
+		}
+		f.incident = in
+		if f.proposal == nil || len(in.Subjects) > f.subjects && now.Sub(f.proposed) >= time.Minute {
+			if in.Severity != detect.Info {
+				f.proposal = respond.Propose(s.domain, &in, s.recent.Events(now), nil)
+				f.proposed, f.subjects = now, len(in.Subjects)
+			}
+		}
+		if !in.Open {
+			delete(s.open, in.ID)
+		}
+	}
+}
+
+func (s *scan) incidents() []*weirv1.Incident {
+	all := make([]*weirv1.Incident, len(s.all))
+	for i, f := range s.all {
+		all[i] = respond.Incident(s.domain, &f.incident)
+		all[i].Proposal = f.proposal
+	}
+	return all
+}
