@@ -164,6 +164,12 @@ fuzz-corpus: ## replay the seeds and saved inputs of every fuzz target, and noth
 watch-accuracy: ## hold top keys and distinct counts to plain counts of millions of checks through three nodes
 	$(GO) test ./internal/watch/usage -count=1 -v -run='Accuracy|ManyPolicies' -args -full-size
 
+LOGS ?= 1-20
+
+.PHONY: detect-accuracy
+detect-accuracy: ## the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
+	$(GO) test ./internal/detect/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
+
 .PHONY: compat
 compat: ## hold this tree to the releases in internal/compat/releases.txt; needs their commits
 	$(GO) test ./internal/compat -count=1 -v -timeout=15m -args -slow-builds
