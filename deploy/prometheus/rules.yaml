@@ -87,6 +87,14 @@ groups:
           description: Changes are refused, and checks go on. The node's log says why. Look at the space and the permissions of audit_file.
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirauditstopped
 
+      - alert: WeirAttack
+        expr: max by (job) (weir_incidents_open{job="weir", severity="critical"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: an attack goes on
+          description: The command `weir security list --open` shows who attacks what, and the proposed response.
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattack
+
       - alert: WeirCertificateExpires
         # It goes on beside the critical one, so that no "resolved" is sent on the last day.
         expr: weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400
@@ -289,6 +297,15 @@ groups:
           description: weir_auth_failures_total has the reasons, and access.jsonl of each node the addresses. A client may still use an expired or revoked key.
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirloginsfail
 
+      - alert: WeirSuspicion
+        expr: max by (job) (weir_incidents_open{job="weir", severity="warning"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: some traffic looks like an attack
+          description: The command `weir security list --open` shows the evidence beside its baseline.
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirsuspicion
+
       - alert: WeirPolicyChanged
         # weir_policy_changes_total also rises when a node starts and replays its log. Version 0 is a node that starts.
         expr: |
@@ -308,6 +325,14 @@ groups:
           summary: "the number of members that are up has changed"
           description: A node has joined, left or gone silent in the last 10 minutes. `weir cluster members` lists them.
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirmemberschanged
+
+      - alert: WeirResponseApplied
+        expr: sum by (job) (increase(weir_responses_total{job="weir", mode="apply"}[10m])) > 0
+        labels: {severity: info}
+        annotations:
+          summary: a response to an attack was applied
+          description: It ends by itself within an hour. `weir security undo ID` ends it at once.
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirresponseapplied
 
       - alert: WeirLimitNear
         # It needs 20 allowed checks in 5 minutes.

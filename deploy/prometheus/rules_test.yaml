@@ -413,6 +413,69 @@ tests:
               description: weir_auth_failures_total has the reasons, and access.jsonl of each node the addresses. A client may still use an expired or revoked key.
               runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirloginsfail
 
+  - name: a remark is open, and for five minutes an incident of severity critical
+    interval: 15s
+    input_series:
+      - {series: 'weir_incidents_open{job="weir", instance="n1", severity="info"}', values: 1x60}
+      - {series: 'weir_incidents_open{job="weir", instance="n1", severity="critical"}', values: 0x19 1x19 0x20}
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'count(ALERTS{alertname="WeirAttack", alertstate="firing"})'}
+      - eval_time: 8m
+        expr: count(ALERTS{alertname="WeirAttack", alertstate="firing"})
+        exp_samples: [{value: 1}]
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="WeirAttack", alertstate="firing"})'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: WeirAttack
+        exp_alerts:
+          - exp_labels: {severity: critical, job: weir}
+            exp_annotations:
+              summary: an attack goes on
+              description: The command `weir security list --open` shows who attacks what, and the proposed response.
+              runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattack
+
+  - name: a remark is open, and for five minutes an incident of severity warning
+    interval: 15s
+    input_series:
+      - {series: 'weir_incidents_open{job="weir", instance="n1", severity="info"}', values: 1x60}
+      - {series: 'weir_incidents_open{job="weir", instance="n1", severity="warning"}', values: 0x19 1x19 0x20}
+    promql_expr_test:
+      - {eval_time: 6m, expr: 'count(ALERTS{alertname="WeirSuspicion", alertstate="firing"})'}
+      - eval_time: 8m
+        expr: count(ALERTS{alertname="WeirSuspicion", alertstate="firing"})
+        exp_samples: [{value: 1}]
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="WeirSuspicion", alertstate="firing"})'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: WeirSuspicion
+        exp_alerts:
+          - exp_labels: {severity: warning, job: weir}
+            exp_annotations:
+              summary: some traffic looks like an attack
+              description: The command `weir security list --open` shows the evidence beside its baseline.
+              runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirsuspicion
+
+  - name: a response is proposed, and later one is applied
+    interval: 15s
+    input_series:
+      - {series: 'weir_responses_total{job="weir", instance="n1", action="deny", mode="propose"}', values: 0x3 1x76}
+      - {series: 'weir_responses_total{job="weir", instance="n1", action="deny", mode="apply"}', values: 0x19 1x60}
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'count(ALERTS{alertname="WeirResponseApplied", alertstate="firing"})'}
+      - eval_time: 7m
+        expr: count(ALERTS{alertname="WeirResponseApplied", alertstate="firing"})
+        exp_samples: [{value: 1}]
+      - {eval_time: 17m, expr: 'count(ALERTS{alertname="WeirResponseApplied", alertstate="firing"})'}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: WeirResponseApplied
+        exp_alerts:
+          - exp_labels: {severity: info, job: weir}
+            exp_annotations:
+              summary: a response to an attack was applied
+              description: It ends by itself within an hour. `weir security undo ID` ends it at once.
+              runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirresponseapplied
+
   - name: a node restarts and replays its log, and later the policies change
     interval: 1m
     input_series:

@@ -65,6 +65,13 @@ var rules = []rule{
 			"permissions of audit_file.",
 	},
 	{
+		name: "WeirAttack", severity: critical,
+		when:        metric("weir_incidents_open", "severity=critical").max().above(0),
+		condition:   "a critical incident is open",
+		summary:     "an attack goes on",
+		description: "The command `weir security list --open` shows who attacks what, and the proposed response.",
+	},
+	{
 		name: "WeirCertificateExpires", severity: warning,
 		when:        certificateLeft.below(7 * day.Seconds()),
 		condition:   "a certificate has less than 7 days left",
@@ -211,6 +218,13 @@ var rules = []rule{
 			"may still use an expired or revoked key.",
 	},
 	{
+		name: "WeirSuspicion", severity: warning, hold: 2 * minute,
+		when:        metric("weir_incidents_open", "severity=warning").max().above(0),
+		condition:   "an incident of severity warning is open for 2 min",
+		summary:     "some traffic looks like an attack",
+		description: "The command `weir security list --open` shows the evidence beside its baseline.",
+	},
+	{
 		name: "WeirPolicyChanged", severity: info,
 		when:        policyVersion.max().above(0).changed("version", 10*minute),
 		condition:   "the policy version rose in the last 10 min",
@@ -223,6 +237,13 @@ var rules = []rule{
 		condition:   "the number of members that are up changed in the last 10 min",
 		summary:     "the number of members that are up has changed",
 		description: "A node has joined, left or gone silent in the last 10 minutes. `weir cluster members` lists them.",
+	},
+	{
+		name: "WeirResponseApplied", severity: info,
+		when:        metric("weir_responses_total", "mode=apply").in(10 * minute).sum().above(0),
+		condition:   "a response to an attack was applied in the last 10 min",
+		summary:     "a response to an attack was applied",
+		description: "It ends by itself within an hour. `weir security undo ID` ends it at once.",
 	},
 	{
 		name: "WeirLimitNear", severity: info, hold: 15 * minute, ofDomains: true,
