@@ -229,6 +229,80 @@ paths:
         "200": {description: The alerts of the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Alerts"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/incidents:
+    get:
+      operationId: listIncidents
+      tags: [watching]
+      summary: List attacks, the open ones first
+      parameters:
+        - {name: domain, in: query, schema: {type: string}, description: Only this domain.}
+        - {name: id, in: query, schema: {type: string}, description: Only the incident with this id.}
+        - {name: kind, in: query, schema: {type: string}, description: Only incidents of this kind.}
+        - {name: open, in: query, schema: {type: boolean}, description: Only incidents that go on.}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0, maximum: 1000}, description: The most incidents; 0 for 100.}
+      responses:
+        "200": {description: The incidents of the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Incidents"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/incidents/stream:
+    get:
+      operationId: streamIncidents
+      tags: [watching]
+      summary: Follow attacks
+      description: Sends the open incidents, and then each one as it begins, changes and ends, in events named incident.
+      parameters:
+        - {name: domain, in: query, schema: {type: string}, description: Only this domain.}
+      responses:
+        "200": {description: The incidents of the cluster., content: {text/event-stream: {}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/incidents/{id}:
+    get:
+      operationId: getIncident
+      tags: [watching]
+      summary: Read one incident
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: The id of the incident.}
+      responses:
+        "200": {description: The incident., content: {application/json: {schema: {$ref: "#/components/schemas/Incident"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/incidents/{id}/apply:
+    post:
+      operationId: applyResponse
+      tags: [watching]
+      summary: Put the proposal of an open incident in force
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: The id of the incident.}
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/IncidentAnswer"}}}}
+      responses:
+        "200": {description: The incident as it is now., content: {application/json: {schema: {$ref: "#/components/schemas/AnsweredIncident"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/incidents/{id}/undo:
+    post:
+      operationId: undoResponse
+      tags: [watching]
+      summary: End the response to an incident at once
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: The id of the incident.}
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/IncidentAnswer"}}}}
+      responses:
+        "200": {description: The incident as it is now., content: {application/json: {schema: {$ref: "#/components/schemas/AnsweredIncident"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/incidents/{id}/dismiss:
+    post:
+      operationId: dismissIncident
+      tags: [watching]
+      summary: Call an incident false, and quiet its subjects for a day
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: The id of the incident.}
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/IncidentAnswer"}}}}
+      responses:
+        "200": {description: The incident as it is now., content: {application/json: {schema: {$ref: "#/components/schemas/AnsweredIncident"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/audit:
     get:
       operationId: listAudit
@@ -1670,3 +1744,88 @@ components:
         column: {type: integer, minimum: 0}
         path: {type: string}
         message: {type: string}
+    Incidents:
+      type: object
+      description: "Incidents."
+      additionalProperties: false
+      required: [incidents, missing]
+      properties:
+        incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}, description: "The open ones first, then the newest."}
+        judged: {type: string, format: date-time, description: "When requests were last judged; absent if they never were."}
+        missing: {type: array, items: {type: string}, description: "The members whose requests were missing then."}
+    Incident:
+      type: object
+      description: "One attack. It names the checks from since to until that have one of its subjects and its target."
+      additionalProperties: false
+      required: [id, kind, severity, since, until, detected, subjects, target, checks, confidence, evidence, proposal, domain, state]
+      properties:
+        id: {type: string, description: "Identifies the incident."}
+        kind: {type: string, description: "flood, distributed_flood, credential_stuffing, scraping, slow_drip, key_rotation or enumeration."}
+        severity: {type: string, description: "info is a remark; warning and critical are alarms."}
+        since: {type: string, format: date-time, description: "The first check."}
+        until: {type: string, format: date-time, description: "The latest check."}
+        detected: {type: string, format: date-time, description: "When the alarm was raised."}
+        subjects: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Who attacks: at most 2000 values of one attribute."}
+        target: {$ref: "#/components/schemas/IncidentTarget", description: "What is attacked."}
+        checks: {type: integer, description: "How many checks it names; an estimate if checks were sampled."}
+        confidence: {type: number, description: "A score from 0 to 1."}
+        evidence: {type: array, items: {$ref: "#/components/schemas/IncidentEvidence"}, description: "The figures that raised it."}
+        proposal: {oneOf: [{$ref: "#/components/schemas/Proposal"}, {type: "null"}], description: "The response; null for a remark, and in a domain with respond: off."}
+        domain: {type: string, description: "The domain of the checks."}
+        state: {type: string, description: "open, ended, or false if an analyst has called it so."}
+    IncidentSubject:
+      type: object
+      description: "A value of an attribute."
+      additionalProperties: false
+      required: [attribute, value]
+      properties:
+        attribute: {type: string, description: "client_ip, user, user_agent or path; client or api_key if checks have neither address nor user."}
+        value: {type: string, description: "The value. That of client_ip is an address or a network."}
+    IncidentTarget:
+      type: object
+      description: "What is attacked."
+      additionalProperties: false
+      properties:
+        path: {type: string, description: "A path, or the start of paths and a star; absent for all paths."}
+    IncidentEvidence:
+      type: object
+      description: "One figure beside the usual one."
+      additionalProperties: false
+      required: [what, value, baseline]
+      properties:
+        what: {type: string, description: "What was measured, with its unit."}
+        value: {type: number, description: "The figure."}
+        baseline: {type: number, description: "The usual figure."}
+    Proposal:
+      type: object
+      description: "An emergency policy against an incident, and what it would have done to the last minutes."
+      additionalProperties: false
+      required: [action, state, summary, reason, emergency, document, seconds, attack_checks, attack_denied, other_clients, others_hit, hit]
+      properties:
+        action: {type: string, description: "deny refuses the subjects at the target; limit slows each client there."}
+        state: {type: string, description: "proposed, refused, applied, undone or ended."}
+        summary: {type: string, description: "What it does, in one sentence."}
+        reason: {type: string, description: "Why it was refused, or could not be applied."}
+        emergency: {type: string, description: "The name of the emergency."}
+        document: {type: string, description: "The emergency's document, in YAML."}
+        seconds: {type: integer, description: "How long it lasts once it is applied: an hour at most."}
+        until: {type: string, format: date-time, description: "When it ends or has ended, once it was applied."}
+        attack_checks: {type: integer, description: "The simulated checks of the attack."}
+        attack_denied: {type: integer, description: "Those of them that it would have denied."}
+        other_clients: {type: integer, description: "The other clients of the domain in the simulated time."}
+        others_hit: {type: integer, description: "Those of them that it would have denied at least once."}
+        hit: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Up to 10 of those."}
+    IncidentAnswer:
+      type: object
+      description: "Names the incident to answer."
+      additionalProperties: false
+      properties:
+        actor: {type: string, description: "Who asks, for the history."}
+        change_reason: {type: string, description: "Why, for the history."}
+    AnsweredIncident:
+      type: object
+      description: "The result of an answer."
+      additionalProperties: false
+      required: [incident]
+      properties:
+        incident: {$ref: "#/components/schemas/Incident", description: "The incident as it is now."}

@@ -41,10 +41,11 @@ const (
 	changing = auth.Operator | auth.Admin
 	auditing = auth.Auditor | auth.Admin
 
-	limiterService = "/weir.v1.Limiter/"
-	adminService   = "/weir.v1.Admin/"
-	authService    = "/weir.v1.Auth/"
-	watchService   = "/weir.v1.Watch/"
+	limiterService  = "/weir.v1.Limiter/"
+	adminService    = "/weir.v1.Admin/"
+	authService     = "/weir.v1.Auth/"
+	watchService    = "/weir.v1.Watch/"
+	securityService = "/weir.v1.Security/"
 )
 
 var table = slices.Concat(
@@ -86,9 +87,11 @@ var table = slices.Concat(
 		watchService+"GetTopKeys", "GET /v1/keys/top",
 		watchService+"GetUsage", "GET /v1/usage",
 		watchService+"ListViolations", "GET /v1/violations",
+		securityService+"ListIncidents", "GET /v1/incidents", "GET /v1/incidents/{id}",
 	),
 	rules(Rule{Roles: reading, Scope: Domain, Reveals: true, Lasts: true},
 		watchService+"StreamViolations", "GET /v1/violations/stream",
+		securityService+"StreamIncidents", "GET /v1/incidents/stream",
 	),
 	rules(Rule{Roles: reading, Scope: Any},
 		"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
@@ -112,6 +115,9 @@ var table = slices.Concat(
 		adminService+"Warm", "POST /v1/warm",
 		limiterService+"Reset", "POST /v1/keys/reset",
 		watchService+"Forget", "POST /v1/keys/forget",
+		securityService+"ApplyResponse", "POST /v1/incidents/{id}/apply",
+		securityService+"UndoResponse", "POST /v1/incidents/{id}/undo",
+		securityService+"DismissIncident", "POST /v1/incidents/{id}/dismiss",
 	),
 	rules(Rule{Roles: changing, Scope: Cluster},
 		adminService+"DrainMember", "POST /v1/members/{node}/drain",

@@ -29,6 +29,7 @@ type overview struct {
 	Emergencies     []*weirv1.Emergency
 	Rollouts        []*weirv1.Rollout
 	Alerts          firingAlerts
+	Alarms          int // open incidents that are no remarks
 }
 
 func loadOverview(ctx context.Context, q *request) (any, error) {
@@ -55,7 +56,7 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 	return &overview{
 		Rates: ratesOf(minute, q.Now()), Totals: stats.GetTotals(), Checks: rateChart(stats, q.Now()), Latency: latencyChart(stats),
 		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(), Alerts: firingOf(alerts),
-		Accuracy: stats.GetAccuracy(),
+		Accuracy: stats.GetAccuracy(), Alarms: openAlarms(ctx, q, domain),
 		Rollouts: slices.DeleteFunc(rollouts.GetRollouts(), func(r *weirv1.Rollout) bool { return r.GetState() != weirv1.Rollout_STATE_RUNNING }),
 	}, nil
 }

@@ -10,8 +10,11 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Register adds weir.v1.Watch to a gRPC server.
-func (s *Service) Register(r grpc.ServiceRegistrar) { weirv1.RegisterWatchServer(r, server{s: s}) }
+// Register adds weir.v1.Watch and weir.v1.Security to a gRPC server.
+func (s *Service) Register(r grpc.ServiceRegistrar) {
+	weirv1.RegisterWatchServer(r, server{s: s})
+	weirv1.RegisterSecurityServer(r, securityServer{s: s})
+}
 
 // A server is a Service whose errors are those of gRPC.
 type server struct {
@@ -60,8 +63,13 @@ func (g server) Forget(ctx context.Context, in *weirv1.ForgetRequest) (*weirv1.F
 func (g server) StreamViolations(in *weirv1.StreamViolationsRequest, out grpc.ServerStreamingServer[weirv1.ViolationEvent]) error {
 	ctx, cancel := g.s.Lasting(out.Context())
 	defer cancel()
+	return statusOf(g.s.follow(ctx, in, sendTo(out)))
+}
+
+// sendTo returns a function that sends the header of a stream at its first call, and events at the later ones.
+func sendTo[E any](out grpc.ServerStreamingServer[E]) func([]*E) error {
 	opened := false
-	return statusOf(g.s.follow(ctx, in, func(events []*weirv1.ViolationEvent) error {
+	return func(events []*E) error {
 		if !opened {
 			opened = true
 			return out.SendHeader(nil)
@@ -72,5 +80,5 @@ func (g server) StreamViolations(in *weirv1.StreamViolationsRequest, out grpc.Se
 			}
 		}
 		return nil
-	}))
+	}
 }

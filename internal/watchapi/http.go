@@ -31,7 +31,16 @@ func (s *Service) Mount(paths Paths) {
 	get("/v1/violations/stream", s.streamHTTP)
 	get("/v1/cost", asked(s, s.GetCost))
 	get("/v1/alerts", asked(s, s.ListAlerts))
-	paths.HandlePrivate("/v1/keys/forget", map[string]http.HandlerFunc{http.MethodPost: s.forgetHTTP})
+	get("/v1/incidents", asked(s, s.ListIncidents))
+	get("/v1/incidents/stream", s.incidentStreamHTTP)
+	get("/v1/incidents/{id}", s.incidentHTTP)
+	post := func(path string, h http.HandlerFunc) {
+		paths.HandlePrivate(path, map[string]http.HandlerFunc{http.MethodPost: h})
+	}
+	post("/v1/keys/forget", s.forgetHTTP)
+	post("/v1/incidents/{id}/apply", answered(s.ApplyResponse))
+	post("/v1/incidents/{id}/undo", answered(s.UndoResponse))
+	post("/v1/incidents/{id}/dismiss", answered(s.DismissIncident))
 }
 
 // asked returns the handler of a call whose request is the query.

@@ -49,7 +49,7 @@ func (s *Service) readQuery(r *http.Request, in proto.Message, others ...string)
 	return query, nil
 }
 
-// valueOf reads a parameter. The fields of requests are texts, numbers and times.
+// valueOf reads a parameter. The fields of requests are texts, numbers, truth values and times.
 func (s *Service) valueOf(f protoreflect.FieldDescriptor, text string) (none protoreflect.Value, _ error) {
 	name := string(f.Name())
 	switch f.Kind() {
@@ -59,6 +59,12 @@ func (s *Service) valueOf(f protoreflect.FieldDescriptor, text string) (none pro
 			return none, watch.Invalid(name, "%.32q is not a number of rows: give one like 20", text)
 		}
 		return protoreflect.ValueOfUint32(uint32(n)), nil
+	case protoreflect.BoolKind:
+		yes, err := strconv.ParseBool(text)
+		if err != nil {
+			return none, watch.Invalid(name, "%.32q is not true or false", text)
+		}
+		return protoreflect.ValueOfBool(yes), nil
 	case protoreflect.MessageKind:
 		at, ok := TimeOf(text, time.Unix(0, s.cfg.Clock.Now()))
 		if !ok {

@@ -1,5 +1,5 @@
-// Package watchapi answers weir.v1.Watch and its HTTP routes. It bounds and translates questions; the parts
-// below internal/watch answer them.
+// Package watchapi answers weir.v1.Watch, weir.v1.Security and their HTTP routes. It bounds and translates
+// questions; the parts below internal/watch answer them.
 //
 // The methods of a [Service] return a [limiter.Error], and are safe for concurrent use.
 package watchapi
@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/internal/watch/cost"
+	"github.com/weir-io/weir/internal/watch/incidents"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/usage"
 	"github.com/weir-io/weir/internal/watch/violations"
@@ -34,6 +35,7 @@ type Config struct {
 	Violations *violations.Tracker
 	Cost       *cost.Meter
 	Accuracy   *accuracy.Meter
+	Incidents  *incidents.Tracker
 	Recorder   *audit.Recorder
 	Alerts     *alert.Alerter // also if watching is off
 }

@@ -41,7 +41,12 @@ func (s *Service) follow(ctx context.Context, in *weirv1.StreamViolationsRequest
 		return err
 	}
 	defer stream.Close()
-	var events []*weirv1.ViolationEvent
+	return relay(ctx, s, stream.Next, send)
+}
+
+// relay passes what next returns to send, as [Service.follow] describes.
+func relay[E any](ctx context.Context, s *Service, next func(context.Context) ([]E, error), send func([]E) error) (err error) {
+	var events []E
 	for {
 		if s.stopping.Err() != nil {
 			return errStopping
@@ -53,7 +58,7 @@ func (s *Service) follow(ctx context.Context, in *weirv1.StreamViolationsRequest
 			return err
 		}
 		wait, cancel := context.WithTimeout(ctx, heartbeat)
-		events, err = stream.Next(wait)
+		events, err = next(wait)
 		silent := wait.Err() != nil
 		if cancel(); err != nil && !silent {
 			return err
@@ -71,17 +76,25 @@ func (s *Service) streamHTTP(w http.ResponseWriter, r *http.Request) {
 	if id := r.Header.Get("Last-Event-ID"); id != "" { // a browser that connects again has a newer one than its address
 		in.LastEventId = id
 	}
+	serveStream(s, w, r, in, s.follow, sendEvents)
+}
+
+// serveStream answers with the events of follow, or with its error if the stream does not open.
+func serveStream[Q, E any](
+	s *Service, w http.ResponseWriter, r *http.Request, in Q,
+	follow func(context.Context, Q, func([]E) error) error, send func(*sse.Writer, []E) error,
+) {
 	ctx, cancel := s.Lasting(r.Context())
 	defer cancel()
 	var out *sse.Writer // nil until the stream is open
-	err := s.follow(ctx, in, func(events []*weirv1.ViolationEvent) error {
+	err := follow(ctx, in, func(events []E) error {
 		if out == nil {
 			out = sse.Open(ctx, w)
 		}
 		if r.Method == http.MethodHead {
 			return http.ErrBodyNotAllowed
 		}
-		return sendEvents(out, events)
+		return send(out, events)
 	})
 	if out == nil {
 		problem.Write(w, problem.Of(err))

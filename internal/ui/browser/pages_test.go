@@ -62,7 +62,7 @@ func TestEveryPage(t *testing.T) {
 		b.wantNoProblems(path)
 	})
 	for _, want := range []string{
-		"/ui/policies/web-shop/per-", "/ui/keys/one", "/ui/violations", "/ui/usage", "/ui/cluster", "/ui/access", "/ui/audit",
+		"/ui/policies/web-shop/per-", "/ui/keys/one", "/ui/violations", "/ui/security", "/ui/usage", "/ui/cluster", "/ui/access", "/ui/audit",
 		"/ui/alerts",
 	} {
 		if !slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, want) }) {

@@ -41,6 +41,7 @@ type Service interface {
 	weirv1.AuthClient
 	weirv1.AuditClient
 	weirv1.WatchClient
+	weirv1.SecurityClient
 }
 
 // Call makes one call to a node, within the command's time limit, and says in words for a
@@ -64,9 +65,11 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 		weirv1.AuthClient
 		weirv1.AuditClient
 		weirv1.WatchClient
+		weirv1.SecurityClient
 	}{
 		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()),
 		weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()), weirv1.NewWatchClient(c.Conn()),
+		weirv1.NewSecurityClient(c.Conn()),
 	}, ctx, req)
 	if problems := problemsOf(err); len(problems) > 0 {
 		return nil, &failure{Explained(err).Error(), errors.Join(err, problems)}

@@ -1,0 +1,95 @@
+// Package securitycmd has the commands that find and answer attacks: `weir security` and `weir detect`.
+package securitycmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/watch/render"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Security is `weir security`.
+type Security struct {
+	List    listCmd    `cmd:"" help:"List or follow incidents, the open ones first."`
+	Show    showCmd    `cmd:"" help:"Show an incident with its evidence and its proposal."`
+	Apply   applyCmd   `cmd:"" help:"Put the proposal of an open incident in force."`
+	Undo    undoCmd    `cmd:"" help:"End the response to an incident at once."`
+	Dismiss dismissCmd `cmd:"" help:"Call an incident false, and quiet its subjects for a day."`
+}
+
+// ask is [nodes.Call] for the calls of weir.v1.Security.
+func ask[Req, Resp any](
+	ctx context.Context, f *nodes.Flags, method func(nodes.Service, context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req,
+) (*Resp, error) {
+	r, err := nodes.Call(ctx, f, method, req)
+	if status.Code(err) == codes.Unimplemented {
+		return nil, fmt.Errorf("%s does not know incidents: it runs an earlier release of weir, or is not the gRPC address of a node; "+
+			"upgrade it, or give a newer node with --addr", strings.Join(f.Addr, ", "))
+	}
+	return r, nodes.Misasked(err)
+}
+
+// printMessage prints an answer as the HTTP API has it.
+func printMessage(s *console.Streams, m proto.Message) error {
+	return s.PrintJSON(json.RawMessage(render.JSON(m)))
+}
+
+// An answer is the arguments of the commands that answer an incident.
+type answer struct {
+	nodes.Flags
+	ID     string `arg:"" help:"The incident, as weir security list names it."`
+	Reason string `placeholder:"TEXT" help:"Why, for the history."`
+}
+
+type answerCall = func(nodes.Service, context.Context, *weirv1.AnswerIncidentRequest, ...grpc.CallOption) (*weirv1.AnswerIncidentResponse, error)
+
+// send makes the call, and prints the incident as it is afterwards.
+func (a *answer) send(ctx context.Context, s *console.Streams, call answerCall) error {
+	r, err := ask(ctx, &a.Flags, call, &weirv1.AnswerIncidentRequest{Id: a.ID, Actor: input.Actor(), ChangeReason: a.Reason})
+	if err != nil {
+		return err
+	}
+	if s.JSON {
+		return printMessage(s, r)
+	}
+	printRows(s, r.GetIncident())
+	return nil
+}
+
+type (
+	applyCmd struct {
+		Answer answer `embed:""`
+	}
+	undoCmd struct {
+		Answer answer `embed:""`
+	}
+	dismissCmd struct {
+		Answer answer `embed:""`
+	}
+)
+
+// Run applies the response.
+func (c *applyCmd) Run(ctx context.Context, s *console.Streams) error {
+	return c.Answer.send(ctx, s, nodes.Service.ApplyResponse)
+}
+
+// Run ends the response.
+func (c *undoCmd) Run(ctx context.Context, s *console.Streams) error {
+	return c.Answer.send(ctx, s, nodes.Service.UndoResponse)
+}
+
+// Run calls the incident false.
+func (c *dismissCmd) Run(ctx context.Context, s *console.Streams) error {
+	return c.Answer.send(ctx, s, nodes.Service.DismissIncident)
+}
