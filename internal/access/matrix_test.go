@@ -47,6 +47,8 @@ var cells = []struct {
 	{`DrainMember|/drain`, "operator admin", true},
 	{`ListMembers|GetTable|/v1/members|/metrics`, "reader operator admin", true},
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
+	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
+	{`Security/(List|Stream)`, "reader operator admin", false},
 	{`v1.Limiter/|envoy|/v1/(check|settle|release|report|decide)|/json|^RESP `, "limiter admin", false},
 	{`v1.Watch/|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
 	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
@@ -55,10 +57,11 @@ var cells = []struct {
 
 // unnamed are the calls whose requests name no domain. Their answers must leave foreign ones out.
 var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(policies|history|rollouts|emergencies|factors|alerts)$|Reflection|` +
+	`Security/(Apply|Undo|Dismiss)|/v1/incidents/\{id\}|` +
 	`^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 
 // watching are the paths that take their domain from the query.
-var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|violations|cost)`)
+var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|violations|cost|incidents$|incidents/stream)`)
 
 // A kind is a kind of credential.
 type kind struct {
@@ -256,7 +259,7 @@ func (c *caller) grpc(call string, in, out proto.Message) (outcome, answer strin
 	if err := errors.Join(stream.SendMsg(in), stream.CloseSend()); err != nil && !errors.Is(err, io.EOF) {
 		return err.Error(), ""
 	}
-	if header, _ := stream.Header(); header != nil && strings.HasSuffix(call, "/StreamViolations") { // which has no end
+	if header, _ := stream.Header(); header != nil && strings.Contains(call, "/Stream") { // which has no end
 		return admitted, ""
 	}
 	err := stream.RecvMsg(out)

@@ -1,4 +1,3 @@
-// Package securitycmd has the commands that find and answer attacks: `weir security` and `weir detect`.
 package securitycmd
 
 import (

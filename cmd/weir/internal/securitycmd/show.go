@@ -29,30 +29,14 @@ func (c *showCmd) Run(ctx context.Context, s *console.Streams) error {
 	case s.JSON:
 		return printMessage(s, r.GetIncidents()[0])
 	}
-	showIncident(s, r.GetIncidents()[0])
+	m := r.GetIncidents()[0]
+	printIncident(s, m)
+	s.Printf("  domain    %s\n", m.GetDomain())
+	if len(m.GetSubjects()) > shownSubjects {
+		s.Printf("\nall subjects:\n")
+		for _, one := range m.GetSubjects() {
+			s.Printf("  %s\n", printable.Text(one.GetAttribute()+"="+one.GetValue()))
+		}
+	}
 	return nil
-}
-
-func showIncident(s *console.Streams, m *weirv1.Incident) {
-	printRows(s, m)
-	t := console.Table{Head: []string{"EVIDENCE", "SEEN", "USUAL"}}
-	for _, e := range m.GetEvidence() {
-		t.Add(e.GetWhat(), fmt.Sprint(e.GetValue()), fmt.Sprint(e.GetBaseline()))
-	}
-	s.Printf("\n")
-	t.Print(s.Out, "")
-	if p := m.GetProposal(); p != nil {
-		s.Printf("\nresponse, %s\n", printable.Text(p.GetState()+": "+p.GetSummary()+" "+p.GetReason()))
-		s.Printf("it would have denied %d of %d checks of the attack, and hit %d of %d other clients\n",
-			p.GetAttackDenied(), p.GetAttackChecks(), p.GetOthersHit(), p.GetOtherClients())
-		showSubjects(s, p.GetHit())
-	}
-	s.Printf("\nsubjects:\n")
-	showSubjects(s, m.GetSubjects())
-}
-
-func showSubjects(s *console.Streams, subjects []*weirv1.IncidentSubject) {
-	for _, one := range subjects {
-		s.Printf("  %s\n", printable.Text(one.GetAttribute()+"="+one.GetValue()))
-	}
 }
