@@ -155,13 +155,17 @@ func (s *Server) route(path string, methods map[string]http.HandlerFunc, most in
 		s.mux.HandleFunc(method+" "+path, handler)
 		allowed = append(allowed, method)
 	}
+	// The mux refuses a fixed path for all methods beside a wildcard for one. The wildcard's 405 then serves both.
+	covered := slices.Contains(s.paths, path[:strings.LastIndex(path, "/")+1]+"{id}")
+	if s.paths = append(s.paths, path); covered {
+		return
+	}
 	slices.Sort(allowed)
 	allow := strings.Join(allowed, ", ")
 	s.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", allow)
 		problem.WriteStatus(w, http.StatusMethodNotAllowed, fmt.Sprintf("%s does not accept %s: use %s", path, r.Method, allow), "")
 	})
-	s.paths = append(s.paths, path)
 }
 
 // serve answers one request, unless the server is shut down or a foreign page sent it.

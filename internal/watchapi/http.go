@@ -32,8 +32,8 @@ func (s *Service) Mount(paths Paths) {
 	get("/v1/cost", asked(s, s.GetCost))
 	get("/v1/alerts", asked(s, s.ListAlerts))
 	get("/v1/incidents", asked(s, s.ListIncidents))
-	get("/v1/incidents/stream", s.incidentStreamHTTP)
 	get("/v1/incidents/{id}", s.incidentHTTP)
+	get("/v1/incidents/stream", s.incidentStreamHTTP) // after {id}, which answers its other methods
 	post := func(path string, h http.HandlerFunc) {
 		paths.HandlePrivate(path, map[string]http.HandlerFunc{http.MethodPost: h})
 	}
