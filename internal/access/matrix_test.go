@@ -286,12 +286,12 @@ func httpProbes(s *secured, body map[string]string) map[string]probe {
 	}
 	probes := map[string]probe{}
 	for path, operations := range description.Paths {
-		path = strings.Replace(path, "{id}", "{name}", 1) // as the server calls it
+		path = strings.Replace(path, "{domain}/{id}", "{domain}/{name}", 1) // as the server calls it
 		for _, method := range []string{"GET", "PUT", "POST", "DELETE", "PATCH"} {
 			if operations[strings.ToLower(method)] == nil {
 				continue
 			}
-			target := strings.NewReplacer("{domain}", "shop", "{name}", "flood", "{node}", "z", "/decide", "/decide?domain=shop").Replace(path)
+			target := strings.NewReplacer("{domain}", "shop", "{id}", "flood", "{name}", "flood", "{node}", "z", "/decide", "/decide?domain=shop").Replace(path)
 			if watching.MatchString(path) {
 				target += "?domain=shop"
 			}
