@@ -9,9 +9,12 @@ package incidents
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/audit"
+	"github.com/weir-io/weir/internal/detect"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -30,21 +33,62 @@ type Config struct {
 	watch.Config
 	Store    Store
 	Recorder *audit.Recorder
+	Detector func(detect.Config) Detector // nil = detect.New
 }
+
+// The bounds of Config.Memory. Detectors get half of it, and saved baselines and samples an eighth each.
+const minMemory, maxMemory = 16 << 20, 64 << 20
 
 // A Tracker is one node's part in finding attacks. It is safe for concurrent use, and its methods return
 // errors of type *limiter.Error.
 type Tracker struct {
-	cfg  Config
-	news broadcast.Broadcast // of board and stopped
+	cfg     Config
+	sampler *sampler
+	metrics metrics
+	news    broadcast.Broadcast // of board and stopped
+	stuck   atomic.Int32        // calls of detectors that are overdue
 
-	mu      sync.Mutex // guards the rest
-	board   *board     // the newest that this node has made or was handed; never nil
-	streams int
-	stopped bool
+	turn  chan struct{} // holds an element while judge is in use
+	judge *judge        // nil unless this node leads
+
+	mu        sync.Mutex        // guards the rest
+	board     *board            // the newest that this node has made or was handed; never nil
+	saves     map[string][]byte // what the detector of each domain has saved
+	forgotten []erasure         // that the judge has yet to carry out
+	streams   int
+	stopped   bool
 }
 
 // New returns a Tracker, and has it answer other members.
 func New(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, board: &board{}}
+	cfg.Memory = min(max(cfg.Memory, minMemory), maxMemory)
+	if cfg.Detector == nil {
+		cfg.Detector = func(c detect.Config) Detector { return detect.New(c) }
+	}
+	t := &Tracker{cfg: cfg, board: &board{}, saves: map[string][]byte{}, turn: make(chan struct{}, 1)}
+	t.sampler = newSampler(int(cfg.Memory / 128 * 7))
+	t.register()
+	cfg.Members.Handle(sampleTopic, t.answerSample)
+	cfg.Members.Handle(boardTopic, t.answerBoard)
+	cfg.Members.Handle(handTopic, t.takeBoard)
+	cfg.Members.Handle(saveTopic, t.takeSave)
+	cfg.Members.Handle(savedTopic, t.answerSave)
+	cfg.Members.Handle(orderTopic, t.answerOrder)
+	return t
+}
+
+// Run calls [Tracker.Round] once a round until ctx ends. Then the streams end too.
+func (t *Tracker) Run(ctx context.Context) {
+	for {
+		select {
+		case <-clock.Beat(detect.Round):
+			t.Round(ctx)
+		case <-ctx.Done():
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.stopped = true
+			t.news.Send()
+			return
+		}
+	}
 }
