@@ -159,8 +159,9 @@ func (n *Node) makeWatch() (limiter.Observer, error) {
 		w.accuracy = accuracy.New(accuracy.Config{
 			Config: n.watchConfig(accuracyShare), Offset: n.offsetOf, Epoch: func() uint64 { return uint64(n.cluster.Table().Epoch) },
 		})
+		// Detection has as much memory again, within bounds of its own.
 		w.incidents = incidents.New(incidents.Config{Config: n.watchConfig(100), Store: n.store, Recorder: n.recorder()})
-		watchers = append(watchers, w.stats, w.usage, w.violations, w.cost, w.accuracy)
+		watchers = append(watchers, w.stats, w.usage, w.violations, w.cost, w.accuracy, w.incidents)
 	}
 	if w.decisions != nil {
 		watchers = append(watchers, w.decisions)
@@ -193,6 +194,7 @@ func (n *Node) runWatch(ctx context.Context) {
 		n.wg.Go(func() { w.violations.Run(ctx) })
 		n.wg.Go(func() { w.cost.Run(ctx) })
 		n.wg.Go(func() { w.accuracy.Run(ctx) })
+		n.wg.Go(func() { w.incidents.Run(ctx) })
 	}
 }
 
