@@ -14,8 +14,7 @@ func (n *Node) serveWatch() {
 	n.watchAPI = watchapi.New(watchapi.Config{
 		Config: n.watchConfig(0), Stats: n.watch.stats, Usage: n.watch.usage, Violations: n.watch.violations,
 		Cost: n.watch.cost, Accuracy: n.watch.accuracy, Alerts: n.alerts, Recorder: n.recorder(),
-		AlsoForget: n.watch.incidents.Forget, // not called while watching is off
-		Incidents:  n.watch.incidents,
+		Incidents: n.watch.incidents,
 	})
 	n.watchAPI.Register(n.grpc)
 	n.watchAPI.Mount(n.http)

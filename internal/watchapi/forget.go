@@ -75,8 +75,8 @@ func (s *Service) answerForget(_ context.Context, question []byte) ([]byte, erro
 	erased := 0
 	for _, label := range slices.Compact([]string{q.Value, s.cfg.Namer.Value(s.cfg.Policies(), q.Attribute, q.Value)}) {
 		erased += s.cfg.Usage.Forget(q.Domains, q.Attribute, label) + s.cfg.Violations.Forget(q.Domains, q.Attribute, label)
-		if s.cfg.AlsoForget != nil {
-			erased += s.cfg.AlsoForget(q.Domains, q.Attribute, label)
+		if s.cfg.Incidents != nil {
+			erased += s.cfg.Incidents.Forget(q.Domains, q.Attribute, label)
 		}
 	}
 	return strconv.AppendInt(nil, int64(erased), 10), nil

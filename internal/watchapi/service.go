@@ -29,8 +29,6 @@ import (
 // Config is what a Service is made of.
 type Config struct {
 	watch.Config
-	// AlsoForget, if set, erases a label from a further part, and returns in how many entries it was.
-	AlsoForget func(domains []string, attribute, label string) int
 	// The parts that answer are all nil if watching is off.
 	Stats      *stats.Series
 	Usage      *usage.Counter
