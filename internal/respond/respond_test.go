@@ -79,6 +79,25 @@ func TestManySubjectsFitAnEmergency(t *testing.T) {
 	}
 }
 
+func TestFloodIsSimulatedThoughClientsAreSampled(t *testing.T) {
+	for host := range 8 { // whatever its hash is
+		from := fmt.Sprint("203.0.113.", host)
+		in, _ := scene("client_ip", from, from)
+		in.Open = true
+		r := respond.Recent{Room: 1 << 20}
+		r.Follow([]detect.Incident{*in})
+		for i := range 2000 {
+			other, flood := event(fmt.Sprintf("2001:db8::%x", i), 0, 0), event(from, 0, 0)
+			r.Add(&other)
+			r.Add(&flood)
+		}
+		p := respond.Propose("d", in, r.Events(since), nil)
+		if p.State != respond.Proposed || p.AttackDenied != 2000 || p.OtherClients < 50 || r.Bytes() > 40<<10 {
+			t.Errorf("%s: got %v from %d bytes, want a denial of 2000 checks", from, p, r.Bytes())
+		}
+	}
+}
+
 func TestRecentKeepsOthersBesideAFlood(t *testing.T) {
 	var r respond.Recent
 	for i := range 20_000 {

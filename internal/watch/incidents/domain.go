@@ -100,6 +100,7 @@ func (j *judge) admit(name string) *domain {
 	}
 	if left <= 0 {
 		if j.now.Sub(j.domains[oldest].used) < respond.Window {
+			j.warnOfDomain(name)
 			return nil
 		}
 		delete(j.domains, oldest)
@@ -125,7 +126,9 @@ func (j *judge) step(ctx context.Context, name string, d *domain, events []detec
 	var bytes int64
 	now, forget, quiet, wereOpen := j.now, d.forget, d.quiet, d.open
 	due := len(forget)+len(quiet) > 0 || now.Sub(d.saved) >= saveEvery
+	room := j.recentRoom
 	err := j.guard(ctx, d, func() {
+		d.recent.Room = room
 		if d.detector == nil {
 			d.detector = j.restore(name, former)
 		}
@@ -137,10 +140,13 @@ func (j *judge) step(ctx context.Context, name string, d *domain, events []detec
 			d.recent.Forget(s)
 		}
 		for i := range events {
-			d.recent.Add(&events[i])
 			d.detector.Add(&events[i])
 		}
 		found = d.detector.Step(now)
+		d.recent.Follow(found)
+		for i := range events {
+			d.recent.Add(&events[i])
+		}
 		for i := range found {
 			if found[i].Subjects = slices.Clone(found[i].Subjects); found[i].Open {
 				open = append(open, found[i].ID)

@@ -36,6 +36,11 @@ type Config struct {
 	Detector func(detect.Config) Detector // nil = detect.New
 }
 
+// A driver is a clock that calls the rounds itself, as that of package incidentstest does.
+type driver interface {
+	Drive(round func(context.Context))
+}
+
 // The bounds of Config.Memory. Detectors get half of it, and saved baselines and samples an eighth each.
 const minMemory, maxMemory = 16 << 20, 64 << 20
 
@@ -47,6 +52,7 @@ type Tracker struct {
 	metrics metrics
 	news    broadcast.Broadcast // of board and stopped
 	stuck   atomic.Int32        // calls of detectors that are overdue
+	warned  atomic.Int64        // when a domain without room was last logged
 
 	turn  chan struct{} // holds an element while judge is in use
 	judge *judge        // nil unless this node leads
@@ -74,15 +80,20 @@ func New(cfg Config) *Tracker {
 	cfg.Members.Handle(saveTopic, t.takeSave)
 	cfg.Members.Handle(savedTopic, t.answerSave)
 	cfg.Members.Handle(orderTopic, t.answerOrder)
+	if d, ok := cfg.Clock.(driver); ok {
+		d.Drive(t.Round)
+	}
 	return t
 }
 
 // Run calls [Tracker.Round] once a round until ctx ends. Then the streams end too.
 func (t *Tracker) Run(ctx context.Context) {
-	for {
+	for _, driven := t.cfg.Clock.(driver); ; {
 		select {
 		case <-clock.Beat(detect.Round):
-			t.Round(ctx)
+			if !driven {
+				t.Round(ctx)
+			}
 		case <-ctx.Done():
 			t.mu.Lock()
 			defer t.mu.Unlock()

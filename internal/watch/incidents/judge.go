@@ -25,6 +25,8 @@ const (
 	wholeBytes  = 1536 << 10
 	fewSubjects = 10
 	tellTime    = 2 * time.Second
+	// The last minutes of all domains share a quarter of the memory, but each may have leastRecent bytes.
+	leastRecent = 1 << 20
 )
 
 var severities = []string{string(detect.Critical), string(detect.Warning), string(detect.Info)}
@@ -35,6 +37,7 @@ type judge struct {
 	term        uint64
 	now, judged time.Time
 	members     int
+	recentRoom  int64 // bytes of each domain's last minutes
 	missing     []string
 	domains     map[string]*domain
 	cases       map[string]*incident // by id
@@ -145,6 +148,7 @@ func (j *judge) detect(ctx context.Context, events map[string][]detect.Event) (r
 			d.used = j.now
 		}
 	}
+	j.recentRoom = max(j.cfg.Memory/4/int64(max(len(events), 1)), leastRecent)
 	attacked := map[string]bool{}
 	for _, c := range j.cases {
 		if c.GetState() == Open {

@@ -130,6 +130,9 @@ func (t *Tracker) answerSample(_ context.Context, question []byte) ([]byte, erro
 		return nil, errNoNames
 	}
 	s := t.sampler
+	if domain := s.left.Swap(nil); domain != nil {
+		t.warnOfDomain(*domain)
+	}
 	s.share.Store(int64(1000 * fullMembers / max(members, fullMembers)))
 	s.asking.Lock()
 	defer s.asking.Unlock()

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +38,7 @@ type sampler struct {
 	room   int                              // bytes of a sample
 	lanes  atomic.Pointer[map[string]*lane] // replaced under mu
 	full   [2]atomic.Bool                   // no lane is left for: domains with a document, strangers
+	left   atomic.Pointer[string]           // a domain that has found no lane since the last sample
 	second atomic.Int64                     // since the Unix epoch; stored under mu
 	share  atomic.Int64                     // of the budget, in thousandths
 
@@ -92,13 +94,22 @@ func (t *Tracker) Watch(v *tap.View) {
 	}
 }
 
+// warnOfDomain logs that there is no room to follow a domain, at most once in ten minutes.
+func (t *Tracker) warnOfDomain(domain string) {
+	now, last := t.cfg.Clock.Now(), t.warned.Load()
+	if now-last >= int64(10*time.Minute) && t.warned.CompareAndSwap(last, now) {
+		t.cfg.Logger.Warn("too many domains have checks: some are not judged for attacks", "domain", domain,
+			"most_with_a_document", maxDomains, "most_without", maxStrangers)
+	}
+}
+
 // admit returns a new lane for a domain, nil if none is left.
 func (s *sampler) admit(domain string, stranger bool) *lane {
 	full, left := &s.full[0], maxDomains
 	if stranger {
 		full, left = &s.full[1], maxStrangers
 	}
-	if full.Load() {
+	if full.Load() && s.left.Load() != nil {
 		return nil
 	}
 	s.mu.Lock()
@@ -109,9 +120,13 @@ func (s *sampler) admit(domain string, stranger bool) *lane {
 			left--
 		}
 	}
-	if l := lanes[domain]; l != nil || left <= 0 {
-		full.Store(left <= 0)
+	if l := lanes[domain]; l != nil {
 		return l
+	}
+	if left <= 0 {
+		full.Store(true)
+		s.left.Store(new(strings.Clone(domain)))
+		return nil
 	}
 	l := &lane{stranger: stranger, used: s.second.Load(), limit: s.budget() / int64(len(lanes)+1)}
 	l.weight.Store(1)
