@@ -2,7 +2,6 @@ package watchapi
 
 import (
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc"
 
@@ -39,9 +38,7 @@ func (s *Service) Incident(ctx context.Context, id string) (*weirv1.Incident, er
 		return nil, err
 	}
 	if len(list.GetIncidents()) == 0 {
-		return nil, &limiter.Error{
-			Code: limiter.NotFound, Message: fmt.Sprintf("there is no incident %.32q: take an id from the list of incidents", id),
-		}
+		return nil, &limiter.Error{Code: limiter.NotFound, Message: "there is no such incident: take an id from the list of incidents"}
 	}
 	return list.GetIncidents()[0], nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/detect"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/internal/respond"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
@@ -27,6 +28,7 @@ type scan struct {
 	table      *records.Table
 	noPolicies *policy.Snapshot // finds what the records decide by themselves
 	choice     policy.Choice
+	reader     policy.Reader
 	attributes []policy.Attribute
 }
 
@@ -57,11 +59,14 @@ func (s *scan) add(rec *accesslog.Record) {
 		s.next = rec.Time.Truncate(detect.Round).Add(detect.Round).UTC()
 	}
 	e := s.event(rec)
-	s.noPolicies.Choose(policy.Facts{Now: e.At, Records: s.table}, s.domain, s.attributes, &s.choice)
+	facts := policy.Facts{Now: e.At, Records: s.table}
+	s.noPolicies.Choose(facts, s.domain, s.attributes, &s.choice)
 	if s.choice.Access == policy.Allow {
 		return
 	}
 	e.Denied = e.Denied || s.choice.Access == policy.Block
+	s.reader.Load(s.noPolicies, facts, s.domain, s.attributes)
+	e.Impostor = s.reader.Value(reserved.AgentVerified) == "false"
 	s.detector.Add(&e)
 	s.recent.Add(&e)
 }
@@ -92,18 +97,22 @@ func (s *scan) event(rec *accesslog.Record) detect.Event {
 	return e
 }
 
-// step ends the present round. An incident gets a new proposal if it has grown, at most once a minute.
+// step ends the present round. At most once a minute, an incident gets a new proposal if it has grown, or if the
+// last simulation had none of its requests.
 func (s *scan) step() {
 	now := s.next
 	s.next = now.Add(detect.Round)
-	for _, in := range s.detector.Step(now) {
+	found := s.detector.Step(now)
+	s.recent.Follow(found)
+	for _, in := range found {
 		f := s.open[in.ID]
 		if f == nil {
 			f = &finding{}
 			s.open[in.ID], s.all = f, append(s.all, f)
 		}
 		f.incident = in
-		if f.proposal == nil || len(in.Subjects) > f.subjects && now.Sub(f.proposed) >= time.Minute {
+		stale := len(in.Subjects) > f.subjects || f.proposal.GetAttackChecks() == 0
+		if f.proposal == nil || stale && now.Sub(f.proposed) >= time.Minute {
 			if in.Severity != detect.Info {
 				f.proposal = respond.Propose(s.domain, &in, s.recent.Events(now), nil)
 				f.proposed, f.subjects = now, len(in.Subjects)

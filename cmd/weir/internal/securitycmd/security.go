@@ -78,14 +78,41 @@ type (
 	}
 )
 
+// Help is shown by --help.
+func (applyCmd) Help() string {
+	return `The proposal is simulated again, and starts as an emergency. It ends with the incident, and after an hour at most.
+
+Example:
+
+  weir security apply 3f9c2a71d0b4 --reason "logins are slow"`
+}
+
 // Run applies the response.
 func (c *applyCmd) Run(ctx context.Context, s *console.Streams) error {
 	return c.Answer.send(ctx, s, nodes.Service.ApplyResponse)
 }
 
+// Help is shown by --help.
+func (undoCmd) Help() string {
+	return `The incident stays open. Its response comes back only with weir security apply.
+
+Example:
+
+  weir security undo 3f9c2a71d0b4 --reason "it hits a partner"`
+}
+
 // Run ends the response.
 func (c *undoCmd) Run(ctx context.Context, s *console.Streams) error {
 	return c.Answer.send(ctx, s, nodes.Service.UndoResponse)
+}
+
+// Help is shown by --help.
+func (dismissCmd) Help() string {
+	return `The incident ends with its response. To spare a client for good, put it on an allow list.
+
+Example:
+
+  weir security dismiss 3f9c2a71d0b4 --reason "our own load test"`
 }
 
 // Run calls the incident false.

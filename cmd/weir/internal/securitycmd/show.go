@@ -15,6 +15,15 @@ type showCmd struct {
 	ID string `arg:"" help:"The incident, as weir security list names it."`
 }
 
+// Help is shown by --help.
+func (showCmd) Help() string {
+	return `Prints who attacks what and since when, each figure beside its usual value, and who else the proposal would hit.
+
+Example:
+
+  weir security show 3f9c2a71d0b4`
+}
+
 // Run prints the incident.
 func (c *showCmd) Run(ctx context.Context, s *console.Streams) error {
 	if c.ID == "" {
