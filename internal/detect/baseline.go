@@ -1,0 +1,136 @@
+package detect
+
+import (
+	"maps"
+	"slices"
+)
+
+// The figures of a round.
+const (
+	requestRate = iota // a second
+	deniedShare
+	clientCount
+	networkCount
+	agentCount
+	pathCount
+	modelled             // the model sees the figures above
+	loginRate = iota - 1 // attempts a second
+	assetShare
+	wrongShare // not found or refused
+	figureCount
+)
+
+type figures [figureCount]float64
+
+// A mean follows a value. It is the plain mean at first, and then forgets.
+type mean struct {
+	Value float64 `json:"v"`
+	Count float64 `json:"n"`
+}
+
+func (m *mean) add(value, memory float64) {
+	m.Count = min(m.Count+1, memory)
+	m.Value += (value - m.Value) / m.Count
+}
+
+// A baseline is the usual value of a figure: lately, and at each hour of the day in UTC.
+type baseline struct {
+	Lately mean     `json:"lately"`
+	Hours  [24]mean `json:"hours"`
+}
+
+const roundsAnHour = float64(hour / round)
+
+func hourOf(at int64) int { return int((at%day + day) % day / hour) }
+
+func (b *baseline) add(at int64, value float64) {
+	b.Lately.add(value, roundsAnHour/2)
+	b.Hours[hourOf(at)].add(value, 7*roundsAnHour)
+}
+
+// at returns the usual value. An hour counts once an earlier day has shown it.
+func (b *baseline) at(now int64) float64 {
+	if h := b.Hours[hourOf(now)]; h.Count > roundsAnHour {
+		return max(h.Value, (h.Value+b.Lately.Value)/2)
+	}
+	return b.Lately.Value
+}
+
+// Bounds of what is learned.
+const (
+	maxTargets = 1000
+	maxHabits  = 256
+	habitSlack = 20 * minute // by how much a job may be early or late
+)
+
+// usual is all that a Detector has learned.
+type usual struct {
+	Began   int64                 `json:"began"`
+	Domain  [figureCount]baseline `json:"domain"`
+	Bare    map[string]float64    `json:"bare"`    // requests a second of bare clients by shape; "" is all
+	Dressed float64               `json:"dressed"` // requests a second of the other clients
+	Seconds float64               `json:"seconds"` // that Bare and Dressed rest on
+	Habits  []habit               `json:"habits"`
+}
+
+func (u *usual) rateOfClient(now int64) float64 {
+	return u.Domain[requestRate].at(now) / max(u.Domain[clientCount].at(now), 1)
+}
+
+// pagesOfClient returns about how many different pages an ordinary client asks for at a time.
+func (u *usual) pagesOfClient(now int64) float64 {
+	return max(u.Domain[pathCount].at(now)/max(u.Domain[clientCount].at(now), 1), 1)
+}
+
+// learnTargets takes the hits of some seconds into the rates of bare clients.
+func (u *usual) learnTargets(hits []*hit, seconds float64) {
+	counts, dressed := map[string]float64{}, 0.0
+	for _, h := range hits {
+		switch {
+		case h.named:
+		case !h.from.bare():
+			dressed += h.weight
+		case !h.path.asset:
+			counts[""] += h.weight
+			counts[h.path.shape] += h.weightIf(h.path.shape != "")
+		}
+	}
+	u.Seconds = min(u.Seconds+seconds, float64(6*hour/second))
+	part := min(seconds/u.Seconds, 1)
+	u.Dressed += (dressed/seconds - u.Dressed) * part
+	for target, rate := range u.Bare {
+		if u.Bare[target] = rate * (1 - part); rate*float64(day/second) < 1 {
+			delete(u.Bare, target)
+		}
+	}
+	for target, count := range counts {
+		u.Bare[target] += count / seconds * part
+	}
+	if len(u.Bare) > maxTargets {
+		least := slices.Sorted(maps.Values(u.Bare))[len(u.Bare)-maxTargets*3/4]
+		maps.DeleteFunc(u.Bare, func(_ string, rate float64) bool { return rate <= least })
+	}
+}
+
+// A habit is a time at which a program has begun to ask much, and was served.
+type habit struct {
+	Subject Subject `json:"subject"`
+	At      int64   `json:"at"`
+}
+
+func (u *usual) noteHabit(k key, at int64) {
+	u.Habits = slices.DeleteFunc(u.Habits, func(h habit) bool { return at-h.At > 8*day })
+	if len(u.Habits) == maxHabits {
+		u.Habits = slices.Delete(u.Habits, 0, 1)
+	}
+	u.Habits = append(u.Habits, habit{k.subject(), at})
+}
+
+// isHabit reports whether a source has done the like at this time of an earlier day.
+func (u *usual) isHabit(k key, now int64) bool {
+	s := k.subject()
+	return slices.ContainsFunc(u.Habits, func(h habit) bool {
+		ago := now - h.At + habitSlack
+		return h.Subject == s && ago >= day && ago%day <= 2*habitSlack
+	})
+}

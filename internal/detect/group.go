@@ -1,0 +1,199 @@
+package detect
+
+import (
+	"math"
+	"slices"
+)
+
+// The rules for many clients that each ask a little. They compare the requests of bare clients at a target with
+// the usual ones there.
+
+// A scale is a span of time over which clients are compared, and how often.
+type scale struct{ span, every int64 }
+
+var scales = [...]scale{{2 * round, round}, {3 * minute, 3 * round}, {15 * minute, minute}, {hour, 3 * minute}}
+
+// The least that a group must do to be an attack.
+const (
+	groupClients  = 5
+	groupTimes    = 5  // times the usual requests of bare clients at the target
+	groupRequests = 20 // at a login or a form
+	groupPages    = 120
+	monitorPlaces = 40 // more clients than these are no status probe
+	learnFirst    = minute
+)
+
+// A gathering is the newcomers at one target within a span.
+type gathering struct {
+	target  string
+	bare    []*hit
+	weight  float64 // of bare
+	dressed float64 // requests of the newcomers that are not bare
+}
+
+// gather sorts the hits of a span by target, the busiest first. The last gathering is that of all paths. It also
+// returns how many times the usual requests the clients that are not bare have made.
+func (d *Detector) gather(now, span int64) (all []*gathering, level float64) {
+	whole, byTarget := &gathering{}, map[string]*gathering{}
+	for _, h := range since(d.history, now-span) {
+		if h.named || h.from == nil {
+			continue
+		}
+		bare := h.from.bare()
+		level += h.weightIf(!bare)
+		if h.path.asset || h.from.first < now-span-5*minute || d.isQuiet(h) {
+			continue
+		}
+		g := byTarget[h.path.shape]
+		if g == nil {
+			g = &gathering{target: h.path.shape}
+			byTarget[g.target], all = g, append(all, g)
+		}
+		for _, g := range [...]*gathering{g, whole} {
+			if g.dressed += h.weightIf(!bare); bare {
+				g.bare, g.weight = append(g.bare, h), g.weight+h.weight
+			}
+		}
+	}
+	all = slices.DeleteFunc(all, func(g *gathering) bool { return g.weight < groupRequests || g.target == "" })
+	slices.SortStableFunc(all, func(a, b *gathering) int { return int(b.weight - a.weight) })
+	usual := d.usual.Dressed * float64(span/second)
+	return append(all, whole), min(max(level/max(usual, 1), 1), 4)
+}
+
+// compare applies the rules at each scale that is due.
+func (d *Detector) compare(now int64) {
+	for i, sc := range scales {
+		if now-d.compared[i] < sc.every-round/2 || d.usual.Seconds < float64(min(sc.span, 10*minute)+learnFirst)/float64(2*second) {
+			continue
+		}
+		d.compared[i] = now
+		all, level := d.gather(now, sc.span)
+		for _, g := range all {
+			usual := d.usual.Bare[g.target] * float64(sc.span/second) * level
+			if g.weight < max(groupRequests, groupTimes*usual, usual+6*math.Sqrt(usual)) {
+				continue
+			}
+			hits := unnamed(g.bare)
+			if len(hits)*2 < len(g.bare) {
+				continue // they were found at another target
+			}
+			if f := d.judgeGroup(g, profileOf(hits), sc.span, usual); f != nil {
+				f.note("requests a minute without assets or login", g.weight/float64(sc.span)*float64(minute),
+					usual/float64(sc.span)*float64(minute))
+				f.excess, f.usual = g.weight/max(groupRequests, groupTimes*usual), usual/float64(sc.span/second)
+				f.choose(g.target)
+				d.raise(f, now)
+			}
+		}
+	}
+}
+
+// judgeGroup returns the attack that a surge of bare newcomers is, or nil.
+func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float64) *finding {
+	if p.clients < groupClients || p.probes > 0.5 && p.rate() < surelyFlood {
+		return nil
+	}
+	f := &finding{profile: p, group: true}
+	rate := p.requests / float64(span/second)
+	each := p.requests / float64(p.clients)
+	if p.logins >= 0.3 && g.target != "" {
+		// People go on after a login, and most of their attempts succeed.
+		tries := p.logins * p.requests
+		if tries < groupRequests || p.failing > 0.5 || p.refused < p.logins/2 && (onlyLogIn(p.hits) < 0.7 || g.dressed > g.weight) {
+			return nil
+		}
+		if f.kind = CredentialStuffing; tries/p.seconds < 1.0/dripGap {
+			f.kind = SlowDrip
+		}
+		if p.users > 0 {
+			f.note("user names tried", float64(p.users), usual)
+		}
+		return f
+	}
+	_, oneAgent := commonest(p.hits, func(h *hit) string { return h.agent.text })
+	// Browsers without assets stand out only where others load them.
+	telling := d.usual.Domain[assetShare].at(d.now) >= 0.1 && p.browsers > 0.5
+	alike := telling || oneAgent > 0.7 || each >= 4 && p.variety() < 0.3 || p.browsers < 0.1
+	domain := d.usual.Domain[requestRate].at(d.now)
+	switch {
+	case !alike || d.now-d.outage.last < 5*minute && rate < 20*domain:
+		return nil
+	case rate >= max(floodRound/Round.Seconds(), domain) && g.dressed < g.weight/2:
+		if g.target == "" && d.unusual < 0.5 && d.model.ready() {
+			return nil
+		}
+		f.kind = DistributedFlood
+	case span <= 2*round || g.target == "" && p.missing < 0.4:
+		return nil
+	case p.missing+p.refused >= 0.4 && p.variety() >= 0.5 && p.pages >= 2*missingPages:
+		f.kind = Enumeration
+		f.note("share not found or refused", p.missing+p.refused, d.usual.Domain[wrongShare].at(d.now))
+	case p.writes >= 0.45 && p.requests >= 2*groupRequests && (p.browsers > 0.5 || p.served < 0.5):
+		f.kind = SlowDrip
+	case p.paths >= groupPages && p.variety() >= 0.5 && (each >= 2 || oneAgent > 0.7 || p.inOrder > 0.5):
+		f.kind = Scraping
+		f.note("different pages", float64(p.pages), usual)
+	case p.requests >= groupPages && each >= 3 && telling && (p.clients > monitorPlaces || p.variety() >= 0.5):
+		f.kind = SlowDrip
+	default:
+		return nil
+	}
+	return f
+}
+
+// onlyLogIn returns the share of hits whose clients ask for little but logins.
+func onlyLogIn(hits []*hit) (share float64) {
+	for _, h := range hits {
+		if h.from.logins >= h.from.all/2 {
+			share++
+		}
+	}
+	return share / float64(len(hits))
+}
+
+// A mark is what the clients of a distributed attack have in common, besides being bare and new.
+type mark struct {
+	Shape   string  `json:"shape"` // of the paths; "" for all
+	Agent   *string `json:"agent"` // nil if they have several
+	Repeats float64 `json:"repeats"`
+	Logins  bool    `json:"logins"`
+	Usual   float64 `json:"usual"` // requests a second of ordinary clients that may fit
+}
+
+func (m *mark) fits(h *hit) bool {
+	return !h.named && h.from.bare() && (m.Shape == "" || m.Shape == h.path.shape) &&
+		(m.Agent == nil || *m.Agent == h.agent.text) && h.from.all >= m.Repeats && (!m.Logins || h.login)
+}
+
+// choose finds the mark of a group, and makes the clients that have it the members.
+func (f *finding) choose(shape string) {
+	p := f.profile
+	f.mark = &mark{Shape: shape, Usual: f.usual, Logins: p.logins >= 0.3}
+	if text, share := commonest(p.hits, func(h *hit) string { return h.agent.text }); share >= 0.8 {
+		f.mark.Agent = &text
+	}
+	if p.requests >= 6*float64(p.clients) {
+		f.mark.Repeats = 3
+	}
+	f.members = clientsOf(slices.DeleteFunc(slices.Clone(p.hits), func(h *hit) bool { return !f.mark.fits(h) }))
+}
+
+// recruit adds the clients that have an incident's mark and came after it began, while they are far more than usual.
+func (d *Detector) recruit(c *incident, now int64) {
+	span := c.Idle / 2
+	var hits []*hit
+	weight := 0.0
+	for _, h := range since(d.history, now-span) {
+		if c.Mark.fits(h) && h.from.first >= c.Since.UnixNano()-minute && !d.isQuiet(h) {
+			hits, weight = append(hits, h), weight+h.weight
+		}
+	}
+	usual := c.Mark.Usual * float64(span/second)
+	if weight < 3*usual+2 && (c.Mark.Agent == nil && c.Mark.Repeats == 0 || now-c.Strong > 2*round) {
+		return
+	}
+	for _, s := range clientsOf(hits) {
+		d.enlist(c, s)
+	}
+}

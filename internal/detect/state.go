@@ -1,0 +1,124 @@
+package detect
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// maxQuiet is the most quiet subjects. Beyond it, those that were to be quiet for the shortest time are dropped.
+const maxQuiet = 4 * MaxSubjects
+
+// Quiet ends the open incidents of subjects, and raises none for them before until.
+func (d *Detector) Quiet(subjects []Subject, until time.Time) {
+	for _, s := range subjects {
+		d.quiet[keyOf(s)] = until.UnixNano()
+	}
+	if len(d.quiet) > maxQuiet {
+		least := slices.Sorted(maps.Values(d.quiet))[len(d.quiet)-maxQuiet-1]
+		maps.DeleteFunc(d.quiet, func(_ key, until int64) bool { return until <= least })
+	}
+	for _, c := range slices.Clone(d.open) {
+		if slices.ContainsFunc(c.Subjects, func(s Subject) bool { return d.quiet[keyOf(s)] > d.now }) {
+			d.end(c)
+		}
+	}
+}
+
+// isQuiet reports whether a hit has a quiet client, network, user agent or path.
+func (d *Detector) isQuiet(h *hit) bool {
+	if len(d.quiet) == 0 {
+		return false
+	}
+	if h.from != nil {
+		for k, ok := h.from.key, true; ok; k, ok = k.wider() {
+			if d.quiet[k] > d.now {
+				return true
+			}
+		}
+	}
+	return max(d.quiet[key{attribute: UserAgent, user: h.agent.text}], d.quiet[key{attribute: Path, user: h.path.text}],
+		d.quiet[key{attribute: Path, user: h.path.shape}]) > d.now
+}
+
+// Forget erases all that the Detector knows of a subject. An incident that has no other subject is dropped.
+func (d *Detector) Forget(s Subject) {
+	k := keyOf(s)
+	gone := func(h *hit) bool {
+		return h.from != nil && h.from.key == k || s == Subject{UserAgent, h.agent.text} || s == Subject{Path, h.path.text}
+	}
+	d.history = slices.DeleteFunc(d.history, gone)
+	for _, other := range d.sources {
+		other.hits = slices.DeleteFunc(other.hits, gone)
+	}
+	d.active = slices.DeleteFunc(d.active, func(active *source) bool { return active.key == k })
+	d.usual.Habits = slices.DeleteFunc(d.usual.Habits, func(h habit) bool { return h.Subject == s })
+	delete(d.sources, k)
+	delete(d.quiet, k)
+	delete(d.claims, k)
+	switch s.Attribute {
+	case UserAgent:
+		delete(d.agents, s.Value)
+	case Path:
+		delete(d.routes, s.Value)
+		delete(d.usual.Bare, s.Value)
+	}
+	for _, c := range slices.Clone(d.open) {
+		delete(c.members, k)
+		c.Subjects = slices.DeleteFunc(slices.Clone(c.Subjects), func(other Subject) bool { return other == s })
+		if s == (Subject{Path, c.Target}) {
+			c.Target = ""
+		}
+		if m := c.Mark; m != nil && (s == Subject{Path, m.Shape} || m.Agent != nil && s == Subject{UserAgent, *m.Agent}) {
+			c.Mark = nil
+		}
+		if len(c.Subjects) == 0 {
+			d.end(c)
+		}
+	}
+}
+
+// saved is what one Detector hands to another.
+type saved struct {
+	Now   int64       `json:"now"`
+	Usual usual       `json:"usual"`
+	Open  []*incident `json:"open"`
+	Quiet []habit     `json:"quiet"` // At is until when
+}
+
+// Save returns the baselines, the quiet subjects and the open incidents, for another Detector to go on with.
+func (d *Detector) Save() []byte {
+	s := saved{Now: d.now, Usual: d.usual, Open: d.open}
+	for _, k := range slices.SortedFunc(maps.Keys(d.quiet), compareKeys) {
+		s.Quiet = append(s.Quiet, habit{k.subject(), d.quiet[k]})
+	}
+	text, err := json.Marshal(s)
+	if err != nil {
+		panic(fmt.Sprintf("detect: a figure is not a number: %v", err))
+	}
+	return text
+}
+
+// Restore takes what [Detector.Save] returned. It is called before the first Add.
+func (d *Detector) Restore(text []byte) error {
+	s := saved{Usual: usual{Bare: map[string]float64{}}}
+	if err := json.Unmarshal(text, &s); err != nil {
+		return fmt.Errorf("restore detector of %q: %w", d.cfg.Domain, err)
+	}
+	if s.Usual.Bare == nil || slices.Contains(s.Open, nil) {
+		return fmt.Errorf("restore detector of %q: a part is null", d.cfg.Domain)
+	}
+	d.now, d.usual, d.open = s.Now, s.Usual, s.Open
+	for _, q := range s.Quiet {
+		d.quiet[keyOf(q.Subject)] = q.At
+	}
+	for _, c := range d.open {
+		c.members, c.onTarget = map[key]bool{}, float64(c.Checks)
+		for _, subject := range c.Subjects {
+			d.claims[keyOf(subject)], c.members[keyOf(subject)] = c, true
+		}
+	}
+	return nil
+}

@@ -1,0 +1,285 @@
+package detect
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+)
+
+// maxOpen is the most open incidents of a domain. Further findings wait for room.
+const maxOpen = 32
+
+// A finding is what a rule has seen.
+type finding struct {
+	kind     Kind
+	profile  *profile
+	members  []*source
+	evidence []Evidence
+	excess   float64 // how many times the rule's threshold it is
+	remark   bool
+	group    bool
+	usual    float64 // of a group: the usual requests a second at its target
+	mark     *mark
+}
+
+func (f *finding) note(what string, value, baseline float64) {
+	short := func(v float64) float64 { return math.Round(v*1000) / 1000 }
+	f.evidence = append(f.evidence, Evidence{what, short(value), short(baseline)})
+}
+
+// An incident is an open [Incident], and what it takes to follow it.
+type incident struct {
+	Incident
+	Mark   *mark   `json:"mark"`   // nil if it has no more members than rules name
+	Idle   int64   `json:"idle"`   // after how long without its pace it ends
+	Rate   float64 `json:"rate"`   // requests a second when it was raised
+	Strong int64   `json:"strong"` // when it last had a tenth of that
+
+	members     map[key]bool
+	changed     bool    // members are not those of Subjects
+	lately      float64 // requests since Strong
+	onTarget    float64
+	offTarget   float64
+	latestRound float64
+}
+
+// family returns the same kind for those that one attack may be taken for.
+func family(k Kind) Kind {
+	switch k {
+	case DistributedFlood:
+		return Flood
+	case SlowDrip:
+		return CredentialStuffing
+	case Enumeration:
+		return Scraping
+	}
+	return k
+}
+
+// raise opens an incident for a finding, or adds it to the one that it is part of.
+func (d *Detector) raise(f *finding, now int64) {
+	f.members = slices.DeleteFunc(f.members, func(s *source) bool { return d.quiet[s.key] > now })
+	if len(f.members) == 0 || slices.ContainsFunc(f.profile.hits, d.isQuiet) {
+		return
+	}
+	target := f.profile.target()
+	i := slices.IndexFunc(d.open, func(c *incident) bool { return c.takes(f, target) })
+	if i < 0 {
+		if len(d.open) >= maxOpen && (f.remark || !d.dropRemark()) {
+			return
+		}
+		i, d.open = len(d.open), append(d.open, d.newIncident(f, target, now))
+	}
+	c := d.open[i]
+	if c.Mark == nil {
+		c.Mark = f.mark
+	}
+	if c.Target != target && !Targets(c.Target, target) {
+		c.Target = ""
+	}
+	for _, s := range f.members {
+		d.enlist(c, s)
+	}
+	if p := f.profile; !f.group && p.browsers <= 0.1 && p.served >= 0.9 && len(c.members) == 1 {
+		d.usual.noteHabit(f.members[0].key, now)
+	}
+}
+
+func (d *Detector) dropRemark() bool {
+	i := slices.IndexFunc(d.open, func(c *incident) bool { return c.Severity == Info })
+	if i >= 0 {
+		d.end(d.open[i])
+	}
+	return i >= 0
+}
+
+// takes reports whether a finding is more of the same attack.
+func (c *incident) takes(f *finding, target string) bool {
+	first := f.members[0].key
+	if f.remark || c.Severity == Info || first.subject().Attribute != c.attribute() {
+		return false
+	}
+	if net, ok := first.wider(); ok && !f.group {
+		for k := range c.members {
+			if around, _ := k.wider(); around == net || k == net || around == first {
+				return true
+			}
+		}
+	}
+	together := f.group || c.Mark != nil || f.profile.hits[0].at-c.Since.UnixNano() < c.Idle
+	if family(c.Kind) != family(f.kind) {
+		return target != "" && c.Target == target && (f.group || c.Mark != nil)
+	}
+	return c.Target == target && (together || target != "") || family(c.Kind) == Flood && together && (c.Target == "" || target == "")
+}
+
+// attribute returns that of the members.
+func (c *incident) attribute() string {
+	for k := range c.members {
+		return k.subject().Attribute
+	}
+	return ""
+}
+
+func (d *Detector) newIncident(f *finding, target string, now int64) *incident {
+	p := f.profile
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %v", d.cfg.Domain, now, f.members[0].key.subject()))
+	c := &incident{members: map[key]bool{}, Rate: p.rate(), Strong: now, Incident: Incident{
+		ID: hex.EncodeToString(sum[:6]), Kind: f.kind, Severity: Warning, Open: true, Target: target,
+		Since: timeOf(now), Until: timeOf(p.hits[len(p.hits)-1].at), Detected: timeOf(now),
+	}}
+	least := 10 * minute // programs pause
+	if family(f.kind) == Flood {
+		least = minute
+	}
+	c.Idle = min(max(int64(20/c.Rate)*second, least), 30*minute)
+	switch {
+	case f.remark:
+		c.Severity = Info
+	case family(f.kind) == Flood || f.kind == CredentialStuffing:
+		c.Severity = Critical
+	}
+	c.Confidence = math.Round(100*(0.9-0.3/max(f.excess, 1)+0.1*d.unusual)) / 100
+	if f.group {
+		f.note("clients", float64(p.clients), d.usual.Domain[clientCount].at(now))
+	} else {
+		f.note("regularity of the gaps, 0 to 1", p.regularity(), 0)
+	}
+	if p.hasStatus > 0 && family(f.kind) == CredentialStuffing {
+		f.note("share refused", p.refused, d.usual.Domain[wrongShare].at(now))
+	}
+	f.note("requests a second in the domain", d.figures[requestRate], d.usual.Domain[requestRate].at(now))
+	if d.model.ready() {
+		f.note("how unusual the domain is, 0 to 1", d.unusual, 0)
+	}
+	c.Evidence = f.evidence
+	return c
+}
+
+func timeOf(at int64) time.Time { return time.Unix(0, at).UTC() }
+
+// enlist makes a source a member of an incident, with the hits that lead up to now.
+func (d *Detector) enlist(c *incident, s *source) {
+	if d.claims[s.key] == nil && len(d.claims) < d.maxClaims() {
+		d.claims[s.key], c.members[s.key], c.changed = c, true, true
+	}
+	next := d.now
+	for _, h := range slices.Backward(s.hits) {
+		if next-h.at > c.Idle && c.Mark == nil {
+			break
+		}
+		if !h.named && Targets(c.Target, h.path.text) {
+			h.named, next = true, h.at
+			c.count(h)
+		}
+	}
+	if s.all > float64(len(s.hits)) && s.hits[0].named && s.hits[0].at-s.first < 3*round { // it has dropped hits
+		c.Since = timeOf(min(c.Since.UnixNano(), s.first))
+		c.Checks += uint64(max(s.all-profileOf(s.hits).requests, 0))
+	}
+}
+
+func (c *incident) count(h *hit) {
+	c.Checks += uint64(h.weight)
+	c.onTarget += h.weight
+	c.lately += h.weight
+	c.latestRound += h.weight
+	c.Since, c.Until = timeOf(min(c.Since.UnixNano(), h.at)), timeOf(max(c.Until.UnixNano(), h.at))
+}
+
+// claim counts a hit for the open incident that names it, and reports whether there is one.
+func (d *Detector) claim(h *hit, keys []key) bool {
+	for _, k := range keys {
+		c := d.claims[k]
+		switch {
+		case c == nil:
+			continue
+		case c.Severity == Info && c.latestRound > 4*max(c.Rate*Round.Seconds(), floodRound):
+			d.end(c) // a remark does not cover a job that has run wild
+			return false
+		case Targets(c.Target, h.path.text):
+			c.count(h)
+			return true
+		case c.Mark != nil && h.path.asset: // an ordinary visitor after all
+			delete(d.claims, k)
+			delete(c.members, k)
+			c.changed = true
+		default:
+			if c.offTarget += h.weightIf(!h.path.asset); c.offTarget > max(c.onTarget/3, 10) {
+				c.Target = ""
+			}
+		}
+	}
+	return false
+}
+
+// follow ends an incident that has lost its pace, or brings it up to date.
+func (d *Detector) follow(c *incident, now int64) {
+	if c.Mark != nil {
+		d.recruit(c, now)
+	}
+	if c.lately >= max(c.Rate*float64((now-c.Strong)/second)/10, 1) {
+		c.Strong, c.lately = now, 0
+	}
+	c.latestRound = 0
+	if c.changed && len(c.members) > 0 {
+		c.Subjects, c.changed = d.subjectsOf(c), false
+		if c.Kind == Flood && len(c.members) >= 8 {
+			c.Kind = DistributedFlood
+		}
+	}
+	if now-c.Strong >= c.Idle || len(c.members) == 0 {
+		d.end(c)
+	}
+}
+
+func (d *Detector) end(c *incident) {
+	for k := range c.members {
+		delete(d.claims, k)
+	}
+	d.open = slices.DeleteFunc(d.open, func(other *incident) bool { return other == c })
+	if c.Open = false; len(c.Subjects) > 0 { // one without subjects was never shown
+		d.ended = append(d.ended, c.shown())
+	}
+}
+
+func (c *incident) shown() Incident {
+	in := c.Incident
+	in.Since, in.Until = in.Since.Truncate(time.Second), in.Until.Add(time.Second-1).Truncate(time.Second)
+	return in
+}
+
+// subjectsOf names the members of an incident. A network stands for eight or more of them. If they are still far too
+// many, their user agent or their path stands for them.
+func (d *Detector) subjectsOf(c *incident) []Subject {
+	within := map[key]int{}
+	for k := range c.members {
+		if net, ok := k.wider(); ok && !k.isNetwork() {
+			within[net]++
+		}
+	}
+	named := map[key]bool{}
+	for k := range c.members {
+		if net, ok := k.wider(); ok && (within[net] >= 8 || c.members[net]) {
+			k = net
+		}
+		named[k] = true
+	}
+	if len(named) > MaxSubjects*5/4 && c.Mark != nil {
+		switch {
+		case c.Mark.Agent != nil && *c.Mark.Agent != "":
+			return []Subject{{UserAgent, *c.Mark.Agent}}
+		case c.Target != "":
+			return []Subject{{Path, c.Target}}
+		}
+	}
+	var subjects []Subject
+	for _, k := range slices.SortedFunc(maps.Keys(named), compareKeys)[:min(len(named), MaxSubjects)] {
+		subjects = append(subjects, k.subject())
+	}
+	return subjects
+}
