@@ -157,6 +157,8 @@ type Config struct {
 	Prices []string `yaml:"prices"`
 	// Notify is a file of receivers that are told of alerts. Default: none.
 	Notify string `yaml:"notify"`
+	// Feeds is a file that says which lists follow a file or a URL. Default: none.
+	Feeds string `yaml:"feeds"`
 	// OTLPEndpoint is the OpenTelemetry collector that spans go to: HOST:PORT or a URL. Default: none, and no tracing.
 	OTLPEndpoint string `yaml:"otlp_endpoint"`
 	// TraceShare is the share of calls without a trace context that begin a trace, 0 to 1.

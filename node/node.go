@@ -27,6 +27,7 @@ import (
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/internal/login"
 	"github.com/weir-io/weir/internal/notify"
+	"github.com/weir-io/weir/internal/reputation"
 	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/internal/shed"
 	"github.com/weir-io/weir/internal/tracing"
@@ -91,6 +92,7 @@ type Node struct {
 
 	alerts    *alert.Alerter
 	receivers []notify.Receiver
+	feeds     *reputation.Follower // nil = none
 
 	regulator *adapt.Regulator
 	snapshots *snapshot.Copier  // nil = none are written
@@ -167,6 +169,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.seeded.Store(len(seed) == 0)
 	if len(seed) > 0 {
 		n.wg.Go(func() { n.seed(run, seed, warnings) })
+	}
+	if n.feeds != nil {
+		n.wg.Go(func() { n.feeds.Run(run, n.store) })
 	}
 	return n, nil
 }

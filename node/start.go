@@ -48,6 +48,9 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.readReceivers(); err != nil {
 		return err
 	}
+	if err := n.readFeeds(); err != nil {
+		return err
+	}
 	if err := n.openCerts(); err != nil {
 		return err
 	}

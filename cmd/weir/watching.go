@@ -21,6 +21,7 @@ type watchSettings struct {
 
 	Prices []string `env:"WEIR_PRICES" placeholder:"NAME=PRICE,…" help:"What an hour of a core and of a GiB cost, as cpu_hour=0.04,gib_hour=0.005 (${env})."`
 	Notify string   `env:"WEIR_NOTIFY" placeholder:"FILE" help:"Receivers of alerts: webhooks, Slack, PagerDuty, Alertmanager (${env})."`
+	Feeds  string   `env:"WEIR_FEEDS" placeholder:"FILE" help:"Lists of addresses that follow a file or a URL (${env})."`
 
 	OTLPEndpoint string  `name:"otlp-endpoint" env:"WEIR_OTLP_ENDPOINT" placeholder:"ADDR" help:"OpenTelemetry collector that spans go to, as HOST:4317 or a URL; default: no tracing (${env})."`
 	TraceShare   float64 `env:"WEIR_TRACE_SHARE" placeholder:"SHARE" help:"Share of calls without a trace context that begin a trace, 0 to 1; default: 0 (${env})."`
@@ -32,6 +33,6 @@ func (s *watchSettings) fillWatch(cfg *node.Config) {
 	cfg.Watch, cfg.WatchRate, cfg.WatchMemory = s.Watch, s.WatchRate, int64(s.WatchMemory)
 	cfg.WatchAttributes, cfg.WatchSecrets, cfg.KeyNames = s.WatchAttributes, s.WatchSecrets, s.KeyNames
 	cfg.DecisionLog, cfg.DecisionLogAllowed = s.DecisionLog, s.DecisionLogAllowed
-	cfg.HTTPHosts, cfg.Prices, cfg.Notify = s.HTTPHosts, s.Prices, s.Notify
+	cfg.HTTPHosts, cfg.Prices, cfg.Notify, cfg.Feeds = s.HTTPHosts, s.Prices, s.Notify, s.Feeds
 	cfg.OTLPEndpoint, cfg.TraceShare, cfg.DebugAddr = s.OTLPEndpoint, s.TraceShare, s.DebugAddr
 }

@@ -52,7 +52,7 @@ func ReadReceivers(path string) ([]Receiver, error) {
 		return nil, errors.New(bad.String())
 	}
 	var all []Receiver
-	items, ok := itemsOf(file)
+	items, ok := yamlfile.Items(file, "receivers")
 	if !ok || len(items) == 0 || len(items) > maxReceivers {
 		return nil, fmt.Errorf("%s: want one field, receivers, with a list of 1 to %d, like\n"+
 			"receivers:\n  - {name: ops, type: slack, url_file: slack.url}", path, maxReceivers)
@@ -70,43 +70,11 @@ func ReadReceivers(path string) ([]Receiver, error) {
 	return all, errors.Join(errs...)
 }
 
-// itemsOf returns the list of receivers, if the file has nothing else.
-func itemsOf(file *ast.File) ([]ast.Node, bool) {
-	docs := slices.DeleteFunc(file.Docs, func(d *ast.DocumentNode) bool {
-		return d.Body == nil || d.Body.Type() == ast.CommentType || d.Body.Type() == ast.DirectiveType
-	})
-	if len(docs) != 1 {
-		return nil, false
-	}
-	fields, _ := strictyaml.EntriesOf(docs[0].Body)
-	if len(fields) != 1 || fields[0].Key.GetToken().Value != "receivers" {
-		return nil, false
-	}
-	list, ok := fields[0].Value.(*ast.SequenceNode)
-	if !ok {
-		return nil, false
-	}
-	return list.Values, true
-}
-
 // fieldsOf returns the fields of a receiver as they were written, with url and secret read from their files.
 func fieldsOf(item ast.Node, dir string) (map[string]string, error) {
-	entries, ok := strictyaml.EntriesOf(item)
-	if !ok {
-		return nil, errors.New("a receiver is a mapping of " + strings.Join(fieldNames, ", "))
-	}
-	fields := map[string]string{}
-	for _, e := range entries {
-		name := e.Key.GetToken().Value
-		if !slices.Contains(fieldNames, name) {
-			return nil, fmt.Errorf("unknown field %.16q: there are %s", name, strings.Join(fieldNames, ", "))
-		}
-		switch e.Value.(type) {
-		case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
-			fields[name] = strings.TrimSpace(e.Value.GetToken().Value)
-		default:
-			return nil, fmt.Errorf("%s needs a text on one line: give one, or leave the field out", name)
-		}
+	fields, err := yamlfile.Fields(item, "a receiver", fieldNames)
+	if err != nil {
+		return nil, err
 	}
 	for _, name := range []string{"url", "secret"} {
 		path := fields[name+"_file"]

@@ -3,6 +3,7 @@ package recordcmd
 import (
 	"time"
 
+	"github.com/weir-io/weir/internal/listedit"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -30,7 +31,7 @@ func (x exceptions) of(value string) (records.Entry, bool) {
 
 // meaning returns one text for all spellings of an address or a network, and any other value as it is.
 func meaning(value string) string {
-	if network, ok := networkOf(value); ok {
+	if network, ok := listedit.NetworkOf(value); ok {
 		return network.String()
 	}
 	return value

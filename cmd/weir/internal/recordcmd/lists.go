@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/listedit"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -87,7 +88,7 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		return fmt.Errorf("there is no value, and list %s has %d now: give --allow-empty to write it without values",
 			name, len(old.Entries))
 	}
-	if was := actionOf(old); c.Action == "" && len(c.File) > 0 {
+	if was := listedit.ActionOf(old); c.Action == "" && len(c.File) > 0 {
 		list.Action = was
 	} else if c.Action == "" && was != "none" {
 		s.Warn("the action of list %s was %s, and is none now: give --action to keep it", name, was)
@@ -125,7 +126,7 @@ func (c *listPutCmd) replace(
 			removed = append(removed, e.Value)
 		}
 	}
-	changes, err := replacement(old, list, removed)
+	changes, err := listedit.Replacement(old, list, removed)
 	if err != nil {
 		return err
 	}
@@ -171,8 +172,6 @@ func (f *valueFiles) ofList(
 	}
 	return values, exceptionsOf(list), nil
 }
-
-func actionOf(l *records.List) string { return cmp.Or(l.Action, "none") }
 
 type listAddCmd struct {
 	nodes.Flags
@@ -225,7 +224,7 @@ func (c *listAddCmd) Run(ctx context.Context, s *console.Streams) error {
 	if len(kept) > 0 {
 		s.Note("%s kept: weir lists remove ends an exception", console.Counted(len(kept), "exception"))
 	}
-	changes, err := entryChanges(domain, name, entries, nil)
+	changes, err := listedit.EntryChanges(domain, name, entries, nil)
 	if err != nil {
 		return err
 	}
@@ -262,7 +261,7 @@ func (c *listRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 		list := &weirv1.RecordName{Domain: domain, Name: name}
 		return changeRecords(ctx, s, &c.Flags, c.Reason, &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveList{RemoveList: list}})
 	}
-	changes, err := entryChanges(domain, name, nil, values)
+	changes, err := listedit.EntryChanges(domain, name, nil, values)
 	if err != nil {
 		return err
 	}
@@ -321,7 +320,7 @@ func (c *listListCmd) Run(ctx context.Context, s *console.Streams) error {
 			}
 			return err
 		}
-		table.Add(list.Domain, list.Name, list.Attribute, actionOf(list), fmt.Sprint(len(list.Entries)), fmt.Sprint(list.Version))
+		table.Add(list.Domain, list.Name, list.Attribute, listedit.ActionOf(list), fmt.Sprint(len(list.Entries)), fmt.Sprint(list.Version))
 		return nil
 	})
 	if err == nil && !s.JSON {

@@ -3,9 +3,7 @@ package recordcmd
 import (
 	"bytes"
 	"fmt"
-	"net/netip"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -13,10 +11,10 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/listedit"
 	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
-	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -24,13 +22,6 @@ import (
 type valueFiles struct {
 	File []string `short:"f" sep:"none" placeholder:"FILE" help:"Values, one a line; # and ; begin comments; - for standard input. Repeatable."`
 }
-
-var (
-	// comment begins a line or follows a blank, since values such as user agents have # and ; in them.
-	comment = regexp.MustCompile(`(^|\s)[#;].*`)
-	// behindAddress is a comment, or the number by which some published lists rank an address.
-	behindAddress = regexp.MustCompile(`^(\s+\d+)?\s*([#;].*)?$`)
-)
 
 // remoteAddress is the attribute in which Envoy sends the client's address.
 const remoteAddress = "remote_address"
@@ -81,11 +72,11 @@ func readValues(s *console.Streams, attribute, path string, add func(string) err
 	number, warned := 0, false
 	for line := range bytes.Lines(text) {
 		number++
-		value := valueOf(string(bytes.TrimSpace(line)))
+		value := listedit.ValueOf(string(bytes.TrimSpace(line)))
 		if value == "" {
 			continue
 		}
-		if attribute == remoteAddress && !isAddress(value) {
+		if attribute == remoteAddress && !listedit.IsAddress(value) {
 			err = fmt.Errorf("%.64q is neither an address nor a network: write 192.0.2.7 or 192.0.2.0/24", value)
 		} else {
 			err = add(value)
@@ -93,7 +84,7 @@ func readValues(s *console.Streams, attribute, path string, add func(string) err
 		if err != nil {
 			return 0, fmt.Errorf("%s:%d: %w", input.Name(path), number, err)
 		}
-		if end := strings.IndexAny(value, " \t,|-"); !warned && end > 0 && isAddress(value[:end]) {
+		if end := strings.IndexAny(value, " \t,|-"); !warned && end > 0 && listedit.IsAddress(value[:end]) {
 			s.Warn("%s:%d: %.64q is taken as a text, which no address equals: write one address or network a line",
 				input.Name(path), number, value)
 			warned = true
@@ -101,32 +92,6 @@ func readValues(s *console.Streams, attribute, path string, add func(string) err
 		count++
 	}
 	return count, nil
-}
-
-// valueOf returns a line without its comment, and without the rank of an address.
-func valueOf(line string) string {
-	if strings.Contains(line, "\r") { // a comment must not hide further lines
-		return line
-	}
-	if end := strings.IndexAny(line, " \t#;"); end > 0 && isAddress(line[:end]) && behindAddress.MatchString(line[end:]) {
-		return line[:end]
-	}
-	return strings.TrimSpace(comment.ReplaceAllString(line, ""))
-}
-
-// isAddress reports whether a value is an address or a network.
-func isAddress(value string) bool {
-	_, ok := networkOf(value)
-	return ok
-}
-
-// networkOf returns the addresses that a value stands for, if it is an address or a network.
-func networkOf(value string) (netip.Prefix, bool) {
-	if ip, ok := pattern.ParseAddr(value); ok {
-		return netip.PrefixFrom(ip, ip.BitLen()), true
-	}
-	network, err := netip.ParsePrefix(value)
-	return network.Masked(), err == nil
 }
 
 // warnOfCase warns of an attribute that differs only in letter case from one that weir or Envoy makes.

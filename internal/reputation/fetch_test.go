@@ -1,0 +1,150 @@
+package reputation
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/policy/records"
+)
+
+func packed(text string) string {
+	var b bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	_, _ = io.WriteString(w, text)
+	_ = w.Close()
+	return b.String()
+}
+
+// addresses returns n lines with an address each.
+func addresses(n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, "10.%d.%d.%d\n", i>>16, i>>8&255, i&255)
+	}
+	return b.String()
+}
+
+// outcome returns the sorted values of a feed's source, or its error.
+func outcome(t *testing.T, f *Feed, client *http.Client) string {
+	text, err := f.fetch(t.Context(), client)
+	if err != nil {
+		return err.Error()
+	}
+	all, err := parse(text)
+	if err != nil {
+		return err.Error()
+	}
+	return strings.Join(slices.Sorted(maps.Keys(all)), " ")
+}
+
+func TestFormats(t *testing.T) {
+	const want = "192.0.2.0/24 198.51.100.7 2001:db8::/32 224.0.0.0/3"
+	for name, text := range map[string]string{
+		"plain":  "192.0.2.0/24\n198.51.100.7/32\n\n2001:DB8::/32\n198.51.100.7\n224.0.0.0/3",
+		"DROP":   "; List\n192.0.2.0/24 ; SBL1\n198.51.100.7/32 ; SBL2\n2001:db8::/32 ; SBL3\n224.0.0.0/3 ; SBL4\n",
+		"netset": "#\n# level1\n#\n192.0.2.0/24\n198.51.100.7\n2001:db8::/32\n224.0.0.0/3\n",
+		"JSON lines": `{"cidr":"192.0.2.0/24","sblid":"SBL1"}` + "\n" + `{"cidr":"198.51.100.7/32"}` + "\n" +
+			`{"cidr":"2001:db8::/32"}` + "\n" + `{"cidr":"224.0.0.0/3"}` + "\n" + `{"type":"metadata","records":4}` + "\n",
+		"prefixes": `{"creationTime": "2026", "prefixes": [{"ipv4Prefix": "192.0.2.0/24"}, {"ipv6Prefix": "2001:db8::/32"},` +
+			"\n" + `{"ipv4Prefix": "198.51.100.7/32", "service": "a"}, {"ipv4Prefix": "224.0.0.0/3"}]}`,
+	} {
+		windows := "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")
+		for i, saved := range []string{text, windows, packed(windows)} {
+			if got := outcome(t, &Feed{file: write(t, t.TempDir(), "list", saved)}, nil); got != want {
+				t.Errorf("%s, form %d: %s, want %s", name, i, got, want)
+			}
+		}
+	}
+}
+
+func TestBadSources(t *testing.T) {
+	whole := packed(addresses(100))
+	for _, tt := range []struct{ text, want string }{
+		{"", "no address"},
+		{"; SECRET\n", "no address"},
+		{`{"error":"SECRET"}`, "no address"},
+		{`{"prefixes":[]}`, "no address"},
+		{"\n<!DOCTYPE html>SECRET", "web page"},
+		{"192.0.2.1\nSECRET\n", "line 2: neither"},
+		{"192.0.2.1\n192.0.", "line 2: neither"},
+		{"192.0.2.1/24\n", "first address"},
+		{"0.0.0.0/0\n", "wider than /8"},
+		{"10.0.0.0/7\n", "wider than /8"},
+		{"192.0.0.0/2\n", "wider than /8"},
+		{"::ffff:0.0.0.0/96\n", "wider than /8"},
+		{"2000::/15\n", "wider than /16"},
+		{`{"cidr":"192.0.2.1"}` + "\n" + `{"cidr":"192.0.`, "line 2: the JSON is cut off"},
+		{`{"cidr":"192.0.2.1"}]SECRET`, "the JSON is cut off"},
+		{`{"cidr":"SECRET"}`, "neither"},
+		{`{"prefixes":[{"ipv4Prefix":"192.0.2.1"}`, "the JSON is cut off"},
+		{`{"prefixes":[{"ipv4Prefix":"192.0.2.1"}]`, "the JSON is cut off"},
+		{`{"prefixes":[{"SECRET":"192.0.2.1"}]}`, "neither ipv4Prefix"},
+		{whole[:len(whole)-4], "cut off"},
+		{packed(strings.Repeat("\n", maxBytes+1)), "more than 16 MiB"},
+		{addresses(records.MaxEntries + 1), "at most 100000"},
+	} {
+		got := outcome(t, &Feed{file: write(t, t.TempDir(), "list", tt.text)}, nil)
+		if !strings.Contains(got, tt.want) || strings.Contains(got, "SECRET") {
+			t.Errorf("%.60q: %.200s, want %q and no secret", tt.text, got, tt.want)
+		}
+	}
+	if got := outcome(t, &Feed{file: t.TempDir()}, nil); !strings.Contains(got, "not a regular file") {
+		t.Errorf("a folder: %s", got)
+	}
+}
+
+func TestDownloads(t *testing.T) {
+	raw := func(answer string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+				_, _ = io.WriteString(conn, answer)
+				_ = conn.Close()
+			}
+		}
+	}
+	mux := http.NewServeMux()
+	plain, secure := httptest.NewServer(mux), httptest.NewTLSServer(mux)
+	defer plain.Close()
+	defer secure.Close()
+	mux.HandleFunc("/good", func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password == "SECRET" && r.Referer() == "" {
+			_, _ = io.WriteString(w, "192.0.2.1")
+		}
+	})
+	mux.HandleFunc("/slow", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	mux.Handle("/moved", http.RedirectHandler("/good", http.StatusFound))
+	mux.Handle("/loop", http.RedirectHandler("/loop?key=SECRET", http.StatusFound))
+	mux.Handle("/down", http.RedirectHandler(plain.URL+"/good", http.StatusFound))
+	mux.Handle("/status", raw("HTTP/1.1 403 SECRET\r\n\r\n192.0.2.1\n"))
+	mux.Handle("/short", raw("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n192.0.2.1\n"))
+	mux.Handle("/unframed", raw("HTTP/1.0 200 OK\r\n\r\n192.0.2.1\n192.0.2.2"))
+	mux.Handle("/encoded", raw("HTTP/1.0 200 OK\r\nContent-Encoding: gzip\r\n\r\n"+packed(packed("192.0.2.1"))))
+	mux.Handle("/garbage", raw("SECRET\r\n\r\n"))
+	mux.Handle("/location", raw("HTTP/1.1 302 Found\r\nLocation: http://[SECRET\r\n\r\n"))
+	for path, want := range map[string]string{
+		"/good": "192.0.2.1", "/moved": "192.0.2.1", "/encoded": "192.0.2.1", "/loop": "more than 5 times",
+		"/down": "from https to http", "/status": "403 Forbidden", "/short": "cut off", "/unframed": "cut off",
+		"/garbage": "cannot be read", "/location": "cannot be read", "/slow": "takes more than",
+	} {
+		client, base := newClient(), plain.URL
+		switch path {
+		case "/down":
+			client.Transport, base = secure.Client().Transport, secure.URL
+		case "/slow":
+			client.Timeout = 10 * time.Millisecond
+		}
+		got := outcome(t, &Feed{url: strings.Replace(base, "//", "//user:SECRET@", 1) + path + "?key=SECRET"}, client)
+		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
+			t.Errorf("%s: %s, want %q and no secret", path, got, want)
+		}
+	}
+}
