@@ -46,6 +46,7 @@ const (
 	HandIn        = 4 // they ask for copies of cold partitions, and hand theirs in
 	AnyCase       = 4 // they read the words of documents in any letter case, and times with a blank
 	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
+	Agents        = 4 // they derive agent.class, agent.bot and agent.verified
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

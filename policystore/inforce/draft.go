@@ -197,6 +197,9 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		return cp.dryRunEmergency(was, st, change)
 	}
 	if len(change.Records) > 0 {
+		if err := cp.checkOldLists(change.Records); err != nil {
+			return st.Refuse(state.ErrInvalid, "%v", err)
+		}
 		return dryRunRecords(was, st, change)
 	}
 	// If the newest version does not compile here, an older one is in force: a change must

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestTiesAtOldNodes(t *testing.T) {
@@ -36,6 +38,22 @@ func TestTiesAtOldNodes(t *testing.T) {
 		}
 		if err := compileAlone(doc); (err != nil) != (tt.a == tt.b) {
 			t.Errorf("%s and %s: %v", tt.a, tt.b, err)
+		}
+	}
+}
+
+func TestListsOfAgentsAtOldNodes(t *testing.T) {
+	for _, tt := range []struct {
+		attribute string
+		protocol  uint32
+		refused   bool
+	}{{"agent.class", 3, true}, {"agent.class", 4, false}, {"user_agent", 3, false}} {
+		list := `{"domain":"web","name":"l","attribute":"` + tt.attribute + `","action":"block","entries":[{"value":"tool"}]}`
+		change := &state.Change{Records: []*weirv1.RecordChange{{What: &weirv1.RecordChange_List{List: []byte(list)}}}}
+		cp := &Compiler{cfg: Config{Protocol: func() uint32 { return tt.protocol }}}
+		err := cp.DryRun(&Set{}, state.New(), change).Err()
+		if got := err != nil && strings.Contains(err.Error(), "6bfe06e"); got != tt.refused {
+			t.Errorf("%+v: %v", tt, err)
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/reserved"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -37,6 +39,22 @@ func dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)
+}
+
+// checkOldLists refuses a list of an attribute that only some members derive: the others would not apply its action.
+func (cp *Compiler) checkOldLists(changes []*weirv1.RecordChange) error {
+	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= format.Agents {
+		return nil
+	}
+	for _, c := range changes {
+		if raw := c.GetList(); raw != nil {
+			if l, err := records.ParseList(raw); err == nil && reserved.OfAgent(l.Attribute) {
+				return fmt.Errorf("list %s: a member may be of release 6bfe06e, which does not derive %s: upgrade all nodes first",
+					l.Name, l.Attribute)
+			}
+		}
+	}
+	return nil
 }
 
 // userOf returns a domain whose policies name a list that the domain does not see any more,
