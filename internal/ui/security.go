@@ -6,9 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/watch/render"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -97,7 +96,7 @@ func (c incidentCard) First() []*weirv1.IncidentSubject {
 func (c incidentCard) More() int { return len(c.GetSubjects()) - len(c.First()) }
 
 // Figure writes a figure of the evidence.
-func (incidentCard) Figure(v float64) string { return humanize.CommafWithDigits(v, 3) }
+func (incidentCard) Figure(v float64) string { return render.Figure(v) }
 
 type incidentList struct {
 	Cards  []incidentCard

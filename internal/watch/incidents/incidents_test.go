@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,8 @@ type rig struct {
 	trouble  func()
 	weights  map[string]int // by path
 	events   int
+	snapshot *policy.Snapshot
+	log      strings.Builder
 }
 
 type member struct {
@@ -60,12 +63,13 @@ func newRig(t *testing.T) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, names, policies := &rig{weights: map[string]int{}}, label.New(label.Config{}), func() *policy.Snapshot { return snapshot }
+	r, names := &rig{weights: map[string]int{}, snapshot: snapshot}, label.New(label.Config{})
+	policies := func() *policy.Snapshot { return snapshot }
 	for i := range 2 {
 		m := &member{rig: r, place: i, handlers: map[string]func(context.Context, []byte) ([]byte, error){}}
 		m.Tracker = incidents.New(incidents.Config{Config: watch.Config{
 			NodeID: fmt.Sprint(i), Memory: 64 << 20, Members: m, Namer: names, Policies: policies, Clock: r,
-			Metrics: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
+			Metrics: prometheus.NewRegistry(), Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 		}, Store: store{m}, Detector: func(detect.Config) incidents.Detector { return detector{r} }})
 		buckets := chargetest.New(0)
 		m.limiter = limiter.New(limiter.Config{
@@ -254,6 +258,45 @@ func TestSampleIsFairAndUnbiased(t *testing.T) {
 		r.members[0].Round(t.Context())
 		if w := r.weights; r.events > 12_000 || w["/calm"] != 1000 || math.Abs(float64(w["/busy"])-50_000) > 5000 {
 			t.Errorf("%d events with weights %v, want about 10,000 for 50,000 busy and 1,000 calm checks", r.events, w)
+		}
+	})
+}
+
+func TestSamplingAllocatesNothing(t *testing.T) {
+	r := newRig(t)
+	m := r.members[0]
+	m.batch.Requests = []limiter.Request{{Domain: "shop", Attributes: []policy.Attribute{
+		{Key: "client_ip", Value: attacker}, {Key: "user", Value: "ann"}, {Key: "user_agent", Value: "Googlebot/2.1"},
+	}}}
+	m.limiter.Check(t.Context(), &m.batch)
+	watcher := allocations{m.Tracker, new(-1.0)}
+	tap.New(1e9, label.New(label.Config{}), watcher).Observe(&m.batch, limiter.Call{Policies: r.snapshot})
+	if *watcher.each != 0 {
+		t.Errorf("%v allocations for each check, want 0", *watcher.each)
+	}
+}
+
+// allocations is a watcher that measures another one.
+type allocations struct {
+	tap.Watcher
+	each *float64
+}
+
+func (a allocations) Watch(v *tap.View) {
+	*a.each = testing.AllocsPerRun(200, func() { a.Watcher.Watch(v) })
+}
+
+func TestDomainWithoutRoomIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for range 3 {
+			for i := range 9 {
+				r.members[0].check(fmt.Sprint("made-up-", i), attacker, "/", 1)
+			}
+			r.rounds(t, 1)
+		}
+		if log := r.log.String(); strings.Count(log, "not judged") != 1 || !strings.Contains(log, "domain=made-up-8") {
+			t.Errorf("the log is %q, want one warning of the ninth domain", log)
 		}
 	})
 }

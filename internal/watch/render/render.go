@@ -150,3 +150,17 @@ func Money(amount float64) string {
 	}
 	return strconv.FormatFloat(amount, 'f', min(max(2-int(math.Floor(math.Log10(amount))), 2), 12), 64)
 }
+
+// Figure writes a figure of evidence: whole and in groups of three digits from 100 on, and else with three
+// significant digits at most.
+func Figure(v float64) string {
+	if !(v >= 100) {
+		rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
+		return strconv.FormatFloat(rounded, 'f', -1, 64)
+	}
+	text := strconv.FormatFloat(v, 'f', 0, 64)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}

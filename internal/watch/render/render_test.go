@@ -76,3 +76,11 @@ func TestValuesStayTextInCSV(t *testing.T) {
 		}
 	}
 }
+
+func TestFigure(t *testing.T) {
+	for v, want := range map[float64]string{0: "0", 0.95: "0.95", 0.00012345: "0.000123", 12.345: "12.3", 400: "400", 1234567.8: "1,234,568"} {
+		if got := Figure(v); got != want {
+			t.Errorf("Figure(%v) = %s, want %s", v, got, want)
+		}
+	}
+}

@@ -5,9 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/watch/render"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -24,8 +23,7 @@ func printIncident(s *console.Streams, in *weirv1.Incident) {
 	s.Printf("  when      %s to %s, detected %s\n", in.GetSince().AsTime().Format(time.RFC3339),
 		in.GetUntil().AsTime().Format(time.RFC3339), in.GetDetected().AsTime().Format(time.RFC3339))
 	for _, e := range in.GetEvidence() {
-		s.Printf("  evidence  %s: %s, usually %s\n", e.GetWhat(),
-			humanize.CommafWithDigits(e.GetValue(), 3), humanize.CommafWithDigits(e.GetBaseline(), 3))
+		s.Printf("  evidence  %s: %s, usually %s\n", e.GetWhat(), render.Figure(e.GetValue()), render.Figure(e.GetBaseline()))
 	}
 	if p := in.GetProposal(); p != nil {
 		printProposal(s, p)
