@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/openapi"
+	"github.com/weir-io/weir/internal/watch/incidents/incidentstest"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -39,7 +41,7 @@ const (
 	origin = `"actor":"ann","change_reason":"test"`
 )
 
-// calls are made in order. RESERVATION stands for the latest one that the node has given.
+// calls are made in order. RESERVATION stands for the latest one that the node has given, and INCIDENT for a flood.
 var calls = []struct {
 	call, body string
 	status     int
@@ -126,6 +128,12 @@ var calls = []struct {
 	{"POST /v1/incidents/0123456789ab/apply", `{"actor":"ann","change_reason":"test"}`, 404},
 	{"POST /v1/incidents/0123456789ab/undo", "", 404},
 	{"POST /v1/incidents/0123456789ab/dismiss", "", 404},
+	{"GET /v1/incidents/INCIDENT", "", 200},
+	{"POST /v1/incidents/INCIDENT/undo", "", 409},
+	{"POST /v1/incidents/INCIDENT/apply", `{` + origin + `}`, 200},
+	{"GET /v1/incidents", "", 200},
+	{"POST /v1/incidents/INCIDENT/undo", "", 200},
+	{"POST /v1/incidents/INCIDENT/dismiss", "", 200},
 	{"POST /v1/keys/forget", `{"attribute":"client","value":"d"}`, 200},
 	{"GET /v1/history", "", 200},
 	{"GET /v1/audit", "", 200},
@@ -196,8 +204,23 @@ func (s server) operations(t *testing.T) (all []string) {
 	return all
 }
 
+// flood returns the id of an incident that it has caused.
+func (s server) flood(t *testing.T, clock *incidentstest.Clock) string {
+	const check = `{"domain":"blog","attributes":{"client_ip":"203.0.113.7","path":"/"}}`
+	clock.Rounds(t.Context(), 3, func() {
+		s.do(t, "POST /v1/check/batch", `{"requests":[`+strings.Repeat(check+",", 29)+check+`]}`)
+	})
+	_, text := s.do(t, "GET /v1/incidents", "")
+	var list struct{ Incidents []struct{ ID string } }
+	if err := json.Unmarshal(text, &list); err != nil || len(list.Incidents) != 1 {
+		t.Fatalf("after a flood the incidents are %s, want one", text)
+	}
+	return list.Incidents[0].ID
+}
+
 func TestContract(t *testing.T) {
-	s := server("http://" + nodetest.Start(t, 2).Nodes[0].Addresses().HTTP)
+	clock := incidentstest.NewClock()
+	s := server("http://" + nodetest.Start(t, 2, func(c *node.Config) { c.Clock = clock }).Nodes[0].Addresses().HTTP)
 	_, text := s.do(t, "GET "+openapi.Path, "")
 	d := describe(t, text)
 	described := slices.Sorted(maps.Keys(d.routes))
@@ -205,8 +228,13 @@ func TestContract(t *testing.T) {
 		t.Errorf("the node serves\n%q\nbut openapi.yaml describes\n%q", served, described)
 	}
 	untried := maps.Clone(d.routes)
+	var incident string
 	var latest struct{ Reservation string }
 	for _, c := range calls {
+		if incident == "" && strings.Contains(c.call, "INCIDENT") {
+			incident = s.flood(t, clock)
+		}
+		c.call = strings.Replace(c.call, "INCIDENT", incident, 1)
 		body := strings.Replace(c.body, "RESERVATION", latest.Reservation, 1)
 		resp, text := s.do(t, c.call, body)
 		_ = json.Unmarshal(text, &latest) // most answers have none
