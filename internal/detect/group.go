@@ -69,8 +69,12 @@ func (d *Detector) compare(now int64) {
 		}
 		d.compared[i] = now
 		all, level := d.gather(now, sc.span)
+		usualAt := func(g *gathering) float64 { return d.usual.Bare[g.target] * float64(sc.span/second) * level }
+		if whole := all[len(all)-1]; all[0].weight-usualAt(all[0]) < 0.7*(whole.weight-usualAt(whole)) {
+			all = append([]*gathering{whole}, all[:len(all)-1]...) // the surge has no single target
+		}
 		for _, g := range all {
-			usual := d.usual.Bare[g.target] * float64(sc.span/second) * level
+			usual := usualAt(g)
 			if g.weight < max(groupRequests, groupTimes*usual, usual+6*math.Sqrt(usual)) {
 				continue
 			}
@@ -100,7 +104,9 @@ func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float6
 	if p.logins >= 0.3 && g.target != "" {
 		// People go on after a login, and most of their attempts succeed.
 		tries := p.logins * p.requests
-		if tries < groupRequests || p.failing > 0.5 || p.refused < p.logins/2 && (onlyLogIn(p.hits) < 0.7 || g.dressed > g.weight) {
+		ownNames := p.users*2 >= p.clients && p.users <= 2*p.clients && float64(p.users) <= 0.6*tries // as in retries
+		ordinary := onlyLogIn(p.hits) < 0.7 || g.dressed > g.weight || ownNames
+		if tries < groupRequests || p.failing > 0.3 || p.refused < p.logins/2 && ordinary {
 			return nil
 		}
 		if f.kind = CredentialStuffing; tries/p.seconds < 1.0/dripGap {
@@ -111,30 +117,30 @@ func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float6
 		}
 		return f
 	}
-	_, oneAgent := commonest(p.hits, func(h *hit) string { return h.agent.text })
+	_, oneAgent := commonest(p.hits, agentText)
 	// Browsers without assets stand out only where others load them.
 	telling := d.usual.Domain[assetShare].at(d.now) >= 0.1 && p.browsers > 0.5
-	alike := telling || oneAgent > 0.7 || each >= 4 && p.variety() < 0.3 || p.browsers < 0.1
+	alike := telling || oneAgent > 0.7 || each >= 4 && p.variety() < 0.3 || each >= 8 || p.browsers < 0.1
 	domain := d.usual.Domain[requestRate].at(d.now)
 	switch {
-	case !alike || d.now-d.outage.last < 5*minute && rate < 20*domain:
+	case p.missing+p.refused >= 0.4 && p.variety() >= 0.3 && p.pages >= 2*missingPages:
+		f.kind = Enumeration
+		f.note("share not found or refused", p.missing+p.refused, d.usual.Domain[wrongShare].at(d.now))
+	case !alike || d.now-d.outage.last < 5*minute && rate < 20*domain && (p.variety() < 0.7 || each < 3):
 		return nil
 	case rate >= max(floodRound/Round.Seconds(), domain) && g.dressed < g.weight/2:
 		if g.target == "" && d.unusual < 0.5 && d.model.ready() {
 			return nil
 		}
 		f.kind = DistributedFlood
-	case span <= 2*round || g.target == "" && p.missing < 0.4:
+	case span <= 2*round || g.target == "" && p.paths < 2*groupPages:
 		return nil
-	case p.missing+p.refused >= 0.4 && p.variety() >= 0.5 && p.pages >= 2*missingPages:
-		f.kind = Enumeration
-		f.note("share not found or refused", p.missing+p.refused, d.usual.Domain[wrongShare].at(d.now))
-	case p.writes >= 0.45 && p.requests >= 2*groupRequests && (p.browsers > 0.5 || p.served < 0.5):
+	case p.writes >= 0.45 && p.requests >= 2*groupRequests && (p.browsers > 0.5 || p.forms > 0.5 || p.served < 0.5):
 		f.kind = SlowDrip
-	case p.paths >= groupPages && p.variety() >= 0.5 && (each >= 2 || oneAgent > 0.7 || p.inOrder > 0.5):
+	case p.pages >= groupPages && p.variety() >= 0.5 && (each >= 3 || oneAgent > 0.7 || p.inOrder > 0.5):
 		f.kind = Scraping
 		f.note("different pages", float64(p.pages), usual)
-	case p.requests >= groupPages && each >= 3 && telling && (p.clients > monitorPlaces || p.variety() >= 0.5):
+	case p.requests >= groupPages && each >= 5 && telling && g.target != "" && (p.clients > monitorPlaces || p.variety() >= 0.5):
 		f.kind = SlowDrip
 	default:
 		return nil
@@ -145,7 +151,7 @@ func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float6
 // onlyLogIn returns the share of hits whose clients ask for little but logins.
 func onlyLogIn(hits []*hit) (share float64) {
 	for _, h := range hits {
-		if h.from.logins >= h.from.all/2 {
+		if h.from.logins >= 0.75*h.from.all {
 			share++
 		}
 	}
@@ -157,6 +163,7 @@ type mark struct {
 	Shape   string  `json:"shape"` // of the paths; "" for all
 	Agent   *string `json:"agent"` // nil if they have several
 	Repeats float64 `json:"repeats"`
+	Pace    float64 `json:"pace"` // the most requests a round of one client
 	Logins  bool    `json:"logins"`
 	Usual   float64 `json:"usual"` // requests a second of ordinary clients that may fit
 }
@@ -170,9 +177,10 @@ func (m *mark) fits(h *hit) bool {
 func (f *finding) choose(shape string) {
 	p := f.profile
 	f.mark = &mark{Shape: shape, Usual: f.usual, Logins: p.logins >= 0.3}
-	if text, share := commonest(p.hits, func(h *hit) string { return h.agent.text }); share >= 0.8 {
+	if text, share := commonest(p.hits, agentText); share >= 0.8 {
 		f.mark.Agent = &text
 	}
+	f.mark.Pace = 2 + 4*p.rate()*Round.Seconds()/float64(p.clients)
 	if p.requests >= 6*float64(p.clients) {
 		f.mark.Repeats = 3
 	}
@@ -185,9 +193,17 @@ func (d *Detector) recruit(c *incident, now int64) {
 	var hits []*hit
 	weight := 0.0
 	for _, h := range since(d.history, now-span) {
-		if c.Mark.fits(h) && h.from.first >= c.Since.UnixNano()-minute && !d.isQuiet(h) {
+		if !c.Mark.fits(h) || h.from.first < c.Since.UnixNano()-minute || d.isQuiet(h) {
+			continue
+		}
+		// Without an agent to tell by, the rules get the first look at a client that may be another attack.
+		other := c.Mark.Agent == nil && (c.Mark.Shape == "" || h.from.now > c.Mark.Pace)
+		if !other || now-h.from.first > 3*round {
 			hits, weight = append(hits, h), weight+h.weight
 		}
+	}
+	if !c.expects(weight/float64(min(span, 2*minute)/second), now) {
+		return
 	}
 	usual := c.Mark.Usual * float64(span/second)
 	if weight < 3*usual+2 && (c.Mark.Agent == nil && c.Mark.Repeats == 0 || now-c.Strong > 2*round) {

@@ -46,6 +46,7 @@ type route struct {
 	id    int64 // its last number, or -1
 	asset bool  // a file that browsers load with a page
 	login bool
+	form  bool // that is meant for people
 	probe bool // where monitors ask
 	bulk  bool // where jobs ask
 	used  int64
@@ -54,6 +55,7 @@ type route struct {
 var (
 	assetEnds  = strings.Fields("css js mjs map png jpg jpeg gif svg ico webp avif woff woff2 ttf otf eot")
 	loginWords = strings.Fields("login logon signin sign-in sign_in log-in session auth token xmlrpc")
+	formWords  = strings.Fields("register signup sign-up reset forgot coupon voucher gift redeem contact comment subscribe otp")
 	probeWords = strings.Fields("health status ping ready alive live uptime heartbeat metrics")
 	bulkWords  = strings.Fields("export import batch sync backup report nightly cron etl job bulk webhook")
 )
@@ -68,6 +70,7 @@ func newRoute(path string) *route {
 	last = last[strings.LastIndexByte(last, '/')+1:]
 	short := !r.asset && len(last) <= 20 // a longer name is the title of an article
 	r.login = short && hasWord(last, loginWords) && !strings.Contains(last, "author")
+	r.form = short && hasWord(last, formWords)
 	r.probe = short && hasWord(last, probeWords)
 	r.bulk = hasWord(lower, bulkWords)
 	return r

@@ -15,19 +15,26 @@ type profile struct {
 	seconds  float64 // from the first to the last, at least 1
 
 	// Shares of the requests.
-	assets, writes, logins, atLogin, signedIn, bots, browsers, probes, bulk float64
-	refused, missing, failing, served, hasStatus                            float64
+	assets, writes, logins, atLogin, signedIn, bots, browsers, probes, bulk, forms float64
+	refused, missing, failing, served, hasStatus                                   float64
 
 	// Numbers of different values. Pages are paths with their queries, without assets.
 	clients, users, agents, paths, pages int
+
+	userTurns, clientTurns int // how often a hit has another one than the hit before
 
 	inOrder float64 // the share of its pages' ids that follow another one closely
 }
 
 func profileOf(hits []*hit) *profile {
 	p := &profile{hits: hits, seconds: max(float64(hits[len(hits)-1].at-hits[0].at)/float64(second), 1)}
-	for _, h := range hits {
-		p.requests += h.weight
+	for i, h := range hits {
+		if p.requests += h.weight; i > 0 && h.user != hits[i-1].user {
+			p.userTurns++
+		}
+		if i > 0 && h.from != hits[i-1].from {
+			p.clientTurns++
+		}
 	}
 	for _, h := range hits {
 		count := func(share *float64, condition bool) { *share += h.weightIf(condition) / p.requests }
@@ -38,6 +45,7 @@ func profileOf(hits []*hit) *profile {
 		count(&p.signedIn, h.user != 0)
 		count(&p.bots, h.bot)
 		count(&p.browsers, h.agent.class == useragent.Browser)
+		count(&p.forms, h.path.form)
 		count(&p.probes, h.path.probe)
 		count(&p.bulk, h.path.bulk || h.agent.bulk)
 		count(&p.refused, h.refused())

@@ -20,6 +20,9 @@ func (d *Detector) examine(s *source, now int64) {
 	if !floods && (len(s.hits) < stuffingTries || s.fresh < len(s.hits)/8) || !s.several && s != s.hits[0].from {
 		return
 	}
+	if !floods && s.now >= floodRound && s.before == 0 {
+		return // the next round tells whether it is a flood
+	}
 	s.fresh = 0
 	spans := []int64{2 * minute, 15 * minute, horizon}
 	if floods {
@@ -40,9 +43,6 @@ func (d *Detector) examine(s *source, now int64) {
 		f.members, f.profile = []*source{s}, p
 		if s.key.isNetwork() && p.clients < 8 {
 			f.members = clientsOf(hits)
-		}
-		if f.kind == Flood && p.clients >= 8 {
-			f.kind = DistributedFlood
 		}
 		f.remark = d.excused(s, f, now)
 		d.raise(f, now)
@@ -95,11 +95,11 @@ func (d *Detector) stuffing(_ *source, p *profile) *finding {
 
 // rotation finds one client behind many users, or behind many addresses of an IPv6 network.
 func (d *Detector) rotation(s *source, p *profile) *finding {
-	what, keys := "users at one place", p.users
+	what, keys, turns := "users at one place", p.users, p.userTurns
 	if s.key.net.Addr().Is6() && s.key.net.Bits() == 64 && p.clients > keys {
-		what, keys = "addresses in one IPv6 network", p.clients
+		what, keys, turns = "addresses in one IPv6 network", p.clients, p.clientTurns
 	}
-	if keys < rotationKeys || p.assets > 0.05 || p.bots > 0.5 || p.agents > max(keys/10, 2) && p.clients < keys {
+	if keys < p.keysToRotate(keys, turns) || p.assets > 0.02 || s.assets*20 > s.all || p.bots > 0.5 || p.agents > max(keys/10, 2) && p.clients < keys {
 		return nil
 	}
 	if s.key.isNetwork() && s.key.net.Addr().Is4() && keys < 3*p.clients {
@@ -110,10 +110,18 @@ func (d *Detector) rotation(s *source, p *profile) *finding {
 	return f
 }
 
+// keysToRotate returns how many keys are a rotation: fewer if each is used much, and then left for the next.
+func (p *profile) keysToRotate(keys, turns int) int {
+	if turns <= keys && len(p.hits) >= sourceHits/2 && p.rate() >= 0.5 {
+		return rotationKeys / 4
+	}
+	return rotationKeys
+}
+
 // sharedKey finds one user who keeps changing addresses.
 func (d *Detector) sharedKey(p *profile) *finding {
 	monitor := p.bots > 0.5 || p.probes > 0.5
-	if p.clients < rotationKeys || p.atLogin > 0.5 || p.seconds > 30*60 || monitor {
+	if p.clients < p.keysToRotate(p.clients, p.clientTurns) || p.atLogin > 0.5 || p.seconds > 30*60 || monitor {
 		return nil
 	}
 	f := &finding{kind: KeyRotation, excess: float64(p.clients) / rotationKeys}
@@ -142,7 +150,7 @@ func (d *Detector) flood(s *source, p *profile) *finding {
 		return nil
 	case d.retries(s, p):
 		return nil
-	case rate < surelyFlood && varied && p.variety() > 0.6:
+	case rate < surelyFlood && varied && p.variety() > 0.9 && (p.inOrder > 0.5 || rate < 10):
 		return d.scraping(p)
 	}
 	f := &finding{kind: Flood, excess: rate * Round.Seconds() / floodRound}
@@ -164,7 +172,7 @@ func (d *Detector) scraping(p *profile) *finding {
 		if least = 1.2 * scrapedPages; float64(p.pages) < 0.8*(1-p.assets)*float64(len(p.hits)) || float64(p.pages) < p.seconds/6 {
 			return nil
 		}
-	case p.variety() < 0.6, p.paths == 1 && p.rate() < 0.05:
+	case p.variety() < 0.6, (p.paths == 1 || p.clients > 1) && p.rate() < 0.05:
 		return nil
 	case p.signedIn > 0.5 && p.inOrder < 0.8: // a client of the API
 		return nil
@@ -173,9 +181,6 @@ func (d *Detector) scraping(p *profile) *finding {
 		return nil
 	}
 	f := &finding{kind: Scraping, excess: float64(p.pages) / least}
-	if p.hasStatus == 0 && p.inOrder >= 0.8 && p.signedIn > 0.5 {
-		f.kind = Enumeration
-	}
 	f.note("different pages", float64(p.pages), d.usual.pagesOfClient(d.now))
 	f.note("share of assets", p.assets, d.usual.Domain[assetShare].at(d.now))
 	return f
@@ -183,7 +188,7 @@ func (d *Detector) scraping(p *profile) *finding {
 
 // drip finds a client that keeps sending one form, and does nothing else.
 func (d *Detector) drip(p *profile) *finding {
-	suspect := p.browsers > 0.5 || p.hasStatus > 0.5 && p.served+p.failing < 0.5
+	suspect := p.browsers > 0.5 || p.forms > 0.5 || p.hasStatus > 0.5 && p.served+p.failing < 0.5
 	if p.requests*p.writes < dripRequests || p.writes < 0.45 || p.paths > 2 || p.assets > 0 || p.signedIn > 0.5 || !suspect {
 		return nil
 	}

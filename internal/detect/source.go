@@ -82,6 +82,14 @@ func (s *source) bare() bool {
 	return s != nil && s.assets*10 < s.all && s.signedIn*2 < s.all && s.bots*2 < s.all
 }
 
+// made reports whether a hit is one of the source's.
+func (s *source) made(h *hit) bool {
+	if s.key.net.IsValid() {
+		return h.from != nil && s.key.net.Contains(h.from.key.net.Addr())
+	}
+	return h.user == hashOf(s.key.user)
+}
+
 func (s *source) serial() int64 {
 	if s == nil {
 		return 0

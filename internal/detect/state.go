@@ -71,6 +71,9 @@ func (d *Detector) Forget(s Subject) {
 		if s == (Subject{Path, c.Target}) {
 			c.Target = ""
 		}
+		if c.Agent != nil && s == (Subject{UserAgent, *c.Agent}) {
+			c.Agent = nil
+		}
 		if m := c.Mark; m != nil && (s == Subject{Path, m.Shape} || m.Agent != nil && s == Subject{UserAgent, *m.Agent}) {
 			c.Mark = nil
 		}

@@ -13,6 +13,12 @@ import (
 // maxOpen is the most open incidents of a domain. Further findings wait for room.
 const maxOpen = 32
 
+// How long an attack must pause, at least, for its incident to end.
+const (
+	floodIdle = minute
+	otherIdle = 10 * minute
+)
+
 // A finding is what a rule has seen.
 type finding struct {
 	kind     Kind
@@ -34,10 +40,12 @@ func (f *finding) note(what string, value, baseline float64) {
 // An incident is an open [Incident], and what it takes to follow it.
 type incident struct {
 	Incident
-	Mark   *mark   `json:"mark"`   // nil if it has no more members than rules name
-	Idle   int64   `json:"idle"`   // after how long without its pace it ends
-	Rate   float64 `json:"rate"`   // requests a second when it was raised
-	Strong int64   `json:"strong"` // when it last had a tenth of that
+	Mark    *mark   `json:"mark"`    // nil if it has no more members than rules name
+	Agent   *string `json:"agent"`   // that most of its first requests had; nil for none
+	Idle    int64   `json:"idle"`    // after how long without its pace it ends
+	Rate    float64 `json:"rate"`    // requests a second when it was raised
+	Clients int     `json:"clients"` // that made that rate
+	Strong  int64   `json:"strong"`  // when it last had a tenth of that
 
 	members     map[key]bool
 	changed     bool    // members are not those of Subjects
@@ -62,7 +70,7 @@ func family(k Kind) Kind {
 
 // raise opens an incident for a finding, or adds it to the one that it is part of.
 func (d *Detector) raise(f *finding, now int64) {
-	f.members = slices.DeleteFunc(f.members, func(s *source) bool { return d.quiet[s.key] > now })
+	f.members = slices.DeleteFunc(f.members, func(s *source) bool { return d.quiet[s.key] > now || d.claims[s.key] != nil })
 	if len(f.members) == 0 || slices.ContainsFunc(f.profile.hits, d.isQuiet) {
 		return
 	}
@@ -110,12 +118,37 @@ func (c *incident) takes(f *finding, target string) bool {
 			}
 		}
 	}
-	together := f.group || c.Mark != nil || f.profile.hits[0].at-c.Since.UnixNano() < c.Idle
-	if family(c.Kind) != family(f.kind) {
-		return target != "" && c.Target == target && (f.group || c.Mark != nil)
+	p, began := f.profile, f.members[0].first
+	for _, s := range f.members {
+		began = min(began, s.first)
 	}
-	return c.Target == target && (together || target != "") || family(c.Kind) == Flood && together && (c.Target == "" || target == "")
+	apart := max(began-c.Since.UnixNano(), c.Since.UnixNano()-began)
+	sameKind, sameTarget := family(c.Kind) == family(f.kind), c.Target == target && target != ""
+	agent, share := commonest(p.hits, agentText)
+	oneAgent := share >= 0.8
+	each, usual := p.rate()/float64(len(f.members)), c.Rate/float64(c.Clients)
+	if f.group {
+		each = p.rate() / float64(p.clients)
+	}
+	switch {
+	case !sameTarget && (!sameKind || family(c.Kind) == CredentialStuffing):
+		return false
+	case !f.group && !first.isNetwork() && each > 8*usual: // one client that is far faster than the others
+		return false
+	case apart <= max(2*minute, min(c.Idle/2, int64(2/p.rate())*second)):
+		return !oneAgent || c.Agent == nil || *c.Agent == agent || len(f.members) == 1
+	case oneAgent && c.Agent != nil:
+		return *c.Agent == agent
+	}
+	return sameKind && sameTarget && (c.Mark != nil || f.group) && c.expects(p.rate(), p.hits[len(p.hits)-1].at)
 }
+
+// expects reports whether further requests at a rate may be of the same attack. Only floods and young attacks grow fast.
+func (c *incident) expects(rate float64, now int64) bool {
+	return family(c.Kind) == Flood || now-c.Detected.UnixNano() < 10*minute || rate <= 5*c.Rate
+}
+
+func agentText(h *hit) string { return h.agent.text }
 
 // attribute returns that of the members.
 func (c *incident) attribute() string {
@@ -127,14 +160,18 @@ func (c *incident) attribute() string {
 
 func (d *Detector) newIncident(f *finding, target string, now int64) *incident {
 	p := f.profile
+	last := p.hits[len(p.hits)-1].at
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %v", d.cfg.Domain, now, f.members[0].key.subject()))
-	c := &incident{members: map[key]bool{}, Rate: p.rate(), Strong: now, Incident: Incident{
+	c := &incident{members: map[key]bool{}, Rate: p.rate(), Clients: max(p.clients, 1), Strong: now, Incident: Incident{
 		ID: hex.EncodeToString(sum[:6]), Kind: f.kind, Severity: Warning, Open: true, Target: target,
-		Since: timeOf(now), Until: timeOf(p.hits[len(p.hits)-1].at), Detected: timeOf(now),
+		Since: timeOf(last), Until: timeOf(last), Detected: timeOf(now),
 	}}
-	least := 10 * minute // programs pause
+	if agent, share := commonest(p.hits, agentText); share >= 0.8 {
+		c.Agent = &agent
+	}
+	least := otherIdle
 	if family(f.kind) == Flood {
-		least = minute
+		least = floodIdle
 	}
 	c.Idle = min(max(int64(20/c.Rate)*second, least), 30*minute)
 	switch {
@@ -167,19 +204,23 @@ func (d *Detector) enlist(c *incident, s *source) {
 	if d.claims[s.key] == nil && len(d.claims) < d.maxClaims() {
 		d.claims[s.key], c.members[s.key], c.changed = c, true, true
 	}
-	next := d.now
-	for _, h := range slices.Backward(s.hits) {
+	hits, next := s.hits, d.now
+	if len(hits) >= sourceHits*3/4 { // it may have dropped some
+		hits = since(d.history, s.first)
+	}
+	for _, h := range slices.Backward(hits) {
 		if next-h.at > c.Idle && c.Mark == nil {
 			break
 		}
-		if !h.named && Targets(c.Target, h.path.text) {
+		switch {
+		case h.named || !s.made(h):
+		case Targets(c.Target, h.path.text):
 			h.named, next = true, h.at
 			c.count(h)
+		case h.from.bare():
+			h.named = true
+			c.stray(h)
 		}
-	}
-	if s.all > float64(len(s.hits)) && s.hits[0].named && s.hits[0].at-s.first < 3*round { // it has dropped hits
-		c.Since = timeOf(min(c.Since.UnixNano(), s.first))
-		c.Checks += uint64(max(s.all-profileOf(s.hits).requests, 0))
 	}
 }
 
@@ -187,8 +228,21 @@ func (c *incident) count(h *hit) {
 	c.Checks += uint64(h.weight)
 	c.onTarget += h.weight
 	c.lately += h.weight
-	c.latestRound += h.weight
 	c.Since, c.Until = timeOf(min(c.Since.UnixNano(), h.at)), timeOf(max(c.Until.UnixNano(), h.at))
+}
+
+// stray notes a member's hit beside the target. If those are many, the attack is on all paths.
+func (c *incident) stray(h *hit) {
+	if h.path.asset || family(c.Kind) == CredentialStuffing && c.Mark != nil {
+		return
+	}
+	c.lately += h.weight
+	if c.offTarget += h.weight; c.offTarget > max(c.onTarget/4, 50) {
+		c.Target, c.Checks = "", c.Checks+uint64(c.offTarget)
+		if c.Mark != nil {
+			c.Mark.Shape = ""
+		}
+	}
 }
 
 // claim counts a hit for the open incident that names it, and reports whether there is one.
@@ -202,16 +256,16 @@ func (d *Detector) claim(h *hit, keys []key) bool {
 			d.end(c) // a remark does not cover a job that has run wild
 			return false
 		case Targets(c.Target, h.path.text):
+			c.latestRound += h.weight
 			c.count(h)
 			return true
-		case c.Mark != nil && h.path.asset: // an ordinary visitor after all
+		case c.Mark != nil && !k.isNetwork() && (h.path.asset || h.user != 0 && !h.path.login): // an ordinary visitor after all
 			delete(d.claims, k)
 			delete(c.members, k)
 			c.changed = true
 		default:
-			if c.offTarget += h.weightIf(!h.path.asset); c.offTarget > max(c.onTarget/3, 10) {
-				c.Target = ""
-			}
+			c.stray(h)
+			return true
 		}
 	}
 	return false
@@ -225,13 +279,21 @@ func (d *Detector) follow(c *incident, now int64) {
 	if c.lately >= max(c.Rate*float64((now-c.Strong)/second)/10, 1) {
 		c.Strong, c.lately = now, 0
 	}
-	c.latestRound = 0
 	if c.changed && len(c.members) > 0 {
 		c.Subjects, c.changed = d.subjectsOf(c), false
-		if c.Kind == Flood && len(c.members) >= 8 {
+	}
+	// A flood that rises slowly is first taken for something milder.
+	rises := c.latestRound >= max(2*floodRound, 3*c.Rate*Round.Seconds()) && c.Severity != Info
+	if rises && (c.Kind == Scraping || c.Kind == SlowDrip) {
+		c.Kind, c.Severity, c.Idle = Flood, Critical, floodIdle
+		c.Evidence = append(slices.Clone(c.Evidence), Evidence{"requests a second since then", c.latestRound / Round.Seconds(), math.Round(c.Rate)})
+	}
+	if family(c.Kind) == Flood {
+		if c.Kind = Flood; len(c.Subjects) >= groupClients || len(c.members) > 256 && c.Subjects[0].Attribute != ClientIP {
 			c.Kind = DistributedFlood
 		}
 	}
+	c.latestRound = 0
 	if now-c.Strong >= c.Idle || len(c.members) == 0 {
 		d.end(c)
 	}
