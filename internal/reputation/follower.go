@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	lookEvery    = time.Second // for the lead, and for feeds that are due
-	firstRetry   = time.Minute // doubles with each failure, up to a feed's every
-	writeTimeout = 30 * time.Second
+	lookEvery    = time.Second      // for the lead, and for feeds that are due
+	firstRetry   = time.Minute      // doubles with each failure, up to a feed's every
+	writeTimeout = 30 * time.Second // for each part of a change
 )
 
 // A Store is the replicated log, as [policystore.Store] is.
@@ -133,14 +133,15 @@ func (f *Follower) update(ctx context.Context, store Store, feed *Feed) (d delta
 	if d, err = feed.deltaOf(listOf(store, feed), read, f.now()); err != nil {
 		return d, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
 	origin := policystore.Origin{Actor: feed.mark(), Reason: fmt.Sprintf("the source has %d entries", len(read))}
 	for i := range d.changes {
 		if !store.Leading() { // Apply would pass the change on to a leader that reads for itself
 			return d, errNotLeading
 		}
-		if _, err := store.Apply(ctx, policystore.Change{Origin: origin, Records: d.changes[i : i+1]}); err != nil {
+		part, cancel := context.WithTimeout(ctx, writeTimeout)
+		_, err := store.Apply(part, policystore.Change{Origin: origin, Records: d.changes[i : i+1]})
+		cancel()
+		if err != nil {
 			return d, fmt.Errorf("write part %d of %d: %w", i+1, len(d.changes), err)
 		}
 	}
