@@ -129,8 +129,9 @@ func (d *Detector) hitOf(e *Event) *hit {
 	r.used, a.used = d.now, d.now
 	h := &hit{
 		at: d.now, weight: float64(max(e.Weight, 1)), path: r, agent: a, user: hashOf(e.User), query: e.Query, status: e.Status,
-		writes: !slices.Contains([]string{"", "GET", "HEAD", "OPTIONS"}, e.Method), bot: a.class == useragent.Bot && !e.Impostor,
+		writes: !slices.Contains([]string{"", "GET", "HEAD", "OPTIONS"}, e.Method),
 	}
+	h.bot = a.class == useragent.Bot && !e.Impostor && !h.writes
 	h.login = r.login && (h.writes || e.Method == "" || h.refused())
 	return h
 }

@@ -39,7 +39,7 @@ func (d *Detector) gather(now, span int64) (all []*gathering, level float64) {
 		if h.named || h.from == nil {
 			continue
 		}
-		bare := h.from.bare()
+		bare := h.from.bare() || span <= 2*round && h.from.bareOrBot() // a flood may call itself a bot
 		level += h.weightIf(!bare)
 		if h.path.asset || h.from.first < now-span-5*minute || d.isQuiet(h) {
 			continue
@@ -95,7 +95,8 @@ func (d *Detector) compare(now int64) {
 
 // judgeGroup returns the attack that a surge of bare newcomers is, or nil.
 func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float64) *finding {
-	if p.clients < groupClients || p.probes > 0.5 && p.rate() < surelyFlood {
+	if p.clients < groupClients || p.probes > 0.5 && p.rate() < surelyFlood ||
+		p.bots > 0.3 && (p.rate() < surelyFlood/2 || p.variety() > 0.5 && p.rate() < 2*surelyFlood) {
 		return nil
 	}
 	f := &finding{profile: p, group: true}
@@ -164,19 +165,20 @@ type mark struct {
 	Agent   *string `json:"agent"` // nil if they have several
 	Repeats float64 `json:"repeats"`
 	Pace    float64 `json:"pace"` // the most requests a round of one client
+	Bots    bool    `json:"bots"`
 	Logins  bool    `json:"logins"`
 	Usual   float64 `json:"usual"` // requests a second of ordinary clients that may fit
 }
 
 func (m *mark) fits(h *hit) bool {
-	return !h.named && h.from.bare() && (m.Shape == "" || m.Shape == h.path.shape) &&
+	return !h.named && (h.from.bare() || m.Bots && h.from.bareOrBot()) && (m.Shape == "" || m.Shape == h.path.shape) &&
 		(m.Agent == nil || *m.Agent == h.agent.text) && h.from.all >= m.Repeats && (!m.Logins || h.login)
 }
 
 // choose finds the mark of a group, and makes the clients that have it the members.
 func (f *finding) choose(shape string) {
 	p := f.profile
-	f.mark = &mark{Shape: shape, Usual: f.usual, Logins: p.logins >= 0.3}
+	f.mark = &mark{Shape: shape, Usual: f.usual, Bots: p.bots > 0.3, Logins: p.logins >= 0.3}
 	if text, share := commonest(p.hits, agentText); share >= 0.8 {
 		f.mark.Agent = &text
 	}

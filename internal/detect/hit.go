@@ -31,7 +31,7 @@ type hit struct {
 	status int
 	writes bool // the method is not GET, HEAD or OPTIONS
 	login  bool // an attempt to log in
-	bot    bool // of a declared bot that is not known to be an impostor
+	bot    bool // of a declared bot that only reads, and is not known to be an impostor
 	named  bool // by an incident, so nothing is learned from it
 }
 

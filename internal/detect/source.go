@@ -78,9 +78,9 @@ type source struct {
 
 // bare reports whether a client lacks all that ordinary ones show: it loads no assets, is not signed in, and
 // is no declared bot.
-func (s *source) bare() bool {
-	return s != nil && s.assets*10 < s.all && s.signedIn*2 < s.all && s.bots*2 < s.all
-}
+func (s *source) bare() bool { return s.bareOrBot() && s.bots*2 < s.all }
+
+func (s *source) bareOrBot() bool { return s != nil && s.assets*10 < s.all && s.signedIn*2 < s.all }
 
 // made reports whether a hit is one of the source's.
 func (s *source) made(h *hit) bool {

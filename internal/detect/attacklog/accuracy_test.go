@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	seeds    = flag.String("seeds", "", "run the detector on these seeds, as 1-20 or 3,7; from 1000 they are held out")
+	seeds    = flag.String("seeds", "1-3", "run the detector on these seeds, as 1-20 or 3,7; from 1000 they are held out")
 	dump     = flag.String("dump", "", "write the logs, their labels and their attacks to this folder")
 	noStatus = flag.Bool("nostatus", false, "hide the status from the detector, as most live checks do")
 	calm     = flag.Bool("calm", false, "leave the attacks out of the generated logs")
@@ -55,7 +55,6 @@ func TestAccuracyOnGeneratedLogs(t *testing.T) {
 }
 
 func TestAccuracyOnRealLog(t *testing.T) {
-	chosenSeeds(t)
 	log := &Log{Name: "real log", Lines: inOrder(realLines(t))}
 	r := log.Judge(incidentsOf(log))
 	t.Log("\n" + r.String())
@@ -105,9 +104,6 @@ func incidentsOf(log *Log) []detect.Incident {
 
 func chosenSeeds(t *testing.T) (chosen []uint64) {
 	t.Helper()
-	if *seeds == "" {
-		t.Skip("needs -seeds; see make detect-accuracy")
-	}
 	for part := range strings.SplitSeq(*seeds, ",") {
 		from, to, isRange := strings.Cut(part, "-")
 		if !isRange {
