@@ -2,6 +2,7 @@ package respond
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -127,13 +128,22 @@ func (c client) hash() uint32 {
 
 // Events returns a copy of the events of the [Window] before now, round by round.
 func (r *Recent) Events(now time.Time) (events []detect.Event) {
-	last := now.UnixNano() / int64(detect.Round)
-	for round := last - slots; round <= last; round++ {
-		if s := &r.slots[(round%slots+slots)%slots]; s.round == round {
-			events = append(events, s.events...)
-		}
+	for s := range r.window(now) {
+		events = append(events, s.events...)
 	}
 	return events
+}
+
+// window returns the slots of the [Window] before now, the oldest first.
+func (r *Recent) window(now time.Time) iter.Seq[*slot] {
+	return func(yield func(*slot) bool) {
+		last := now.UnixNano() / int64(detect.Round)
+		for round := last - slots; round <= last; round++ {
+			if s := &r.slots[(round%slots+slots)%slots]; s.round == round && !yield(s) {
+				return
+			}
+		}
+	}
 }
 
 // Forget erases the events that have a subject.

@@ -35,13 +35,30 @@ const (
 // [Recent.Events]. Those for which allowed reports true pass all policies and are left out; it may be nil.
 // A proposal that is refused has a reason and no document.
 func Propose(domain string, in *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool) *weirv1.Proposal {
-	if in.Severity == detect.Info {
+	return propose(domain, in, events, allowed, nil)
+}
+
+// Propose is [Propose] on the [Window] before now. It also knows which subjects were silent.
+func (r *Recent) Propose(domain string, in *detect.Incident, now time.Time) *weirv1.Proposal {
+	var mask uint32
+	for s := range r.window(now) {
+		mask |= s.mask
+	}
+	return propose(domain, in, r.Events(now), nil, func(c client) bool { return c.hash()&mask == 0 })
+}
+
+func propose(
+	domain string, whole *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool, sampled func(client) bool,
+) *weirv1.Proposal {
+	if whole.Severity == detect.Info {
 		return nil
 	}
+	in := spare(whole, events, sampled)
 	r, err := newRule(domain, in)
 	if err != nil {
 		return refuse(&weirv1.Proposal{Action: Deny}, err.Error())
 	}
+	r.spared = len(whole.Subjects) - len(in.Subjects)
 	t := newTraffic(in, events, allowed)
 	if reason := t.proxy(); reason != "" {
 		return refuse(&weirv1.Proposal{Action: Deny}, reason)

@@ -98,6 +98,33 @@ func TestFloodIsSimulatedThoughClientsAreSampled(t *testing.T) {
 	}
 }
 
+func TestBystandersAreSpared(t *testing.T) {
+	for _, tt := range []struct {
+		kind         detect.Kind
+		attack       int // requests of the attacker, which also makes 10 ordinary ones
+		denied, left string
+	}{
+		{detect.DistributedFlood, 100, `["203.0.113.1"]`, "spares 2 "},
+		{detect.SlowDrip, 100, `["203.0.113.1","203.0.113.3"]`, "spares 1 "},
+		{detect.SlowDrip, 10, `["203.0.113.1","203.0.113.2","203.0.113.3"]`, "at most."}, // all of it looks ordinary
+	} {
+		in := &detect.Incident{ID: "0123456789ab", Kind: tt.kind, Severity: detect.Critical, Since: since, Target: "/a/b"}
+		var r respond.Recent
+		for i, named := range []int{tt.attack, 1, 0} {
+			addr := fmt.Sprint("203.0.113.", i+1)
+			in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: addr})
+			if at, beside := event(addr, 1, named), event(addr, 2, 10); named > 0 {
+				beside.Path = "/"
+				r.Add(&at)
+				r.Add(&beside)
+			}
+		}
+		if p := r.Propose("d", in, since); !strings.Contains(p.Document, tt.denied) || !strings.Contains(p.Summary, tt.left) {
+			t.Errorf("%s of %d: got %v, want a denial of %s", tt.kind, tt.attack, p, tt.denied)
+		}
+	}
+}
+
 func TestRecentKeepsOthersBesideAFlood(t *testing.T) {
 	var r respond.Recent
 	for i := range 20_000 {

@@ -28,6 +28,7 @@ type rule struct {
 	values, quoted                []string // the subjects as they are, and in YAML
 	paths                         []string // the target in YAML
 	unknown, surplus              int      // subjects that are left out: no pattern fits them alone; no room
+	spared                        int      // subjects that are left out as ordinary or silent
 }
 
 var errUnknown = errors.New("known only by a hash, or not a value that a policy can match exactly")
@@ -135,6 +136,9 @@ func (r *rule) summary(count uint64) string {
 	s := "Deny " + who + " for an hour at most"
 	if count > 0 {
 		s = fmt.Sprintf("Limit each client to %d requests a minute with %s, for an hour at most", count, who)
+	}
+	if r.spared > 0 {
+		s += fmt.Sprintf("; it spares %d that look ordinary or are silent", r.spared)
 	}
 	if r.surplus > 0 {
 		s += fmt.Sprintf("; %d subjects are left out, since an emergency has no room for them", r.surplus)

@@ -29,8 +29,11 @@ type conduct struct {
 
 // other reports whether a client is not taken for a part of the attack.
 func (c *conduct) other() bool {
-	return c.named == 0 || !c.single && (c.before || 3*c.ordinary >= c.named)
+	return c.named == 0 || !c.single && (c.before || c.looksOrdinary())
 }
+
+// looksOrdinary reports whether at least a quarter of a client's requests are ordinary.
+func (c *conduct) looksOrdinary() bool { return 3*c.ordinary >= c.named }
 
 // A request is an event with its client.
 type request struct {

@@ -142,8 +142,10 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	case runs && p.GetState() == respond.Refused:
 		was.Reason = "it stays as it is, since a new proposal was refused: " + p.GetReason()
 		return
-	case runs && !renew && (p.GetDocument() == was.GetDocument() || len(c.found.Subjects) <= c.covered):
+	case runs && !renew && p.GetDocument() == was.GetDocument():
 		return
+	case runs && !renew && p.GetAction() == respond.Limit && len(c.found.Subjects) <= c.covered:
+		return // its count differs a little each time
 	case !runs:
 		c.Proposal = p
 	}
@@ -173,7 +175,7 @@ func (j *judge) simulate(ctx context.Context, c *incident) *weirv1.Proposal {
 		return nil
 	}
 	var p *weirv1.Proposal
-	if err := j.guard(ctx, d, func() { p = respond.Propose(name, in, d.recent.Events(now), nil) }); err != nil {
+	if err := j.guard(ctx, d, func() { p = d.recent.Propose(name, in, now) }); err != nil {
 		j.cfg.Logger.Error("a response was not simulated", "incident", in.ID, "err", err)
 		return nil
 	}

@@ -114,7 +114,7 @@ func (s *scan) step() {
 		stale := len(in.Subjects) > f.subjects || f.proposal.GetAttackChecks() == 0
 		if f.proposal == nil || stale && now.Sub(f.proposed) >= time.Minute {
 			if in.Severity != detect.Info {
-				f.proposal = respond.Propose(s.domain, &in, s.recent.Events(now), nil)
+				f.proposal = s.recent.Propose(s.domain, &in, now)
 				f.proposed, f.subjects = now, len(in.Subjects)
 			}
 		}
