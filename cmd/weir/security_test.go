@@ -1,0 +1,120 @@
+package main
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/watch/incidents/incidentstest"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const flooder = "203.0.113.7"
+
+type incidentsJSON struct {
+	Incidents []struct {
+		ID, Kind, Severity     string
+		Since, Until, Detected time.Time
+		Subjects               []struct{ Attribute, Value string }
+		Target                 struct{ Path string }
+		Checks                 int
+		Confidence             float64
+		Evidence               []struct {
+			What            string
+			Value, Baseline *float64
+		}
+		Proposal struct{ State, Document string }
+	}
+}
+
+// floodLog returns five minutes of ordinary clients. The third has 30 requests a second from one address too.
+func floodLog(start time.Time) string {
+	var log strings.Builder
+	for second := range 300 {
+		const line = "%s - - [%s] \"GET %s HTTP/1.1\" 200 512 \"-\" \"Mozilla/5.0\"\n"
+		at := start.Add(time.Duration(second) * time.Second).Format("02/Jan/2006:15:04:05 -0700")
+		fmt.Fprintf(&log, line, fmt.Sprintf("198.51.%d.9", second%150), at, "/")
+		if second/60 == 2 {
+			log.WriteString(strings.Repeat(fmt.Sprintf(line, flooder, at, "/search"), 30))
+		}
+	}
+	return log.String()
+}
+
+func TestDetect(t *testing.T) {
+	t.Parallel()
+	began := time.Date(2026, 3, 2, 12, 2, 0, 0, time.UTC)
+	log := file(t, "access.log", floodLog(began.Add(-2*time.Minute)))
+	weir(t, "detect", log).want(t, exitOK, "1 incident\n", "flood  ended", "client_ip "+flooder, "evidence", "proposed: Deny")
+
+	r := weir(t, "detect", log, "-o", "json")
+	all := decode[incidentsJSON](t, r).Incidents
+	if len(all) != 1 {
+		t.Fatalf("got %s, want one incident", r.out)
+	}
+	m := all[0]
+	for what, holds := range map[string]bool{
+		"an id, a kind and an alarm": m.ID != "" && m.Kind == "flood" && (m.Severity == "warning" || m.Severity == "critical"),
+		"the minute of the flood":    m.Since.Sub(began).Abs() <= 10*time.Second && m.Until.Sub(began.Add(time.Minute)).Abs() <= 10*time.Second,
+		"an alarm within 30 s":       m.Detected.After(began) && m.Detected.Sub(began) <= 30*time.Second,
+		"its subject":                slices.Equal(m.Subjects, []struct{ Attribute, Value string }{{"client_ip", flooder}}),
+		"its checks":                 m.Checks == 1800 && m.Confidence > 0,
+		"evidence":                   len(m.Evidence) > 0 && m.Evidence[0].What != "" && m.Evidence[0].Value != nil && m.Evidence[0].Baseline != nil,
+		"a proposal":                 m.Proposal.State == "proposed" && strings.Contains(m.Proposal.Document, flooder),
+	} {
+		if !holds {
+			t.Errorf("the incident lacks %s: %s", what, r.out)
+		}
+	}
+
+	lists := file(t, "lists.jsonl", `{"domain":"default","name":"ours","attribute":"client_ip","action":"allow","entries":[{"value":"`+flooder+`"}]}`)
+	weir(t, "detect", log, "--lists", lists, "-o", "json").want(t, exitOK, `"incidents": []`)
+}
+
+func TestSecurityCommands(t *testing.T) {
+	t.Parallel()
+	clock := incidentstest.NewClock()
+	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock = clock })
+	n := c.Nodes[0]
+	c.Apply(n, watchedShop+"respond: apply\n")
+	at := func(line string) result {
+		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
+	}
+	at("security list").want(t, exitOK, "no checks were judged yet")
+	flood := slices.Repeat([]*weirv1.CheckRequest{{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: flooder}}}}, 30)
+	rounds := func(rounds int) {
+		clock.Rounds(t.Context(), rounds, func() {
+			if _, err := n.Limiter.CheckBatch(t.Context(), &weirv1.CheckBatchRequest{Requests: flood}); err != nil {
+				t.Fatal(err)
+			}
+		})
+		c.Agree(10 * time.Second)
+	}
+	rounds(3)
+	list := at("security list -o json")
+	if got, want := decode[any](t, list), getJSON(t, n, "incidents"); !reflect.DeepEqual(got, want) {
+		t.Errorf("weir security list -o json is %v, and the HTTP API says %v", got, want)
+	}
+	all := decode[incidentsJSON](t, list).Incidents
+	if len(all) != 1 {
+		t.Fatalf("got %s, want one incident", list.out)
+	}
+	id := all[0].ID
+	at("security list --open").want(t, exitOK, id, "flood", "applied", "client_ip="+flooder)
+	at("security show "+id).want(t, exitOK, "evidence", "applied: Deny client_ip "+flooder, "shop")
+	at("check shop client_ip="+flooder).want(t, exitDenied, "incident-"+id)
+
+	at("security undo "+id).want(t, exitOK, "open", "undone")
+	rounds(4)
+	at("check shop client_ip="+flooder).want(t, exitOK)
+	at("security dismiss "+id).want(t, exitOK, "false")
+	rounds(3)
+	at("security list --open").want(t, exitOK, "no incidents")
+	at("security apply "+id).want(t, exitError, "is over")
+	at("security show 0123456789ab").want(t, exitError, "weir security list")
+}
