@@ -65,6 +65,11 @@ race: ## tests with the race detector of all packages that start goroutines; nee
 	$(GO) test -race -vet=off -timeout=20m -p 1 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -v '/node$$'); \
 	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node
 
+.PHONY: ahead
+ahead: ## compile what race and lint need, and run nothing
+	CGO_ENABLED=1 $(GO) list -race -export -test -deps ./... >/dev/null
+	$(LINT) version
+
 SEEDS ?= 20
 
 .PHONY: sim
