@@ -99,6 +99,9 @@ func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float6
 		p.bots > 0.3 && (p.rate() < surelyFlood/2 || p.variety() > 0.5 && p.rate() < 2*surelyFlood) {
 		return nil
 	}
+	if _, share := commonest(p.hits, func(h *hit) *source { return h.from }); share > 0.5 {
+		return nil // the rules for one source judge it
+	}
 	f := &finding{profile: p, group: true}
 	rate := p.requests / float64(span/second)
 	each := p.requests / float64(p.clients)
@@ -124,6 +127,8 @@ func (d *Detector) judgeGroup(g *gathering, p *profile, span int64, usual float6
 	alike := telling || oneAgent > 0.7 || each >= 4 && p.variety() < 0.3 || each >= 8 || p.browsers < 0.1
 	domain := d.usual.Domain[requestRate].at(d.now)
 	switch {
+	case g.target == "" && span > 15*minute: // so long a span of all paths is a mixture
+		return nil
 	case p.missing+p.refused >= 0.4 && p.variety() >= 0.3 && p.pages >= 2*missingPages:
 		f.kind = Enumeration
 		f.note("share not found or refused", p.missing+p.refused, d.usual.Domain[wrongShare].at(d.now))
@@ -182,33 +187,36 @@ func (f *finding) choose(shape string) {
 	if text, share := commonest(p.hits, agentText); share >= 0.8 {
 		f.mark.Agent = &text
 	}
-	f.mark.Pace = 2 + 4*p.rate()*Round.Seconds()/float64(p.clients)
+	f.mark.Pace = 1 + 4*p.rate()*Round.Seconds()/float64(p.clients)
 	if p.requests >= 6*float64(p.clients) {
 		f.mark.Repeats = 3
 	}
 	f.members = clientsOf(slices.DeleteFunc(slices.Clone(p.hits), func(h *hit) bool { return !f.mark.fits(h) }))
 }
 
+// firstLook is how long the rules may look at a new client before an incident without an agent to tell by takes it.
+const firstLook = 3 * round
+
 // recruit adds the clients that have an incident's mark and came after it began, while they are far more than usual.
 func (d *Detector) recruit(c *incident, now int64) {
-	span := c.Idle / 2
+	m, span := c.Mark, c.Idle/2
 	var hits []*hit
-	weight := 0.0
+	var weight, latest float64
 	for _, h := range since(d.history, now-span) {
-		if !c.Mark.fits(h) || h.from.first < c.Since.UnixNano()-minute || d.isQuiet(h) {
+		if !m.fits(h) || h.from.first < c.Since.UnixNano()-minute || d.isQuiet(h) {
 			continue
 		}
-		// Without an agent to tell by, the rules get the first look at a client that may be another attack.
-		other := c.Mark.Agent == nil && (c.Mark.Shape == "" || h.from.now > c.Mark.Pace)
-		if !other || now-h.from.first > 3*round {
-			hits, weight = append(hits, h), weight+h.weight
+		weight, latest = weight+h.weight, latest+h.weightIf(now-h.at < firstLook)
+		age := now - h.from.first
+		fast := h.from.all > m.Pace*float64(age/round+1)
+		if family(c.Kind) == Flood && (age > firstLook || m.Shape != "" && !fast) || m.Agent != nil || age > firstLook && !fast {
+			hits = append(hits, h)
 		}
 	}
-	if !c.expects(weight/float64(min(span, 2*minute)/second), now) {
-		return
+	if latest >= groupRequests/2 && !c.expects(latest/float64(firstLook/second), now) {
+		return // another attack has begun
 	}
-	usual := c.Mark.Usual * float64(span/second)
-	if weight < 3*usual+2 && (c.Mark.Agent == nil && c.Mark.Repeats == 0 || now-c.Strong > 2*round) {
+	if weight < 3*m.Usual*float64(span/second)+2 && (m.Agent == nil && m.Repeats == 0 || now-c.Strong > 2*round) {
 		return
 	}
 	for _, s := range clientsOf(hits) {

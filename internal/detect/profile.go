@@ -132,7 +132,7 @@ func folder(path string, depth int) string {
 
 // commonest returns the value that over half of the hits have, and its share. If there is none, the share
 // is at most a half. It is the majority vote of Boyer and Moore.
-func commonest(hits []*hit, of func(*hit) string) (value string, share float64) {
+func commonest[T comparable](hits []*hit, of func(*hit) T) (value T, share float64) {
 	lead := 0
 	for _, h := range hits {
 		switch v := of(h); {

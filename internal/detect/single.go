@@ -20,7 +20,7 @@ func (d *Detector) examine(s *source, now int64) {
 	if !floods && (len(s.hits) < stuffingTries || s.fresh < len(s.hits)/8) || !s.several && s != s.hits[0].from {
 		return
 	}
-	if !floods && s.now >= floodRound && s.before == 0 {
+	if !floods && s.now >= floodRound && s.before < floodRound {
 		return // the next round tells whether it is a flood
 	}
 	s.fresh = 0
@@ -66,6 +66,9 @@ func (d *Detector) judgeSource(s *source, p *profile, floods bool) *finding {
 	if floods {
 		return d.flood(s, p)
 	}
+	if s.key.isNetwork() && !s.bareOrBot() {
+		return nil // it has ordinary visitors, so its addresses are judged one by one
+	}
 	if f := d.scraping(p); f != nil {
 		return f
 	}
@@ -102,7 +105,7 @@ func (d *Detector) rotation(s *source, p *profile) *finding {
 	if keys < p.keysToRotate(keys, turns) || p.assets > 0.02 || s.assets*20 > s.all || p.bots > 0.5 || p.agents > max(keys/10, 2) && p.clients < keys {
 		return nil
 	}
-	if s.key.isNetwork() && s.key.net.Addr().Is4() && keys < 3*p.clients {
+	if s.key.isNetwork() && s.key.net.Addr().Is4() && keys < 3*p.clients && turns > keys {
 		return nil // neighbours with a key each
 	}
 	f := &finding{kind: KeyRotation, excess: float64(keys) / rotationKeys}

@@ -133,12 +133,12 @@ func (c *incident) takes(f *finding, target string) bool {
 	switch {
 	case !sameTarget && (!sameKind || family(c.Kind) == CredentialStuffing):
 		return false
-	case !f.group && !first.isNetwork() && each > 8*usual: // one client that is far faster than the others
+	case !f.group && !first.isNetwork() && each > 8*usual, c.Clients == 1 && usual > 8*each: // one is far faster than the others
 		return false
 	case apart <= max(2*minute, min(c.Idle/2, int64(2/p.rate())*second)):
 		return !oneAgent || c.Agent == nil || *c.Agent == agent || len(f.members) == 1
-	case oneAgent && c.Agent != nil:
-		return *c.Agent == agent
+	case c.Agent != nil && (oneAgent || f.group):
+		return oneAgent && *c.Agent == agent
 	}
 	return sameKind && sameTarget && (c.Mark != nil || f.group) && c.expects(p.rate(), p.hits[len(p.hits)-1].at)
 }

@@ -37,7 +37,8 @@ type finding struct {
 	incident detect.Incident
 	proposal *weirv1.Proposal
 	proposed time.Time
-	subjects int // how many it had then
+	subjects int    // how many it had then
+	target   string // and which target
 }
 
 func newScan(domain string, table *records.Table) (*scan, error) {
@@ -111,11 +112,11 @@ func (s *scan) step() {
 			s.open[in.ID], s.all = f, append(s.all, f)
 		}
 		f.incident = in
-		stale := len(in.Subjects) > f.subjects || f.proposal.GetAttackChecks() == 0
+		stale := len(in.Subjects) > f.subjects || in.Target != f.target || f.proposal.GetAttackChecks() == 0
 		if f.proposal == nil || stale && now.Sub(f.proposed) >= time.Minute {
 			if in.Severity != detect.Info {
 				f.proposal = s.recent.Propose(s.domain, &in, now)
-				f.proposed, f.subjects = now, len(in.Subjects)
+				f.proposed, f.subjects, f.target = now, len(in.Subjects), in.Target
 			}
 		}
 		if !in.Open {
