@@ -37,7 +37,8 @@ func home(n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{20 + byte(n>>16), byte(n >> 8), byte(n), 7})
 }
 
-// run lets time pass, with further requests in each round. Their numbers go on counting.
+// run lets time pass, with further requests in each round. Their numbers go on counting, and
+// a zero Event is left out.
 func (s *site) run(length time.Duration, each int, extra func(n int) Event) {
 	for n, end := 0, s.now.Add(length); s.now.Before(end); {
 		var events []Event
@@ -49,8 +50,10 @@ func (s *site) run(length time.Duration, each int, extra func(n int) Event) {
 		}
 		for i := range each {
 			e := extra(n)
-			e.At, n = s.now.UnixNano()+int64(i)*round/int64(each), n+1
-			events = append(events, e)
+			if n++; e != (Event{}) {
+				e.At = s.now.UnixNano() + int64(i)*round/int64(each)
+				events = append(events, e)
+			}
 		}
 		slices.SortStableFunc(events, func(a, b Event) int { return int(a.At - b.At) })
 		for i := range events {
@@ -81,6 +84,14 @@ func TestRules(t *testing.T) {
 		want  string // kind, number of subjects, the first, target
 	}{
 		{"one address", 400, flood, "flood 1 203.0.113.9 /search"},
+		{"one that brings the servers down", 400, func(n int) Event {
+			if n < 380 { // it begins at the end of a round
+				return Event{}
+			}
+			e := flood(n)
+			e.Status = 503
+			return e
+		}, "flood 1 203.0.113.9 /search"},
 		{"a sample of it", 20, func(n int) Event { e := flood(n); e.Weight = 100; return e }, "flood 1 203.0.113.9 /search"},
 		{"a client without an address", 400, func(int) Event {
 			return Event{User: "acme", UserAttribute: "client"}

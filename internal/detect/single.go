@@ -161,9 +161,9 @@ func (d *Detector) flood(s *source, p *profile) *finding {
 	return f
 }
 
-// retries reports whether a source was there before a recent outage, or has met little else.
+// retries reports whether there was an outage lately, and a source is signed in or was there well before it.
 func (d *Detector) retries(s *source, p *profile) bool {
-	return d.now-d.outage.last < 5*minute && (s.first < d.outage.first || p.signedIn > 0.5)
+	return d.now-d.outage.last < 5*minute && (s.first < d.outage.first-minute || p.signedIn > 0.5)
 }
 
 func (d *Detector) scraping(p *profile) *finding {
