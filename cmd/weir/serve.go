@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/jsonlog"
+	"github.com/weir-io/weir/internal/watch/incidents"
 	"github.com/weir-io/weir/node"
 )
 
@@ -146,7 +147,7 @@ func limitHeap(cfg node.Config, log *slog.Logger) {
 	}
 	limit := cfg.BucketMemory + cfg.RequestMemory + baseMemory
 	if cfg.Watch {
-		limit += cfg.WatchMemory
+		limit += cfg.WatchMemory + incidents.Memory(cfg.WatchMemory)
 	}
 	debug.SetMemoryLimit(limit)
 	log.Info("memory limit set; GOMEMLIMIT overrides it", "bytes", limit)

@@ -174,6 +174,15 @@ func TestQuietSubjectRaisesNothingUntilItsTimeEnds(t *testing.T) {
 	}
 }
 
+func TestPaceOfQuietSubjectIsLearned(t *testing.T) {
+	s := newSite(0)
+	s.run(time.Minute, 100, flood)
+	s.Quiet(s.seen[0].Subjects, s.now.Add(15*time.Minute))
+	if s.run(20*time.Minute, 100, flood); len(s.seen) != 1 {
+		t.Errorf("got %+v, want no second incident", s.seen)
+	}
+}
+
 func TestRestoredDetectorGoesOn(t *testing.T) {
 	s := newSite(0)
 	s.run(time.Minute, 400, flood)

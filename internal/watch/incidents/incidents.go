@@ -44,6 +44,9 @@ type driver interface {
 // The bounds of Config.Memory. Detectors get half of it, and saved baselines and samples an eighth each.
 const minMemory, maxMemory = 16 << 20, 64 << 20
 
+// Memory returns the most bytes that a Tracker holds if its Config asks for some.
+func Memory(asked int64) int64 { return min(max(asked, minMemory), maxMemory) }
+
 // A Tracker is one node's part in finding attacks. It is safe for concurrent use, and its methods return
 // errors of type *limiter.Error.
 type Tracker struct {
@@ -67,7 +70,7 @@ type Tracker struct {
 
 // New returns a Tracker, and has it answer other members.
 func New(cfg Config) *Tracker {
-	cfg.Memory = min(max(cfg.Memory, minMemory), maxMemory)
+	cfg.Memory = Memory(cfg.Memory)
 	if cfg.Detector == nil {
 		cfg.Detector = func(c detect.Config) Detector { return detect.New(c) }
 	}
