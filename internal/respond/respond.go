@@ -29,6 +29,8 @@ const (
 const (
 	shownHit   = 10 // other clients that a proposal names
 	leastLimit = 10 // requests a minute
+	// floodUnseen is how long a flood is taken to have lasted, at most, when it is detected.
+	floodUnseen = time.Minute
 )
 
 // Propose returns the answer to an incident, nil for a remark. events are the domain's last minutes, as from
@@ -65,6 +67,14 @@ func propose(
 	}
 	if r.attribute == detect.Path { // a denial would close the path to everyone
 		return limit(r, t)
+	}
+	if t.wide { // a limit does no harm to an ordinary client among the subjects
+		slower := limit(r, t)
+		if slower.GetState() == Proposed || !t.knowsBefore() {
+			return slower
+		}
+		r.key = ""
+		return try(r, t, Deny, 0)
 	}
 	denial := try(r, t, Deny, 0)
 	if denial.GetOthersHit() > t.tolerated() {

@@ -125,6 +125,38 @@ func TestBystandersAreSpared(t *testing.T) {
 	}
 }
 
+// The incidents name 50 attackers, and some of the 200 ordinary clients too. They seem to have begun long ago.
+func TestDistributedFloodThatNamesOrdinaryClients(t *testing.T) {
+	for _, tt := range []struct {
+		each, mistaken, ordinaryAt int
+		want                       string
+	}{
+		{100, 200, -120, "limit proposed 4500 0"},
+		{100, 200, 5, "limit proposed 4500 0"},
+		{3, 0, -120, "deny proposed 150 0"},
+		{3, 100, -120, "deny refused 150 100"},
+		{3, 200, 5, "limit refused 0 0"},
+	} {
+		in := &detect.Incident{
+			ID: "0123456789ab", Kind: detect.DistributedFlood, Severity: detect.Critical, Since: since.Add(-time.Hour), Detected: since,
+		}
+		var events []detect.Event
+		for i := range 250 {
+			e := event(fmt.Sprint("198.51.100.", i), tt.ordinaryAt, 3)
+			if i < 50 {
+				e = event(fmt.Sprint("203.0.113.", i), 5, tt.each)
+			}
+			if events = append(events, e); i < 50+tt.mistaken {
+				in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: e.Addr.String()})
+			}
+		}
+		p := respond.Propose("d", in, events, nil)
+		if got := fmt.Sprint(p.Action, " ", p.State, " ", p.AttackDenied, p.OthersHit); got != tt.want {
+			t.Errorf("%+v: got %s (%s)", tt, got, p.Reason)
+		}
+	}
+}
+
 func TestRecentKeepsOthersBesideAFlood(t *testing.T) {
 	var r respond.Recent
 	for i := range 20_000 {

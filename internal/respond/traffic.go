@@ -38,8 +38,9 @@ func (c *conduct) looksOrdinary() bool { return 3*c.ordinary >= c.named }
 // A request is an event with its client.
 type request struct {
 	*detect.Event
-	by      *conduct
-	matches bool // it has a subject and the target
+	by       *conduct
+	onTarget bool
+	matches  bool // it has a subject and the target
 }
 
 // traffic is the last minutes of a domain, divided into an attack and the other clients.
@@ -47,10 +48,16 @@ type traffic struct {
 	requests []request
 	others   uint64
 	since    int64
+	// wide says that the incident is a distributed flood of addresses. Its subjects may include ordinary clients, whose
+	// earlier requests then make it seem older than it is.
+	wide bool
 }
 
 func newTraffic(in *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool) *traffic {
 	t, subjects := &traffic{since: in.Since.UnixNano()}, newSubjects(in)
+	if t.wide = in.Kind == detect.DistributedFlood && subjects.attribute == detect.ClientIP && len(in.Subjects) > 1; t.wide {
+		t.since = max(t.since, in.Detected.Add(-floodUnseen).UnixNano())
+	}
 	residents := map[client]bool{}
 	for i := range events {
 		if e := &events[i]; allowed == nil || !allowed(e) {
@@ -71,12 +78,13 @@ func newTraffic(in *detect.Incident, events []detect.Event, allowed func(*detect
 		if clients[id] == nil {
 			clients[id] = &conduct{}
 		}
-		r.by, r.matches = clients[id], has && detect.Targets(in.Target, r.Path)
+		r.by, r.onTarget = clients[id], detect.Targets(in.Target, r.Path)
+		r.matches = has && r.onTarget
 		switch {
 		case r.At < t.since:
 			r.by.before = true
 		case r.matches:
-			r.by.named, r.by.single = r.by.named+weight(r.Event), single
+			r.by.named, r.by.single = r.by.named+weight(r.Event), single && !t.wide
 		case r.Status < 400 && !r.Denied:
 			r.by.ordinary += weight(r.Event)
 		}
@@ -99,6 +107,11 @@ func clientOf(e *detect.Event) client {
 func weight(e *detect.Event) uint64 { return uint64(max(e.Weight, 1)) }
 
 func userAttribute(e *detect.Event) string { return cmp.Or(e.UserAttribute, detect.User) }
+
+// knowsBefore reports whether the last minutes reach back to before the attack.
+func (t *traffic) knowsBefore() bool {
+	return slices.ContainsFunc(t.requests, func(r request) bool { return r.by.before })
+}
 
 // tolerated returns how many other clients a proposal may hit.
 func (t *traffic) tolerated() uint64 { return t.others / 100 }
@@ -141,7 +154,7 @@ func (t *traffic) usualPeak() uint64 {
 	}
 	counts, peaks := map[window]uint64{}, map[*conduct]uint64{}
 	for _, r := range t.requests {
-		if r.matches && r.by.other() {
+		if (r.matches || t.wide && r.onTarget) && r.by.other() {
 			w := window{r.by, r.At / int64(time.Minute)}
 			counts[w] += weight(r.Event)
 			peaks[r.by] = max(peaks[r.by], counts[w])

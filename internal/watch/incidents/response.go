@@ -132,7 +132,9 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	was := c.GetProposal()
 	runs, left := was.GetState() == applied, was.GetUntil().AsTime().Sub(j.now)
 	renew := runs && left < 2*detect.Round
-	if runs && mode != document.RespondApply || !renew && j.now.Sub(c.simulated) < simulateEvery-time.Second {
+	// The first seconds of an attack often show too little of it.
+	retry := was.GetState() == respond.Refused && j.now.Sub(c.GetDetected().AsTime()) < time.Minute
+	if runs && mode != document.RespondApply || !renew && !retry && j.now.Sub(c.simulated) < simulateEvery-time.Second {
 		return // what an operator has applied stays as it is
 	}
 	p := j.simulate(ctx, c)
@@ -144,7 +146,7 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 		return
 	case runs && !renew && p.GetDocument() == was.GetDocument():
 		return
-	case runs && !renew && p.GetAction() == respond.Limit && len(c.found.Subjects) <= c.covered:
+	case runs && !renew && p.GetAction() == respond.Limit && was.GetAction() == respond.Limit && len(c.found.Subjects) <= c.covered:
 		return // its count differs a little each time
 	case !runs:
 		c.Proposal = p
