@@ -147,6 +147,33 @@ func TestIncidentCountsItsAttackAndEnds(t *testing.T) {
 	}
 }
 
+// On an API every client is bare, and some of the ordinary ones ask at the target too.
+func TestOrdinaryBareClientsStayOutOfAFlood(t *testing.T) {
+	paths := []string{"/search", "/cart", "/orders", "/account", "/offers", "/help"}
+	for _, targets := range []int{1, len(paths)} {
+		s := &site{Detector: New(Config{}), random: rand.New(rand.NewPCG(3, 4)), now: time.Unix(1_800_000_000, 0)}
+		ordinary := func(int) Event {
+			return Event{Addr: home(1000 + s.random.IntN(1500)), Agent: browser, Path: paths[s.random.IntN(len(paths))]}
+		}
+		s.run(3*time.Minute, 200, ordinary)
+		began := s.now
+		s.run(3*time.Minute, 2200, func(n int) Event {
+			if n%11 == 0 {
+				return ordinary(n)
+			}
+			return Event{Addr: home(s.random.IntN(150)), Agent: browser, Path: paths[s.random.IntN(targets)]}
+		})
+		s.run(90*time.Second, 200, ordinary)
+		if len(s.seen) != 1 {
+			t.Fatalf("%d targets: got %d incidents, want 1", targets, len(s.seen))
+		}
+		if in := s.seen[0]; in.Open || len(in.Subjects) != 150 || in.Since.Before(began) || (in.Target == "/search") != (targets == 1) {
+			t.Errorf("%d targets: open %v, %d subjects, target %q, since %v; want it ended, with 150 subjects, since %v",
+				targets, in.Open, len(in.Subjects), in.Target, in.Since, began)
+		}
+	}
+}
+
 func TestJobAtItsUsualHourIsARemark(t *testing.T) {
 	s := newSite(0)
 	for _, c := range []struct {

@@ -86,7 +86,7 @@ func (d *Detector) compare(now int64) {
 				f.note("requests a minute without assets or login", g.weight/float64(sc.span)*float64(minute),
 					usual/float64(sc.span)*float64(minute))
 				f.excess, f.usual = g.weight/max(groupRequests, groupTimes*usual), usual/float64(sc.span/second)
-				f.choose(g.target)
+				f.choose(g.target, sc.span, now)
 				d.raise(f, now)
 			}
 		}
@@ -162,64 +162,4 @@ func onlyLogIn(hits []*hit) (share float64) {
 		}
 	}
 	return share / float64(len(hits))
-}
-
-// A mark is what the clients of a distributed attack have in common, besides being bare and new.
-type mark struct {
-	Shape   string  `json:"shape"` // of the paths; "" for all
-	Agent   *string `json:"agent"` // nil if they have several
-	Repeats float64 `json:"repeats"`
-	Pace    float64 `json:"pace"` // the most requests a round of one client
-	Bots    bool    `json:"bots"`
-	Logins  bool    `json:"logins"`
-	Usual   float64 `json:"usual"` // requests a second of ordinary clients that may fit
-}
-
-func (m *mark) fits(h *hit) bool {
-	return !h.named && (h.from.bare() || m.Bots && h.from.bareOrBot()) && (m.Shape == "" || m.Shape == h.path.shape) &&
-		(m.Agent == nil || *m.Agent == h.agent.text) && h.from.all >= m.Repeats && (!m.Logins || h.login)
-}
-
-// choose finds the mark of a group, and makes the clients that have it the members.
-func (f *finding) choose(shape string) {
-	p := f.profile
-	f.mark = &mark{Shape: shape, Usual: f.usual, Bots: p.bots > 0.3, Logins: p.logins >= 0.3}
-	if text, share := commonest(p.hits, agentText); share >= 0.8 {
-		f.mark.Agent = &text
-	}
-	f.mark.Pace = 1 + 4*p.rate()*Round.Seconds()/float64(p.clients)
-	if p.requests >= 6*float64(p.clients) {
-		f.mark.Repeats = 3
-	}
-	f.members = clientsOf(slices.DeleteFunc(slices.Clone(p.hits), func(h *hit) bool { return !f.mark.fits(h) }))
-}
-
-// firstLook is how long the rules may look at a new client before an incident without an agent to tell by takes it.
-const firstLook = 3 * round
-
-// recruit adds the clients that have an incident's mark and came after it began, while they are far more than usual.
-func (d *Detector) recruit(c *incident, now int64) {
-	m, span := c.Mark, c.Idle/2
-	var hits []*hit
-	var weight, latest float64
-	for _, h := range since(d.history, now-span) {
-		if !m.fits(h) || h.from.first < c.Since.UnixNano()-minute || d.isQuiet(h) {
-			continue
-		}
-		weight, latest = weight+h.weight, latest+h.weightIf(now-h.at < firstLook)
-		age := now - h.from.first
-		fast := h.from.all > m.Pace*float64(age/round+1)
-		if family(c.Kind) == Flood && (age > firstLook || m.Shape != "" && !fast) || m.Agent != nil || age > firstLook && !fast {
-			hits = append(hits, h)
-		}
-	}
-	if latest >= groupRequests/2 && !c.expects(latest/float64(firstLook/second), now) {
-		return // another attack has begun
-	}
-	if weight < 3*m.Usual*float64(span/second)+2 && (m.Agent == nil && m.Repeats == 0 || now-c.Strong > 2*round) {
-		return
-	}
-	for _, s := range clientsOf(hits) {
-		d.enlist(c, s)
-	}
 }

@@ -118,9 +118,9 @@ func (d *Detector) Restore(text []byte) error {
 		d.quiet[keyOf(q.Subject)] = q.At
 	}
 	for _, c := range d.open {
-		c.members, c.onTarget = map[key]bool{}, float64(c.Checks)
+		c.members, c.onTarget = map[key]float64{}, float64(c.Checks)
 		for _, subject := range c.Subjects {
-			d.claims[keyOf(subject)], c.members[keyOf(subject)] = c, true
+			d.claims[keyOf(subject)], c.members[keyOf(subject)] = c, 1
 		}
 	}
 	return nil

@@ -47,9 +47,9 @@ type incident struct {
 	Clients int     `json:"clients"` // that made that rate
 	Strong  int64   `json:"strong"`  // when it last had a tenth of that
 
-	members     map[key]bool
-	changed     bool    // members are not those of Subjects
-	lately      float64 // requests since Strong
+	members     map[key]float64 // with their requests at the target, less half of their others
+	changed     bool            // members are not those of Subjects
+	lately      float64         // requests since Strong
 	onTarget    float64
 	offTarget   float64
 	latestRound float64
@@ -162,7 +162,7 @@ func (d *Detector) newIncident(f *finding, target string, now int64) *incident {
 	p := f.profile
 	last := p.hits[len(p.hits)-1].at
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %v", d.cfg.Domain, now, f.members[0].key.subject()))
-	c := &incident{members: map[key]bool{}, Rate: p.rate(), Clients: max(p.clients, 1), Strong: now, Incident: Incident{
+	c := &incident{members: map[key]float64{}, Rate: p.rate(), Clients: max(p.clients, 1), Strong: now, Incident: Incident{
 		ID: hex.EncodeToString(sum[:6]), Kind: f.kind, Severity: Warning, Open: true, Target: target,
 		Since: timeOf(last), Until: timeOf(last), Detected: timeOf(now),
 	}}
@@ -183,8 +183,8 @@ func (d *Detector) newIncident(f *finding, target string, now int64) *incident {
 	c.Confidence = math.Round(100*(0.9-0.3/max(f.excess, 1)+0.1*d.unusual)) / 100
 	if f.group {
 		f.note("clients", float64(p.clients), d.usual.Domain[clientCount].at(now))
-	} else {
-		f.note("regularity of the gaps, 0 to 1", p.regularity(), 0)
+	} else if steady := p.regularity(); steady >= 0.5 { // people have about 0
+		f.note("regularity of the gaps, 0 to 1", steady, 0)
 	}
 	if p.hasStatus > 0 && family(f.kind) == CredentialStuffing {
 		f.note("share refused", p.refused, d.usual.Domain[wrongShare].at(now))
@@ -202,7 +202,7 @@ func timeOf(at int64) time.Time { return time.Unix(0, at).UTC() }
 // enlist makes a source a member of an incident, with the hits that lead up to now.
 func (d *Detector) enlist(c *incident, s *source) {
 	if d.claims[s.key] == nil && len(d.claims) < d.maxClaims() {
-		d.claims[s.key], c.members[s.key], c.changed = c, true, true
+		d.claims[s.key], c.members[s.key], c.changed = c, 0, true
 	}
 	hits, next := s.hits, d.now
 	if len(hits) >= sourceHits*3/4 { // it may have dropped some
@@ -217,6 +217,9 @@ func (d *Detector) enlist(c *incident, s *source) {
 		case Targets(c.Target, h.path.text):
 			h.named, next = true, h.at
 			c.count(h)
+			if d.claims[s.key] == c {
+				c.members[s.key] += h.weight
+			}
 		case h.from.bare():
 			h.named = true
 			c.stray(h)
@@ -239,9 +242,6 @@ func (c *incident) stray(h *hit) {
 	c.lately += h.weight
 	if c.offTarget += h.weight; c.offTarget > max(c.onTarget/4, 50) {
 		c.Target, c.Checks = "", c.Checks+uint64(c.offTarget)
-		if c.Mark != nil {
-			c.Mark.Shape = ""
-		}
 	}
 }
 
@@ -257,13 +257,16 @@ func (d *Detector) claim(h *hit, keys []key) bool {
 			return false
 		case Targets(c.Target, h.path.text):
 			c.latestRound += h.weight
+			c.members[k] += h.weight
 			c.count(h)
 			return true
-		case c.Mark != nil && !k.isNetwork() && (h.path.asset || h.user != 0 && !h.path.login): // an ordinary visitor after all
+		case c.Mark != nil && !k.isNetwork() && (h.path.asset || h.user != 0 && !h.path.login || c.members[k] < 1):
+			// It is an ordinary client after all.
 			delete(d.claims, k)
 			delete(c.members, k)
 			c.changed = true
 		default:
+			c.members[k] -= h.weight / 2
 			c.stray(h)
 			return true
 		}
@@ -326,7 +329,7 @@ func (d *Detector) subjectsOf(c *incident) []Subject {
 	}
 	named := map[key]bool{}
 	for k := range c.members {
-		if net, ok := k.wider(); ok && (within[net] >= 8 || c.members[net]) {
+		if net, ok := k.wider(); ok && (within[net] >= 8 || d.claims[net] == c) {
 			k = net
 		}
 		named[k] = true
