@@ -116,6 +116,10 @@ func TestRules(t *testing.T) {
 		}, "enumeration 1 203.0.113.9 /orders/*"},
 		{"a crawler outside its ranges", 10, crawl(true), "scraping 1 203.0.113.9 /product/*"},
 		{"a crawler", 10, crawl(false), ""},
+		{"an office with one browser", 80, func(n int) Event {
+			path := fmt.Sprintf([]string{"/product/%d", "/media/%d.jpg"}[n%2], n%24)
+			return Event{Addr: attacker, User: fmt.Sprint("u", n/8%5), Agent: browser, Method: "GET", Path: path}
+		}, ""},
 		{"a crowd", 800, func(n int) Event {
 			return Event{Addr: home(n / 2), Agent: browser, Method: "GET", Path: []string{"/sale", "/site.css"}[n%2]}
 		}, ""},

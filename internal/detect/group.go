@@ -20,7 +20,6 @@ const (
 	groupRequests = 20 // at a login or a form
 	groupPages    = 120
 	monitorPlaces = 40 // more clients than these are no status probe
-	learnFirst    = minute
 )
 
 // A gathering is the newcomers at one target within a span.
@@ -64,7 +63,8 @@ func (d *Detector) gather(now, span int64) (all []*gathering, level float64) {
 // compare applies the rules at each scale that is due.
 func (d *Detector) compare(now int64) {
 	for i, sc := range scales {
-		if now-d.compared[i] < sc.every-round/2 || d.usual.Seconds < float64(min(sc.span, 10*minute)+learnFirst)/float64(2*second) {
+		young := d.usual.Seconds < float64((min(sc.span, 10*minute)/2+round)/second) // the baseline says too little
+		if young || now-d.compared[i] < sc.every-round/2 {
 			continue
 		}
 		d.compared[i] = now
@@ -86,8 +86,9 @@ func (d *Detector) compare(now int64) {
 				f.note("requests a minute without assets or login", g.weight/float64(sc.span)*float64(minute),
 					usual/float64(sc.span)*float64(minute))
 				f.excess, f.usual = g.weight/max(groupRequests, groupTimes*usual), usual/float64(sc.span/second)
-				f.choose(g.target, sc.span, now)
-				d.raise(f, now)
+				if f.choose(g.target, sc.span, now); len(f.members) >= groupClients {
+					d.raise(f, now)
+				}
 			}
 		}
 	}

@@ -55,7 +55,7 @@ func (d *Detector) judgeSource(s *source, p *profile, floods bool) *finding {
 	if !s.key.net.IsValid() && s != p.hits[0].from {
 		return d.sharedKey(p)
 	}
-	if p.agents >= 3 && p.assets >= 0.2 && p.paths >= 10 {
+	if max(p.agents, p.users) >= 3 && p.assets >= 0.2 && p.paths >= 10 {
 		return nil // an office, or a carrier's network
 	}
 	for _, rule := range []func(*source, *profile) *finding{d.stuffing, d.rotation, d.enumeration} {
@@ -149,7 +149,7 @@ func (d *Detector) flood(s *source, p *profile) *finding {
 	switch {
 	case rate < 2*surelyFlood && varied && (p.bots > 0.5 || p.assets > 0.5): // a crawler, or a page full of images
 		return nil
-	case p.users >= 5 && p.agents >= 3: // an office
+	case p.users >= 5 && (p.agents >= 3 || s.assets*20 > s.all): // an office
 		return nil
 	case d.retries(s, p):
 		return nil

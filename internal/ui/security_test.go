@@ -27,7 +27,7 @@ func TestIncidentCardIsSmallAndOffersWhatTheRoleAllows(t *testing.T) {
 		{auth.Operator, &weirv1.Proposal{State: "applied", Until: timestamppb.Now()}, "undo dismiss"},
 	} {
 		q := &request{Dashboard: &Dashboard{cfg: Config{Clock: clock.NewSystem()}}, Visitor: &visitor{}}
-		q.Caller.Roles = c.role
+		q.Visitor.Roles = c.role
 		var page strings.Builder
 		if err := parts.ExecuteTemplate(&page, "incident", incidentCard{&weirv1.Incident{
 			Id: "ab", Kind: "flood", State: "open", Proposal: c.proposal,

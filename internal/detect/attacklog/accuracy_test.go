@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	seeds    = flag.String("seeds", "1-3", "run the detector on these seeds, as 1-20 or 3,7; from 1000 they are held out")
+	seeds    = flag.String("seeds", "1-3", "run the detector on these seeds, as 1-20 or 3,7; from 2000 they are held out")
 	dump     = flag.String("dump", "", "write the logs, their labels and their attacks to this folder")
 	noStatus = flag.Bool("nostatus", false, "hide the status from the detector, as most live checks do")
 	calm     = flag.Bool("calm", false, "leave the attacks out of the generated logs")

@@ -5,7 +5,7 @@
 //
 // The logs are synthetic, and know nothing of the detector's rules. Do not change an attack because the detector
 // misses it, unless an analyst could not recognise it from the log either. Seeds 1 to 99 are for tuning the detector.
-// Seeds from 1000 are held out: they are for measuring only.
+// Seeds from 2000 are held out: they are for measuring only.
 //
 // The package reads no clock and starts no goroutine. The same seed and options make the same log.
 package attacklog
