@@ -102,7 +102,8 @@ func (d *Detector) rotation(s *source, p *profile) *finding {
 	if s.key.net.Addr().Is6() && s.key.net.Bits() == 64 && p.clients > keys {
 		what, keys, turns = "addresses in one IPv6 network", p.clients, p.clientTurns
 	}
-	if keys < p.keysToRotate(keys, turns) || p.assets > 0.02 || s.assets*20 > s.all || p.bots > 0.5 || p.agents > max(keys/10, 2) && p.clients < keys {
+	people := p.assets > 0.02 || s.assets*20 > s.all || p.agents > max(keys/10, 2) && p.clients < keys
+	if keys < p.keysToRotate(keys, turns) || people || p.bots > 0.5 {
 		return nil
 	}
 	if s.key.isNetwork() && s.key.net.Addr().Is4() && keys < 3*p.clients && turns > keys {

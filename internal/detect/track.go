@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -289,7 +288,8 @@ func (d *Detector) follow(c *incident, now int64) {
 	rises := c.latestRound >= max(2*floodRound, 3*c.Rate*Round.Seconds()) && c.Severity != Info
 	if rises && (c.Kind == Scraping || c.Kind == SlowDrip) {
 		c.Kind, c.Severity, c.Idle = Flood, Critical, floodIdle
-		c.Evidence = append(slices.Clone(c.Evidence), Evidence{"requests a second since then", c.latestRound / Round.Seconds(), math.Round(c.Rate)})
+		risen := Evidence{"requests a second since then", c.latestRound / Round.Seconds(), math.Round(c.Rate)}
+		c.Evidence = append(slices.Clone(c.Evidence), risen)
 	}
 	if family(c.Kind) == Flood {
 		if c.Kind = Flood; len(c.Subjects) >= groupClients || len(c.members) > 256 && c.Subjects[0].Attribute != ClientIP {
@@ -316,35 +316,4 @@ func (c *incident) shown() Incident {
 	in := c.Incident
 	in.Since, in.Until = in.Since.Truncate(time.Second), in.Until.Add(time.Second-1).Truncate(time.Second)
 	return in
-}
-
-// subjectsOf names the members of an incident. A network stands for eight or more of them. If they are still far too
-// many, their user agent or their path stands for them.
-func (d *Detector) subjectsOf(c *incident) []Subject {
-	within := map[key]int{}
-	for k := range c.members {
-		if net, ok := k.wider(); ok && !k.isNetwork() {
-			within[net]++
-		}
-	}
-	named := map[key]bool{}
-	for k := range c.members {
-		if net, ok := k.wider(); ok && (within[net] >= 8 || d.claims[net] == c) {
-			k = net
-		}
-		named[k] = true
-	}
-	if len(named) > MaxSubjects*5/4 && c.Mark != nil {
-		switch {
-		case c.Mark.Agent != nil && *c.Mark.Agent != "":
-			return []Subject{{UserAgent, *c.Mark.Agent}}
-		case c.Target != "":
-			return []Subject{{Path, c.Target}}
-		}
-	}
-	var subjects []Subject
-	for _, k := range slices.SortedFunc(maps.Keys(named), compareKeys)[:min(len(named), MaxSubjects)] {
-		subjects = append(subjects, k.subject())
-	}
-	return subjects
 }
