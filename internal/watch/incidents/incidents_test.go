@@ -54,8 +54,10 @@ type member struct {
 	handlers map[string]func(context.Context, []byte) ([]byte, error)
 }
 
-func newRig(t *testing.T) *rig {
-	doc, err := document.Parse("shop.yaml", []byte("{domain: shop, respond: apply, policies: [{name: p, key: [], limits: unlimited}]}"))
+func newRig(t *testing.T) *rig { return newRigIn(t, "respond: apply,") }
+
+func newRigIn(t *testing.T, mode string) *rig {
+	doc, err := document.Parse("shop.yaml", []byte("{domain: shop, "+mode+" policies: [{name: p, key: [], limits: unlimited}]}"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,6 +204,41 @@ func TestResponseIsWidenedRenewedAndLetGo(t *testing.T) {
 		r.rounds(t, 7)
 		r.want(t, "ended ended", "weir:detector end incident-"+id)
 	})
+}
+
+func TestOnlyApplyStartsAResponse(t *testing.T) {
+	for mode, want := range map[string]string{"": "open proposed", "respond: propose,": "open proposed", "respond: off,": "open "} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRigIn(t, mode)
+			r.rounds(t, 3)
+			r.attack(attacker)
+			r.rounds(t, 7)
+			r.want(t, want)
+		})
+	}
+}
+
+func TestResponsesLeaveRoomForOperators(t *testing.T) {
+	for _, c := range []struct {
+		prefix  string
+		running int
+		applied bool
+	}{{"own-", 11, true}, {"own-", 12, false}, {"incident-", 7, true}, {"incident-", 8, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			r.rounds(t, 3)
+			for i := range c.running {
+				r.state.Emergencies = append(r.state.Emergencies, &weirv1.StoredEmergency{Emergency: &weirv1.Emergency{
+					Name: fmt.Sprint(c.prefix, i), UntilNanos: r.Now() + int64(time.Hour),
+				}})
+			}
+			r.attack(attacker)
+			r.rounds(t, 1)
+			if got := slices.Contains(r.changes, "weir:detector start incident-"+id); got != c.applied {
+				t.Errorf("beside %d emergencies %s*: applied = %v, want %v", c.running, c.prefix, got, c.applied)
+			}
+		})
+	}
 }
 
 func TestOperatorsAnswer(t *testing.T) {
