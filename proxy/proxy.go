@@ -41,6 +41,9 @@ type Config struct {
 	// AccessLog is the file that gets a line of JSON for each request, or - for standard output; "" = none.
 	// [Proxy.Close] closes it.
 	AccessLog string
+	// StallTimeout ends a request whose client sends no more of its body, or takes no more of the answer, for
+	// this long; 0 = never. Too low, and streams whose clients pause break. Upgraded connections are exempt.
+	StallTimeout time.Duration
 }
 
 // flushAfter is the longest that a part of an answer of known length is held back to be sent with
@@ -126,6 +129,15 @@ func (p *Proxy) setSources() error {
 
 // ServeHTTP answers one request.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Trailer == nil && r.ContentLength < 0 {
+		r.Trailer = http.Header{} // for trailers that are not announced: copies of r share only a map that exists
+	}
+	if p.cfg.StallTimeout > 0 {
+		var guard *stallGuard
+		guard, r = guardStalls(w, r, p.cfg.StallTimeout)
+		defer guard.end()
+		w = guard
+	}
 	attributes, odd := p.describe(r)
 	var v *visit
 	if p.metrics != nil {
@@ -149,15 +161,15 @@ func (p *Proxy) answer(x *exchange, r *http.Request, odd string) {
 		_, _ = w.Write(httpverdict.Malformed(httpverdict.StatusMalformed, odd))
 		return
 	}
-	if r.Trailer == nil && r.ContentLength < 0 {
-		r.Trailer = http.Header{} // for trailers that are not announced: copies of r share only a map that exists
-	}
 	p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
 }
 
 // describe returns the attributes of a request, or which part of it is ambiguous. The service
 // may read such a part in another way, and so get around a limit.
 func (p *Proxy) describe(r *http.Request) (attributes []client.Attribute, odd string) {
+	if odd = oddInHTTP2(r); odd != "" {
+		return nil, odd
+	}
 	if p.leavesUpstream(r) {
 		return nil, "path"
 	}

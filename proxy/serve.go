@@ -16,10 +16,13 @@ const (
 	headerTimeout  = 10 * time.Second
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = 64 << 10
+	maxStreams     = 100      // requests at a time on a connection of HTTP/2
+	maxFrameBytes  = 16 << 10 // of HTTP/2; each connection keeps a buffer of its largest frame
 )
 
 // Serve answers the requests that arrive at l until ctx ends. Then it accepts no more, gives
 // those in flight the time grace, ends what is left, upgraded connections too, and returns.
+// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it.
 func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) error {
 	requests, end := context.WithCancel(context.Background())
 	defer end()
@@ -34,6 +37,9 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) 
 		}),
 		BaseContext:       func(net.Listener) context.Context { return requests },
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes, WriteByteTimeout: p.cfg.StallTimeout,
+		},
 		DisableGeneralOptionsHandler: true, // "OPTIONS *" is for the service
 		ErrorLog:                     slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),
 	}

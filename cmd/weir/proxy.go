@@ -43,6 +43,8 @@ type proxyCmd struct {
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
+	Edge proxyEdge `embed:"" group:"At the edge"`
+
 	nodes.Security `group:"TLS and key"`
 }
 
@@ -52,14 +54,17 @@ func (proxyCmd) Help() string {
 
 Requests have the attributes client_ip, method, path and host. Requests of leaky buckets wait for their turn, permits of concurrency limits are given back when a request ends. Streams and WebSockets pass.
 
-The flags of TLS and the key are for the way to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
+With --public-cert and --public-key, clients come in over TLS, with HTTP/2 or HTTP/1.1. A renewed certificate is in use within a second.
+
+The flags under "TLS and key" are for the way to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
 
 SIGTERM lets requests in flight end, which takes 20 s at most.
 
 Examples:
 
   weir proxy --upstream http://127.0.0.1:8080 --domain site
-  weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr a:7070,b:7070 --attribute api_key=header:X-Api-Key`
+  weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr a:7070,b:7070 --attribute api_key=header:X-Api-Key
+  weir proxy --listen :443 --public-cert fullchain.pem --public-key privkey.pem --upstream http://127.0.0.1:8080 --domain site`
 }
 
 // Run runs the proxy until it is told to stop.
@@ -82,6 +87,10 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if c.MaxConnections < 1 {
 		return console.Usage("--max-connections: %d is not positive", c.MaxConnections)
 	}
+	if err := c.Edge.check(); err != nil {
+		return err
+	}
+	cfg.StallTimeout = c.Edge.stallTimeout()
 	if c.NoAnswer == "closed" {
 		cfg.NoAnswer = client.FailClosed
 	}
@@ -118,6 +127,11 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config) error {
 	if c.StatusListen != "" {
 		cfg.Metrics = status.metrics
 	}
+	secure, stopFollowing, err := c.Edge.open(status.metrics, cfg.Logger)
+	if err != nil {
+		return err
+	}
+	defer stopFollowing()
 	p, err := proxy.New(cfg)
 	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("--access-log: %w", err)
@@ -130,6 +144,9 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	started := []any{"listen", listen.Addr(listener), "service", c.Upstream, "domain", c.Domain, "nodes", c.Addr}
+	if c.Edge.PublicCert != "" {
+		started = append(started, "certificate", c.Edge.PublicCert)
+	}
 	if c.StatusListen != "" {
 		l, err := listen.Listen(c.StatusListen)
 		if err != nil {
@@ -140,7 +157,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config) error {
 		started = append(started, "status", listen.Addr(l))
 	}
 	cfg.Logger.Info("proxy started", started...)
-	return p.Serve(ctx, listen.LimitFunc(listener, c.MaxConnections, status.refused.Inc), proxyGrace)
+	return p.Serve(ctx, secure(listen.LimitFunc(listener, c.MaxConnections, status.refused.Inc)), proxyGrace)
 }
 
 // explaining is a checker whose errors about TLS and credentials say which flag to give.

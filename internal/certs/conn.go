@@ -115,8 +115,8 @@ func TurnAway(c net.Conn, answer []byte) {
 	if _, err := c.Write(answer); err != nil {
 		return
 	}
-	if tcp, ok := c.(*net.TCPConn); ok {
-		_ = tcp.CloseWrite()
+	if half, ok := c.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
 	}
 	_, _ = io.CopyN(io.Discard, c, lingerBytes)
 }

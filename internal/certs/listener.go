@@ -42,9 +42,22 @@ var (
 // a certificate, which must be valid; that of a node counts as none. Close closes l, and waits for the goroutines that
 // run the handshakes.
 func (s *Store) Listen(l net.Listener, p Protocol) net.Listener {
+	secure := func(raw net.Conn) (net.Conn, error) { return s.serve(raw, p.alpn) }
+	return listen(l, handshakes{protocol: p, secure: secure, within: handshakeTime, most: maxHandshakes}, s.cfg.Logger)
+}
+
+// handshakes says how a listener makes TLS connections of those beneath.
+type handshakes struct {
+	protocol Protocol
+	secure   func(raw net.Conn) (net.Conn, error) // runs one handshake
+	within   time.Duration
+	most     int // at a time; one more ends the oldest
+}
+
+func listen(l net.Listener, h handshakes, log *slog.Logger) net.Listener {
 	t := &listener{
-		Listener: l, store: s, protocol: p, log: slog.New(collapse.New(s.cfg.Logger.Handler())),
-		ready: make(chan *Conn), failed: make(chan error), done: make(chan struct{}),
+		Listener: l, handshakes: h, log: slog.New(collapse.New(log.Handler())),
+		ready: make(chan net.Conn), failed: make(chan error), done: make(chan struct{}),
 	}
 	t.wg.Go(t.run)
 	return t
@@ -52,11 +65,10 @@ func (s *Store) Listen(l net.Listener, p Protocol) net.Listener {
 
 type listener struct {
 	net.Listener
-	store    *Store
-	protocol Protocol
-	log      *slog.Logger
+	handshakes
+	log *slog.Logger
 
-	ready  chan *Conn
+	ready  chan net.Conn
 	failed chan error    // errors of the listener beneath; the server decides whether to pause or to stop
 	done   chan struct{} // closed by Close
 	wg     sync.WaitGroup
@@ -121,7 +133,7 @@ func (l *listener) open(raw net.Conn) {
 		_ = raw.Close() // nothing was read from it
 		return
 	}
-	if l.opening.Len() >= maxHandshakes {
+	if l.opening.Len() >= l.most {
 		l.endOldestLocked()
 	}
 	place := l.opening.PushBack(raw)
@@ -145,14 +157,23 @@ func (l *listener) open(raw net.Conn) {
 	})
 }
 
-func (l *listener) handshake(raw net.Conn) (*Conn, error) {
-	if err := raw.SetDeadline(time.Now().Add(handshakeTime)); err != nil {
+func (l *listener) handshake(raw net.Conn) (net.Conn, error) {
+	if err := raw.SetDeadline(time.Now().Add(l.within)); err != nil {
 		return nil, err
 	}
-	s := l.store
+	c, err := l.secure(raw)
+	if err != nil {
+		return nil, err
+	}
+	_ = raw.SetDeadline(time.Time{}) // if it is closed, the server's first read says so
+	return c, nil
+}
+
+// serve runs a node's handshake with a client.
+func (s *Store) serve(raw net.Conn, alpn []string) (*Conn, error) {
 	c := &Conn{store: s}
 	c.Conn = tls.Server(raw, &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: l.protocol.alpn, CipherSuites: cipherSuites, SessionTicketsDisabled: true,
+		MinVersion: tls.VersionTLS12, NextProtos: alpn, CipherSuites: cipherSuites, SessionTicketsDisabled: true,
 		Certificates: []tls.Certificate{*s.public.Load()},
 		ClientAuth:   tls.RequestClientCert, ClientCAs: s.clientCAs.Load().pool, // only named to the client
 		VerifyConnection: func(state tls.ConnectionState) error {
@@ -165,11 +186,7 @@ func (l *listener) handshake(raw net.Conn) (*Conn, error) {
 			return c.accept(state.PeerCertificates, s.clientCAs, x509.ExtKeyUsageClientAuth)
 		},
 	})
-	if _, err := c.handshake(); err != nil {
-		return nil, err
-	}
-	_ = raw.SetDeadline(time.Time{}) // if it is closed, the server's first read says so
-	return c, nil
+	return c.handshake()
 }
 
 // cipherSuites are those of TLS 1.2 that HTTP/2 allows: with forward secrecy and authenticated encryption.

@@ -30,6 +30,7 @@ type source struct {
 	apply func(texts [][]byte) ([]*x509.Certificate, error)
 
 	expires atomic.Int64 // Unix seconds
+	stale   atomic.Bool  // the files cannot be used, and earlier ones are in force
 
 	once     bool   // one of the files is a pipe or the like, which cannot be read again
 	inForce  digest // what was applied last
@@ -63,11 +64,13 @@ func (s *source) look() (changed bool, err error) {
 		return false, nil
 	}
 	if sum == s.inForce {
+		s.stale.Store(false)
 		return false, nil
 	}
 	if err == nil {
 		err = s.put(texts)
 	}
+	s.stale.Store(err != nil)
 	if err != nil && s.reported {
 		return false, nil
 	}

@@ -61,8 +61,7 @@ func Open(cfg Config) (*Store, error) {
 	s.sources = append(s.sources, s.pair("node", file{"--tls-cert", cfg.Own.Cert}, file{"--tls-key", cfg.Own.Key}, s.own, s.checkOwn))
 	if cfg.Public != (Files{}) {
 		s.public = new(atomic.Pointer[tls.Certificate])
-		s.sources = append(s.sources,
-			s.pair("public", file{"--public-cert", cfg.Public.Cert}, file{"--public-key", cfg.Public.Key}, s.public, nil))
+		s.sources = append(s.sources, s.publicPair())
 	}
 	for _, source := range s.sources {
 		if err := source.open(); err != nil {
@@ -165,6 +164,11 @@ func (s *Store) pair(use string, cert, key file, to *atomic.Pointer[tls.Certific
 		to.Store(&pair)
 		return chain, nil
 	}}
+}
+
+// publicPair returns the source of the certificate that clients see.
+func (s *Store) publicPair() *source {
+	return s.pair("public", file{"--public-cert", s.cfg.Public.Cert}, file{"--public-key", s.cfg.Public.Key}, s.public, nil)
 }
 
 func parseChain(pair *tls.Certificate) ([]*x509.Certificate, error) {
