@@ -1,8 +1,5 @@
-# One static binary and nothing else. Built by `make image`, whose context holds the
-# binary, the licence and an empty data directory:
-#
-#   CGO_ENABLED=0 go build -trimpath -tags timetzdata -ldflags '-s -w' -o dist/image/weir ./cmd/weir
-#   docker build -t weir:dev -f Dockerfile dist/image
+# One static binary and nothing else. Built by `make image` and `make release`, whose context holds
+# the binary, the licence and an empty data directory.
 FROM scratch
 COPY LICENSE /LICENSE
 COPY weir /weir
@@ -22,3 +19,13 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s --retries=3 CMD ["/weir", "healthcheck"]
 ENTRYPOINT ["/weir"]
 CMD ["serve"]
+ARG VERSION=dev
+ARG REVISION
+ARG CREATED
+LABEL org.opencontainers.image.title="weir" \
+      org.opencontainers.image.description="A clustered rate limiter with no central store" \
+      org.opencontainers.image.source="https://github.com/weir-io/weir" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.version="$VERSION" \
+      org.opencontainers.image.revision="$REVISION" \
+      org.opencontainers.image.created="$CREATED"

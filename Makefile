@@ -1,8 +1,8 @@
 # Everything a person or the CI does here. `make help` lists it.
 #
 # Go alone is enough for `go build ./...` and `go test ./...`; make adds what needs more:
-# the race detector a C compiler, images Docker, linting and generating the tools that
-# tools/go.mod and tools/lint/go.mod pin (built on first use).
+# the race detector a C compiler, images Docker, linting, generating and releasing the
+# tools that the module files in tools/ pin (built on first use).
 
 GO      ?= go
 BUF     := $(GO) tool -modfile=tools/go.mod buf
@@ -211,6 +211,7 @@ tidy: ## tidy all module files
 	cd examples/frameworks && $(GO) mod tidy
 	cd tools && $(GO) mod tidy
 	cd tools/lint && $(GO) mod tidy
+	cd tools/release && $(GO) mod tidy
 
 .PHONY: check
 check: ## what CI runs: build, vet, format, lint, race tests, generated files, tidy
@@ -218,19 +219,27 @@ check: ## what CI runs: build, vet, format, lint, race tests, generated files, t
 
 TRIMPATH ?= -trimpath
 
-.PHONY: image
-image: ## the container image weir:dev, from scratch around a static binary
-	mkdir -p dist/image/data
-	cp LICENSE dist/image/
-	CGO_ENABLED=0 $(GO) build $(TRIMPATH) -tags timetzdata -ldflags '-s -w' -o dist/image/weir ./cmd/weir
-	docker build -t $(IMAGE) -f Dockerfile dist/image
+# VERSION and PLATFORMS reach the script through the environment. The script checks them.
+PACK = GO='$(GO)' TRIMPATH='$(TRIMPATH)' IMAGE='$(IMAGE)' deploy/release/build.sh
 
-CYCLONEDX := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+.PHONY: release
+release: ## archives, .deb, .rpm, images, SBOMs and checksums in dist/release/: VERSION=v1.2.3, PLATFORMS=linux/amd64 for some
+	$(PACK) release
+
+# It leaves out -trimpath and keeps Go's own CGO_ENABLED, so that it compiles nothing of weir anew.
+.PHONY: release-test
+release-test: TRIMPATH =
+release-test: ## a release for this machine alone: install, upgrade and remove it, and run its demo; needs Linux and root
+	VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
+	$(GO) test ./internal/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
+
+.PHONY: image
+image: ## the container image weir:dev, from scratch around a static binary; VERSION=v1.2.3 and IMAGE=NAME are optional
+	$(PACK) image
 
 .PHONY: sbom
 sbom: ## the modules in the binary and their licences, as CycloneDX: dist/weir.cdx.json (the first run builds the tool)
-	mkdir -p dist
-	CGO_ENABLED=0 $(GO) run $(CYCLONEDX) app -json -licenses -std -main cmd/weir -output dist/weir.cdx.json .
+	$(PACK) sbom
 
 .PHONY: compose-test
 compose-test: ## three containers: check through each, kill one, check again; needs a Docker engine

@@ -1,25 +1,12 @@
-# Settings of a node under systemd: /etc/weir/weir.yaml. All of them, with defaults:
-# weir serve --help, whose flags are spelt with underscores here.
+# Settings of a node under systemd: /etc/weir/weir.yaml. weir serve --help lists them all; its flags
+# are spelt with underscores here. After a change: systemctl restart weir
 #
-# This is node a of three, with TLS, encrypted gossip, credentials and encrypted data. The lines
-# marked "own" differ from node to node. A single node on loopback needs only data_dir.
+# This is a single node that answers on loopback only. For a node of a cluster, replace this file
+# before the first start with cluster.yaml, which a package puts in /usr/share/weir.
 data_dir: /var/lib/weir
 
-node_id: a                         # own; the id in its certificate
-bootstrap_expect: 3                # for the first start
-join: [10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]
-advertise: 10.0.0.1                # own
-peer_addr: 10.0.0.1:7071           # own
-gossip_addr: 10.0.0.1:7946         # own
-grpc_addr: ":7070"                 # all addresses: weir auth bootstrap needs loopback
-http_addr: ":7072"
-
-auth: "on"
-tls_ca: /etc/weir/keys/ca.crt
-tls_cert: /etc/weir/keys/a.crt     # own
-tls_key: /etc/weir/keys/a.key      # own
-gossip_keys: /etc/weir/keys/gossip.keys
-data_key: /etc/weir/keys/data.key
-
-# policies: /etc/weir/policies     # seeds an empty cluster, once
-# bucket_memory: 4GiB              # about 10M buckets for each GiB
+# policies: /etc/weir/policies                 # seeds an empty cluster, once
+# bucket_memory: 4GiB                          # about 10M buckets for each GiB
+# http_addr: unix:/run/weir/http.sock          # for members of the group weir
+# decision_log: /var/log/weir/decisions.jsonl
+# snapshot: file:/srv/weir-snapshots           # make it first: install -d -o weir -m 700 /srv/weir-snapshots
