@@ -6,6 +6,8 @@ COPY weir /weir
 # A volume mounted at one of these starts with that directory's owner.
 COPY --chown=65532:65532 data /data
 COPY --chown=65532:65532 data /keys
+# weir demo keeps its nodes' data here.
+COPY --chown=65532:65532 data /tmp
 USER 65532:65532
 VOLUME /data
 # State is kept in /data. Clients are answered on all addresses of the container, which

@@ -79,7 +79,7 @@ func tryPackage(t *testing.T, r root, zshCompletion string, m manager) {
 	}
 	t.Run("unit", func(t *testing.T) {
 		need(t, "systemd-analyze")
-		write(t, r.path("/usr/lib/systemd/system/sysinit.target"), "[Unit]\n")
+		write(t, r.path("/usr/lib/systemd/system/sysinit.target"), "[Unit]\n", 0o644)
 		if out := run.must(t, "systemd-analyze", "verify", "--man=no", "--root", string(r), "weir.service"); out != "" {
 			t.Errorf("systemd-analyze verify says:\n%s", out)
 		}
@@ -88,13 +88,13 @@ func tryPackage(t *testing.T, r root, zshCompletion string, m manager) {
 
 	withNode(t, r, user, func(weir runner) {
 		contains(t, "weir cluster members", weir.must(t, installed, "cluster", "members"), version())
-		write(t, r.path("/etc/weir/policies/shop.yaml"), zoned)
+		write(t, r.path("/etc/weir/policies/shop.yaml"), zoned, 0o644)
 		weir.must(t, installed, "policy", "apply", "/etc/weir/policies/shop.yaml", "--yes")
 		weir.must(t, installed, "check", "shop", "user=ann")
 	})
 
 	edited := read(t, r.path(settings)) + "bucket_memory: 64MiB\n"
-	write(t, r.path(settings), edited)
+	write(t, r.path(settings), edited, 0o644)
 	install()
 	if got := read(t, r.path(settings)); got != edited {
 		t.Errorf("after an upgrade the settings are\n%s\nwant\n%s", got, edited)

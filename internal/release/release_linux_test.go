@@ -72,13 +72,13 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// write makes a file that all may read and run, and its directories.
-func write(t *testing.T, path, text string) {
+// write makes a file and its directories.
+func write(t *testing.T, path, text string, mode os.FileMode) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+	if err := os.WriteFile(path, []byte(text), mode); err != nil {
 		t.Fatal(err)
 	}
 }

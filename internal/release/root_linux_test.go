@@ -28,9 +28,9 @@ func newRoot(t *testing.T) root {
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(t, r.path("/bin/"+program), read(t, path))
+		write(t, r.path("/bin/"+program), read(t, path), 0o755)
 		for _, library := range regexp.MustCompile(`/\S+`).FindAllString(host(t).must(t, "ldd", path), -1) {
-			write(t, r.path(library), read(t, library))
+			write(t, r.path(library), read(t, library), 0o755)
 		}
 	}
 	for path, text := range map[string]string{
@@ -38,11 +38,11 @@ func newRoot(t *testing.T) root {
 		"/etc/group":               "root:x:0:\n",
 		"/dev/null":                "",
 		"/run/systemd/system/.dir": "",
-		"/bin/systemctl":           "#!/bin/sh\necho \"$*\" >>/systemctl.log\n",
 		"/var/lib/dpkg/status":     "",
 	} {
-		write(t, r.path(path), text)
+		write(t, r.path(path), text, 0o644)
 	}
+	write(t, r.path("/bin/systemctl"), "#!/bin/sh\necho \"$*\" >>/systemctl.log\n", 0o755)
 	if err := explained(r.as(t, nil)("/bin/sh", "-c", ":")); err != nil || os.Geteuid() != 0 {
 		t.Skipf("installing a package needs root and chroot: %v", err)
 	}
@@ -83,6 +83,6 @@ func (r root) user(t *testing.T, dirs ...string) *syscall.Credential {
 func (r root) systemctl(t *testing.T) string {
 	t.Helper()
 	calls := read(t, r.path("/systemctl.log"))
-	write(t, r.path("/systemctl.log"), "")
+	write(t, r.path("/systemctl.log"), "", 0o644)
 	return calls
 }
