@@ -1,0 +1,9 @@
+domain: site
+policies:
+  - name: login
+    match: {path: /login}
+    key: [client_ip]
+    limits: [{algorithm: sliding_log, rate: 3/m}]
+  - name: by-key
+    key: [api_key]
+    limits: [{algorithm: token_bucket, rate: 100/s}]
