@@ -67,6 +67,8 @@ type Config struct {
 	Voters int `yaml:"voters"`
 	// Policies is a file or folder of documents that seeds an empty cluster.
 	Policies string `yaml:"policies"`
+	// PoliciesFollow keeps the domains of Policies equal to those files, and has them refuse changes by hand.
+	PoliciesFollow bool `yaml:"policies_follow"`
 	// BucketMemory bounds the bytes of all buckets of the node; 1 GiB holds about 10M.
 	BucketMemory int64 `yaml:"bucket_memory"`
 	// RequestMemory bounds the bytes that requests and answers hold at a time, those that
@@ -248,6 +250,9 @@ func (c *Config) Validate() error {
 		bad("bootstrap-expect", "a cluster of %d nodes must keep its log and votes on disk: give --data-dir", c.BootstrapExpect)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		bad("bootstrap-expect", "%d nodes must find each other: give --join with the gossip addresses of some of them", c.BootstrapExpect)
+	}
+	if c.PoliciesFollow && c.Policies == "" {
+		bad("policies-follow", "there are no files to follow: give --policies with a file or folder")
 	}
 	if !bounds.IsName(c.RESPDomain) {
 		bad("resp-domain", "%q is not a name: use %s", c.RESPDomain, bounds.NameRule)

@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/internal/alert"
 	"github.com/weir-io/weir/internal/audit"
 	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/follow"
 	"github.com/weir-io/weir/internal/gossipkeys"
 	"github.com/weir-io/weir/internal/localcopy"
 	"github.com/weir-io/weir/internal/login"
@@ -93,6 +94,9 @@ type Node struct {
 	alerts    *alert.Alerter
 	receivers []notify.Receiver
 	feeds     *reputation.Follower // nil = none
+
+	files    *follow.Follower
+	follower atomic.Pointer[follow.Follower] // files, for the log, which begins before it
 
 	regulator *adapt.Regulator
 	snapshots *snapshot.Copier  // nil = none are written
@@ -170,6 +174,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if len(seed) > 0 {
 		n.wg.Go(func() { n.seed(run, seed, warnings) })
 	}
+	n.wg.Go(func() { n.files.Run(run) })
 	if n.feeds != nil {
 		n.wg.Go(func() { n.feeds.Run(run, n.store) })
 	}

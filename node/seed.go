@@ -20,6 +20,9 @@ import (
 // that no cluster would take are an error: the node would start without any policy, and
 // allow everything.
 func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string, err error) {
+	if cfg.PoliciesFollow { // the follower brings the first documents too
+		return nil, nil, checkFirstFiles(cfg)
+	}
 	if cfg.SeedDocument != "" {
 		return []policystore.Document{{Text: cfg.SeedDocument, File: "built-in sample"}}, nil, nil
 	}
@@ -100,10 +103,10 @@ func (n *Node) seed(ctx context.Context, docs []policystore.Document, warnings [
 var errNotSeeded = errors.New("the policies that seed an empty cluster are not in force yet")
 
 // Seeded returns nil once the cluster has taken or refused the documents that were to
-// seed it.
+// seed it. With PoliciesFollow, a cluster that never had a document waits for those of the files.
 func (n *Node) Seeded() error {
-	if n.seeded.Load() {
-		return nil
+	if !n.seeded.Load() {
+		return errNotSeeded
 	}
-	return errNotSeeded
+	return n.files.Awaited()
 }

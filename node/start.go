@@ -91,6 +91,9 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.makeCluster(); err != nil {
 		return err
 	}
+	if err := n.makeFollower(); err != nil {
+		return err
+	}
 	if err := n.makeRegulator(); err != nil {
 		return err
 	}
@@ -206,7 +209,7 @@ func (n *Node) openLog() (err error) {
 	n.store, err = policystore.Open(policystore.Config{
 		NodeID: n.self.ID, Boot: n.self.Boot, Dir: n.dir, Layer: n.peers.Raft(n.self.PeerAddr), Clock: n.cfg.Clock, Log: n.log,
 		Snapshots: n.cfg.Snapshot != "" || n.dir != nil && !n.cfg.NoLocalCopy, OnTable: n.tables.apply, OnDamage: n.fail,
-		Audit: n.auditLog, TerseAudit: n.cfg.DataKey != "", OnEvent: n.noteEvent,
+		Audit: n.auditLog, TerseAudit: n.cfg.DataKey != "", OnEvent: n.noteEvent, Followed: n.followed,
 		OnLead: func() {
 			if c := n.reach.Load(); c != nil {
 				c.LeadTaken()
@@ -337,6 +340,7 @@ func (n *Node) makeServers() error {
 		Rollouts: n.rollouts, RotateGossipKeys: n.rotateGossipKeys, Recorder: n.recorder(), Shed: &n.shed,
 		NodeID: n.self.ID, Limiter: l, Policies: n.store, Log: n.store, Members: n.cluster, Snapshot: n.store.Policies, Table: n.cluster.Table,
 		Clock: n.cfg.Clock, Regulator: n.regulator, WithoutGeo: n.withoutGeo, Export: n.cluster.Export, Cold: n.cluster.Cold,
+		Followed: n.files.Check,
 	})
 	weirv1.RegisterAdminServer(n.grpc, n.admin)
 	weirv1.RegisterAuthServer(n.grpc, authapi.New(n.store, n.cfg.Clock))

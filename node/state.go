@@ -71,6 +71,9 @@ func (n *Node) inForce() error {
 	if n.settled.Load() { // later changes find the earlier ones in force
 		return nil
 	}
+	if err := n.files.Awaited(); err != nil { // first, so that Settled sees the documents that ended the wait
+		return err
+	}
 	if !n.store.Settled() {
 		return errors.New("the policies of the log are being compiled")
 	}

@@ -85,6 +85,9 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if err != nil || refused.Err() != nil {
 		return refused, err
 	}
+	if refused := s.checkFollowed(ctx, &change); refused.Err() != nil { // the dry run has named the domains
+		return refused, nil
+	}
 	entry, err := change.Entry()
 	if err == nil {
 		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords { return changeWords(st, &change, s.cfg.TerseAudit) })
@@ -246,14 +249,22 @@ func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epo
 
 // Apply makes documents the policies of their domains, through the leader wherever it is,
 // and returns once this node applies the result too. A change that was refused is an error
-// that wraps ErrInvalid, ErrStale, ErrSeeded or ErrAudit: nothing was changed. Without a leader it
+// that wraps ErrInvalid, ErrStale, ErrSeeded, ErrFollowed or ErrAudit: nothing was changed. Without a leader it
 // fails within 2 s with ErrNoLeader; after that and any other error the change may or may
 // not have been made. A principal that ctx names becomes the actor.
 func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
+	takeCaller(ctx, &change.Origin)
+	if err := s.checkByHand(ctx, &change).Err(); err != nil {
+		return Result{}, fmt.Errorf("apply policies: %w", err)
+	}
+	return s.apply(ctx, change)
+}
+
+// apply is Apply for a change whose actor is settled.
+func (s *Store) apply(ctx context.Context, change Change) (Result, error) {
 	if _, err := rand.Read(change.ID[:]); err != nil {
 		return Result{}, fmt.Errorf("apply policies: make an id for the change: %w", err)
 	}
-	takeCaller(ctx, &change.Origin)
 	if err := s.checkAudit(&change).Err(); err != nil {
 		return Result{}, fmt.Errorf("apply policies: %w", err)
 	}

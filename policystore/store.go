@@ -91,6 +91,8 @@ type Config struct {
 	// Abstains reports whether another node that answers is known to give no vote, because it has lost its log, or
 	// because its log says that it has passed its vote on. It must not block. nil = none is known.
 	Abstains func(nodeID string) (emptied, resigned bool)
+	// Followed returns an error that says why, if one of the domains follows files. nil = none does.
+	Followed func(ctx context.Context, domains []string) error
 	// OnTable is called with every table in the order of the log, before Table
 	// returns it. It must not block.
 	OnTable func(*ring.Table)

@@ -99,6 +99,8 @@ type Config struct {
 	Regulator *adapt.Regulator // nil = no limit adapts
 	// WithoutGeo returns the members that have no geographic database; nil = none lacks one.
 	WithoutGeo func(context.Context) []string
+	// Followed returns an error that says why, if one of the domains follows files; nil = none does.
+	Followed func(ctx context.Context, domains []string) error
 	// RotateGossipKeys gives all members a new gossip key, and returns their ids; nil = there is no gossip.
 	RotateGossipKeys func(context.Context) ([]string, error)
 	// Export passes the counts of a partition to send, as the chunks of a snapshot; nil = nothing is exported.
@@ -225,6 +227,11 @@ func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bo
 				": there, geo.country, geo.continent and geo.asn have values only if requests send them")
 		}
 	}
+	if dryRun && a.cfg.Followed != nil && len(plan) > 0 {
+		if err := a.cfg.Followed(ctx, domainsOf(plan)); err != nil {
+			warnings = append(warnings, err.Error())
+		}
+	}
 	if !dryRun {
 		bound, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
@@ -237,6 +244,15 @@ func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bo
 	out := &weirv1.ApplyPoliciesResponse{PolicyVersion: uint64(version), Warnings: warnings}
 	addPlan(out, plan)
 	return out, nil
+}
+
+// domainsOf returns the domains that a plan changes.
+func domainsOf(plan []document.PlanEntry) []string {
+	domains := make([]string, len(plan))
+	for i := range plan {
+		domains[i] = plan[i].Domain
+	}
+	return slices.Compact(domains)
 }
 
 // maxPlan is how many bytes of a plan are told, some less than an answer may have: a
@@ -271,7 +287,7 @@ func changeError(ctx context.Context, err error) *limiter.Error {
 		return &limiter.Error{Code: limiter.InvalidArgument, Message: err.Error()}
 	case errors.Is(err, policystore.ErrStale):
 		return &limiter.Error{Code: problem.Stale, Message: err.Error()}
-	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrUnknown):
+	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrUnknown), errors.Is(err, policystore.ErrFollowed):
 		return &limiter.Error{Code: problem.Conflict, Message: err.Error()}
 	case errors.Is(err, policystore.ErrAudit):
 		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}

@@ -48,6 +48,7 @@ type serveCmd struct {
 	BootstrapExpect int              `env:"WEIR_BOOTSTRAP_EXPECT" default:"0" placeholder:"N" help:"How many fresh nodes must see each other before they start a cluster; 0: one without --join, none with it (${env})."`
 	Voters          int              `env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote: 1, 3 or 5 (default ${default}, ${env})."`
 	Policies        string           `env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder that seeds an empty cluster (${env})."`
+	PoliciesFollow  bool             `env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse changes of them by hand (${env})."`
 	BucketMemory    settings.Size    `env:"WEIR_BUCKET_MEMORY" default:"1GiB" placeholder:"SIZE" help:"Bound of all buckets; 1GiB holds about 10M (default ${default}, ${env})."`
 	RequestMemory   settings.Size    `env:"WEIR_REQUEST_MEMORY" default:"256MiB" placeholder:"SIZE" help:"Bound of requests and answers in flight; beyond it batches are refused (default ${default}, ${env})."`
 	CheckTimeout    time.Duration    `env:"WEIR_CHECK_TIMEOUT" default:"500ms" placeholder:"TIME" help:"Deadline of a check whose caller set none (default ${default}, ${env})."`
@@ -85,6 +86,7 @@ Examples:
 
   weir serve
   weir serve --data-dir /var/lib/weir --policies policies/
+  weir serve --data-dir /var/lib/weir --policies policies/ --policies-follow
   weir serve --node-id a --data-dir /var/lib/weir --bootstrap-expect 3 --join a:7946,b:7946,c:7946 \
       --grpc-addr :7070 --peer-addr :7071 --http-addr :7072 --gossip-addr :7946 \
       --tls-ca ca.crt --tls-cert a.crt --tls-key a.key --gossip-keys gossip.keys
@@ -162,7 +164,7 @@ func (c *serveCmd) config() node.Config {
 	cfg.Join, cfg.BootstrapExpect, cfg.Voters, cfg.Policies = c.Join, c.BootstrapExpect, c.Voters, c.Policies
 	cfg.BucketMemory, cfg.RequestMemory = int64(c.BucketMemory), int64(c.RequestMemory)
 	cfg.CheckTimeout, cfg.ForwardTimeout = c.CheckTimeout, c.ForwardTimeout
-	cfg.InlineLimits = c.InlineLimits
+	cfg.InlineLimits, cfg.PoliciesFollow = c.InlineLimits, c.PoliciesFollow
 	cfg.RESPAddr, cfg.RESPDomain = c.RESPAddr, c.RESPDomain
 	cfg.EnvoyHeaders, cfg.EnvoyCountRefused = c.EnvoyHeaders, c.EnvoyCountRefused
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval

@@ -248,6 +248,24 @@ groups:
           description: Checks are not affected. If all nodes stopped now, counts since then could be lost. The log says what is wrong with the disk.
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirlocalcopystale
 
+      - alert: WeirPolicyFilesInvalid
+        expr: weir_policy_files_invalid{job="weir"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the policy files of {{ $labels.instance }} are invalid"
+          description: The last good policies stay in force. The node's log says what is wrong with the files.
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirpolicyfilesinvalid
+
+      - alert: WeirPolicyFilesDiffer
+        expr: weir_policy_files_differ{job="weir"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the policy files of {{ $labels.instance }} are not in force"
+          description: Most nodes that follow files must have the same ones. The node's log says what each has.
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirpolicyfilesdiffer
+
       - alert: WeirSnapshotStale
         expr: weir_snapshot_lag_seconds{job="weir"} > 60
         for: 5m

@@ -326,6 +326,28 @@ tests:
         expr: count by (instance) (ALERTS{alertname="WeirLocalCopyStale", alertstate="firing"})
         exp_samples: [{labels: '{instance="n3"}', value: 1}]
 
+  - name: policy files are invalid for a moment at one node, and stay so at another
+    interval: 1m
+    input_series:
+      - {series: 'weir_policy_files_invalid{job="weir", instance="n1"}', values: 1 0 0}
+      - {series: 'weir_policy_files_invalid{job="weir", instance="n2"}', values: 1x2}
+    promql_expr_test:
+      - {eval_time: 45s, expr: 'count by (instance) (ALERTS{alertname="WeirPolicyFilesInvalid", alertstate="firing"})'}
+      - eval_time: 1m
+        expr: count by (instance) (ALERTS{alertname="WeirPolicyFilesInvalid", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n2"}', value: 1}]
+
+  - name: policy files differ for 3 minutes at one node, and stay so at another
+    interval: 1m
+    input_series:
+      - {series: 'weir_policy_files_differ{job="weir", instance="n1"}', values: 1x2 0x2}
+      - {series: 'weir_policy_files_differ{job="weir", instance="n2"}', values: 1x5}
+    promql_expr_test:
+      - {eval_time: 4m45s, expr: 'count by (instance) (ALERTS{alertname="WeirPolicyFilesDiffer", alertstate="firing"})'}
+      - eval_time: 5m
+        expr: count by (instance) (ALERTS{alertname="WeirPolicyFilesDiffer", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n2"}', value: 1}]
+
   - name: the snapshot is 50 s old at one node, 70 s for 3 minutes at another, and stays 90 s at a third
     interval: 1m
     input_series:

@@ -179,6 +179,20 @@ var rules = []rule{
 			"what is wrong with the disk.",
 	},
 	{
+		name: "WeirPolicyFilesInvalid", severity: warning, hold: minute,
+		when:        metric("weir_policy_files_invalid").max(instance).above(0),
+		condition:   "a node's followed policy files are invalid or refused for 1 min",
+		summary:     "the policy files of {{ $labels.instance }} are invalid",
+		description: "The last good policies stay in force. The node's log says what is wrong with the files.",
+	},
+	{
+		name: "WeirPolicyFilesDiffer", severity: warning, hold: 5 * minute,
+		when:        metric("weir_policy_files_differ").max(instance).above(0),
+		condition:   "a node's followed policy files are not in force for 5 min",
+		summary:     "the policy files of {{ $labels.instance }} are not in force",
+		description: "Most nodes that follow files must have the same ones. The node's log says what each has.",
+	},
+	{
 		name: "WeirSnapshotStale", severity: warning, hold: 5 * minute,
 		when:      metric("weir_snapshot_lag_seconds").max(instance).above(60),
 		condition: "the snapshot is over 1 min old for 5 min",

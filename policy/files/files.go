@@ -109,6 +109,9 @@ func below(path string) (names []string, err error) {
 	return names, err
 }
 
+// Names returns the files that [Read] reads for a path.
+func Names(path string) ([]string, error) { return below(path) }
+
 // All returns the files that [Read] finds below a folder, and those with other endings.
 func All(folder string) ([]string, error) {
 	return walk(folder, func(path string) bool {

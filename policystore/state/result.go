@@ -33,6 +33,7 @@ var (
 	ErrUnknown     = errors.New("the entry is of an unknown kind")
 	ErrQuarantined = errors.New("the entry broke the state machine")
 	ErrRollout     = errors.New("the change conflicts with a rollout")
+	ErrFollowed    = errors.New("the domain follows files")
 	ErrAudit       = errors.New("the audit log cannot be written")
 	ErrNotLeader   = errors.New("this node does not lead") // ask the node that does
 )
@@ -54,6 +55,7 @@ var refusals = [...]error{
 	weirv1.CommandResult_REFUSAL_NO_PRINCIPAL: auth.ErrNotFound,
 	weirv1.CommandResult_REFUSAL_PRINCIPALS:   auth.ErrConflict,
 	weirv1.CommandResult_REFUSAL_AUDIT:        ErrAudit,
+	weirv1.CommandResult_REFUSAL_FOLLOWED:     ErrFollowed,
 }
 
 // A refusedError says in its own words why an entry changed nothing.

@@ -49,6 +49,8 @@ const (
 	CommandResult_REFUSAL_PRINCIPALS CommandResult_Refusal = 10
 	// The audit log cannot be written: nothing was appended.
 	CommandResult_REFUSAL_AUDIT CommandResult_Refusal = 11
+	// A domain follows files, and the change is not theirs: nothing was appended.
+	CommandResult_REFUSAL_FOLLOWED CommandResult_Refusal = 12
 )
 
 // Enum value maps for CommandResult_Refusal.
@@ -66,6 +68,7 @@ var (
 		9:  "REFUSAL_NO_PRINCIPAL",
 		10: "REFUSAL_PRINCIPALS",
 		11: "REFUSAL_AUDIT",
+		12: "REFUSAL_FOLLOWED",
 	}
 	CommandResult_Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":  0,
@@ -80,6 +83,7 @@ var (
 		"REFUSAL_NO_PRINCIPAL": 9,
 		"REFUSAL_PRINCIPALS":   10,
 		"REFUSAL_AUDIT":        11,
+		"REFUSAL_FOLLOWED":     12,
 	}
 )
 
@@ -2467,14 +2471,14 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\x11R\x05owner\x12\x18\n" +
 	"\areplica\x18\x04 \x01(\x11R\areplica\x12\x16\n" +
-	"\x06target\x18\x05 \x01(\x11R\x06target\"\x82\x04\n" +
+	"\x06target\x18\x05 \x01(\x11R\x06target\"\x98\x04\n" +
 	"\rCommandResult\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12-\n" +
 	"\x12principals_version\x18\b \x01(\x04R\x11principalsVersion\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\tR\arefused\x128\n" +
 	"\arefusal\x18\x05 \x01(\x0e2\x1e.weir.v1.CommandResult.RefusalR\arefusal\x12\x14\n" +
-	"\x05index\x18\t \x01(\x04R\x05index\"\x94\x02\n" +
+	"\x05index\x18\t \x01(\x04R\x05index\"\xaa\x02\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\x01\x12\x11\n" +
@@ -2488,7 +2492,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x14REFUSAL_NO_PRINCIPAL\x10\t\x12\x16\n" +
 	"\x12REFUSAL_PRINCIPALS\x10\n" +
 	"\x12\x11\n" +
-	"\rREFUSAL_AUDIT\x10\vJ\x04\b\x04\x10\x05\"\v\n" +
+	"\rREFUSAL_AUDIT\x10\v\x12\x14\n" +
+	"\x10REFUSAL_FOLLOWED\x10\fJ\x04\b\x04\x10\x05\"\v\n" +
 	"\tAuditNote\"\xd0\x02\n" +
 	"\n" +
 	"AuditWords\x12\x1b\n" +

@@ -1,0 +1,52 @@
+package follow
+
+import (
+	"context"
+
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore/history"
+	"github.com/weir-io/weir/policystore/state"
+)
+
+// compare is one round of a node that does not follow its files: it warns if they differ from the log.
+func (f *Follower) compare(context.Context) {
+	settled, fresh := f.read()
+	if fresh && f.now.invalid != nil {
+		f.log.Warn("policy files cannot be compared with the policies in force", "err", f.now.invalid)
+	}
+	st := f.cfg.Store.State()
+	if !settled || f.now.invalid != nil || st.Version == 0 { // the seed is on its way
+		return
+	}
+	if f.diff != nil && f.diffAt == st.Version {
+		return
+	}
+	f.diff, f.diffAt = new(f.now.good.differenceTo(st, nil)), st.Version
+	var domains []string
+	for _, doc := range f.diff.docs {
+		if _, listed := f.now.good.docs[doc.Domain]; listed && changes(st, &doc) {
+			domains = append(domains, doc.Domain)
+		}
+	}
+	if f.firstTime(f.now.good.digest+some(domains)) && len(domains) > 0 {
+		f.log.Warn("policy files differ from the policies in force, and only seed an empty cluster: "+
+			"run weir policy apply, or set policies_follow", "domains", some(domains))
+	}
+}
+
+// changes reports whether weir policy diff would show a change for a document. Comments and layout are none.
+func changes(st *state.State, doc *state.Document) bool {
+	now, err := history.At(st, doc.Domain, 0)
+	if err != nil {
+		return true
+	}
+	var both []*document.Document
+	for _, text := range []string{history.Text(now), doc.Text} {
+		d, err := document.Parse(doc.File, []byte(text))
+		if err != nil {
+			return true
+		}
+		both = append(both, d)
+	}
+	return len(document.Diff(both[0], both[1])) > 0
+}

@@ -1,0 +1,277 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/state"
+	"github.com/weir-io/weir/ring"
+)
+
+const (
+	roundTime    = 500 * time.Millisecond
+	writeTimeout = time.Minute
+)
+
+// Times in rounds.
+const (
+	settleRounds   = 2  // for which files must stay the same before they count
+	emptyRounds    = 20 // likewise, if a domain loses all its policies: its file may be on its way
+	patienceRounds = 20 // before a node warns that its files are not applied
+	maxRetryRounds = 60 // between two tries of a change that is refused
+)
+
+// A Store is the replicated log, as [policystore.Store] is.
+type Store interface {
+	State() *state.State
+	Table() *ring.Table
+	ApplyFiles(ctx context.Context, path string, change policystore.Change) (policystore.Result, error)
+}
+
+// Members puts a question to all members and to this node, as the cluster does.
+type Members interface {
+	Gather(ctx context.Context, topic string, question []byte) (answers map[string][]byte, failed map[string]error)
+}
+
+// Config configures a [Follower].
+type Config struct {
+	NodeID  string
+	Path    string // a file or folder; "" = the node has no files
+	Follow  bool   // false = only warn of files that differ from the log
+	Store   Store
+	Members Members
+	Logger  *slog.Logger
+}
+
+// A view is what other goroutines see of a Follower.
+type view struct {
+	good    *set     // the last valid files, never nil
+	offered string   // the digest of good, while the files are still those
+	equal   versions // of the domains when the log was last equal to the files
+	invalid error    // why the files cannot be read or compiled
+	refused error    // why the cluster does not take good
+	waiting string   // why good is not proposed
+	inForce bool     // the log is equal to good
+	errors  int      // invalid or refused states of the files so far
+}
+
+// A Follower is one node's part in following files.
+type Follower struct {
+	cfg  Config
+	log  *slog.Logger
+	view atomic.Pointer[view] // a copy of now
+
+	// Only the goroutine of Run uses these.
+	now      view
+	files    reader
+	loaded   string               // files.sum of good or invalid
+	diff     *difference          // between good and the log; nil = to be worked out
+	diffAt   bucket.PolicyVersion // of that log
+	wasEqual bool                 // the log has been equal to good
+	idle     map[string]bool      // see count
+	waited   int                  // rounds in which diff was not proposed
+	retry    struct{ in, last int }
+	warned   string // the last warning, which is not repeated
+}
+
+// New returns a Follower, which reads nothing before [Follower.Run].
+func New(cfg Config) *Follower {
+	f := &Follower{cfg: cfg, log: cfg.Logger.With("path", cfg.Path), files: reader{path: cfg.Path}, idle: map[string]bool{}}
+	f.now.good = &set{}
+	f.publish()
+	return f
+}
+
+func (f *Follower) publish() { f.view.Store(new(f.now)) }
+
+// Run looks at the files until ctx ends.
+func (f *Follower) Run(ctx context.Context) {
+	if f.cfg.Path == "" {
+		return
+	}
+	round := f.compare
+	if f.cfg.Follow {
+		round = f.follow
+	}
+	for {
+		round(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(roundTime): // no ticker: after a slow round, two looks would come at once
+		}
+	}
+}
+
+// Awaited returns an error while a cluster that never had a document waits for those of the followed files.
+func (f *Follower) Awaited() error {
+	v := f.view.Load()
+	if !f.cfg.Follow || v.inForce || len(f.cfg.Store.State().Domains) > 0 {
+		return nil
+	}
+	text := "the cluster has no policies, and those of " + f.cfg.Path + " are not in force yet"
+	switch err := errors.Join(v.invalid, v.refused); {
+	case err != nil:
+		return fmt.Errorf("%s: %w", text, err)
+	case v.waiting != "":
+		return fmt.Errorf("%s: %s", text, v.waiting)
+	}
+	return errors.New(text)
+}
+
+// follow is one round of a node that follows its files.
+func (f *Follower) follow(ctx context.Context) {
+	defer f.publish()
+	settled, fresh := f.read()
+	if fresh && f.now.invalid != nil {
+		f.now.errors++
+		f.log.Error("policy files are invalid; the policies in force stay until the files are corrected", "err", f.now.invalid)
+	}
+	if !settled || f.now.invalid != nil {
+		return
+	}
+	st := f.cfg.Store.State()
+	f.update(st)
+	if f.now.inForce = len(f.diff.docs) == 0; f.now.inForce {
+		return
+	}
+	f.publish() // this node answers its own question too
+	if t, ok := f.agreed(ctx, st); ok {
+		f.propose(ctx, st, t)
+	}
+}
+
+// read looks at the files, and loads them once they have settled. fresh says that they have other texts than before.
+func (f *Follower) read() (settled, fresh bool) {
+	f.files.look()
+	f.now.offered = ""
+	if f.files.steady < settleRounds {
+		return false, false
+	}
+	if fresh = f.files.sum != f.loaded; fresh {
+		var s *set
+		s, f.now.invalid = f.files.load()
+		f.loaded, f.now.refused = f.files.sum, nil
+		if s != nil {
+			f.wasEqual = f.wasEqual && s.digest == f.now.good.digest
+			f.now.good, f.diff, f.waited = s, nil, 0
+		}
+	}
+	if f.now.invalid == nil {
+		f.now.offered = f.now.good.digest
+	}
+	return true, fresh
+}
+
+// update compares the files with the log, if one of them has changed.
+func (f *Follower) update(st *state.State) {
+	if f.diff != nil && f.diffAt == st.Version {
+		return
+	}
+	news := f.diff == nil || len(f.diff.docs) > 0
+	f.diff, f.diffAt = new(f.now.good.differenceTo(st, f.now.equal)), st.Version
+	f.retry.in = 0
+	if len(f.diff.docs) > 0 {
+		return
+	}
+	f.now.equal, f.now.refused, f.now.waiting = f.now.good.versionsIn(st), nil, ""
+	f.wasEqual, f.waited, f.retry.last, f.warned = true, 0, 0, ""
+	if news {
+		f.log.Info("policy files are in force", "digest", f.now.good.digest, "policy_version", st.Version)
+	}
+}
+
+// agreed reports whether this node is to propose its files now.
+func (f *Follower) agreed(ctx context.Context, st *state.State) (tally, bool) {
+	if len(f.diff.emptied) > 0 && f.files.steady < emptyRounds {
+		return nil, false
+	}
+	if f.cfg.Store.Table().Find(f.cfg.NodeID) < 0 {
+		return nil, f.wait("this node is not a member yet")
+	}
+	answers, silent := f.ask(ctx, nil)
+	t := count(answers, silent, f.idle)
+	switch {
+	case !t.agreesOn(f.now.good.digest):
+		return t, f.wait("most nodes that follow files must have the same ones: " + t.String())
+	case f.wasEqual && f.diff.byFiles(st):
+		// The nodes with the newer files may have left. After a revert, a node whose files went back proposes it.
+		return t, f.wait("newer files of other nodes have replaced these: update them, or restart this node to apply them")
+	}
+	for _, a := range answers {
+		if a.Version > st.Version { // the difference may lack a domain
+			return t, f.wait("the log of this node lags behind")
+		}
+	}
+	return t, true
+}
+
+// wait notes why the files are not in force, warns of it if that lasts, and returns false.
+func (f *Follower) wait(why string) bool {
+	f.now.waiting = why
+	if f.waited++; f.waited >= patienceRounds && f.firstTime(f.now.good.digest+why) {
+		f.log.Warn("policy files of this node are not in force", "domains", some(f.diff.domains()), "why", why)
+	}
+	return false
+}
+
+// firstTime reports whether a warning differs from the one before.
+func (f *Follower) firstTime(warning string) bool {
+	before := f.warned
+	f.warned = warning
+	return warning != before
+}
+
+// propose proposes the difference. If several nodes do, the version of st lets only one succeed.
+func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
+	if f.retry.in--; f.retry.in > 0 {
+		return
+	}
+	digest := f.now.good.digest
+	reason := fmt.Sprintf("files %s, at %d of %d nodes that follow", digest, len(t.holders(digest)), len(t))
+	write, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	res, err := f.cfg.Store.ApplyFiles(write, f.cfg.Path, policystore.Change{
+		Origin: policystore.Origin{IfVersion: new(st.Version), Reason: reason}, Documents: f.diff.docs,
+	})
+	switch {
+	case err == nil:
+		f.log.Info("policies changed by their files", "domains", some(f.diff.domains()), "policy_version", res.PolicyVersion)
+		if len(f.diff.emptied) > 0 {
+			f.log.Warn("domains have no policies in the files any more: their requests are not limited", "domains", some(f.diff.emptied))
+		}
+		for _, w := range f.now.good.warnings {
+			f.log.Warn("a policy of the files may not do what is meant", "warning", w)
+		}
+		f.update(f.cfg.Store.State())
+		f.now.inForce = len(f.diff.docs) == 0
+	case ctx.Err() != nil, errors.Is(err, policystore.ErrStale):
+	case errors.Is(err, policystore.ErrInvalid), errors.Is(err, policystore.ErrRollout):
+		f.now.refused = err
+		f.retry.last = min(max(2*f.retry.last, 1), maxRetryRounds)
+		f.retry.in = f.retry.last
+		if f.firstTime(digest + err.Error()) {
+			f.now.errors++
+			f.log.Error("the cluster refuses the policy files; the policies in force stay, and it is asked again", "err", err)
+		}
+	default:
+		f.wait(err.Error())
+	}
+}
+
+// maxNamed is how many domains a line of the log names.
+const maxNamed = 50
+
+func some(domains []string) string {
+	if len(domains) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(domains[:maxNamed], ", "), len(domains)-maxNamed)
+	}
+	return strings.Join(domains, ", ")
+}

@@ -1,0 +1,148 @@
+package follow
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/bucket"
+)
+
+// Topic names the questions that [Follower.Answer] answers.
+const Topic = "policy-files"
+
+const (
+	askTimeout = 500 * time.Millisecond // a member that hangs must not hold up a rollback
+	maxAsked   = 1000                   // domains in one question
+)
+
+// An answer is what a node says of its files. The question is a list of domains, which may be empty.
+type answer struct {
+	Path     string               `json:"path,omitempty"`     // of the files; "" = the node follows none
+	Digest   string               `json:"digest,omitempty"`   // of their documents; "" = they are invalid or changing
+	Version  bucket.PolicyVersion `json:"version"`            // the newest in its log
+	Followed string               `json:"followed,omitempty"` // the first domain of the question that it follows
+}
+
+// Answer answers a question of another Follower.
+func (f *Follower) Answer(_ context.Context, question []byte) ([]byte, error) {
+	var domains []string
+	if err := json.Unmarshal(question, &domains); err != nil {
+		return nil, fmt.Errorf("read the domains of a question: %w", err)
+	}
+	return json.Marshal(f.answer(domains))
+}
+
+func (f *Follower) answer(domains []string) answer {
+	st := f.cfg.Store.State()
+	a := answer{Version: st.Version}
+	if !f.cfg.Follow {
+		return a
+	}
+	v := f.view.Load()
+	a.Path, a.Digest = f.cfg.Path, v.offered
+	for _, domain := range domains {
+		if _, listed := v.good.docs[domain]; listed || fromFiles(st.Domain(domain), v.equal) {
+			a.Followed = domain
+			break
+		}
+	}
+	return a
+}
+
+// ask returns the answers of the members by id, and the members that gave none. One of a release that cannot
+// follow files answers that it follows none.
+func (f *Follower) ask(ctx context.Context, domains []string) (answers map[string]answer, silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	question, _ := json.Marshal(domains) // strings cannot fail
+	raw, failed := f.cfg.Members.Gather(ctx, Topic, question)
+	answers = map[string]answer{}
+	for id, text := range raw {
+		var a answer
+		if err := json.Unmarshal(text, &a); err != nil {
+			silent = append(silent, id)
+			continue
+		}
+		answers[id] = a
+	}
+	for id, err := range failed {
+		if status.Code(err) == codes.Unimplemented {
+			answers[id] = answer{}
+		} else {
+			silent = append(silent, id)
+		}
+	}
+	return answers, silent
+}
+
+// Check returns an error that says why and what to do, if this node or a member that answers follows one of
+// the domains.
+func (f *Follower) Check(ctx context.Context, domains []string) error {
+	if a := f.answer(domains); a.Followed != "" {
+		return a.refusal(f.cfg.NodeID)
+	}
+	for some := range slices.Chunk(domains, maxAsked) {
+		answers, _ := f.ask(ctx, some)
+		for _, id := range slices.Sorted(maps.Keys(answers)) {
+			if a := answers[id]; a.Followed != "" {
+				return a.refusal(id)
+			}
+		}
+	}
+	return nil
+}
+
+func (a answer) refusal(id string) error {
+	return fmt.Errorf("domain %s follows the files at %s of node %s (policies_follow), so it refuses changes by hand: "+
+		"change the files; for relief at once, use weir policy emergency", a.Followed, a.Path, id)
+}
+
+// A tally is what the members that follow files have: by id, a digest or why there is none.
+type tally map[string]string
+
+// count makes a tally. A silent member counts as following other files, unless its last answer was that it follows
+// none. idle has those members, and count keeps it up to date.
+func count(answers map[string]answer, silent []string, idle map[string]bool) tally {
+	t := tally{}
+	maps.DeleteFunc(idle, func(id string, _ bool) bool { return !slices.Contains(silent, id) })
+	for id, a := range answers {
+		switch {
+		case a.Path == "":
+			idle[id] = true
+		case a.Digest == "":
+			t[id] = "invalid or changing"
+		default:
+			t[id] = a.Digest
+		}
+	}
+	for _, id := range silent {
+		if !idle[id] {
+			t[id] = "no answer"
+		}
+	}
+	return t
+}
+
+// holders returns the members that have a digest, sorted.
+func (t tally) holders(digest string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t)), func(id string) bool { return t[id] != digest })
+}
+
+// agreesOn reports whether more than half have a digest. Two digests cannot both have that.
+func (t tally) agreesOn(digest string) bool { return 2*len(t.holders(digest)) > len(t) }
+
+func (t tally) String() string {
+	var all []string
+	for _, id := range slices.Sorted(maps.Keys(t)) {
+		all = append(all, id+": "+t[id])
+	}
+	return strings.Join(all, ", ")
+}

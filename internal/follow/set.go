@@ -1,0 +1,134 @@
+package follow
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/history"
+	"github.com/weir-io/weir/policystore/state"
+)
+
+// A set is the documents of valid files. It is immutable.
+type set struct {
+	docs     map[string]state.Document // by domain; as in the log, one without policies has no text
+	digest   string                    // of the domains and texts; names of files do not count
+	warnings []string
+}
+
+// Validate returns why the files of a path cannot be followed, nil if they can.
+func Validate(path string) error {
+	r := reader{path: path}
+	r.look()
+	_, err := r.load()
+	return err
+}
+
+// load returns the documents that the last look found.
+func (r *reader) load() (*set, error) {
+	if r.err != nil {
+		return nil, r.err
+	}
+	parsed, err := document.Load(r.texts)
+	if err != nil {
+		return nil, err
+	}
+	s := &set{docs: make(map[string]state.Document, len(parsed))}
+	if _, s.warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{}); err != nil {
+		return nil, err
+	}
+	for _, d := range parsed {
+		doc := state.Document{Domain: d.Domain, File: d.File}
+		if len(d.Policies) > 0 {
+			doc.Text = string(d.Text)
+		}
+		s.docs[d.Domain] = doc
+	}
+	h := sha256.New()
+	for _, domain := range slices.Sorted(maps.Keys(s.docs)) {
+		text := s.docs[domain].Text
+		_, _ = fmt.Fprintf(h, "%q %d\n%s", domain, len(text), text) // a hash takes all
+	}
+	s.digest = fmt.Sprintf("%x", h.Sum(nil)[:8])
+	return s, nil
+}
+
+// versions has, for some domains, the policy version of their newest text.
+type versions map[string]bucket.PolicyVersion
+
+// versionsIn returns the versions that the domains of the set have in a state.
+func (s *set) versionsIn(st *state.State) versions {
+	all := versions{}
+	for domain := range s.docs {
+		if d := st.Domain(domain); d != nil {
+			all[domain] = d.Newest().Version
+		}
+	}
+	return all
+}
+
+// fromFiles reports whether a domain has policies that files wrote, or that files were found equal to.
+func fromFiles(d *state.Domain, equal versions) bool {
+	if d == nil || d.Newest().Text.Empty() {
+		return false
+	}
+	return policystore.ByFiles(d.Newest().Actor) || equal[d.Name] == d.Newest().Version
+}
+
+// A difference is what a state lacks to be equal to a set.
+type difference struct {
+	docs    []state.Document // for a change, sorted by domain
+	emptied []string         // domains among them that lose all their policies
+}
+
+// differenceTo compares the set with a state. Domains that are from files and not in the set are emptied.
+func (s *set) differenceTo(st *state.State, equal versions) (diff difference) {
+	want := maps.Clone(s.docs)
+	for _, d := range st.Domains {
+		if _, listed := want[d.Name]; !listed && fromFiles(d, equal) {
+			want[d.Name] = state.Document{Domain: d.Name}
+		}
+	}
+	for _, domain := range slices.Sorted(maps.Keys(want)) {
+		doc := want[domain]
+		if has(st, &doc) {
+			continue
+		}
+		if doc.Text == "" {
+			doc.Text, diff.emptied = history.Text(&doc), append(diff.emptied, domain)
+		}
+		diff.docs = append(diff.docs, doc)
+	}
+	return diff
+}
+
+// has reports whether a text is the newest of its domain.
+func has(st *state.State, doc *state.Document) bool {
+	d := st.Domain(doc.Domain)
+	if d == nil {
+		return doc.Text == ""
+	}
+	text, err := d.Newest().Text.Unpack()
+	return err == nil && text == doc.Text
+}
+
+func (d *difference) domains() []string {
+	domains := make([]string, len(d.docs))
+	for i, doc := range d.docs {
+		domains[i] = doc.Domain
+	}
+	return domains
+}
+
+// byFiles reports whether files made the newest change of a domain that differs.
+func (d *difference) byFiles(st *state.State) bool {
+	return slices.ContainsFunc(d.docs, func(doc state.Document) bool {
+		now := st.Domain(doc.Domain)
+		return now != nil && policystore.ByFiles(now.Newest().Actor)
+	})
+}

@@ -1,0 +1,63 @@
+package policystore
+
+import (
+	"context"
+	"strings"
+
+	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore/state"
+)
+
+// ErrFollowed is returned for a change by hand of a domain that follows files.
+var ErrFollowed = state.ErrFollowed
+
+// filesActor begins the actor of a change that followed files made. The path comes after it.
+const filesActor = "files:"
+
+// ByFiles reports whether an actor stands for followed files.
+func ByFiles(actor string) bool { return strings.HasPrefix(actor, filesActor) }
+
+// ApplyFiles is Apply for the documents of the followed files at a path, which become the actor.
+func (s *Store) ApplyFiles(ctx context.Context, path string, change Change) (Result, error) {
+	change.Actor = filesActor + chain.Cut(path, maxName/2)
+	return s.apply(ctx, change)
+}
+
+// checkByHand refuses, at the node that was asked, a change that claims to be of followed files. It also refuses
+// what checkFollowed does while the leader may be of a release without that check.
+func (s *Store) checkByHand(ctx context.Context, c *Change) Result {
+	if len(c.Documents) > 0 && ByFiles(c.Actor) {
+		return s.applied.Load().Refuse(ErrInvalid,
+			"an actor that begins with %q stands for followed files: give another", filesActor)
+	}
+	if s.cfg.Followed == nil || s.cfg.Kinds == nil || s.Leading() {
+		return Result{}
+	}
+	leader, _ := s.Leader()
+	if leader == "" || state.Kinds(s.cfg.Kinds()[leader])&state.NoteKind != 0 { // notes came with that check
+		return Result{}
+	}
+	named := Change{Origin: c.Origin, Seed: c.Seed}
+	for _, d := range c.Documents {
+		if doc, err := document.Parse(d.File, []byte(d.Text)); err == nil { // the leader refuses the others
+			named.Documents = append(named.Documents, Document{Domain: doc.Domain})
+		}
+	}
+	return s.checkFollowed(ctx, &named)
+}
+
+// checkFollowed refuses a change by hand of a domain that follows files. The documents must name their domains.
+func (s *Store) checkFollowed(ctx context.Context, c *Change) Result {
+	if s.cfg.Followed == nil || len(c.Documents) == 0 || c.Seed || ByFiles(c.Actor) {
+		return Result{}
+	}
+	domains := make([]string, len(c.Documents))
+	for i, d := range c.Documents {
+		domains[i] = d.Domain
+	}
+	if err := s.cfg.Followed(ctx, domains); err != nil {
+		return s.applied.Load().Refuse(ErrFollowed, "%v", err)
+	}
+	return Result{}
+}
