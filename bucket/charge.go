@@ -20,8 +20,20 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	if !s.ask(status, p, c.Bucket(), at, c.Rule, n, take) {
 		s.full(status, now, c, n, take)
 	}
+	if c.Rule.Limit.Drain && take && !status.Allowed {
+		s.drain(status, p, at, c, n)
+	}
 	if c.Rule.Signal != 0 {
 		c.Rule.retryScaled(status, n)
+	}
+}
+
+// drain takes what remains of a bucket that has refused n hits, and renews its status. A bucket of the
+// reserve is left alone, since it is many keys'.
+func (s *Store) drain(status *Status, p *partition, at int64, c *Charge, n int64) {
+	var rest Status
+	if status.Remaining > 0 && status.Degraded == 0 && s.ask(&rest, p, c.Bucket(), at, c.Rule, status.Remaining, true) {
+		s.ask(status, p, c.Bucket(), at, c.Rule, n, false)
 	}
 }
 

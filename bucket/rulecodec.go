@@ -45,6 +45,8 @@ const (
 	fieldSupposedHits
 	fieldSupposedAt
 	fieldYields
+	fieldFirstHit
+	fieldDrain
 )
 
 // AppendRule appends all that another node needs to decide by r.
@@ -55,6 +57,12 @@ func AppendRule(b []byte, r *Rule) []byte {
 	}
 	if r.Yields {
 		b = appendNumber(b, fieldYields, 1)
+	}
+	if r.Limit.FirstHit { // release 6bfe06e skips it, and begins the next window on its grid
+		b = appendNumber(b, fieldFirstHit, 1)
+	}
+	if r.Limit.Drain {
+		b = appendNumber(b, fieldDrain, 1)
 	}
 	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
 	b = appendNumber(b, fieldSupposedHits, uint64(r.supposed.hits))
@@ -215,6 +223,10 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.supposed.at, most = int64(n), uint64(limit.Clamp(math.MaxInt64))
 	case fieldYields:
 		r.Yields = n != 0
+	case fieldFirstHit:
+		l.FirstHit = n != 0
+	case fieldDrain:
+		l.Drain = n != 0
 	default:
 		return true
 	}

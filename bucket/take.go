@@ -99,11 +99,11 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 	return true, Serving
 }
 
-// punish has the enforcing charges that were refused block their buckets, if their limits
+// punish has the enforcing charges that were refused block or drain their buckets, if their limits
 // say so.
 func (s *Store) punish(now int64, charges []Charge, statuses []Status, sums sums) {
 	for i := range charges {
-		if c := &charges[i]; c.Rule.Limit.Block > 0 && !c.Shadow && !statuses[i].Allowed {
+		if c := &charges[i]; (c.Rule.Limit.Block > 0 || c.Rule.Limit.Drain) && !c.Shadow && !statuses[i].Allowed {
 			s.charge(&statuses[i], s.of(c), now, c, sums.of(charges, i), true)
 		}
 	}

@@ -21,7 +21,7 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 		}
 		l.setBacklog(st, now, v)
 	case FixedWindow:
-		if now >= st.C {
+		if l.over(st, now) {
 			st.A, st.C = l.window(now)
 			st.B = 0
 		}

@@ -40,7 +40,7 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	}
 	u.hits = hits
 	var fresh State
-	if !l.adopt(&fresh, m, now, u, permit) {
+	if !l.adopt(old, &fresh, m, now, u, permit) {
 		return false
 	}
 	old.Clear(st, &m.Arena)
@@ -58,7 +58,8 @@ func sameShape(a, b *Limit) bool {
 	}
 	switch a.counter() {
 	case FixedWindow:
-		return a.Period == b.Period && a.Calendar == b.Calendar && a.Anchor == b.Anchor && a.ZoneName() == b.ZoneName()
+		return a.Period == b.Period && a.Calendar == b.Calendar && a.Anchor == b.Anchor && a.ZoneName() == b.ZoneName() &&
+			a.FirstHit == b.FirstHit
 	case SlidingWindow:
 		return a.Period == b.Period
 	case TokenBucket, LeakyBucket:
@@ -95,9 +96,9 @@ func (l *Limit) used(st *State, a *Arena, now int64) usage {
 	return u
 }
 
-// adopt makes a fresh state of l one that counts u, rounded up. A bucket takes over no
+// adopt makes a fresh state of l one that counts u of old, rounded up. A bucket takes over no
 // more than all it has: at a slower rate more would be a debt without end.
-func (l *Limit) adopt(st *State, m *Place, now int64, u usage, permit func(n int64) Receipt) bool {
+func (l *Limit) adopt(old *Limit, st *State, m *Place, now int64, u usage, permit func(n int64) Receipt) bool {
 	if !l.shut() && l.drains() {
 		u.hits = least(u.hits, l.Burst)
 		l.setBacklog(st, now, toWide(roundUp(u.hits.Mul(u.hits, big.NewRat(int64(l.Period), 1)))))
@@ -107,6 +108,8 @@ func (l *Limit) adopt(st *State, m *Place, now int64, u usage, permit func(n int
 	switch {
 	case l.shut():
 		st.A, st.B, st.C = u.until, n, u.most
+	case l.FirstHit:
+		l.join(st, now, l.began(old, now, u.until), n)
 	case l.Algorithm == FixedWindow:
 		st.A, st.C = l.window(now)
 		st.B = n

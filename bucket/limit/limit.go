@@ -43,6 +43,8 @@ const (
 type Limit struct {
 	Algorithm Algorithm
 	Calendar  Calendar       // fixed window only; Period is 0 then
+	FirstHit  bool           // a fixed window without Calendar begins with its key's first hit, not on a grid
+	Drain     bool           // a refusal takes what remains
 	Count     int64          // COUNT of the rate, or permits; 0 denies everything
 	Period    time.Duration  // PERIOD of the rate
 	Burst     int64          // token and leaky bucket
@@ -91,6 +93,12 @@ func (l *Limit) Validate() error {
 	}
 	if l.Block < 0 || l.Block > MaxPeriod {
 		return fmt.Errorf("block %v is not in 0 to 366d", l.Block)
+	}
+	if l.FirstHit && (l.Algorithm != FixedWindow || l.Calendar != 0) {
+		return errors.New("only a fixed window with a period can begin with the first hit")
+	}
+	if l.Drain && l.Holds() {
+		return errors.New("a refusal cannot drain a log or permits")
 	}
 	switch l.Algorithm {
 	case TokenBucket, LeakyBucket:

@@ -14,7 +14,7 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 		// At another pace than it was given, a receipt is good while it is the newest.
 		return (by == nil || sameShape(by, l) || l.arrival(st) == tat) && l.refundGCRA(st, now, last, n, tat)
 	case FixedWindow:
-		return refundFixed(st, now, n, receipt)
+		return l.refundFixed(st, now, n, receipt)
 	case SlidingWindow:
 		return l.refundSliding(st, now, n, receipt)
 	case SlidingLog:

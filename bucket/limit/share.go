@@ -111,7 +111,12 @@ func (l *Limit) spend(sh *Share, m *Place, now, n, right int64, base *Status, sp
 			owner.Period = time.Duration(period)
 		}
 	}
+	l.align(&spent, now, base.Reset)
 	sh.spent, sh.last, sh.right, sh.burst = spent, now, right, l.fraction(right, base.Limit)
+	if l.FirstHit {
+		l.join(&sh.unsent, now, spent.A, n)
+		return true
+	}
 	if l.Algorithm != Concurrency {
 		return owner.Report(&sh.unsent, m, now, n)
 	}
@@ -189,6 +194,8 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 		v, _ := l.backlog(st, now)
 		t.Debt = max(int64(min(v.divUp(uint64(l.Period)), maxDebt))-l.Burst, 0)
 	case l.Neutral(st, a, now):
+	case l.FirstHit:
+		add(st.A, st.B)
 	case l.Algorithm == FixedWindow:
 		add(sh.last, st.B)
 	default:

@@ -7,10 +7,12 @@ func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
 	case TokenBucket, LeakyBucket:
 		l.supposeGCRA(st, was, now, taken, n)
 	case FixedWindow:
-		if start, _ := l.window(taken); start == st.A {
+		if start, _ := l.window(taken); l.holdsHitsOf(st, start) {
 			st.B = max(st.B-n, 0)
 		}
-		if was.A == st.A {
+		if l.FirstHit {
+			l.join(st, now, was.A, was.B)
+		} else if was.A == st.A {
 			st.B = min(st.B+was.B, maxDebt)
 		}
 	case SlidingWindow:

@@ -32,8 +32,8 @@ func (l *Limit) PossibleTally(t Tally) bool {
 }
 
 // Add adds a tally, which was kept by the limit of, to a state of l. shift is the owner's time less
-// that of the tally's sender, in nanoseconds. Windows are told by the sender's time, so that a
-// delay never moves hits into the next window. All else keeps its age.
+// that of the tally's sender, in nanoseconds. Windows of a grid or a calendar are told by the
+// sender's time, so that a delay never moves hits into the next window. All else keeps its age.
 //
 // Tallies that are added at one time give the same state in any order. Add reports false, and
 // changes nothing, if memory has no room.
@@ -48,7 +48,9 @@ func (l *Limit) Add(of *Limit, st *State, m *Place, now, shift int64, t Tally) (
 	case FixedWindow:
 		start, _ := l.window(now)
 		for _, c := range t.Cells {
-			if c.At >= start {
+			if l.FirstHit {
+				l.join(st, now, shifted(c.At, shift, now), int64(c.Val))
+			} else if c.At >= start {
 				l.Report(st, m, now, int64(c.Val))
 			}
 		}

@@ -9,8 +9,11 @@ func gridWindow(period time.Duration, now int64) (start, end int64) {
 	return start, start + int64(period)
 }
 
-// window returns start and end of the fixed window that holds now.
+// window returns start and end of the fixed window that holds now, or that a first hit at now begins.
 func (l *Limit) window(now int64) (start, end int64) {
+	if l.FirstHit {
+		return now, now + int64(l.Period)
+	}
 	if l.Calendar != 0 {
 		return l.Calendar.window(l.Zone, l.Anchor, now)
 	}
@@ -21,7 +24,7 @@ func (l *Limit) window(now int64) (start, end int64) {
 // an earlier one. Durations are not rounded yet.
 func (l *Limit) stepFixed(s *Status, st *State, now, n int64, take bool) {
 	w := *st
-	if now >= w.C {
+	if l.over(&w, now) {
 		w.A, w.C = l.window(now)
 		w.B = 0
 	}
@@ -45,8 +48,8 @@ func (l *Limit) stepFixed(s *Status, st *State, now, n int64, take bool) {
 }
 
 // refundFixed gives n hits back to the window of a receipt, while it lasts.
-func refundFixed(st *State, now, n int64, receipt Receipt) bool {
-	if !sameTime(st.A, receipt) || now >= st.C || st.B == 0 {
+func (l *Limit) refundFixed(st *State, now, n int64, receipt Receipt) bool {
+	if !l.holdsHitsOf(st, timeNear(now, receipt)) || now >= st.C || st.B == 0 {
 		return false
 	}
 	st.B = max(st.B-n, 0)

@@ -57,6 +57,9 @@ func limitWords(l document.Limit) string {
 	default:
 		words += " in " + written
 	}
+	if n.FirstHit {
+		words += " from a key's first hit"
+	}
 	if n.Algorithm == bucket.TokenBucket && n.Burst != n.Count {
 		words += ", bursts of " + count(uint64(n.Burst))
 	}

@@ -76,13 +76,34 @@ var anchorFields = [...]string{bucket.Day: "hour", bucket.Week: "weekday", bucke
 // weekdays are the days of a week by their distance from its first.
 var weekdays = []string{"mon", "tue", "wed", "thu", "fri", "sat", "sun"}
 
+// firstHitWord is the anchor of a window that begins with a key's first hit.
+const firstHitWord = "first_hit"
+
+// firstHit reads an anchor that is a word, and reports whether it is one.
+func (r *reader) firstHit(n *bucket.Limit, anchor, zone *strictyaml.Field) bool {
+	if anchor == nil {
+		return false
+	}
+	if _, isWord := anchor.Value.(*ast.StringNode); !isWord || strictyaml.Blank(anchor.Value) {
+		return false
+	}
+	r.word(anchor, []string{firstHitWord}, 0)
+	n.FirstHit = true
+	r.notForOldNodes(r.Problem(anchor.Value.GetToken(), anchor.Path, "remove it, or finish the upgrade first"))
+	if _, zoned := r.TextOf(zone); zoned {
+		r.Report(zone.Value.GetToken(), zone.Path, "a window that begins with the first hit follows no calendar: remove the zone")
+	}
+	return true
+}
+
 // anchor reads when a calendar window begins.
 func (r *reader) anchor(n *bucket.Limit, f *strictyaml.Field) {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return
 	}
 	if anchorFields[n.Calendar] == "" {
-		r.Report(f.Key, f.Path, "only a day, a week and a month of the calendar have an anchor: write the rate as 100/month, or remove it")
+		r.Report(f.Key, f.Path, "only a day, a week and a month of the calendar have an anchor: "+
+			"write the rate as 100/month, write anchor: first_hit, or remove it")
 		return
 	}
 	want := anchorFields[n.Calendar]
@@ -116,6 +137,8 @@ func (r *reader) anchor(n *bucket.Limit, f *strictyaml.Field) {
 // anchorText returns an anchor as documents write it, or none.
 func anchorText(n *bucket.Limit) string {
 	switch {
+	case n.FirstHit:
+		return firstHitWord
 	case n.Anchor == 0:
 		return none
 	case n.Calendar == bucket.Month:

@@ -97,7 +97,7 @@ func (o *Overrides) applyRate(n *bucket.Limit) bool {
 		n.Burst = o.rate.Count
 	}
 	n.Count, n.Period = o.rate.Count, o.rate.Period
-	if n.Algorithm != bucket.FixedWindow {
+	if n.Algorithm != bucket.FixedWindow || n.FirstHit {
 		return true
 	}
 	if n.Anchor != 0 && n.Calendar != o.rate.Calendar {

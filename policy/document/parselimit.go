@@ -174,13 +174,17 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 			r.adviseBurst(f, n)
 		}
 	case bucket.FixedWindow:
-		r.calendar(n, rate, fields["zone"])
-		r.anchor(n, fields["anchor"])
+		if !r.firstHit(n, fields["anchor"], fields["zone"]) {
+			r.calendar(n, rate, fields["zone"])
+			r.anchor(n, fields["anchor"])
+		}
 	}
 	if n.Algorithm == bucket.LeakyBucket {
 		n.MaxWait = r.duration(fields["max_wait"], -1)
 	}
-	if rate.Period == 0 && n.Calendar == 0 && rate.Calendar != 0 {
+	if rate.Period == 0 && n.FirstHit {
+		r.Report(f.Value.GetToken(), f.Path, "a %s has no fixed length: anchor %s needs one, as 30d", rate.Calendar, firstHitWord)
+	} else if rate.Period == 0 && n.Calendar == 0 && rate.Calendar != 0 {
 		r.Report(f.Value.GetToken(), f.Path, "a %s has no fixed length: %s needs one, as 30d; only fixed_window follows the calendar", rate.Calendar, n.Algorithm)
 	}
 }

@@ -1038,7 +1038,11 @@ type LimitNumbers struct {
 	// Row time at which those hits count as taken; 0 = they follow from cold_start and the row.
 	SupposedAtNanos uint64 `protobuf:"varint,26,opt,name=supposed_at_nanos,json=supposedAtNanos,proto3" json:"supposed_at_nanos,omitempty"`
 	// The numbers come from a reservation, and replace those of no bucket.
-	Yields        bool `protobuf:"varint,27,opt,name=yields,proto3" json:"yields,omitempty"`
+	Yields bool `protobuf:"varint,27,opt,name=yields,proto3" json:"yields,omitempty"`
+	// A fixed window begins with its key's first hit.
+	FirstHit bool `protobuf:"varint,28,opt,name=first_hit,json=firstHit,proto3" json:"first_hit,omitempty"`
+	// A refusal takes what remains.
+	Drain         bool `protobuf:"varint,29,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1258,6 +1262,20 @@ func (x *LimitNumbers) GetSupposedAtNanos() uint64 {
 func (x *LimitNumbers) GetYields() bool {
 	if x != nil {
 		return x.Yields
+	}
+	return false
+}
+
+func (x *LimitNumbers) GetFirstHit() bool {
+	if x != nil {
+		return x.FirstHit
+	}
+	return false
+}
+
+func (x *LimitNumbers) GetDrain() bool {
+	if x != nil {
+		return x.Drain
 	}
 	return false
 }
@@ -2120,7 +2138,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\xcd\x06\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\x80\a\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2154,7 +2172,9 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x10warm_since_nanos\x18\x18 \x01(\x04R\x0ewarmSinceNanos\x12#\n" +
 	"\rsupposed_hits\x18\x19 \x01(\x04R\fsupposedHits\x12*\n" +
 	"\x11supposed_at_nanos\x18\x1a \x01(\x04R\x0fsupposedAtNanos\x12\x16\n" +
-	"\x06yields\x18\x1b \x01(\bR\x06yields\"\xec\x02\n" +
+	"\x06yields\x18\x1b \x01(\bR\x06yields\x12\x1b\n" +
+	"\tfirst_hit\x18\x1c \x01(\bR\bfirstHit\x12\x14\n" +
+	"\x05drain\x18\x1d \x01(\bR\x05drain\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
