@@ -28,7 +28,7 @@ const InlinePolicy = "_inline"
 type Inline struct {
 	Name  string       // as names are
 	Key   string       // 1 to 2,048 bytes of anything
-	Limit bucket.Limit // valid; no calendar window
+	Limit bucket.Limit // valid
 	// Overrides has the limit replace only the policies of the request's domain. The request may have
 	// attributes then, and meets records, emergencies and the policies of domain "*" with them.
 	Overrides bool
@@ -201,8 +201,6 @@ func (in *Inline) validate(allowed bool) *Error {
 		return bad("limit.name", fmt.Sprintf("%q is not a name: use %s", in.Name, bounds.NameRule))
 	case !in.validKey():
 		return bad("limit.key", fmt.Sprintf("has %d bytes: give 1 to %d", len(in.Key), bounds.MaxValue))
-	case in.Limit.Calendar != 0:
-		return bad("limit.period", "a calendar window needs a policy: give a period in seconds")
 	}
 	if err := in.Limit.Validate(); err != nil {
 		return bad("limit", err.Error())

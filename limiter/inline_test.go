@@ -57,11 +57,10 @@ func TestInlineLimits(t *testing.T) {
 	}
 
 	bad := map[string]limiter.Request{
-		"limit.name":   inline("a b", "k", window(1)),
-		"limit.key":    inline("a", "", window(1)),
-		"limit.period": inline("a", "k", bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1, Calendar: bucket.Day, Zone: time.UTC}),
-		"limit":        inline("a", "k", window(-1)),
-		"attributes":   inline("a", "k", window(1)),
+		"limit.name": inline("a b", "k", window(1)),
+		"limit.key":  inline("a", "", window(1)),
+		"limit":      inline("a", "k", window(-1)),
+		"attributes": inline("a", "k", window(1)),
 	}
 	attributes := bad["attributes"]
 	attributes.Attributes = []policy.Attribute{{Key: "a", Value: "b"}}

@@ -27,6 +27,7 @@ import (
 	"github.com/weir-io/weir/geo"
 	"github.com/weir-io/weir/internal/authapi"
 	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/gubernator"
 	"github.com/weir-io/weir/internal/seal"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/listen"
@@ -363,6 +364,12 @@ func (n *Node) makeServers() error {
 	})
 	rls.Register(n.grpc)
 	rls.Mount(n.http)
+	v1 := gubernator.New(gubernator.Config{
+		Limiter: l, Gate: gate, Clock: n.cfg.Clock, InlineLimits: n.cfg.InlineLimits, Zone: gubernator.LocalZone(),
+		Ready: n.Ready, Members: func() int { return len(n.cluster.Table().Members) },
+	})
+	v1.Register(n.grpc)
+	v1.Mount(n.http)
 	return errors.Join(guard.Complete(), n.register())
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/weir-io/weir/api/grpcapi"
 	"github.com/weir-io/weir/api/httpapi"
 	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/gubernator"
 	"github.com/weir-io/weir/internal/shed"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -126,6 +127,12 @@ func New(t testing.TB, documents ...string) *Node {
 	rls := envoy.New(envoy.Config{Limiter: n.Limiter, Policies: n.Log.Policies, Gate: gate, Metrics: registry})
 	rls.Register(n.GRPC)
 	rls.Mount(n.HTTP)
+	v1 := gubernator.New(gubernator.Config{
+		Limiter: n.Limiter, Gate: gate, Clock: n.Buckets, InlineLimits: true, Zone: time.UTC,
+		Ready: ready, Members: func() int { return len(table.Members) },
+	})
+	v1.Register(n.GRPC)
+	v1.Mount(n.HTTP)
 	service := admin.New(admin.Config{NodeID: "n1", Limiter: n.Limiter, Policies: n.Log, Log: n.Log, Snapshot: n.Log.Policies, Table: tableOf, Clock: n.Buckets})
 	weirv1.RegisterAdminServer(n.GRPC, service)
 	service.Mount(n.HTTP)

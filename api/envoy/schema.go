@@ -11,14 +11,16 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/weir-io/weir/internal/protoschema"
 )
 
 type (
 	fileType    = descriptorpb.FileDescriptorProto
 	messageType = descriptorpb.DescriptorProto
-	fieldType   = descriptorpb.FieldDescriptorProto
-	enumType    = descriptorpb.EnumDescriptorProto
 )
+
+var field, messageOf, repeated, enum = protoschema.Field, protoschema.Message, protoschema.Repeated, protoschema.Enum
 
 // schema returns the file that declares the service, with the fields that weir reads and writes. It is
 // not in the global registry, where it would conflict with Envoy's module in a program that has both.
@@ -99,38 +101,4 @@ func serviceFile() *fileType {
 			},
 		}},
 	}
-}
-
-func messageOf(name string, fields ...*fieldType) *messageType {
-	return &messageType{Name: &name, Field: fields}
-}
-
-var scalars = map[string]descriptorpb.FieldDescriptorProto_Type{
-	"string": descriptorpb.FieldDescriptorProto_TYPE_STRING, "bytes": descriptorpb.FieldDescriptorProto_TYPE_BYTES,
-	"uint32": descriptorpb.FieldDescriptorProto_TYPE_UINT32, "bool": descriptorpb.FieldDescriptorProto_TYPE_BOOL,
-}
-
-// field returns a field whose type is one of scalars, or the name of a message or an enum.
-func field(name string, number int32, typ string) *fieldType {
-	f := &fieldType{Name: &name, Number: &number, Label: descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL.Enum()}
-	if scalar, ok := scalars[typ]; ok {
-		f.Type = &scalar
-	} else {
-		f.TypeName = &typ
-	}
-	return f
-}
-
-func repeated(f *fieldType) *fieldType {
-	f.Label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum()
-	return f
-}
-
-// enum returns a list of one enum, whose values are numbered from 0.
-func enum(name string, values ...string) []*enumType {
-	e := &enumType{Name: &name}
-	for i, v := range values {
-		e.Value = append(e.Value, &descriptorpb.EnumValueDescriptorProto{Name: &v, Number: new(int32(i))})
-	}
-	return []*enumType{e}
 }

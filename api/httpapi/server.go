@@ -139,7 +139,7 @@ func (s *Server) HandlePages(prefix string, h http.Handler) {
 }
 
 // untraced are the paths of probes, and those that may need no credentials.
-var untraced = []string{"/healthz", "/readyz", "/healthcheck", "/metrics", "/v1/openapi.json"}
+var untraced = []string{"/healthz", "/readyz", "/healthcheck", "/v1/HealthCheck", "/v1/LiveCheck", "/metrics", "/v1/openapi.json"}
 
 // route is Handle for bodies of at most so many bytes, and of a cost.
 func (s *Server) route(path string, methods map[string]http.HandlerFunc, most int64, cost func(size int64) int64) {

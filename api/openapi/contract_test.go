@@ -50,6 +50,9 @@ var calls = []struct {
 	{"GET /readyz", "", 200},
 	{"GET /healthcheck", "", 200},
 	{"POST /json", `{"domain":"edge","descriptors":[{"entries":[{"key":"a","value":"b"}]}]}`, 200},
+	{"POST /v1/GetRateLimits", `{"requests":[{"name":"n","unique_key":"k","hits":1,"limit":10,"duration":1000}]}`, 200},
+	{"GET /v1/HealthCheck", "", 200},
+	{"GET /v1/LiveCheck", "", 200},
 	{"GET /metrics", "", 200},
 	{"GET /v1/openapi.json", "", 200},
 

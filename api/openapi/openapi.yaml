@@ -112,6 +112,39 @@ paths:
         "429": {description: A RateLimitResponse that says OVER_LIMIT., content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/GetRateLimits:
+    post:
+      operationId: gubernatorGetRateLimits
+      tags: [checks]
+      summary: Decide limits that requests bring along, as at Gubernator
+      requestBody:
+        required: true
+        description: A pb.gubernator.GetRateLimitsReq in the JSON form of protobuf, of at most 1,000 requests and 1 MiB.
+        content: {application/json: {schema: {type: object}}}
+      responses:
+        "200": {description: "A GetRateLimitsResp, also if requests are over their limits.", content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/GatewayError"}
+
+  /v1/HealthCheck:
+    get:
+      operationId: gubernatorHealthCheck
+      tags: [node]
+      summary: Tell whether the node is ready, as at Gubernator
+      security: []
+      responses:
+        "200": {description: A HealthCheckResp., content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/GatewayError"}
+
+  /v1/LiveCheck:
+    get:
+      operationId: gubernatorLiveCheck
+      tags: [node]
+      summary: Tell whether the process answers, as at Gubernator
+      security: []
+      responses:
+        "200": {description: An empty object., content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/GatewayError"}
+
   /v1/report:
     post:
       operationId: reportSignal
@@ -763,6 +796,12 @@ components:
     policy: {name: policy, in: query, schema: {type: string}, description: Only changes of this policy.}
     prefix: {name: prefix, in: query, schema: {type: string}, description: Only records whose id or name begins with this text.}
   responses:
+    GatewayError:
+      description: An error with the code of gRPC, as Gubernator writes it. A refused credential is a problem document.
+      content:
+        application/json:
+          schema: {type: object, properties: {code: {type: integer}, message: {type: string}, details: {type: array, items: {}}}}
+        application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
     Problem:
       description: "400: invalid. 404: no such thing. 409: in conflict with another change. 413: too large. 503: ask again, or ask another node. 504: the deadline passed and the outcome is not known."
       headers: {Retry-After: {schema: {type: integer, minimum: 0}, description: "Seconds to wait, if waiting helps."}}

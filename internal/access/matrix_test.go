@@ -41,7 +41,7 @@ var cells = []struct {
 	calls, roles string
 	cluster      bool
 }{
-	{`Health/|/healthz|/readyz|/healthcheck|/openapi.json`, "open", false},
+	{`Health/|/healthz|/readyz|/healthcheck|/openapi.json|/HealthCheck|/LiveCheck`, "open", false},
 	{`v1.Auth/|RemoveMember|RotateGossipKeys|ExportSnapshot|AddCounts`, "admin", true},
 	{`v1.Audit/|/v1/audit`, "auditor admin", true},
 	{`DrainMember|/drain`, "operator admin", true},
@@ -49,7 +49,7 @@ var cells = []struct {
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
 	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
 	{`Security/(List|Stream)`, "reader operator admin", false},
-	{`v1.Limiter/|envoy|/v1/(check|settle|release|report|decide)|/json|^RESP `, "limiter admin", false},
+	{`v1.Limiter/|envoy|/v1/(check|settle|release|report|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
 	{`v1.Watch/|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
 	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
 		"operator admin", false},
@@ -57,7 +57,7 @@ var cells = []struct {
 
 // unnamed are the calls whose requests name no domain. Their answers must leave foreign ones out.
 var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(policies|history|rollouts|emergencies|factors|alerts)$|Reflection|` +
-	`Security/(Apply|Undo|Dismiss)|/v1/incidents/\{id\}|` +
+	`Security/(Apply|Undo|Dismiss)|/v1/incidents/\{id\}|/GetRateLimits|` +
 	`^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 
 // watching are the paths that take their domain from the query.
@@ -242,6 +242,9 @@ func grpcProbes(t *testing.T, s *secured, body map[string]string) map[string]pro
 			m := methods.Get(i)
 			call, in := "/"+service.GetName()+"/"+string(m.Name()), dynamicpb.NewMessage(m.Input())
 			text := object(body, func(name string) bool { return m.Input().Fields().ByName(protoreflect.Name(name)) != nil })
+			if m.Name() == "GetRateLimits" { // its requests are not weir's
+				text = `{"requests":[{"name":"n","unique_key":"k"}]}`
+			}
 			if err := protojson.Unmarshal([]byte(text), in); err != nil {
 				t.Fatalf("%s: %v", call, err)
 			}
