@@ -333,6 +333,7 @@ func (n *Node) makeServers() error {
 	n.http = httpapi.New(httpapi.Config{
 		Limiter: l, Gate: gate, Budget: budget, Guard: guard, Tracer: n.tracer, Ready: n.Ready, Warning: n.cluster.Warning,
 		Metrics: n.cfg.Registry, Insecure: n.cfg.plaintext(), Unguarded: n.cfg.unguarded(), Hosts: n.cfg.HTTPHosts, Logger: n.log,
+		InService: n.inService(),
 	})
 	n.rollouts = rollout.New(rollout.Config{Store: n.store, Members: n.cluster, Meter: l.Meter(), Clock: n.cfg.Clock, Logger: n.log})
 	n.cluster.Handle(geoTopic, n.answerGeo)

@@ -45,8 +45,10 @@ type Config struct {
 	Warning func() error
 	// Ready returns nil while the node is ready, else what is missing: /readyz shows it.
 	// nil = always ready.
-	Ready   func() error
-	Metrics prometheus.Gatherer // what /metrics shows; nil = no /metrics
+	Ready func() error
+	// InService takes the place of Ready for /readyz?settled. nil = Ready.
+	InService func(context.Context) error
+	Metrics   prometheus.Gatherer // what /metrics shows; nil = no /metrics
 	// Insecure says that listeners beyond loopback are not encrypted; /healthz shows it.
 	Insecure bool
 	// Unguarded says that callers from beyond loopback need no credentials; /healthz shows it.
@@ -225,11 +227,13 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
 }
 
 // refuseUnready answers with what is missing if the node is not ready, and reports whether it did.
-func (s *Server) refuseUnready(w http.ResponseWriter) bool {
-	if s.cfg.Ready == nil {
-		return false
+func (s *Server) refuseUnready(w http.ResponseWriter, r *http.Request) bool {
+	var err error
+	if s.cfg.InService != nil && r.URL.Query().Has("settled") {
+		err = s.cfg.InService(r.Context())
+	} else if s.cfg.Ready != nil {
+		err = s.cfg.Ready()
 	}
-	err := s.cfg.Ready()
 	if err != nil {
 		w.Header().Set("Retry-After", problem.RetryAfter)
 		writeText(w, http.StatusServiceUnavailable, err.Error()+"\n")
@@ -238,14 +242,14 @@ func (s *Server) refuseUnready(w http.ResponseWriter) bool {
 }
 
 // healthcheck is /readyz with the path and the text of envoyproxy/ratelimit.
-func (s *Server) healthcheck(w http.ResponseWriter, _ *http.Request) {
-	if !s.refuseUnready(w) {
+func (s *Server) healthcheck(w http.ResponseWriter, r *http.Request) {
+	if !s.refuseUnready(w, r) {
 		writeText(w, http.StatusOK, "OK")
 	}
 }
 
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
-	if s.refuseUnready(w) {
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	if s.refuseUnready(w, r) {
 		return
 	}
 	text := "ready\n"

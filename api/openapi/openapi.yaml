@@ -735,6 +735,12 @@ paths:
       security: []
       tags: [node]
       summary: Ask whether the node decides checks
+      parameters:
+        - name: settled
+          in: query
+          allowEmptyValue: true
+          schema: {type: string}
+          description: With any value, answer 503 after a start until partitions have settled, and then 200 while checks are answered.
       responses:
         "200": {description: The node is ready., content: {text/plain: {schema: {type: string}}}}
         default: {$ref: "#/components/responses/Problem"}

@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/settle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -96,7 +96,7 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 		s.Printf("no policies yet: every request is allowed until weir policy apply\n")
 	}
 	if r.GetLeader() == "" {
-		s.Printf("%s\n", noLeader(r))
+		s.Printf("%s\n", settle.NoLeader(r))
 	} else if r.GetQuorumWarning() != "" {
 		s.Printf("%s\n", r.GetQuorumWarning())
 	}
@@ -109,11 +109,6 @@ func stateOf(m *body.Member) string {
 		return m.State
 	}
 	return m.Absence
-}
-
-// noLeader says why a node knows no leader. One of an earlier release gives no reason.
-func noLeader(r *weirv1.ListMembersResponse) string {
-	return "no leader: " + cmp.Or(r.GetQuorumWarning(), "policies and table stand still until most voters see each other")
 }
 
 type tableCmd struct{ nodes.Flags }

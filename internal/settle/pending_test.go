@@ -1,4 +1,4 @@
-package clustercmd
+package settle
 
 import (
 	"strings"
@@ -52,7 +52,7 @@ func TestPending(t *testing.T) {
 		if tt.change != nil {
 			tt.change(a)
 		}
-		got := pending(a.ListMembersResponse, &weirv1.GetTableResponse{Members: members, Rows: rows}, tt.least)
+		got := Pending(a.ListMembersResponse, &weirv1.GetTableResponse{Members: members, Rows: rows}, tt.least)
 		if got := strings.Join(got, "; "); got != tt.want {
 			t.Errorf("states %v: pending %q, want %q", tt.states, got, tt.want)
 		}

@@ -1,0 +1,79 @@
+package node_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/internal/settle"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// askSettled returns nil if a node's /readyz?settled answers 200.
+func askSettled(t *testing.T, n *nodetest.Node) error {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addresses().HTTP+"/readyz?settled", nil)
+	if err != nil {
+		return err
+	}
+	req.Close = true
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = res.Body.Close() }()
+	text, err := io.ReadAll(res.Body)
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %d: %s", res.StatusCode, text)
+	}
+	return err
+}
+
+func TestInServiceOnceSettled(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 3)
+	c.Leave(c.Nodes[2])
+	back := c.Restart(c.Nodes[2])
+	if err := askSettled(t, back); err == nil || !strings.Contains(err.Error(), "settled") {
+		t.Errorf("just after a restart: %v, want 503 until partitions have settled", err)
+	}
+	nodetest.Eventually(t, "in service", func() error { return askSettled(t, back) })
+	table, err := back.Admin.GetTable(t.Context(), &weirv1.GetTableRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if owned, _ := partitionsOn(t, back, back.ID()); owned == 0 || settle.CountUp(table) != 3 {
+		t.Errorf("in service with %d partitions, and %d members up", owned, settle.CountUp(table))
+	}
+	c.Kill(c.Nodes[0])
+	c.Kill(c.Nodes[1])
+	if err := askSettled(t, back); err != nil {
+		t.Errorf("after the others died: %v, want 200", err)
+	}
+
+	c.Kill(back)
+	alone := c.StartAgain(back)
+	nodetest.Eventually(t, "in service without a quorum", func() error { return askSettled(t, alone) })
+	if alone.Ready() == nil {
+		t.Error("the node is ready without a quorum")
+	}
+}
+
+// A rolling restart must stop at a node that does not find its cluster again.
+func TestNotInServiceWithoutLeaderAfterStop(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 3)
+	c.Leave(c.Nodes[2])
+	c.Kill(c.Nodes[0])
+	c.Kill(c.Nodes[1])
+	alone := c.StartAgain(c.Nodes[2])
+	nodetest.Eventually(t, "answers by its last table", func() error {
+		_, err := alone.Limiter.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop"})
+		return err
+	})
+	if err := askSettled(t, alone); err == nil || !strings.Contains(err.Error(), "no leader") {
+		t.Errorf("got %v, want 503 for lack of a leader", err)
+	}
+}
