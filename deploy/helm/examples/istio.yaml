@@ -1,0 +1,69 @@
+# Istio's ingress gateway asks the release weir in the namespace weir, with a client certificate as its credential.
+# Make the certificate and its principal first; docs/envoy.md has policies for the domain edge.
+#
+#   weir cert client --dir certs --name gateway
+#   weir auth put gateway --role limiter --domain edge
+#   kubectl -n istio-system create secret generic weir-gateway \
+#       --from-file=tls.crt=certs/gateway.crt --from-file=tls.key=certs/gateway.key --from-file=certs/ca.crt
+apiVersion: networking.istio.io/v1
+kind: DestinationRule
+metadata:
+  name: weir
+  namespace: istio-system
+spec:
+  host: weir.weir.svc.cluster.local
+  exportTo: ["."]
+  trafficPolicy:
+    tls:
+      mode: MUTUAL
+      credentialName: weir-gateway
+      sni: weir.weir.svc.cluster.local
+      subjectAltNames: [weir.weir.svc.cluster.local]
+---
+apiVersion: networking.istio.io/v1alpha3
+kind: EnvoyFilter
+metadata:
+  name: weir
+  namespace: istio-system
+spec:
+  workloadSelector:
+    labels: {istio: ingressgateway}
+  configPatches:
+    - applyTo: HTTP_FILTER
+      match:
+        context: GATEWAY
+        listener:
+          filterChain:
+            filter:
+              name: envoy.filters.network.http_connection_manager
+              subFilter: {name: envoy.filters.http.router}
+      patch:
+        operation: INSERT_BEFORE
+        value:
+          name: envoy.filters.http.ratelimit
+          typed_config:
+            "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
+            domain: edge
+            timeout: 0.25s
+            failure_mode_deny: false # requests pass if the call fails
+            rate_limit_service:
+              transport_api_version: V3
+              grpc_service:
+                envoy_grpc:
+                  cluster_name: outbound|7070||weir.weir.svc.cluster.local
+                  authority: weir.weir.svc.cluster.local
+    - applyTo: VIRTUAL_HOST
+      match:
+        context: GATEWAY
+      patch:
+        operation: MERGE
+        value:
+          rate_limits:
+            # A request has one of two descriptors: its key, or its address if it has no key.
+            - actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]
+            - actions:
+                - header_value_match:
+                    descriptor_value: no_key
+                    expect_match: false
+                    headers: [{name: x-api-key, present_match: true}]
+                - remote_address: {}

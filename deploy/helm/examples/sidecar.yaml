@@ -1,0 +1,71 @@
+# weir proxy as a sidecar limits an unchanged service. It asks the release weir in the namespace weir, so all pods
+# of the service share their counts. Replace both images, and make the Secret in the service's namespace:
+#
+#   weir auth key create --name shop-web --role limiter --domain shop > key
+#   kubectl create secret generic shop-weir --from-file=key --from-file=ca.crt
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: shop
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: shop}
+  template:
+    metadata:
+      labels: {app: shop}
+    spec:
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532 # lets the proxy read its Secret
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        # The service must listen on 127.0.0.1:8080 alone, or other pods get around the limits.
+        - name: shop
+          image: registry.example.com/shop:1.0
+        - name: weir
+          image: registry.example.com/weir:1.0
+          args:
+            - proxy
+            - --listen=:8000
+            - --status-listen=:8001
+            - --upstream=http://127.0.0.1:8080
+            - --domain=shop
+            - --attribute=user=header:X-User
+            - --addr=weir.weir.svc:7070
+            - --tls-ca=/etc/weir/ca.crt
+            - --key-file=/etc/weir/key
+            # Behind an ingress, add --trusted-proxies with the network of its pods.
+          ports:
+            - {name: http, containerPort: 8000}
+            - {name: status, containerPort: 8001}
+          readinessProbe:
+            httpGet: {path: /readyz, port: status}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: status}
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            requests: {cpu: 100m, memory: 64Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            runAsNonRoot: true
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: weir, mountPath: /etc/weir, readOnly: true}
+      volumes:
+        - name: weir
+          secret: {secretName: shop-weir, defaultMode: 288} # 0440
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  selector: {app: shop}
+  ports:
+    - {name: http, port: 80, targetPort: http}
