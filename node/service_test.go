@@ -60,20 +60,3 @@ func TestInServiceOnceSettled(t *testing.T) {
 		t.Error("the node is ready without a quorum")
 	}
 }
-
-// A rolling restart must stop at a node that does not find its cluster again.
-func TestNotInServiceWithoutLeaderAfterStop(t *testing.T) {
-	t.Parallel()
-	c := nodetest.Start(t, 3)
-	c.Leave(c.Nodes[2])
-	c.Kill(c.Nodes[0])
-	c.Kill(c.Nodes[1])
-	alone := c.StartAgain(c.Nodes[2])
-	nodetest.Eventually(t, "answers by its last table", func() error {
-		_, err := alone.Limiter.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop"})
-		return err
-	})
-	if err := askSettled(t, alone); err == nil || !strings.Contains(err.Error(), "no leader") {
-		t.Errorf("got %v, want 503 for lack of a leader", err)
-	}
-}

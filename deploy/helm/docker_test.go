@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -188,15 +189,24 @@ func TestDockerBadUpdateStops(t *testing.T) {
 	c := newCluster(t, "plain")
 	c.upgrade(counted)
 	cl := c.connect("weir-ca")
-	good := named[*corev1.Secret](c.release, "weir-gossip")
-	c.own = objects{secret("other", map[string][]byte{"gossip.keys": []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + "123456")))}), good}
+	other := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k", 32)))
+	c.own = objects{
+		secret("other", map[string][]byte{"gossip.keys": []byte(other)}),
+		named[*corev1.Secret](c.release, "weir-gossip"), // Helm keeps it
+	}
 	cl.during(func() {
 		c.release = rendered(t, valuesOf(c.file, append(c.values, "gossipKeysSecret: other")...), c.objects()...)
 		if err := errors.Join(c.end(2, (*pod).terminate), c.create(2)); err != nil {
 			t.Fatal(err)
 		}
 		probe := c.pod(2).container().ReadinessProbe.HTTPGet.Path
-		c.eventually(func() error { _, err := cl.check(c.pod(2), 0, true); return err }) // by its last table
+		c.eventually(func() error { // a crashed node would be in service from then on
+			log, _ := exec.Command("docker", "logs", c.pod(2).id).CombinedOutput()
+			if !strings.Contains(string(log), "the cluster has no leader") {
+				return errors.New("the pod has not given up waiting for a leader")
+			}
+			return nil
+		})
 		if _, err := cl.call(c.pod(2), probe, ""); err == nil {
 			t.Error("the pod with other gossip keys is ready")
 		}

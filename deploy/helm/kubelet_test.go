@@ -87,6 +87,7 @@ func (p *pod) flags(c corev1.Container) []string {
 	memory := fmt.Sprint(c.Resources.Limits.Memory().Value())
 	flags := []string{
 		"--pull=never", "--no-healthcheck", "--hostname=" + p.name, "--memory=" + memory, "--memory-swap=" + memory,
+		"--cpu-shares=16384", // in place of the request: other work on this machine must not pause a node
 		fmt.Sprint("--group-add=", *security.FSGroup),
 		fmt.Sprint("--read-only=", *c.SecurityContext.ReadOnlyRootFilesystem),
 		fmt.Sprint("--security-opt=no-new-privileges=", !*c.SecurityContext.AllowPrivilegeEscalation),
@@ -140,6 +141,11 @@ func (p *pod) start(network string, names []string) error {
 	var probes sync.WaitGroup
 	p.stopProbes = func() { cancel(); probes.Wait() }
 	probes.Go(func() { p.probe(ctx) })
+	probes.Go(func() {
+		if code, _ := exec.CommandContext(ctx, "docker", "wait", p.id).Output(); ctx.Err() == nil {
+			p.t.Errorf("%s exited by itself, with %s", p.name, code)
+		}
+	})
 	return nil
 }
 

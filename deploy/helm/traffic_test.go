@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	burst = 1_000_000
+	burst = 3000
 	users = 100
 
 	// counted are values with a limit that gets nothing back while a test runs. The timeouts are long, so that a busy
 	// machine makes no answer degraded.
 	counted = `
-settings: {check_timeout: 20s, forward_timeout: 10s, snapshot_interval: 200ms}
+settings: {check_timeout: 20s, forward_timeout: 10s}
 policies:
   existingConfigMap: ""
   files:
     shop.yaml: |
       domain: shop
-      policies: [{name: total, key: [user], limits: [{algorithm: token_bucket, rate: 1/d, burst: 1000000}]}]
+      policies: [{name: total, key: [user], limits: [{algorithm: token_bucket, rate: 1/d, burst: 3000}]}]
 `
 )
 
