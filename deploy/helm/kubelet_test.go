@@ -87,7 +87,6 @@ func (p *pod) flags(c corev1.Container) []string {
 	memory := fmt.Sprint(c.Resources.Limits.Memory().Value())
 	flags := []string{
 		"--pull=never", "--no-healthcheck", "--hostname=" + p.name, "--memory=" + memory, "--memory-swap=" + memory,
-		"--cpu-shares=16384", // in place of the request: other work on this machine must not pause a node
 		fmt.Sprint("--group-add=", *security.FSGroup),
 		fmt.Sprint("--read-only=", *c.SecurityContext.ReadOnlyRootFilesystem),
 		fmt.Sprint("--security-opt=no-new-privileges=", !*c.SecurityContext.AllowPrivilegeEscalation),
