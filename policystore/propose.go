@@ -249,8 +249,8 @@ func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epo
 
 // Apply makes documents the policies of their domains, through the leader wherever it is,
 // and returns once this node applies the result too. A change that was refused is an error
-// that wraps ErrInvalid, ErrStale, ErrSeeded, ErrFollowed or ErrAudit: nothing was changed. Without a leader it
-// fails within 2 s with ErrNoLeader; after that and any other error the change may or may
+// that wraps ErrInvalid, ErrStale, ErrSeeded, ErrFollowed or ErrAudit: nothing was changed. Without a
+// leader it fails within 2 s with ErrNoLeader; after that and any other error the change may or may
 // not have been made. A principal that ctx names becomes the actor.
 func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
 	takeCaller(ctx, &change.Origin)

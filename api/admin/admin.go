@@ -287,7 +287,8 @@ func changeError(ctx context.Context, err error) *limiter.Error {
 		return &limiter.Error{Code: limiter.InvalidArgument, Message: err.Error()}
 	case errors.Is(err, policystore.ErrStale):
 		return &limiter.Error{Code: problem.Stale, Message: err.Error()}
-	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrUnknown), errors.Is(err, policystore.ErrFollowed):
+	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrUnknown),
+		errors.Is(err, policystore.ErrFollowed):
 		return &limiter.Error{Code: problem.Conflict, Message: err.Error()}
 	case errors.Is(err, policystore.ErrAudit):
 		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}

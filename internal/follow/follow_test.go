@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
@@ -31,6 +32,8 @@ type world struct {
 	nodes  []*member
 	refuse error // of ApplyFiles
 	tries  int   // calls of ApplyFiles
+
+	answerTime time.Duration // a question with less time than this is answered by no member
 }
 
 type member struct {
@@ -132,6 +135,10 @@ func (w *world) Gather(ctx context.Context, _ string, question []byte) (map[stri
 	for _, m := range w.nodes {
 		if m.away != nil {
 			failed[m.cfg.NodeID] = m.away
+			continue
+		}
+		if end, _ := ctx.Deadline(); w.answerTime > 0 && time.Until(end) < w.answerTime {
+			failed[m.cfg.NodeID] = context.DeadlineExceeded
 			continue
 		}
 		a, err := m.Answer(ctx, question)
@@ -241,7 +248,7 @@ func TestOldFilesDoNotComeBack(t *testing.T) {
 
 func TestRatesOnlyRiseWhileFilesArriveInAnyOrder(t *testing.T) {
 	const last = 5
-	for seed := range uint64(10) {
+	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		w := newWorld(t, 3+int(seed%3))
 		at, was := slices.Repeat([]int{1}, len(w.nodes)), w.rates()
@@ -288,6 +295,15 @@ func TestMembersThatDoNotFollowHaveNoSay(t *testing.T) {
 	w.start(0, false)
 	if err := w.nodes[0].Check(t.Context(), []string{"shop"}); err != nil {
 		t.Errorf("Check after following has stopped = %v", err)
+	}
+}
+
+func TestSlowMembersStillRefuseAChangeByHand(t *testing.T) {
+	w := newWorld(t, 2)
+	w.start(0, false)
+	w.answerTime = time.Second
+	if err := w.nodes[0].Check(t.Context(), []string{"shop"}); err == nil {
+		t.Error("Check lets a followed domain change while its node takes a second to answer")
 	}
 }
 

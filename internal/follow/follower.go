@@ -77,14 +77,15 @@ type Follower struct {
 	wasEqual bool                 // the log has been equal to good
 	idle     map[string]bool      // see count
 	waited   int                  // rounds in which diff was not proposed
-	retry    struct{ in, last int }
-	warned   string // the last warning, which is not repeated
+	retryIn  int                  // rounds until a refused diff is proposed again
+	backOff  int                  // the last value that retryIn was set to
+	warned   string               // the last warning, which is not repeated
 }
 
 // New returns a Follower, which reads nothing before [Follower.Run].
 func New(cfg Config) *Follower {
-	f := &Follower{cfg: cfg, log: cfg.Logger.With("path", cfg.Path), files: reader{path: cfg.Path}, idle: map[string]bool{}}
-	f.now.good = &set{}
+	f := &Follower{cfg: cfg, log: cfg.Logger.With("path", cfg.Path), idle: map[string]bool{}}
+	f.files.path, f.now.good = cfg.Path, &set{}
 	f.publish()
 	return f
 }
@@ -132,7 +133,8 @@ func (f *Follower) follow(ctx context.Context) {
 	settled, fresh := f.read()
 	if fresh && f.now.invalid != nil {
 		f.now.errors++
-		f.log.Error("policy files are invalid; the policies in force stay until the files are corrected", "err", f.now.invalid)
+		f.log.Error("policy files are invalid; the policies in force stay until the files are corrected",
+			"err", f.now.invalid)
 	}
 	if !settled || f.now.invalid != nil {
 		return
@@ -177,12 +179,12 @@ func (f *Follower) update(st *state.State) {
 	}
 	news := f.diff == nil || len(f.diff.docs) > 0
 	f.diff, f.diffAt = new(f.now.good.differenceTo(st, f.now.equal)), st.Version
-	f.retry.in = 0
+	f.retryIn = 0
 	if len(f.diff.docs) > 0 {
 		return
 	}
 	f.now.equal, f.now.refused, f.now.waiting = f.now.good.versionsIn(st), nil, ""
-	f.wasEqual, f.waited, f.retry.last, f.warned = true, 0, 0, ""
+	f.wasEqual, f.waited, f.backOff, f.warned = true, 0, 0, ""
 	if news {
 		f.log.Info("policy files are in force", "digest", f.now.good.digest, "policy_version", st.Version)
 	}
@@ -231,7 +233,7 @@ func (f *Follower) firstTime(warning string) bool {
 
 // propose proposes the difference. If several nodes do, the version of st lets only one succeed.
 func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
-	if f.retry.in--; f.retry.in > 0 {
+	if f.retryIn--; f.retryIn > 0 {
 		return
 	}
 	digest := f.now.good.digest
@@ -243,9 +245,11 @@ func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
 	})
 	switch {
 	case err == nil:
-		f.log.Info("policies changed by their files", "domains", some(f.diff.domains()), "policy_version", res.PolicyVersion)
+		f.log.Info("policies changed by their files",
+			"domains", some(f.diff.domains()), "policy_version", res.PolicyVersion)
 		if len(f.diff.emptied) > 0 {
-			f.log.Warn("domains have no policies in the files any more: their requests are not limited", "domains", some(f.diff.emptied))
+			f.log.Warn("domains have no policies in the files any more: their requests are not limited",
+				"domains", some(f.diff.emptied))
 		}
 		for _, w := range f.now.good.warnings {
 			f.log.Warn("a policy of the files may not do what is meant", "warning", w)
@@ -255,11 +259,12 @@ func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
 	case ctx.Err() != nil, errors.Is(err, policystore.ErrStale):
 	case errors.Is(err, policystore.ErrInvalid), errors.Is(err, policystore.ErrRollout):
 		f.now.refused = err
-		f.retry.last = min(max(2*f.retry.last, 1), maxRetryRounds)
-		f.retry.in = f.retry.last
+		f.backOff = min(max(2*f.backOff, 1), maxRetryRounds)
+		f.retryIn = f.backOff
 		if f.firstTime(digest + err.Error()) {
 			f.now.errors++
-			f.log.Error("the cluster refuses the policy files; the policies in force stay, and it is asked again", "err", err)
+			f.log.Error("the cluster refuses the policy files; the policies in force stay, and it is asked again",
+				"err", err)
 		}
 	default:
 		f.wait(err.Error())

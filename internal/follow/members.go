@@ -19,8 +19,10 @@ import (
 const Topic = "policy-files"
 
 const (
-	askTimeout = 500 * time.Millisecond // a member that hangs must not hold up a rollback
-	maxAsked   = 1000                   // domains in one question
+	askTimeout = 5 * time.Second
+	// briefTimeout is for domains that files did not write: a member that hangs must not hold up their rollback.
+	briefTimeout = 500 * time.Millisecond
+	maxAsked     = 1000 // domains in one question
 )
 
 // An answer is what a node says of its files. The question is a list of domains, which may be empty.
@@ -89,8 +91,14 @@ func (f *Follower) Check(ctx context.Context, domains []string) error {
 	if a := f.answer(domains); a.Followed != "" {
 		return a.refusal(f.cfg.NodeID)
 	}
-	for some := range slices.Chunk(domains, maxAsked) {
-		answers, _ := f.ask(ctx, some)
+	st, timeout := f.cfg.Store.State(), briefTimeout
+	if slices.ContainsFunc(domains, func(domain string) bool { return fromFiles(st.Domain(domain), nil) }) {
+		timeout = askTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for part := range slices.Chunk(domains, maxAsked) {
+		answers, _ := f.ask(ctx, part)
 		for _, id := range slices.Sorted(maps.Keys(answers)) {
 			if a := answers[id]; a.Followed != "" {
 				return a.refusal(id)
