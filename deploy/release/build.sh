@@ -96,19 +96,37 @@ packages() {
 
 # image ARCH DIR TAG builds an image around DIR/weir.
 image() {
-	local arch=$1 dir=$2 tag=$3 created
+	local arch=$1 dir=$2 tag=$3 base="" created
 	mkdir -p "$dir/data"
 	cp LICENSE Dockerfile "$dir"
 	created=$(date -d "@$SOURCE_DATE_EPOCH" +%FT%TZ 2>/dev/null || date -r "$SOURCE_DATE_EPOCH" +%FT%TZ) # GNU, BSD
+	# Without BuildKit, Docker gives an image from scratch the engine's architecture, whatever --platform says.
+	if [[ $arch != "$(docker version --format '{{.Server.Arch}}')" ]] && ! docker buildx version >/dev/null 2>&1; then
+		base=weir-scratch:$arch
+		empty_image "$arch" "$dir" "$base"
+		sed "s/^FROM scratch/FROM $base/" Dockerfile >"$dir/Dockerfile"
+	fi
 	docker build --quiet --platform "linux/$arch" --tag "$tag" --build-arg "VERSION=${version:-dev}" \
 		--build-arg "REVISION=$revision" --build-arg "CREATED=$created" "$dir"
+	if [[ -n $base ]]; then docker image rm "$base" >/dev/null; fi
 }
 
-# sbom BINARY FILE lists the modules that are linked into the binary.
+# empty_image ARCH DIR TAG loads an image without files, by way of DIR.
+empty_image() {
+	printf '{"architecture":"%s","os":"linux","config":{},"rootfs":{"type":"layers"}}' "$1" >"$2/config.json"
+	printf '[{"Config":"config.json","RepoTags":["%s"],"Layers":[]}]' "$3" >"$2/manifest.json"
+	tar -C "$2" -cf - manifest.json config.json | docker load --quiet >/dev/null
+}
+
+# sbom BINARY FILE lists the modules that are linked into the binary. The tool reads their licences
+# from the module cache. It runs offline, since it would also download weir itself, at a version that
+# is not published; its warnings about weir and the standard library are left out.
 sbom() {
 	local cyclonedx
 	cyclonedx=$(tool cyclonedx-gomod)
-	"$cyclonedx" bin -json -licenses -std -noserial -notimestamp -version "${version:-dev}" -output "$2" "$1"
+	"${go[@]}" version -m "$1" | awk '$1 == "dep" { print $2 }' | xargs "${go[@]}" mod download
+	GOPROXY=off GONOPROXY=none GOSUMDB=off "$cyclonedx" bin -json -licenses -std -noserial -notimestamp \
+		-version "${version:-v0.0.0-dev}" -output "$2" "$1" 2>&1 | sed '/weir-io\/weir@/d; /std@go/d'
 }
 
 # -- a release --------------------------------------------------------------------
