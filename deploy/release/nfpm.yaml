@@ -19,6 +19,7 @@ contents:
   - {src: systemd/weir.yaml, dst: /etc/weir/weir.yaml, type: config|noreplace}
   - {dst: /etc/weir, type: dir}
   - {dst: /etc/weir/policies, type: dir}
+  - {src: scripts/needrestart.conf, dst: /etc/needrestart/conf.d/weir.conf, type: config, packager: deb}
   # Not in /usr/share/doc, which minimal systems leave out.
   - {src: systemd/cluster.yaml, dst: /usr/share/weir/cluster.yaml}
   - {dst: /usr/share/weir, type: dir}

@@ -28,7 +28,7 @@ func TestDeb(t *testing.T) {
 	file := artifact(t, ".deb")
 	need(t, "dpkg", "dpkg-deb")
 	contains(t, "the package", host(t).must(t, "dpkg-deb", "--info", file, "control", "conffiles"),
-		"Version: "+packageVersion()+"\n", settings)
+		"Version: "+packageVersion()+"\n", settings, "/etc/needrestart/conf.d/weir.conf")
 	r := newRoot(t)
 	dpkg := []string{"dpkg", "--root", string(r), "--log", r.path("/dpkg.log"), "--force-depends"}
 	tryPackage(t, r, "/usr/share/zsh/vendor-completions/_weir", manager{
