@@ -184,7 +184,7 @@ func (c *cluster) upgrade(change string, replaced ...func(*pod)) {
 			f(c.pod(i))
 		}
 	}
-	c.t.Logf("%.0f s for %.40q", time.Since(began).Seconds(), change)
+	c.t.Logf("%.0f s for %.40q", time.Since(began).Seconds(), strings.TrimSpace(change))
 }
 
 func (c *cluster) awaitReady(pods ...*pod) {

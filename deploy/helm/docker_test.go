@@ -106,6 +106,34 @@ func TestDockerInsecure(t *testing.T) {
 	cl.hitAll()
 }
 
+// Five voters become three as docs/kubernetes.md says, and a pod then loses its volume.
+func TestDockerFiveVoters(t *testing.T) {
+	c := newCluster(t, "plain")
+	c.values = append(c.values, "{replicas: 5, voters: 5}")
+	c.upgrade(counted)
+	cl := c.connect("weir-ca")
+	cl.during(func() {
+		cl.awaitMembers(5)
+		cl.roll("voters: 3")
+		c.upgrade("replicas: 3")
+		for _, former := range []string{"weir-3", "weir-4"} {
+			c.eventually(func() error { // refused while its last answer is recent
+				_, err := docker("exec", "--env=WEIR_KEY="+cl.key, c.pod(0).id, "/weir", "cluster", "remove", former)
+				return err
+			})
+		}
+		cl.awaitMembers(3)
+	})
+	cl.during(func() {
+		volume := c.pod(1).volumes["data"]
+		if err := errors.Join(c.end(1, (*pod).terminate), os.RemoveAll(volume), c.create(1)); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitReady(c.pod(1))
+		cl.awaitMembers(3)
+	})
+}
+
 func secret(name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 }
@@ -134,8 +162,8 @@ func TestDockerOwnSecrets(t *testing.T) {
 	c.upgrade(counted)
 	cl := c.connect("nodes")
 	cl.during(func() {
-		c.upgrade(`policies: {files: {more.yaml: "{domain: more, policies: [{name: a, limits: [{algorithm: token_bucket, rate: 1/s}]}]}"}}`,
-			func(p *pod) { t.Errorf("%s was replaced", p.name) })
+		const more = "{domain: more, policies: [{name: a, key: [], limits: [{algorithm: token_bucket, rate: 1/s}]}]}"
+		c.upgrade("policies: {files: {more.yaml: '"+more+"'}}", func(p *pod) { t.Errorf("%s was replaced", p.name) })
 		c.eventually(func() error { _, err := cl.call(c.pod(1), "/v1/policies/more", ""); return err })
 	})
 }
@@ -157,14 +185,18 @@ func TestDockerCertManager(t *testing.T) {
 func issue(wanted []*certmanagerv1.Certificate) (secrets objects) {
 	inPEM := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
 	from, until := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	ca := &x509.Certificate{Subject: pkix.Name{CommonName: "test"}, NotBefore: from, NotAfter: until, IsCA: true, BasicConstraintsValid: true}
+	ca := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "test"}, NotBefore: from, NotAfter: until, IsCA: true, BasicConstraintsValid: true,
+	}
 	caKey := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	caPEM := inPEM("CERTIFICATE", must(x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)))
 	usages := map[certmanagerv1.KeyUsage][]x509.ExtKeyUsage{
 		certmanagerv1.UsageServerAuth: {x509.ExtKeyUsageServerAuth}, certmanagerv1.UsageClientAuth: {x509.ExtKeyUsageClientAuth},
 	}
 	for _, w := range wanted {
-		c := &x509.Certificate{Subject: pkix.Name{CommonName: w.Spec.CommonName}, NotBefore: from, NotAfter: until, DNSNames: w.Spec.DNSNames}
+		c := &x509.Certificate{
+			Subject: pkix.Name{CommonName: w.Spec.CommonName}, NotBefore: from, NotAfter: until, DNSNames: w.Spec.DNSNames,
+		}
 		for _, uri := range w.Spec.URIs {
 			c.URIs = append(c.URIs, must(url.Parse(uri)))
 		}

@@ -15,7 +15,7 @@
   {{- fail "replicas: 2 nodes have no quorum to spare, and a third that is scaled away would keep its vote: give 1, or 3 and more" -}}
 {{- end -}}
 {{- if and (eq (int $v.voters) 5) (lt 0 $replicas) (lt $replicas 5) -}}
-  {{- fail "voters: 5 voters need 5 replicas: raise replicas, or see \"Scaling\" in docs/kubernetes.md for going back to 3 voters" -}}
+  {{- fail "voters: 5 voters need 5 replicas: raise replicas, or first upgrade to 3 voters as \"Scaling\" in docs/kubernetes.md says" -}}
 {{- end -}}
 {{- if lt (int $v.terminationGracePeriodSeconds) 45 -}}
   {{- fail "terminationGracePeriodSeconds: a pod that is killed before it has handed its partitions over loses counts: give at least 45" -}}
