@@ -78,6 +78,7 @@ func (c *client) call(p *pod, path, body string) ([]byte, error) {
 type verdict struct {
 	Allowed, Degraded bool
 	Remaining         int
+	Why               string `json:"degraded_reason"`
 }
 
 func (c *client) check(p *pod, user int, peek bool) (v verdict, err error) {
