@@ -300,6 +300,7 @@ func (d *Dir) SaveBundle(content []byte) error { return d.writeSealed(bundleFile
 
 // Close releases the lock.
 func (d *Dir) Close() error {
+	unlock(d.lock)
 	if err := d.lock.Close(); err != nil {
 		return fmt.Errorf("data dir %s: release its lock: %w", d.path, err)
 	}

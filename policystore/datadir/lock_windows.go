@@ -17,3 +17,6 @@ func tryLock(f *os.File) error {
 	const exclusively = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
 	return windows.LockFileEx(windows.Handle(f.Fd()), exclusively, 0, 1, 0, &windows.Overlapped{Offset: lockedAt})
 }
+
+// unlock does nothing: no child process inherits the file, so closing it ends the lock.
+func unlock(*os.File) {}
