@@ -6,9 +6,11 @@
 
 GO      ?= go
 BUF     := $(GO) tool -modfile=tools/go.mod buf
-LINT    := $(GO) tool -modfile=tools/lint/go.mod golangci-lint
 IMAGE   ?= weir:dev
 FUZZTIME ?= 10s
+
+# Modules of tests, which keep large dependencies out of weir's.
+TEST_MODULES := deploy/helm internal/gubernator/compare
 PKG     ?= ./...
 
 # The race detector needs cgo, and cgo a C compiler.
@@ -66,9 +68,12 @@ race: ## tests with the race detector of all packages that start goroutines; nee
 	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node
 
 .PHONY: ahead
-ahead: ## compile what race and lint need, and run nothing
+ahead: ## fill the caches that race, the modules of tests, release-test, generate and lint use
 	CGO_ENABLED=1 $(GO) list -race -export -test -deps ./... >/dev/null
-	$(LINT) version
+	$(GO) tool -modfile=tools/release/go.mod -n nfpm
+	for dir in $(TEST_MODULES); do (cd $$dir && $(GO) list -export -test -deps . >/dev/null); done
+	$(BUF) --version
+	$(MAKE) lint-go
 
 SEEDS ?= 20
 
@@ -115,6 +120,18 @@ browser: ## the dashboard in Chromium: every page, live updates, the keyboard, W
 .PHONY: frameworks
 frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module of their own
 	cd examples/frameworks && $(GO) test .
+
+.PHONY: gubernator
+gubernator: ## Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
+	cd internal/gubernator/compare && $(GO) test -count=1 -v -run='$(RUN)' . -args $(FLAGS)
+
+.PHONY: helm-test
+helm-test: ## lint and render the Helm chart, and decode it and its examples strictly
+	cd deploy/helm && $(GO) test -count=1 .
+
+.PHONY: helm-docker
+helm-docker: image ## the chart's containers under Docker, as root: updates, scaling, all pods killed; RUN=Sidecar for some
+	cd deploy/helm && $(GO) test -count=1 -v -timeout=30m -run='Docker$(RUN)' . -args -image='$(IMAGE)'
 
 .PHONY: cover
 cover: ## test coverage by function, and coverage.out for `go tool cover -html`
@@ -193,10 +210,17 @@ fmt: ## format Go code and protos
 	$(BUF) format -w
 
 .PHONY: lint
-lint: lint-js ## golangci-lint, buf lint and lint-js (the first run builds two tools, some minutes)
-	$(LINT) run
+lint: lint-js lint-examples lint-go ## all linters (the first run builds two tools, some minutes)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
+
+.PHONY: lint-go
+lint-go: ## golangci-lint, also in the modules of tests
+	lint=$$($(GO) tool -modfile=tools/lint/go.mod -n golangci-lint) && for dir in . $(TEST_MODULES); do (cd $$dir && $$lint run) || exit; done
+
+.PHONY: lint-examples
+lint-examples: ## lint the Python and Node.js examples and check their types; needs Debian's flake8, mypy, eslint and node-typescript
+	internal/examples/lint.sh
 
 # A Node.js that is not Debian's does not look for Debian's modules by itself.
 .PHONY: lint-js
@@ -209,6 +233,7 @@ lint-js: ## lint the dashboard's JavaScript and check its types; needs Debian's 
 tidy: ## tidy all module files
 	$(GO) mod tidy
 	cd examples/frameworks && $(GO) mod tidy
+	for dir in $(TEST_MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 	cd tools && $(GO) mod tidy
 	cd tools/lint && $(GO) mod tidy
 	cd tools/release && $(GO) mod tidy

@@ -6,6 +6,7 @@
 data_dir: /var/lib/weir
 
 # policies: /etc/weir/policies                 # seeds an empty cluster, once
+# policies_follow: true                        # keeps the cluster equal to those files
 # bucket_memory: 4GiB                          # about 10M buckets for each GiB
 # http_addr: unix:/run/weir/http.sock          # for members of the group weir
 # decision_log: /var/log/weir/decisions.jsonl
