@@ -65,8 +65,11 @@ func startEdge(t *testing.T, stall time.Duration, service http.HandlerFunc) *edg
 	ca := certstest.New(t)
 	site := must(certs.OpenSite(ca.Node("www"), clock.NewSystem(), slog.New(slog.DiscardHandler)))
 	l := site.Listen(must(net.Listen("tcp", "127.0.0.1:0")), func() {})
-	served := make(chan error, 1)
-	go func() { served <- p.Serve(t.Context(), l, 0) }()
+	served := make(chan struct{})
+	go func() {
+		defer close(served)
+		_ = p.Serve(t.Context(), l, 0) // without a grace period, stopping may be an error
+	}()
 	t.Cleanup(func() { <-served })
 	return &edge{t, l.Addr().String(), ca}
 }

@@ -37,7 +37,7 @@ func call(t *testing.T, method, url, body string) (code int, answer string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer a.Body.Close()
+	defer func() { _ = a.Body.Close() }()
 	text, err := io.ReadAll(a.Body)
 	if err != nil {
 		t.Fatal(err)

@@ -94,7 +94,7 @@ func (s *server) post(t *testing.T, body string) (answer map[string]any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer a.Body.Close()
+	defer func() { _ = a.Body.Close() }()
 	if err := json.NewDecoder(a.Body).Decode(&answer); err != nil {
 		t.Fatal(err)
 	}

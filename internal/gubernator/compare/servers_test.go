@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	weirBinary = filepath.Join(dir, "weir")
 	if out, err := exec.Command("go", "build", "-C", "../../..", "-o", weirBinary, "./cmd/weir").CombinedOutput(); err != nil {
 		log.Panicf("build weir: %v\n%s", err, out)
@@ -58,7 +58,7 @@ func freeAddrs(t *testing.T, n int) (addrs []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer l.Close()
+		defer func() { _ = l.Close() }()
 		addrs = append(addrs, l.Addr().String())
 	}
 	return addrs
