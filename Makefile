@@ -49,22 +49,26 @@ endif
 # Packages whose tests run clusters, processes or proxies. With the race detector each of them
 # needs the machine to itself: side by side their nodes take each other for dead.
 RACE_CLUSTERS := ./api/openapi ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples ./examples/... \
-	./internal/alert ./internal/compat ./internal/drill ./internal/ui ./internal/watch/accuracy ./internal/watchapi \
-	./node/... ./policystore ./proxy ./rollout ./snapshot/...
+	./internal/alert ./internal/compat ./internal/drill ./internal/examples ./internal/ui ./internal/watch/accuracy \
+	./internal/watchapi ./node/... ./policystore ./proxy ./rollout ./snapshot/...
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
 # not see into. Plain go test runs and vets them.
 RACE_NONE := /internal/(repo|monitoring|ui/browser)$$
 RACE_SKIP := TestSurface|TestHelp
 
+# QUICK=1 leaves out the packages that drive nodes through commands, old data and other programs. They take a third
+# of the time, and the packages beneath them have tests of their own.
+RACE_LATER := $(if $(QUICK),|/(cmd/weir|deploy/examples|internal/compat|internal/examples)$$)
+
 .PHONY: race
-race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
+race: ## tests with the race detector of all packages that start goroutines, or QUICK=1; needs a C compiler
 	@set -e; export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0; \
 	pure=$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/repo/packages.txt | grep -v '/bucket'); \
 	clusters=$$($(GO) list $(RACE_CLUSTERS) | grep -vE "$$pure"); \
 	others=$$($(GO) list ./... | grep -vE "$$pure" | grep -vxF "$$clusters" | grep -vE '$(RACE_NONE)'); \
 	$(GO) test -race -vet=off $$others; \
-	$(GO) test -race -vet=off -timeout=20m -p 1 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -v '/node$$'); \
+	$(GO) test -race -vet=off -timeout=20m -p 1 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -vE '/node$$$(RACE_LATER)'); \
 	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node
 
 .PHONY: ahead
