@@ -28,7 +28,7 @@ linters:
       analyze-types: true
       forbid:
         - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$
-          msg: this package is pure (internal/repo/packages.txt); take the time as an argument
+          msg: this package is pure (internal/test/repo/packages.txt); take the time as an argument
         # Adapters measure deadlines with package time. The date comes from package clock alone.
         - pattern: ^time\.Time\.Unix
           msg: the wall clock may jump; read the date from a clock.Clock
@@ -57,7 +57,7 @@ linters:
         - name: unexported-return
         - name: unreachable-code
         - name: var-declaration
-    # Which package may import which is held by internal/repo, for tests as for people.
+    # Which package may import which is held by internal/test/repo, for tests as for people.
     depguard:
       rules:
         everywhere:
@@ -69,16 +69,16 @@ linters:
     generated: strict
     rules:
       - {linters: [forbidigo], path: _test\.go}
-      # The pure packages; internal/repo compares the list with packages.txt.
+      # The pure packages; internal/test/repo compares the list with packages.txt.
       - linters: [forbidigo]
         text: this package is pure
-        path-except: ^(accesslog|adapt/loop|bounds|bucket|bucket/limit|bucket/overlay|chaos/oracle|chaos/sim|chaos/trace|charge|cluster/core|cluster/core/event|cluster/exchange|cluster/founding|cluster/heal|cluster/lead|cluster/lease|cluster/nodeinfo|cluster/note|cluster/reach|cluster/rights|cluster/route|cluster/rows|cluster/skew|cluster/wire|envoyattr|httpattr|httpverdict|internal/audit/chain|internal/auth|internal/detect|internal/detect/attacklog|internal/filetext|internal/format|internal/lineage|internal/listedit|internal/minheap|internal/needs|internal/quorum|internal/recall|internal/reserved|internal/respond|internal/strictjson|internal/useragent|internal/ui/chart|internal/watch/label|internal/watch/sketch|internal/watch/render|internal/yamlfile|policy|policy/canon|policy/cases|policy/document|policy/fromenvoy|policy/pattern|policy/records|policy/schedule|policy/strictyaml|policy/when|policystore/boltfile|policystore/history|policystore/state|printable|request|ring|rollout/compare|simulate|snapshot/chunk)/[^/]+$
+        path-except: ^(accesslog|adapt/loop|bounds|bucket|bucket/limit|bucket/overlay|chaos/oracle|chaos/sim|chaos/trace|charge|cluster/core|cluster/core/event|cluster/exchange|cluster/founding|cluster/heal|cluster/lead|cluster/lease|cluster/nodeinfo|cluster/note|cluster/reach|cluster/rights|cluster/route|cluster/rows|cluster/skew|cluster/wire|envoyattr|httpattr|httpverdict|internal/security/audit/chain|internal/security/auth|internal/attack/detect|internal/test/attacklog|internal/file/filetext|internal/base/format|internal/base/lineage|internal/source/listedit|internal/base/minheap|internal/attribute/needs|internal/base/quorum|internal/storage/recall|internal/attribute/reserved|internal/attack/respond|internal/file/strictjson|internal/attribute/useragent|internal/frontend/ui/chart|internal/watch/label|internal/watch/sketch|internal/frontend/render|internal/file/yamlfile|policy|policy/canon|policy/cases|policy/document|policy/fromenvoy|policy/pattern|policy/records|policy/schedule|policy/strictyaml|policy/when|policystore/boltfile|policystore/history|policystore/state|printable|request|ring|rollout/compare|simulate|snapshot/chunk)/[^/]+$
       - linters: [forbidigo]
         text: the wall clock may jump
-        path-except: ^(adapt|cluster|internal/localcopy|limiter|node|policystore|rollout|snapshot)/
+        path-except: ^(adapt|cluster|internal/storage/localcopy|limiter|node|policystore|rollout|snapshot)/
       # gosec runs on the packages of security, and on the files of other packages that handle keys.
       - linters: [gosec]
-        path-except: ^(internal/(access|audit|auth|authapi|certs|gossipkeys|keyring|login|seal)/|cmd/weir/internal/(audit|auth|cert)cmd/|(cluster/gossip/seal|cmd/weir/internal/nodes/security|internal/ui/(cookie|login|principals)|node/local/tls|policystore/datadir/datakey|policystore/raftdisk/sealed)\.go$)
+        path-except: ^(internal/(security|frontend/authapi|test/certstest)/|cmd/weir/internal/(audit|auth|cert)cmd/|(cluster/gossip/seal|cmd/weir/internal/nodes/security|internal/frontend/ui/(cookie|login|principals)|node/local/tls|policystore/datadir/datakey|policystore/raftdisk/sealed)\.go$)
       # Tests make up secrets and numbers, and read and write their own temporary files.
       - {linters: [gosec], path: _test\.go, text: "^G(101|115|301|302|304|306|703):"}
       # The reference of revive's exported rule wants words beside each constant of a

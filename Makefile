@@ -10,7 +10,7 @@ IMAGE   ?= weir:dev
 FUZZTIME ?= 10s
 
 # Modules of tests, which keep large dependencies out of weir's.
-TEST_MODULES := deploy/helm internal/gubernator/compare
+TEST_MODULES := deploy/helm internal/test/gubernator
 PKG     ?= ./...
 
 # The race detector needs cgo, and cgo a C compiler.
@@ -49,22 +49,22 @@ endif
 # Packages whose tests run clusters, processes or proxies. With the race detector each of them
 # needs the machine to itself: side by side their nodes take each other for dead.
 RACE_CLUSTERS := ./api/openapi ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples ./examples/... \
-	./internal/alert ./internal/compat ./internal/drill ./internal/examples ./internal/ui ./internal/watch/accuracy \
-	./internal/watchapi ./node/... ./policystore ./proxy ./rollout ./snapshot/...
+	./internal/watch/alert ./internal/test/compat ./internal/test/drill ./internal/test/examples ./internal/frontend/ui ./internal/watch/accuracy \
+	./internal/frontend/watchapi ./node/... ./policystore ./proxy ./rollout ./snapshot/...
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
 # not see into. Plain go test runs and vets them.
-RACE_NONE := /internal/(repo|monitoring|ui/browser)$$
+RACE_NONE := /internal/test/(repo|monitoring|browser)$$
 RACE_SKIP := TestSurface|TestHelp
 
 # QUICK=1 leaves out the packages that drive nodes through commands, old data and other programs. They take a third
 # of the time, and the packages beneath them have tests of their own.
-RACE_LATER := $(if $(QUICK),|/(cmd/weir|deploy/examples|internal/compat|internal/examples)$$)
+RACE_LATER := $(if $(QUICK),|/(cmd/weir|deploy/examples|internal/test/compat|internal/test/examples)$$)
 
 .PHONY: race
 race: ## tests with the race detector of all packages that start goroutines, or QUICK=1; needs a C compiler
 	@set -e; export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0; \
-	pure=$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/repo/packages.txt | grep -v '/bucket'); \
+	pure=$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket'); \
 	clusters=$$($(GO) list $(RACE_CLUSTERS) | grep -vE "$$pure"); \
 	others=$$($(GO) list ./... | grep -vE "$$pure" | grep -vxF "$$clusters" | grep -vE '$(RACE_NONE)'); \
 	$(GO) test -race -vet=off $$others; \
@@ -101,14 +101,14 @@ DRILL ?=
 .PHONY: drills
 drills: ## total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
 	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
-	$(GO) test ./internal/drill -count=1 -v -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
+	$(GO) test ./internal/test/drill -count=1 -v -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
 TURNS ?= 320
 
 .PHONY: bench-snapshots
 bench-snapshots: build ## what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
-	$(GO) test ./internal/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
+	$(GO) test ./internal/test/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
 
 MISTAKES ?= 20
 SEED     ?= 0
@@ -119,7 +119,7 @@ mistakes: ## two clusters of the same ids, and 20 random operator mistakes
 
 .PHONY: browser
 browser: ## the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some
-	$(GO) test ./internal/ui/browser -count=1 -v -run='$(RUN)' -args -browser
+	$(GO) test ./internal/test/browser -count=1 -v -run='$(RUN)' -args -browser
 
 .PHONY: frameworks
 frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module of their own
@@ -127,7 +127,7 @@ frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module
 
 .PHONY: gubernator
 gubernator: ## Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
-	cd internal/gubernator/compare && $(GO) test -count=1 -v -run='$(RUN)' . -args $(FLAGS)
+	cd internal/test/gubernator && $(GO) test -count=1 -v -run='$(RUN)' . -args $(FLAGS)
 
 .PHONY: helm-test
 helm-test: ## lint and render the Helm chart, and decode it and its examples strictly
@@ -194,15 +194,15 @@ LOGS ?= 1-20
 
 .PHONY: detect-accuracy
 detect-accuracy: ## the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
-	$(GO) test ./internal/detect/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
+	$(GO) test ./internal/test/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
 
 .PHONY: compat
-compat: ## hold this tree to the releases in internal/compat/releases.txt; needs their commits
-	$(GO) test ./internal/compat -count=1 -v -timeout=15m -args -slow-builds
+compat: ## hold this tree to the releases in internal/test/compat/releases.txt; needs their commits
+	$(GO) test ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
 
 .PHONY: record-release
 record-release: ## make the testdata of a new release with its own binary: RELEASE=COMMIT
-	$(GO) test ./internal/compat -count=1 -run=TestRecord -parallel=4 -args -slow-builds -record='$(RELEASE)'
+	$(GO) test ./internal/test/compat -count=1 -run=TestRecord -parallel=4 -args -slow-builds -record='$(RELEASE)'
 
 .PHONY: generate
 generate: ## generate the Go code of proto/
@@ -224,14 +224,14 @@ lint-go: ## golangci-lint, also in the modules of tests
 
 .PHONY: lint-examples
 lint-examples: ## lint the Python and Node.js examples and check their types; needs Debian's flake8, mypy, eslint and node-typescript
-	internal/examples/lint.sh
+	internal/test/examples/lint.sh
 
 # A Node.js that is not Debian's does not look for Debian's modules by itself.
 .PHONY: lint-js
 lint-js: export NODE_PATH := $(NODE_PATH):/usr/share/nodejs
 lint-js: ## lint the dashboard's JavaScript and check its types; needs Debian's eslint and node-typescript
-	eslint --format=unix --max-warnings=0 internal/ui/static internal/ui/browser/testdata
-	tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/ui/static internal/ui/static/*.js
+	eslint --config internal/frontend/ui/.eslintrc.json --format=unix --max-warnings=0 internal/frontend/ui/static internal/test/browser/testdata
+	tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/frontend/ui/static internal/frontend/ui/static/*.js
 
 .PHONY: tidy
 tidy: ## tidy all module files
@@ -260,7 +260,7 @@ release: ## archives, .deb, .rpm, images, SBOMs and checksums in dist/release/: 
 release-test: TRIMPATH =
 release-test: ## a release for this machine alone: install, upgrade and remove it, and run its demo; needs Linux and root
 	VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
-	$(GO) test ./internal/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
+	$(GO) test ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
 
 .PHONY: image
 image: ## the container image weir:dev, from scratch around a static binary; VERSION=v1.2.3 and IMAGE=NAME are optional

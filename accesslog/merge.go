@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/minheap"
+	"github.com/weir-io/weir/internal/base/minheap"
 )
 
 // A Merger gives the records of several logs in the order of their timestamps, those of

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/weir-io/weir/internal/minheap"
+	"github.com/weir-io/weir/internal/base/minheap"
 )
 
 // Window is how many lines late a record may stand and still be brought into order.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
 )
 
 // maxLine is the longest line in bytes; longer ones count as malformed.

@@ -14,7 +14,7 @@ import (
 	"github.com/weir-io/weir/adapt"
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/policy"
 )
 

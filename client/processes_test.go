@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 )
 

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/internal/freeaddr"
+	"github.com/weir-io/weir/internal/base/freeaddr"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

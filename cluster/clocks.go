@@ -10,7 +10,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/skew"
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 )
 
 // observed returns what pings and checks have shown of the peers.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 )
 
 // coldEvery is how often a node counts its cold partitions for its peers. It walks all limits, which is too

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot/chunk"

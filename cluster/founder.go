@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/founding"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
 )
 
 // askTimeout bounds one request for admission.

@@ -18,8 +18,8 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/ring"
 )
 

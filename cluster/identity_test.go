@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/gossip"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/ring"
 )
 

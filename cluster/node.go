@@ -24,7 +24,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/wire"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/ring"
 )
 

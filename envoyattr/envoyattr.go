@@ -18,7 +18,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 )
 
 // Descriptor is the attribute that holds the names of a descriptor's other attributes in their

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/security/audit/chain"
 )
 
 // A Recorder keeps the audit log.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )

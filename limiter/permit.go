@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 )
 
 // ownHits is the name of the cost that a request gives as its hits, and not by an attribute.

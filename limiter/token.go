@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
 )
 

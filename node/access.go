@@ -4,7 +4,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/weir-io/weir/internal/access"
+	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/listen"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/listen"
 )
 

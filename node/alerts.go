@@ -3,8 +3,8 @@ package node
 import (
 	"fmt"
 
-	"github.com/weir-io/weir/internal/alert"
-	"github.com/weir-io/weir/internal/notify"
+	"github.com/weir-io/weir/internal/watch/alert"
+	"github.com/weir-io/weir/internal/watch/notify"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/api/admin"
-	"github.com/weir-io/weir/internal/audit"
+	"github.com/weir-io/weir/internal/security/audit"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/admission"
-	"github.com/weir-io/weir/internal/access"
-	"github.com/weir-io/weir/internal/authapi"
-	"github.com/weir-io/weir/internal/ui"
+	"github.com/weir-io/weir/internal/frontend/authapi"
+	"github.com/weir-io/weir/internal/frontend/ui"
+	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/listen"
 )
 

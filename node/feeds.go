@@ -3,7 +3,7 @@ package node
 import (
 	"fmt"
 
-	"github.com/weir-io/weir/internal/reputation"
+	"github.com/weir-io/weir/internal/source/reputation"
 )
 
 // readFeeds reads the file of Config.Feeds.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/weir-io/weir/internal/follow"
+	"github.com/weir-io/weir/internal/source/follow"
 )
 
 // checkFirstFiles refuses invalid files at a node that can get policies from nowhere else. Any other node starts:

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/policystore"
 )
 

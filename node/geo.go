@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/needs"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/needs"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy"
 )
 

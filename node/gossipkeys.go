@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/weir-io/weir/internal/gossipkeys"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/gossipkeys"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // gossipKeysTopic carries the steps of a rotation of gossip keys.

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/keyring"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

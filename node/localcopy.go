@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/weir-io/weir/internal/localcopy"
+	"github.com/weir-io/weir/internal/storage/localcopy"
 )
 
 // errRecalling is why a node that starts is not ready while counts come back.

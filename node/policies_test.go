@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weir-io/weir/internal/login"
+	"github.com/weir-io/weir/internal/security/login"
 )
 
 // checkOIDC reports the settings of OIDC that cannot work.

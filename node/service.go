@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weir-io/weir/internal/settle"
+	"github.com/weir-io/weir/internal/frontend/settle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/poll"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 	"github.com/weir-io/weir/node/nodetest"

@@ -7,8 +7,8 @@ import (
 	"net"
 
 	"github.com/weir-io/weir/cluster"
-	"github.com/weir-io/weir/internal/profiling"
-	"github.com/weir-io/weir/internal/tracing"
+	"github.com/weir-io/weir/internal/watch/profiling"
+	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/listen"
 )

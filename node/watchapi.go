@@ -3,7 +3,7 @@ package node
 import (
 	"strings"
 
-	"github.com/weir-io/weir/internal/watchapi"
+	"github.com/weir-io/weir/internal/frontend/watchapi"
 )
 
 // maxHTTPHosts bounds Config.HTTPHosts.

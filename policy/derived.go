@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )

@@ -3,7 +3,7 @@ package policy
 import (
 	"net/netip"
 
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 )
 
 // Facts are what a choice depends on besides the request and the policies. One value may

@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )

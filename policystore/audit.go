@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/audit/chain"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/audit/chain"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/security/audit/chain"
 )
 
 // Notes come with every reset. However many come, few stand in raft's queue before a failover or a change.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/poll"
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/datadir"

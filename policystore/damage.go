@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 )
 

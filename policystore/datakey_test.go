@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/keyring"
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/datadir"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
 )

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/migrate"
+	"github.com/weir-io/weir/internal/storage/migrate"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"

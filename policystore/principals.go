@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 )
 
 // greetWait is how long the first change of principals waits for the leader to learn that all members know

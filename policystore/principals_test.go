@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/weir-io/weir/internal/auth"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/lineage"
-	"github.com/weir-io/weir/internal/migrate"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/migrate"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/lineage"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/datadir"
 )
 

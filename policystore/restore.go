@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"

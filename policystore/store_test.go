@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/history"

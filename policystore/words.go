@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

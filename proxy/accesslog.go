@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/jsonlog"
+	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
 // accessLogMemory bounds the bytes of the lines that wait to be written: about 15,000 lines wait while as many

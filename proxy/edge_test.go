@@ -27,9 +27,9 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/certs/certstest"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/proxy"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/httpsource"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
 )
 
 // An exchange is one request of a client, and writes the answers to it.

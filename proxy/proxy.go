@@ -19,8 +19,8 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
-	"github.com/weir-io/weir/internal/httpsource"
-	"github.com/weir-io/weir/internal/jsonlog"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
 // Config is what a Proxy is made of.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

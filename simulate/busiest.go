@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/minheap"
+	"github.com/weir-io/weir/internal/base/minheap"
 )
 
 // maxKeys is how many keys of a policy are counted at a time.

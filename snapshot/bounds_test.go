@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"
 )

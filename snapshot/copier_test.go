@@ -20,7 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"

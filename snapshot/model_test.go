@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"
 	"github.com/weir-io/weir/snapshot/snapshottest"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 

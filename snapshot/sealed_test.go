@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/keyring"
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 

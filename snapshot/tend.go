@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
 

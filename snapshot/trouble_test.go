@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/poll"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"

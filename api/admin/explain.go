@@ -18,7 +18,7 @@ import (
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/security/audit/chain"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

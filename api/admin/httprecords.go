@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/strictjson"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"

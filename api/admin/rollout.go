@@ -14,7 +14,7 @@ import (
 
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/internal/auth"
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"

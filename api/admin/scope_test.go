@@ -8,7 +8,7 @@ import (
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/apitest"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 )
 
 // A stream waits for memory that its own connection holds. If others hold it, the first batch is

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/security/certs"
 )
 
 // AnswerTimeout is how long a client may take to read an answer. After that its connection is

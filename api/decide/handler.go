@@ -14,8 +14,8 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
-	"github.com/weir-io/weir/internal/auth"
-	"github.com/weir-io/weir/internal/httpsource"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/auth"
-	"github.com/weir-io/weir/internal/httpsource"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 )
 

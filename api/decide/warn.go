@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/httpsource"
-	"github.com/weir-io/weir/internal/needs"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/needs"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy"
 )
 

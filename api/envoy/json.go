@@ -10,7 +10,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/limiter"
 )
 

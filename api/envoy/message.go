@@ -18,7 +18,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/grpccodec"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )

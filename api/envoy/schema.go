@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/weir-io/weir/internal/protoschema"
+	"github.com/weir-io/weir/internal/frontend/protoschema"
 )
 
 type (

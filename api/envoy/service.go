@@ -25,7 +25,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/httpverdict"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/access"
+	"github.com/weir-io/weir/internal/security/access"
 )
 
 // protected returns a description of the same service whose calls pass a guard before anything is read.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/api/apitest"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

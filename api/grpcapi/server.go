@@ -30,8 +30,8 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/grpccodec"
-	"github.com/weir-io/weir/internal/access"
-	"github.com/weir-io/weir/internal/tracing"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/grpccodec"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -27,9 +27,9 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/certs/certstest"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

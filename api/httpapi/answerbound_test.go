@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

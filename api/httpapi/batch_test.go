@@ -8,7 +8,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 )
 
 func TestBatchesOverHTTP(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/access"
+	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/limiter"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 )
 

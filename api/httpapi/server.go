@@ -28,8 +28,8 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/access"
-	"github.com/weir-io/weir/internal/tracing"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/openapi"
-	"github.com/weir-io/weir/internal/watch/incidents/incidentstest"
+	"github.com/weir-io/weir/internal/test/incidentstest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )

@@ -8,7 +8,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/weir-io/weir/internal/strictjson"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 )
 

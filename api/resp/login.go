@@ -1,8 +1,8 @@
 package resp
 
 import (
-	"github.com/weir-io/weir/internal/access"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 )
 

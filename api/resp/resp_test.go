@@ -20,7 +20,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/resp"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
 )
 
 const shop = `domain: shop

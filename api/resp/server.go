@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/admission"
-	"github.com/weir-io/weir/internal/access"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/limiter"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/resp"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/certs/certstest"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/poll"
 )
 
 // A client that reads late holds a bounded part of the budget meanwhile, and then gets every answer.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/admission"
-	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/security/certs"
 )
 
 const (

@@ -1,4 +1,4 @@
-// The heap of calls does not use internal/minheap: the oracle imports nothing of weir (ADR 0009).
+// The heap of calls does not use internal/base/minheap: the oracle imports nothing of weir (ADR 0009).
 
 package oracle
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/chaos/trace"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/local"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"

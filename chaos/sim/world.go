@@ -10,7 +10,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/rows"
-	"github.com/weir-io/weir/internal/minheap"
+	"github.com/weir-io/weir/internal/base/minheap"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -1,6 +1,6 @@
 package control
 
-import "github.com/weir-io/weir/internal/recall"
+import "github.com/weir-io/weir/internal/storage/recall"
 
 // Copies is what a process knows of copies of partitions, for the writer of its local copy.
 type Copies struct{ plane *Plane }

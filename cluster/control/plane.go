@@ -19,7 +19,7 @@ import (
 	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
-	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/ring"
 )
 

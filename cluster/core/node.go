@@ -12,7 +12,7 @@ import (
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/cluster/skew"
-	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/ring"
 )
 

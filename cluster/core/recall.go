@@ -2,7 +2,7 @@ package core
 
 import (
 	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/ring"
 )
 

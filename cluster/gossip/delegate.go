@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
 )
 
 // A delegate is a Gossip as memberlist calls it: under the library's lock, so it only

@@ -23,7 +23,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // Timings of gossip. A killed node is declared dead after 1.3 to 2 s. With shorter timings, live

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 const (

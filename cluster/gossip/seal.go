@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // The network encrypts, and memberlist sees plain text only, so that stream and plainDatagram bound what is inside

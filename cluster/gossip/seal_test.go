@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 func fixed(keys ...keyring.Key) func() []keyring.Key {

@@ -12,7 +12,7 @@ import (
 	"github.com/weir-io/weir/cluster/reach"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/rows"
-	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/storage/recall"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/storage/recall"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core"
-	"github.com/weir-io/weir/internal/recall"
+	"github.com/weir-io/weir/internal/storage/recall"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

@@ -16,8 +16,8 @@ import (
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

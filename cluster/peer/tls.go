@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

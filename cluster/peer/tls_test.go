@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/internal/certs/certstest"
+	"github.com/weir-io/weir/internal/test/certstest"
 )
 
 // listenSecurely returns the listener of a node with the certificate of certified.

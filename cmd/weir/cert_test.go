@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 func TestCert(t *testing.T) {

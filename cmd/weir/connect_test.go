@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/freeaddr"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/poll"
 )
 
 // The commands and the proxy, which is the Go client, against a node that has TLS and credentials.

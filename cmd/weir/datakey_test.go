@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/keyring"
-	"github.com/weir-io/weir/internal/poll"
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
 )
 
 // filesWith returns the files below a folder that have a text.

@@ -19,7 +19,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/proxy"
 )

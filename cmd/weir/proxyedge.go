@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/security/certs"
 )
 
 // edgeStallTimeout is --stall-timeout of a proxy that serves TLS, and so has no other proxy in front.

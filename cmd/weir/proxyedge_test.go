@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/certs/certstest"
-	"github.com/weir-io/weir/internal/freeaddr"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/jsonlog"
-	"github.com/weir-io/weir/internal/watch/incidents"
+	"github.com/weir-io/weir/internal/attack/incidents"
+	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/node"
 )
 

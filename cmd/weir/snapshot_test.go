@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/volume"
 )
 
 // An operator lists, verifies, copies and restores the snapshot of a cluster that has

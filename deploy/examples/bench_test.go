@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/internal/freeaddr"
+	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/listen"
 	weirproxy "github.com/weir-io/weir/proxy"
 )

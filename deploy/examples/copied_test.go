@@ -14,7 +14,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/freeaddr"
+	"github.com/weir-io/weir/internal/base/freeaddr"
 )
 
 // blockOfThePage returns the first block in a language of the page about proxies.

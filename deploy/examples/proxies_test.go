@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/freeaddr"
+	"github.com/weir-io/weir/internal/base/freeaddr"
 )
 
 // A proxy is a way to start one of the examples: open serves requests while no node

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/freeaddr"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 	"github.com/weir-io/weir/node/nodetest"

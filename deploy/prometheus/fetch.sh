@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unpacks promtool from Debian's prometheus package for the tests of internal/monitoring, and installs nothing.
+# Unpacks promtool from Debian's prometheus package for the tests of internal/test/monitoring, and installs nothing.
 #
 #   deploy/prometheus/fetch.sh [DIR]     default: dist/promtool, where the tests look
 set -euo pipefail

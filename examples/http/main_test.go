@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/auth"
-	"github.com/weir-io/weir/internal/shed"
+	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

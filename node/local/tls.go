@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/node"
 )

@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/internal/poll"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 )

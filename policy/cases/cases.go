@@ -18,8 +18,8 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/weir-io/weir/internal/filetext"
-	"github.com/weir-io/weir/internal/yamlfile"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/yamlfile"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/internal/useragent"
+	"github.com/weir-io/weir/internal/attribute/useragent"
 )
 
 var (

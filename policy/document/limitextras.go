@@ -8,7 +8,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/strictyaml"
 )
 

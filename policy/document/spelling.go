@@ -15,7 +15,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/strictyaml"
 	"github.com/weir-io/weir/policy/when"

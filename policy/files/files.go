@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/filetext"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/policy/document"
 )
 

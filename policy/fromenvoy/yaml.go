@@ -11,8 +11,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"github.com/weir-io/weir/internal/filetext"
-	"github.com/weir-io/weir/internal/yamlfile"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/yamlfile"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/strictyaml"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/internal/filetext"
-	"github.com/weir-io/weir/internal/strictjson"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/strictjson"
 )
 
 // MaxEntries is the most entries that a list has.

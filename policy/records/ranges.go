@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 )
 

@@ -3,7 +3,7 @@ package records
 import (
 	"fmt"
 
-	"github.com/weir-io/weir/internal/strictjson"
+	"github.com/weir-io/weir/internal/file/strictjson"
 )
 
 // ReadClients puts the clients of a text, one JSON object a line. The error names the line;

@@ -18,10 +18,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/lineage"
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/file/smallfile"
+	"github.com/weir-io/weir/internal/security/seal"
 )
 
 // The files of a data directory.

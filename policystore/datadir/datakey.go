@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/file/smallfile"
+	"github.com/weir-io/weir/internal/security/seal"
 )
 
 // sealedFiles are the files beside raft's folder that a data key encrypts. The others hold only names and numbers.

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/weir-io/weir/internal/lineage"
-	"github.com/weir-io/weir/internal/seal"
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/file/smallfile"
+	"github.com/weir-io/weir/internal/security/seal"
 )
 
 // The files that the recovery of a cluster leaves in data directories.

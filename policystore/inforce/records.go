@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/reserved"
+	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"

@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
 // period is how long a node has to run with a version before the version is trusted.

@@ -20,8 +20,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/boltfile"
 	"github.com/weir-io/weir/policystore/datadir"
 )

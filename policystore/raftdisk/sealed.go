@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/security/seal"
 )
 
 // NewSealed is New for a Disk that encrypts the data of entries. The checksums cover what is stored, so damage is

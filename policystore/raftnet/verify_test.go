@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/test/poll"
 )
 
 // raft's VerifyLeader takes the word of a server without a vote for that of a voter. A leader that is cut

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/lineage"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/auth"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

@@ -19,7 +19,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/ring"
 )
 

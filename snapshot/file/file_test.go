@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/weir-io/weir/internal/poll"
-	"github.com/weir-io/weir/internal/volume"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"

@@ -18,7 +18,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"
 	"github.com/weir-io/weir/snapshot/redis"

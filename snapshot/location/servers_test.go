@@ -16,8 +16,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/weir-io/weir/internal/freeaddr"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/location"
 	"github.com/weir-io/weir/snapshot/snapshottest"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
 )

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/weir-io/weir/internal/freeaddr"
-	"github.com/weir-io/weir/internal/poll"
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/poll"
 )
 
 // A Redis is a real redis-server that keeps nothing on disk.

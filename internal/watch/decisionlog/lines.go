@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/jsonlog"
+	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/limiter"

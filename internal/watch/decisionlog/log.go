@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/jsonlog"
+	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
 // Config is what a Log is opened with.

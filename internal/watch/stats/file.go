@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/format"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/security/seal"
 )
 
 const (

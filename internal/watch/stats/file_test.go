@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-io/weir/internal/keyring"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 )
 

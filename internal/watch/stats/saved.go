@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/weir-io/weir/internal/format"
+	"github.com/weir-io/weir/internal/base/format"
 )
 
 // The file is a line with its version, a field of rows, the slots, and the CRC-32C of all that. A row is its id,

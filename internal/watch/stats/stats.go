@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/watch"
 )
 

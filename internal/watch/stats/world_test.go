@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/charge/chargetest"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"

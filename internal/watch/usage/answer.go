@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weir-io/weir/internal/minheap"
+	"github.com/weir-io/weir/internal/base/minheap"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/sketch"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/audit"
-	"github.com/weir-io/weir/internal/audit/chain"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/audit/chain"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/access"
+	"github.com/weir-io/weir/internal/security/access"
 )
 
 type matrixCmd struct {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // Cert is the command weir cert.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 type keyCmd struct {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/keyring"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // The commands of docker-compose.secure.yml run at every start.

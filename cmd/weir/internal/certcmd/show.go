@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/certs"
+	"github.com/weir-io/weir/internal/security/certs"
 )
 
 type showCmd struct {

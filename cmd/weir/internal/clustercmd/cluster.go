@@ -10,7 +10,7 @@ import (
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/settle"
+	"github.com/weir-io/weir/internal/frontend/settle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore"
 )
 

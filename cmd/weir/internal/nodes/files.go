@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/certs"
-	"github.com/weir-io/weir/internal/filetext"
-	"github.com/weir-io/weir/internal/smallfile"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/smallfile"
+	"github.com/weir-io/weir/internal/security/certs"
 )
 
 const (

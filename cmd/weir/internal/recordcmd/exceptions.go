@@ -3,7 +3,7 @@ package recordcmd
 import (
 	"time"
 
-	"github.com/weir-io/weir/internal/listedit"
+	"github.com/weir-io/weir/internal/source/listedit"
 	"github.com/weir-io/weir/policy/records"
 )
 

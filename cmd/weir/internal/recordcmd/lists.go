@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/listedit"
+	"github.com/weir-io/weir/internal/source/listedit"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

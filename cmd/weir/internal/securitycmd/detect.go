@@ -12,7 +12,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
-	"github.com/weir-io/weir/internal/watch/render"
+	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/policy/records"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/watch/render"
+	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -8,9 +8,9 @@ import (
 
 	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/detect"
-	"github.com/weir-io/weir/internal/reserved"
-	"github.com/weir-io/weir/internal/respond"
+	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/attack/respond"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

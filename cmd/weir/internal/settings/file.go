@@ -11,7 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/weir-io/weir/internal/yamlfile"
+	"github.com/weir-io/weir/internal/file/yamlfile"
 )
 
 // A File is the --config file: the settings of `weir serve` as a flat map whose

@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
-	"github.com/weir-io/weir/internal/seal"
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/location"

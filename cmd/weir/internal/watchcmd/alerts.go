@@ -7,7 +7,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/alert"
+	"github.com/weir-io/weir/internal/watch/alert"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -21,7 +21,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/watch/render"
+	"github.com/weir-io/weir/internal/frontend/render"
 )
 
 // ask is [nodes.Call] for the calls of watching.

@@ -1,0 +1,254 @@
+package detect
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/attribute/useragent"
+)
+
+// Round is the time between two judgements.
+const Round = 10 * time.Second
+
+// horizon is how long hits are kept if memory allows.
+const horizon = 2 * hour
+
+// About how many bytes a thing takes, with its places in maps and lists and without its texts.
+const (
+	hitBytes    = 130
+	sourceBytes = 330
+	textBytes   = 150
+	claimBytes  = 250
+	fixedBytes  = 64 << 10
+)
+
+// Config is what a Detector is made of.
+type Config struct {
+	Domain string
+	Memory int64 // about the most bytes that it may hold; 0 means 256 MiB
+}
+
+// A Detector finds the attacks on one domain.
+type Detector struct {
+	cfg Config
+	now int64 // of the latest hit or step
+
+	history []*hit // in order; without those that an incident named when they came
+	sources map[key]*source
+	routes  map[string]*route
+	agents  map[string]*agent
+	texts   int64 // bytes of routes, agents and users
+	serial  int64 // of the latest source
+	swept   int64
+
+	rounds  int64     // that were judged
+	stepped int64     // when the last one was
+	active  []*source // in this round
+	tally   tally
+	figures figures // of the last round
+	unusual float64 // the model's score of them
+	outage  struct{ first, last int64 }
+
+	usual    usual
+	model    *model
+	learned  int64 // up to when usual has taken hits
+	compared [len(scales)]int64
+
+	open   []*incident
+	ended  []Incident // since the last step
+	claims map[key]*incident
+	quiet  map[key]int64 // until when
+}
+
+// New returns a Detector that has learned nothing.
+func New(cfg Config) *Detector {
+	cfg.Memory = cmp.Or(cfg.Memory, 256<<20)
+	return &Detector{
+		cfg: cfg, sources: map[key]*source{}, routes: map[string]*route{}, agents: map[string]*agent{}, rounds: 2,
+		usual: usual{Bare: map[string]float64{}}, model: newModel(), claims: map[key]*incident{}, quiet: map[key]int64{},
+	}
+}
+
+// Add notes a request. The Detector may keep its strings. A request that is late counts as made now.
+func (d *Detector) Add(e *Event) {
+	d.now = max(d.now, e.At)
+	if d.usual.Began == 0 {
+		d.usual.Began = d.now
+	}
+	if d.Bytes() > d.cfg.Memory {
+		d.shrink()
+	}
+	h := d.hitOf(e)
+	var room [4]key
+	keys := room[:0]
+	if e.Addr.IsValid() {
+		for k, ok := addressKey(e.Addr.Unmap().WithZone("")), true; ok; k, ok = k.wider() {
+			keys = append(keys, k)
+		}
+	}
+	if e.User != "" && (len(keys) == 0 || !h.login) {
+		keys = append(keys, key{attribute: cmp.Or(e.UserAttribute, User), user: e.User})
+	}
+	h.named = d.claim(h, keys)
+	if d.tally.add(h, keys, e.Denied); h.named {
+		return
+	}
+	for i, k := range keys {
+		s := d.sources[k]
+		if s == nil {
+			d.serial++
+			s = &source{key: k, number: d.serial, first: h.at}
+			d.sources[k] = s
+			d.texts += int64(len(k.user))
+		}
+		if i == 0 {
+			h.from = s
+		}
+		if s.add(h, d.rounds) {
+			d.active = append(d.active, s)
+		}
+	}
+	d.history = append(d.history, h)
+}
+
+func (d *Detector) hitOf(e *Event) *hit {
+	r := d.routes[e.Path]
+	if r == nil {
+		r = newRoute(e.Path)
+		d.routes[e.Path] = r
+		d.texts += textBytes + 2*int64(len(e.Path))
+	}
+	a := d.agents[e.Agent]
+	if a == nil {
+		a = newAgent(e.Agent)
+		d.agents[e.Agent] = a
+		d.texts += textBytes + int64(len(e.Agent))
+	}
+	r.used, a.used = d.now, d.now
+	h := &hit{
+		at: d.now, weight: float64(max(e.Weight, 1)), path: r, agent: a, user: hashOf(e.User), query: e.Query, status: e.Status,
+		writes: !slices.Contains([]string{"", "GET", "HEAD", "OPTIONS"}, e.Method),
+	}
+	h.bot = a.class == useragent.Bot && !e.Impostor && !h.writes
+	h.login = r.login && (h.writes || e.Method == "" || h.refused())
+	return h
+}
+
+// Step judges the requests that were added up to now. It is called about every [Round]; rounds without requests
+// and without open incidents may be left out. It returns the incidents that are open, and those that have just ended.
+func (d *Detector) Step(now time.Time) []Incident {
+	d.now = max(d.now, now.UnixNano())
+	adjacent := d.now-d.stepped < 2*round
+	d.figures = d.tally.figures()
+	p := pointOf(&d.figures, &d.usual, d.now)
+	d.unusual = d.model.score(&p)
+	d.noteOutage()
+
+	// Networks come first, so that one of them is one incident, and not one for each of its addresses.
+	slices.SortStableFunc(d.active, func(a, b *source) int { return a.key.net.Bits() - b.key.net.Bits() })
+	d.compare(d.now)
+	for _, s := range d.active {
+		if !adjacent {
+			s.before = 0
+		}
+		if len(s.hits) > 0 {
+			d.examine(s, d.now)
+		}
+	}
+	for _, c := range slices.Clone(d.open) {
+		d.follow(c, d.now)
+	}
+
+	alarm := slices.ContainsFunc(d.open, func(c *incident) bool { return c.Severity != Info })
+	if !alarm && d.usual.Began != 0 {
+		for i, value := range d.figures {
+			if d.tally.requests > 0 || i < modelled {
+				d.usual.Domain[i].add(d.now, value)
+			}
+		}
+		d.model.learn(&p)
+	}
+	// Targets are learned late, so that an incident has time to name the start of its attack.
+	d.learn(d.now-min(20*minute, (d.now-d.usual.Began)/2), 3*round)
+	if d.now-d.swept >= 10*minute {
+		d.sweep(d.now - horizon)
+	}
+	d.rounds, d.stepped, d.active, d.tally = d.rounds+1, d.now, nil, tally{}
+
+	found := d.ended
+	d.ended = nil
+	for _, c := range d.open {
+		found = append(found, c.shown())
+	}
+	return found
+}
+
+// noteOutage notes a round in which the servers failed much, unless a surge of requests came first.
+func (d *Detector) noteOutage() {
+	t := &d.tally
+	switch {
+	case t.failing < max(t.requests/3, 3):
+	case d.now-d.outage.last < 5*minute:
+		d.outage.last = d.now
+	case d.figures[requestRate] < 3*d.usual.Domain[requestRate].at(d.now)+1:
+		d.outage.first, d.outage.last = d.now, d.now
+	}
+}
+
+// learn takes the hits before a time into the baseline of targets, if they span at least some time.
+func (d *Detector) learn(before, least int64) {
+	if d.usual.Began == 0 || len(d.history) == 0 && d.learned == 0 {
+		return
+	}
+	if d.learned == 0 {
+		d.learned = d.history[0].at
+	}
+	if before-d.learned >= least {
+		hits := since(d.history, d.learned)
+		d.usual.learnTargets(hits[:len(hits)-len(since(hits, before))], float64(before-d.learned)/float64(second))
+		d.learned = before
+	}
+}
+
+// shrink drops the older hits until a quarter of the memory is free.
+func (d *Detector) shrink() {
+	for len(d.history) > 0 && d.Bytes() > d.cfg.Memory*3/4 {
+		d.sweep(d.history[len(d.history)/4].at + 1)
+	}
+	if len(d.history) == 0 {
+		d.sweep(d.now + 1)
+	}
+}
+
+// sweep drops what is older than a time.
+func (d *Detector) sweep(before int64) {
+	d.learn(min(before, d.now), 1)
+	d.history, d.swept, d.texts = slices.Clone(since(d.history, before)), d.now, 0
+	for k, s := range d.sources {
+		if s.hits = slices.Delete(s.hits, 0, len(s.hits)-len(since(s.hits, before))); len(s.hits) == 0 {
+			delete(d.sources, k)
+		} else {
+			d.texts += int64(len(k.user))
+		}
+	}
+	d.active = slices.DeleteFunc(d.active, func(s *source) bool { return len(s.hits) == 0 })
+	maps.DeleteFunc(d.routes, func(_ string, r *route) bool { return r.used < before })
+	maps.DeleteFunc(d.agents, func(_ string, a *agent) bool { return a.used < before })
+	maps.DeleteFunc(d.quiet, func(_ key, until int64) bool { return until <= d.now })
+	for path := range d.routes {
+		d.texts += textBytes + 2*int64(len(path))
+	}
+	for text := range d.agents {
+		d.texts += textBytes + int64(len(text))
+	}
+}
+
+// maxClaims returns how many members all incidents may have: a quarter of the memory.
+func (d *Detector) maxClaims() int { return int(d.cfg.Memory / 4 / claimBytes) }
+
+// Bytes returns about how much memory the Detector holds.
+func (d *Detector) Bytes() int64 {
+	return fixedBytes + d.texts + int64(len(d.history)*hitBytes+len(d.sources)*sourceBytes+len(d.claims)*claimBytes)
+}

@@ -1,0 +1,143 @@
+package detect
+
+import (
+	"hash/fnv"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/internal/attribute/useragent"
+)
+
+// Spans of time, in nanoseconds.
+const (
+	second = int64(time.Second)
+	minute = int64(time.Minute)
+	hour   = int64(time.Hour)
+	day    = 24 * hour
+	round  = int64(Round)
+)
+
+// A hit is a request as the rules see it.
+type hit struct {
+	at     int64
+	weight float64
+	from   *source // its client; nil if it has neither address nor user
+	path   *route
+	agent  *agent
+	user   uint32 // a hash; 0 for none
+	query  uint32
+	status int
+	writes bool // the method is not GET, HEAD or OPTIONS
+	login  bool // an attempt to log in
+	bot    bool // of a declared bot that only reads, and is not known to be an impostor
+	named  bool // by an incident, so nothing is learned from it
+}
+
+func (h *hit) refused() bool { return h.status == 401 || h.status == 403 || h.status == 422 }
+func (h *hit) missing() bool { return h.status == 404 || h.status == 410 }
+
+// A route is a path and what its spelling tells.
+type route struct {
+	text  string
+	shape string // text, or its start and a star if it ends in an id or lies deep
+	hash  uint32
+	id    int64 // its last number, or -1
+	asset bool  // a file that browsers load with a page
+	login bool
+	form  bool // that is meant for people
+	probe bool // where monitors ask
+	bulk  bool // where jobs ask
+	used  int64
+}
+
+var (
+	assetEnds  = strings.Fields("css js mjs map png jpg jpeg gif svg ico webp avif woff woff2 ttf otf eot")
+	loginWords = strings.Fields("login logon signin sign-in sign_in log-in session auth token xmlrpc")
+	formWords  = strings.Fields("register signup sign-up reset forgot coupon voucher gift redeem contact comment subscribe otp")
+	probeWords = strings.Fields("health status ping ready alive live uptime heartbeat metrics")
+	bulkWords  = strings.Fields("export import batch sync backup report nightly cron etl job bulk webhook")
+)
+
+func newRoute(path string) *route {
+	lower := strings.ToLower(path)
+	r := &route{text: path, shape: shapeOf(path), hash: hashOf(path), id: lastNumber(path)}
+	if dot := strings.LastIndexByte(lower, '.'); dot >= 0 {
+		r.asset = slices.Contains(assetEnds, lower[dot+1:])
+	}
+	last := strings.TrimRight(lower, "/")
+	last = last[strings.LastIndexByte(last, '/')+1:]
+	short := !r.asset && len(last) <= 20 // a longer name is the title of an article
+	r.login = short && hasWord(last, loginWords) && !strings.Contains(last, "author")
+	r.form = short && hasWord(last, formWords)
+	r.probe = short && hasWord(last, probeWords)
+	r.bulk = hasWord(lower, bulkWords)
+	return r
+}
+
+// shapeOf returns the target that a path shares with its like: /product/* for /product/17 and /blog/* for
+// /blog/a-long-title.
+func shapeOf(path string) string {
+	start := 0
+	for segment := range strings.SplitSeq(path, "/") {
+		version := len(segment) == 2 && segment[0] == 'v'
+		if start > 1 && !version && (strings.ContainsAny(segment, "0123456789") || strings.Count(segment, "-") > 1) {
+			return path[:start] + "*"
+		}
+		start += len(segment) + 1
+	}
+	return path
+}
+
+func lastNumber(s string) int64 {
+	end := strings.LastIndexAny(s, "0123456789")
+	if end < 0 {
+		return -1
+	}
+	var n int64
+	for i, unit := end, int64(1); i >= 0 && s[i] >= '0' && s[i] <= '9' && unit < 1e15; i, unit = i-1, unit*10 {
+		n += int64(s[i]-'0') * unit
+	}
+	return n
+}
+
+// An agent is a user agent and its class.
+type agent struct {
+	text  string
+	hash  uint32
+	class useragent.Class
+	bulk  bool // it calls itself a job
+	used  int64
+}
+
+func newAgent(text string) *agent {
+	class, _ := useragent.Classify(text)
+	bulk := class != useragent.Browser && hasWord(strings.ToLower(text), bulkWords)
+	return &agent{text: text, hash: hashOf(text), class: class, bulk: bulk}
+}
+
+func hasWord(s string, words []string) bool {
+	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(s, w) })
+}
+
+// hashOf returns 0 for the empty text alone.
+func hashOf(s string) uint32 {
+	if s == "" {
+		return 0
+	}
+	h := fnv.New32a()
+	_, _ = io.WriteString(h, s) // a hash takes all
+	return max(h.Sum32(), 1)
+}
+
+// since returns the hits from a time on. They are in the order of their times.
+func since(hits []*hit, at int64) []*hit {
+	i, _ := slices.BinarySearchFunc(hits, at, func(h *hit, at int64) int {
+		if h.at < at {
+			return -1
+		}
+		return 1
+	})
+	return hits[i:]
+}

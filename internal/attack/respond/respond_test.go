@@ -1,0 +1,180 @@
+package respond_test
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/attack/respond"
+)
+
+var since = time.Unix(1_800_000_000, 0)
+
+func event(addr string, second, weight int) detect.Event {
+	at := since.Add(time.Duration(second) * time.Second).UnixNano()
+	return detect.Event{At: at, Addr: netip.MustParseAddr(addr), Weight: weight, Path: "/a/b", Agent: "10.0.0.1"}
+}
+
+// scene returns a flood on /a/* and 200 clients in 198.51.100.0/24 that came before it.
+func scene(attribute, value, from string) (*detect.Incident, []detect.Event) {
+	events := []detect.Event{event(from, 5, 5000)}
+	events[0].Agent = value
+	for i := range 200 {
+		events = append(events, event(fmt.Sprint("198.51.100.", i), -30, 3))
+	}
+	subjects := []detect.Subject{{Attribute: attribute, Value: value}}
+	return &detect.Incident{ID: "0123456789ab", Severity: detect.Critical, Since: since, Target: "/a/*", Subjects: subjects}, events
+}
+
+func TestPropose(t *testing.T) {
+	const far = "203.0.113.7"
+	for _, tt := range []struct{ attribute, value, from, want string }{
+		{"client_ip", far, far, "deny proposed 5000/5000 0/200"},
+		{"client_ip", "198.51.100.0/24", "198.51.100.250", "limit proposed 4990/5000 0/200"},
+		{"path", "/a/b", far, "limit proposed 4990/5000 0/200"},
+		{"client_ip", "10.0.0.1", "10.0.0.1", "deny refused 0/0 0/0"},
+		{"user_agent", "*", far, "deny proposed 5000/5000 0/200"},
+		{"user_agent", `1\**" ], #: {a:b}\`, far, "deny proposed 5000/5000 0/200"},
+		{"user_agent", "a\n\x1b\x00\u202e😀\\", far, "deny proposed 5000/5000 0/200"},
+		{"user_agent", "10.0.0.0/8", far, "deny refused 0/0 0/0"},
+		{"user_agent", "\xff", far, "deny refused 0/0 0/0"},
+		{"user_agent", "#0123456789ab", far, "deny refused 0/0 0/0"},
+	} {
+		in, events := scene(tt.attribute, tt.value, tt.from)
+		p := respond.Propose("d", in, events, nil)
+		got := fmt.Sprintf("%s %s %d/%d %d/%d", p.Action, p.State, p.AttackDenied, p.AttackChecks, p.OthersHit, p.OtherClients)
+		if got != tt.want {
+			t.Errorf("%s %q: %s (%s), want %s", tt.attribute, tt.value, got, p.Reason, tt.want)
+		}
+	}
+}
+
+func TestUsersBehindAnAddressAreOthers(t *testing.T) {
+	in, events := scene("client_ip", "203.0.113.7", "203.0.113.7")
+	events[0].Weight = 10 // no limit helps
+	for i := range 12 {
+		events = append(events, event("203.0.113.7", -10, 1))
+		events[len(events)-1].User = fmt.Sprint("u", i)
+	}
+	if p := respond.Propose("d", in, events, nil); p.State != respond.Refused || p.OthersHit != 12 || len(p.Hit) != 10 {
+		t.Errorf("got %v, want a refusal for 12 users", p)
+	}
+	if p := respond.Propose("d", in, events, func(e *detect.Event) bool { return e.User != "" }); p.State != respond.Proposed {
+		t.Errorf("with those users allowed: %v", p)
+	}
+}
+
+func TestManySubjectsFitAnEmergency(t *testing.T) {
+	in, events := scene("client_ip", "203.0.113.7", "203.0.113.7")
+	for i := range detect.MaxSubjects - 1 {
+		value := fmt.Sprintf("2001:db8:aaaa:bbbb:cccc:dddd:eeee:%x", 0x1000+i)
+		in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: value})
+	}
+	p := respond.Propose("d", in, events, nil)
+	if p.State != respond.Proposed || len(p.Document) > 64<<10 || !strings.Contains(p.Summary, "left out") {
+		t.Errorf("%s (%s), %d bytes: %s", p.State, p.Reason, len(p.Document), p.Summary)
+	}
+}
+
+func TestFloodIsSimulatedThoughClientsAreSampled(t *testing.T) {
+	for host := range 8 { // whatever its hash is
+		from := fmt.Sprint("203.0.113.", host)
+		in, _ := scene("client_ip", from, from)
+		in.Open = true
+		r := respond.Recent{Room: 1 << 20}
+		r.Follow([]detect.Incident{*in})
+		for i := range 2000 {
+			other, flood := event(fmt.Sprintf("2001:db8::%x", i), 0, 0), event(from, 0, 0)
+			r.Add(&other)
+			r.Add(&flood)
+		}
+		p := respond.Propose("d", in, r.Events(since), nil)
+		if p.State != respond.Proposed || p.AttackDenied != 2000 || p.OtherClients < 50 || r.Bytes() > 40<<10 {
+			t.Errorf("%s: got %v from %d bytes, want a denial of 2000 checks", from, p, r.Bytes())
+		}
+	}
+}
+
+func TestBystandersAreSpared(t *testing.T) {
+	for _, tt := range []struct {
+		kind         detect.Kind
+		attack       int // requests of the attacker, which also makes 10 ordinary ones
+		denied, left string
+	}{
+		{detect.DistributedFlood, 100, `["203.0.113.1"]`, "spares 2 "},
+		{detect.SlowDrip, 100, `["203.0.113.1","203.0.113.3"]`, "spares 1 "},
+		{detect.SlowDrip, 10, `["203.0.113.1","203.0.113.2","203.0.113.3"]`, "at most."}, // all of it looks ordinary
+	} {
+		in := &detect.Incident{ID: "0123456789ab", Kind: tt.kind, Severity: detect.Critical, Since: since, Target: "/a/b"}
+		var r respond.Recent
+		for i, named := range []int{tt.attack, 1, 0} {
+			addr := fmt.Sprint("203.0.113.", i+1)
+			in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: addr})
+			if at, beside := event(addr, 1, named), event(addr, 2, 10); named > 0 {
+				beside.Path = "/"
+				r.Add(&at)
+				r.Add(&beside)
+			}
+		}
+		if p := r.Propose("d", in, since); !strings.Contains(p.Document, tt.denied) || !strings.Contains(p.Summary, tt.left) {
+			t.Errorf("%s of %d: got %v, want a denial of %s", tt.kind, tt.attack, p, tt.denied)
+		}
+	}
+}
+
+// The incidents name 50 attackers, and some of the 200 ordinary clients too. They seem to have begun long ago.
+func TestDistributedFloodThatNamesOrdinaryClients(t *testing.T) {
+	for _, tt := range []struct {
+		each, mistaken, ordinaryAt int
+		want                       string
+	}{
+		{100, 200, -120, "limit proposed 4500 0"},
+		{100, 200, 5, "limit proposed 4500 0"},
+		{3, 0, -120, "deny proposed 150 0"},
+		{3, 100, -120, "deny refused 150 100"},
+		{3, 200, 5, "limit refused 0 0"},
+	} {
+		in := &detect.Incident{
+			ID: "0123456789ab", Kind: detect.DistributedFlood, Severity: detect.Critical, Since: since.Add(-time.Hour), Detected: since,
+		}
+		var events []detect.Event
+		for i := range 250 {
+			e := event(fmt.Sprint("198.51.100.", i), tt.ordinaryAt, 3)
+			if i < 50 {
+				e = event(fmt.Sprint("203.0.113.", i), 5, tt.each)
+			}
+			if events = append(events, e); i < 50+tt.mistaken {
+				in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: e.Addr.String()})
+			}
+		}
+		p := respond.Propose("d", in, events, nil)
+		if got := fmt.Sprint(p.Action, " ", p.State, " ", p.AttackDenied, p.OthersHit); got != tt.want {
+			t.Errorf("%+v: got %s (%s)", tt, got, p.Reason)
+		}
+	}
+}
+
+func TestRecentKeepsOthersBesideAFlood(t *testing.T) {
+	var r respond.Recent
+	for i := range 20_000 {
+		e := event("203.0.113.7", 0, 0)
+		if e.Path = fmt.Sprint("/", i); i%100 == 0 {
+			e = event(fmt.Sprint("198.51.100.", i/100), 0, 0)
+		}
+		r.Add(&e)
+	}
+	r.Forget(detect.Subject{Attribute: "client_ip", Value: "203.0.113.7"})
+	if got, later := len(r.Events(since)), len(r.Events(since.Add(6*time.Minute))); got != 200 || later != 0 {
+		t.Errorf("%d events, and %d after six minutes; want 200 and 0", got, later)
+	}
+	for i := range 20_000 {
+		e := event(fmt.Sprintf("2001:db8::%x", i), 0, 0)
+		r.Add(&e)
+	}
+	if got := r.Bytes(); got > 256<<10 || got < 64<<10 {
+		t.Errorf("a round of many clients holds %d bytes", got)
+	}
+}

@@ -1,0 +1,215 @@
+package respond
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/policy"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// A client is an address, a user without one, or a user who was behind an address before the incident.
+type client struct {
+	addr netip.Addr
+	user string
+}
+
+// conduct is what a client did in the last minutes.
+type conduct struct {
+	named, ordinary uint64 // requests that the incident names, and successful ones that it does not
+	before          bool   // it was active before the incident
+	single          bool   // a subject names it alone
+}
+
+// other reports whether a client is not taken for a part of the attack.
+func (c *conduct) other() bool {
+	return c.named == 0 || !c.single && (c.before || c.looksOrdinary())
+}
+
+// looksOrdinary reports whether at least a quarter of a client's requests are ordinary.
+func (c *conduct) looksOrdinary() bool { return 3*c.ordinary >= c.named }
+
+// A request is an event with its client.
+type request struct {
+	*detect.Event
+	by       *conduct
+	onTarget bool
+	matches  bool // it has a subject and the target
+}
+
+// traffic is the last minutes of a domain, divided into an attack and the other clients.
+type traffic struct {
+	requests []request
+	others   uint64
+	since    int64
+	// wide says that the incident is a distributed flood of addresses. Its subjects may include ordinary clients, whose
+	// earlier requests then make it seem older than it is.
+	wide bool
+}
+
+func newTraffic(in *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool) *traffic {
+	t, subjects := &traffic{since: in.Since.UnixNano()}, newSubjects(in)
+	if t.wide = in.Kind == detect.DistributedFlood && subjects.attribute == detect.ClientIP && len(in.Subjects) > 1; t.wide {
+		t.since = max(t.since, in.Detected.Add(-floodUnseen).UnixNano())
+	}
+	residents := map[client]bool{}
+	for i := range events {
+		if e := &events[i]; allowed == nil || !allowed(e) {
+			t.requests = append(t.requests, request{Event: e})
+			if e.At < t.since && e.User != "" && e.Status < 400 && subjects.attribute == detect.ClientIP {
+				residents[client{e.Addr, e.User}] = true
+			}
+		}
+	}
+	clients := map[client]*conduct{}
+	for i := range t.requests {
+		r := &t.requests[i]
+		has, single := subjects.have(r.Event)
+		id := clientOf(r.Event)
+		if resident := (client{r.Addr, r.User}); has && residents[resident] {
+			id, single = resident, false
+		}
+		if clients[id] == nil {
+			clients[id] = &conduct{}
+		}
+		r.by, r.onTarget = clients[id], detect.Targets(in.Target, r.Path)
+		r.matches = has && r.onTarget
+		switch {
+		case r.At < t.since:
+			r.by.before = true
+		case r.matches:
+			r.by.named, r.by.single = r.by.named+weight(r.Event), single && !t.wide
+		case r.Status < 400 && !r.Denied:
+			r.by.ordinary += weight(r.Event)
+		}
+	}
+	for _, c := range clients {
+		if c.other() {
+			t.others++
+		}
+	}
+	return t
+}
+
+func clientOf(e *detect.Event) client {
+	if e.Addr.IsValid() {
+		return client{addr: e.Addr}
+	}
+	return client{user: e.User}
+}
+
+func weight(e *detect.Event) uint64 { return uint64(max(e.Weight, 1)) }
+
+func userAttribute(e *detect.Event) string { return cmp.Or(e.UserAttribute, detect.User) }
+
+// knowsBefore reports whether the last minutes reach back to before the attack.
+func (t *traffic) knowsBefore() bool {
+	return slices.ContainsFunc(t.requests, func(r request) bool { return r.by.before })
+}
+
+// tolerated returns how many other clients a proposal may hit.
+func (t *traffic) tolerated() uint64 { return t.others / 100 }
+
+// proxy returns a reason if the subjects include inner addresses, and such addresses carry most requests.
+func (t *traffic) proxy() string {
+	var all, inner uint64
+	var subject netip.Addr
+	for _, r := range t.requests {
+		all += weight(r.Event)
+		if httpattr.Loopback.Contains(r.Addr) || httpattr.Private.Contains(r.Addr) {
+			inner += weight(r.Event)
+			if r.matches && !r.by.other() {
+				subject = r.Addr
+			}
+		}
+	}
+	if !subject.IsValid() || 2*inner <= all {
+		return ""
+	}
+	return "most requests come from loopback or private addresses such as " + subject.String() +
+		", which may be a proxy with all clients behind it: trust the proxy, so that client_ip is the client's address"
+}
+
+// key returns, in YAML, what tells the clients of the attack apart.
+func (t *traffic) key() string {
+	for _, r := range t.requests {
+		if r.matches && !r.Addr.IsValid() && r.User != "" {
+			return strconv.Quote(userAttribute(r.Event))
+		}
+	}
+	return "{client_ip: ipv6/64}"
+}
+
+// usualPeak returns the most matching requests in a minute of any other client but the tolerated busiest.
+func (t *traffic) usualPeak() uint64 {
+	type window struct {
+		by     *conduct
+		minute int64
+	}
+	counts, peaks := map[window]uint64{}, map[*conduct]uint64{}
+	for _, r := range t.requests {
+		if (r.matches || t.wide && r.onTarget) && r.by.other() {
+			w := window{r.by, r.At / int64(time.Minute)}
+			counts[w] += weight(r.Event)
+			peaks[r.by] = max(peaks[r.by], counts[w])
+		}
+	}
+	sorted := slices.Sorted(maps.Values(peaks))
+	if at := len(sorted) - 1 - int(t.tolerated()); at >= 0 {
+		return sorted[at]
+	}
+	return 0
+}
+
+// simulate fills in the figures of p for a policy that admits a count in each fixed window of a minute.
+func (t *traffic) simulate(s *policy.Snapshot, domain string, count uint64, p *weirv1.Proposal) {
+	type window struct {
+		key    any
+		minute int64
+	}
+	var choice policy.Choice
+	var attributes []policy.Attribute
+	used, hit := map[window]uint64{}, map[*conduct]bool{}
+	for _, r := range t.requests {
+		attributes = appendAttributes(attributes[:0], r.Event)
+		s.Choose(policy.Facts{Now: r.At}, domain, attributes, &choice)
+		var denied uint64
+		if len(choice.Winners) > 0 {
+			w := window{choice.Winners[0].Hash, r.At / int64(time.Minute)}
+			admitted := min(weight(r.Event), count-used[w])
+			used[w], denied = used[w]+admitted, weight(r.Event)-admitted
+		}
+		switch other := r.by.other(); {
+		case !other && r.matches && r.At >= t.since:
+			p.AttackChecks += weight(r.Event)
+			p.AttackDenied += denied
+		case other && denied > 0 && !hit[r.by]:
+			if hit[r.by] = true; len(p.Hit) < shownHit {
+				p.Hit = append(p.Hit, subjectOf(r.Event))
+			}
+		}
+	}
+	p.OtherClients, p.OthersHit = t.others, uint64(len(hit))
+}
+
+// appendAttributes appends those of an event. Policies take an empty one for absent.
+func appendAttributes(all []policy.Attribute, e *detect.Event) []policy.Attribute {
+	if e.Addr.IsValid() {
+		all = append(all, policy.Attribute{Key: detect.ClientIP, Value: e.Addr.String()})
+	}
+	return append(all, policy.Attribute{Key: userAttribute(e), Value: e.User},
+		policy.Attribute{Key: detect.UserAgent, Value: e.Agent}, policy.Attribute{Key: detect.Path, Value: e.Path})
+}
+
+func subjectOf(e *detect.Event) *weirv1.IncidentSubject {
+	if e.User != "" || !e.Addr.IsValid() {
+		return &weirv1.IncidentSubject{Attribute: userAttribute(e), Value: valid(e.User)}
+	}
+	return &weirv1.IncidentSubject{Attribute: detect.ClientIP, Value: e.Addr.String()}
+}

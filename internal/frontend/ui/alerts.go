@@ -1,0 +1,77 @@
+package ui
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/weir-io/weir/internal/watch/alert"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+func alertPages() []*page {
+	return []*page{{
+		pattern: "GET /ui/alerts", title: "Alerts", section: "Alerts", call: "GET /v1/alerts", template: "alerts", load: loadAlerts,
+	}}
+}
+
+type alertsView struct {
+	*weirv1.ListAlertsResponse
+	Active, Inactive []alertRow
+	Firing, Pending  int
+	Failing          int // receivers
+}
+
+type alertRow struct {
+	*weirv1.Alert
+	Tone string // of its severity
+}
+
+// Advice returns the description in pairs of a text and the command behind it.
+func (a alertRow) Advice() [][]string {
+	return slices.Collect(slices.Chunk(strings.Split(a.GetDescription()+"`", "`"), 2))
+}
+
+var severityTones = map[string]string{"critical": "bad", "warning": "warn", "info": "info"}
+
+// alertsIn returns the alerts of one state.
+func alertsIn(r *weirv1.ListAlertsResponse, state string) (rows []alertRow) {
+	for _, a := range r.GetAlerts() {
+		if a.GetState() == state {
+			rows = append(rows, alertRow{a, severityTones[a.GetSeverity()]})
+		}
+	}
+	return rows
+}
+
+func loadAlerts(ctx context.Context, q *request) (any, error) {
+	r, err := q.cfg.Watch.ListAlerts(ctx, &weirv1.ListAlertsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	firing, pending := alertsIn(r, alert.Firing), alertsIn(r, alert.Pending)
+	v := &alertsView{
+		ListAlertsResponse: r, Firing: len(firing), Pending: len(pending),
+		Active: append(firing, pending...), Inactive: alertsIn(r, alert.Inactive),
+	}
+	for _, receiver := range r.GetReceivers() {
+		if receiver.GetFailure() != "" {
+			v.Failing++
+		}
+	}
+	return v, nil
+}
+
+// overviewAlerts is how many alerts the overview names.
+const overviewAlerts = 3
+
+// firingAlerts are the most severe alerts that fire, and the number of the others.
+type firingAlerts struct {
+	First []alertRow
+	More  int
+}
+
+func firingOf(r *weirv1.ListAlertsResponse) firingAlerts {
+	all := alertsIn(r, alert.Firing)
+	return firingAlerts{all[:min(len(all), overviewAlerts)], max(len(all)-overviewAlerts, 0)}
+}

@@ -1,0 +1,227 @@
+package ui
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/api/httpapi"
+	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/limiter"
+)
+
+const (
+	loginPath  = Path + "login"
+	logoutPath = Path + "logout"
+
+	maxNext      = 8 << 10  // bytes of the address that a login leads to
+	maxSmallForm = 64 << 10 // bytes
+)
+
+// A visitor is who has sent a request, whatever their rights to its page.
+type visitor struct {
+	auth.Caller
+	credentials access.Request
+	ends        time.Time // of the cookie; zero if the credential is another
+}
+
+// ByCookie reports whether the visitor can log out.
+func (v *visitor) ByCookie() bool { return !v.ends.IsZero() }
+
+var (
+	errNotLoggedIn = &limiter.Error{Code: limiter.Unauthenticated, Message: "you are not logged in, or your login has ended"}
+	errNoStream    = &limiter.Error{Code: limiter.PermissionDenied, Message: "you may not see this page: load it again to learn why"}
+)
+
+// identify finds the visitor by a header field, else by the cookie, else by a certificate. A request that has none of
+// them is no failed login, and a cookie whose key has ended fails once, since it is dropped.
+func (q *request) identify() error {
+	v := &visitor{credentials: httpapi.Credentials(q.r), Caller: auth.Caller{Roles: auth.Admin, Scope: auth.Scope{auth.AllDomains}}}
+	if !q.cfg.Guard.On() {
+		q.Visitor = v
+		return nil
+	}
+	jar, err := jarOf(q.cfg.DeriveKey)
+	if err != nil {
+		return err
+	}
+	if v.credentials.Bearer == "" {
+		v.credentials.Bearer, v.ends = jar.get(q.r, q.Now())
+	}
+	if _, named := certs.ClientName(v.credentials.Certificate); v.credentials.Bearer == "" && !named {
+		return errNotLoggedIn
+	}
+	var refused *limiter.Error
+	v.Caller, refused = q.cfg.Guard.Login(q.r.Context(), cmp.Or(q.page.call, "GET "+Path), v.credentials)
+	switch {
+	case refused == nil:
+		q.Visitor = v
+		return nil
+	case refused.Code == limiter.Unauthenticated && v.ByCookie():
+		jar.drop(q.w)
+		return errNotLoggedIn
+	}
+	return refused
+}
+
+// enter identifies the visitor. If it reports false it has answered: with the way to the login, with the way to a
+// first page that the visitor may see, or with an error.
+func (d *Dashboard) enter(q *request) bool {
+	err := q.identify()
+	switch {
+	case errors.Is(err, errNotLoggedIn) && q.r.Method != http.MethodPost && !q.wantsStream():
+		http.Redirect(q.w, q.r, address(loginPath, url.Values{}, []string{"next", q.r.URL.RequestURI()}), http.StatusSeeOther)
+	case err != nil:
+		d.fail(q, err)
+	case q.wantsStream() && !q.mayStream():
+		d.fail(q, errNoStream)
+	case q.r.URL.Path == Path && !q.May(q.page.call) && q.home() != "":
+		http.Redirect(q.w, q.r, q.home(), http.StatusSeeOther) //nolint:gosec // it is the path of a page
+	default:
+		return true
+	}
+	return false
+}
+
+func (q *request) wantsStream() bool {
+	return q.r.Method == http.MethodGet && q.r.Header.Get("Accept") == "text/event-stream"
+}
+
+// mayStream tells ahead of the guard whether the visitor has the rights to the page. A tab whose rights were taken
+// asks every two seconds, which must not count as failed logins.
+func (q *request) mayStream() bool {
+	domain := cmp.Or(q.r.PathValue("domain"), q.Query.Get("domain"))
+	return q.May(q.page.call) && (domain == "" || domain == auth.AllDomains || q.Visitor.Scope.Covers(domain))
+}
+
+// stillAdmitted reports whether the key, the cookie and the rights of a stream's first caller still hold.
+func (q *request) stillAdmitted(first *auth.Caller) bool {
+	return q.pass.Renew(q.r.Context()) == nil && q.Caller() == first && (!q.Visitor.ByCookie() || q.Now().Before(q.Visitor.ends))
+}
+
+// home returns the first page that the visitor may see, "" if there is none.
+func (q *request) home() string {
+	if entries := (view{request: q}).Navigation(); len(entries) > 0 {
+		return entries[0].Address
+	}
+	return ""
+}
+
+// ShowsNode reports whether the page may name the node and its version.
+func (q *request) ShowsNode() bool {
+	return q.Caller() != nil && q.Status != http.StatusUnauthorized && q.Status != http.StatusForbidden
+}
+
+// A loginForm is the data of the login page.
+type loginForm struct {
+	Next, Problem string
+	Plain         bool // the browser will not keep a Secure cookie
+	FromElsewhere bool // the browser has held back its cookie, if it has one
+}
+
+var loginPage = &page{title: "Log in"}
+
+func (d *Dashboard) serveLoginPage(w http.ResponseWriter, r *http.Request) {
+	q := d.newRequest(w, r, loginPage)
+	next := belowPath(q.Query.Get("next"))
+	if !d.cfg.Guard.On() {
+		http.Redirect(w, r, next, http.StatusSeeOther) //nolint:gosec // belowPath has checked it
+		return
+	}
+	d.render(q, "login", &loginForm{Next: next, Plain: plainBeyondLoopback(r), FromElsewhere: r.Header.Get("Sec-Fetch-Site") == "cross-site"})
+}
+
+func (d *Dashboard) serveLogin(w http.ResponseWriter, r *http.Request) {
+	q := d.newRequest(w, r, loginPage)
+	form, err := q.smallForm()
+	if err == nil && d.cfg.Guard.On() {
+		err = q.logIn(strings.TrimSpace(form.Get("key")))
+	}
+	next := belowPath(form.Get("next"))
+	if err != nil {
+		q.Visitor = nil
+		d.render(q, "login", &loginForm{Next: next, Problem: q.refusal(err), Plain: plainBeyondLoopback(r)})
+		return
+	}
+	http.Redirect(w, r, next, http.StatusSeeOther) //nolint:gosec // belowPath has checked it
+}
+
+// logIn sets the cookie if the guard takes the key, and its owner may see a page.
+func (q *request) logIn(key string) error {
+	if key == "" || len(key) > maxLoginKey {
+		return &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("give an API key, weir_ID_SECRET, or a token of at most %d bytes", maxLoginKey)}
+	}
+	jar, err := jarOf(q.cfg.DeriveKey)
+	if err != nil {
+		return err
+	}
+	caller, refused := q.cfg.Guard.Login(q.r.Context(), "POST "+loginPath, access.Request{Bearer: key, Address: q.r.RemoteAddr})
+	if refused != nil {
+		return refused
+	}
+	if q.Visitor = (&visitor{Caller: caller}); q.home() == "" {
+		_ = q.cfg.Guard.Call("GET /v1/stats").Allow(&caller) // it records the refusal
+		return &limiter.Error{Code: limiter.PermissionDenied, Message: fmt.Sprintf(
+			"the dashboard needs the role reader, operator or admin, or auditor of all domains, and this key has %s: ask an admin for another",
+			cmp.Or(strings.Join(caller.Roles.Names(), " and "), "none"))}
+	}
+	jar.put(q.w, key, q.Now())
+	return nil
+}
+
+func (d *Dashboard) serveLogout(w http.ResponseWriter, r *http.Request) {
+	jar, err := jarOf(d.cfg.DeriveKey)
+	if err != nil {
+		d.fail(d.newRequest(w, r, loginPage), err)
+		return
+	}
+	jar.drop(w)
+	http.Redirect(w, r, loginPath, http.StatusSeeOther)
+}
+
+// belowPath returns an address if it is one of the dashboard, else that of the first page.
+func belowPath(next string) string {
+	u, err := url.Parse(next)
+	if err != nil || len(next) > maxNext || !strings.HasPrefix(next, Path) || strings.Contains(u.Path, `\`) {
+		return Path
+	}
+	if clean := path.Clean(u.Path); !strings.HasPrefix(clean+"/", Path) || clean == loginPath || clean == logoutPath {
+		return Path
+	}
+	return u.RequestURI()
+}
+
+// plainBeyondLoopback reports whether the browser's address is one at which it refuses Secure cookies. Browsers send
+// Sec-Fetch-Site only to addresses that they trust, such as that of a proxy with TLS.
+func plainBeyondLoopback(r *http.Request) bool {
+	host := httpattr.Host(r.Host)
+	addr, isAddr := httpattr.ParseAddr(host)
+	local := isAddr && addr.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
+	return !local && !admission.OfHTTP(r).Encrypted() && r.Header.Get("Sec-Fetch-Site") == ""
+}
+
+// smallForm returns the fields of a posted form that holds no document.
+func (q *request) smallForm() (url.Values, error) {
+	q.r.Body = http.MaxBytesReader(q.w, q.r.Body, maxSmallForm)
+	if q.r.ParseForm() != nil {
+		return nil, &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("the form is damaged, or longer than %d KiB: send it again", maxSmallForm>>10)}
+	}
+	return q.r.PostForm, nil
+}
+
+// refusal sets the status of a form that is shown again, and returns what was wrong.
+func (q *request) refusal(err error) string {
+	e := errorOf(err)
+	q.Status = problem.HTTPStatus(e)
+	return sentence(e.Error())
+}

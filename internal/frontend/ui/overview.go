@@ -1,0 +1,62 @@
+package ui
+
+import (
+	"context"
+	"slices"
+
+	"github.com/weir-io/weir/internal/frontend/ui/chart"
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+func overviewPages() []*page {
+	return []*page{{
+		pattern: "GET /ui/{$}", title: "Overview", section: "Overview", call: "GET /v1/keys/top", template: "overview",
+		windows: upToADay, load: loadOverview,
+	}}
+}
+
+// overviewRows is the length of the overview's tables.
+const overviewRows = 8
+
+type overview struct {
+	Rates           rates
+	Totals          *counts
+	Accuracy        *weirv1.Accuracy
+	Checks, Latency *chart.Chart
+	Keys            []*weirv1.TopKey
+	Policies        []*weirv1.PolicyCounts
+	Emergencies     []*weirv1.Emergency
+	Rollouts        []*weirv1.Rollout
+	Alerts          firingAlerts
+	Alarms          int // open incidents that are no remarks
+}
+
+func loadOverview(ctx context.Context, q *request) (any, error) {
+	domain, window := q.Query.Get("domain"), q.Window.Name
+	if _, err := watch.Domains(ctx, domain); err != nil {
+		return nil, err
+	}
+	var (
+		stats, minute *weirv1.GetStatsResponse
+		keys          *weirv1.GetTopKeysResponse
+		emergencies   *weirv1.ListEmergenciesResponse
+		rollouts      *weirv1.ListRolloutsResponse
+		alerts        *weirv1.ListAlertsResponse
+	)
+	q.together(
+		into(ctx, &stats, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: window, Domain: domain, Limit: overviewRows}),
+		into(ctx, &minute, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: watch.Minute.Name, Domain: domain, Limit: 1}),
+		into(ctx, &keys, q.cfg.Watch.GetTopKeys, &weirv1.GetTopKeysRequest{By: "denied", Window: window, Domain: domain, Limit: overviewRows}),
+		into(ctx, &emergencies, q.cfg.Admin.ListEmergencies, &weirv1.ListEmergenciesRequest{}),
+		into(ctx, &rollouts, q.cfg.Admin.ListRollouts, &weirv1.ListRolloutsRequest{}),
+		into(ctx, &alerts, q.cfg.Watch.ListAlerts, &weirv1.ListAlertsRequest{}),
+	)
+	q.missing(stats.GetMissing())
+	return &overview{
+		Rates: ratesOf(minute, q.Now()), Totals: stats.GetTotals(), Checks: rateChart(stats, q.Now()), Latency: latencyChart(stats),
+		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(), Alerts: firingOf(alerts),
+		Accuracy: stats.GetAccuracy(), Alarms: openAlarms(ctx, q, domain),
+		Rollouts: slices.DeleteFunc(rollouts.GetRollouts(), func(r *weirv1.Rollout) bool { return r.GetState() != weirv1.Rollout_STATE_RUNNING }),
+	}, nil
+}

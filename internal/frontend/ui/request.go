@@ -1,0 +1,156 @@
+package ui
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/limiter"
+)
+
+// A request is one visit of a page. Templates use its exported fields and methods.
+type request struct {
+	*Dashboard
+	w    http.ResponseWriter
+	r    *http.Request
+	page *page
+	pass access.Pass
+
+	Visitor *visitor // nil without a credential that works
+	Title   string
+	Query   url.Values
+	Window  watch.Window
+	Notices []string // warnings above the page
+	Status  int
+	// Live is set while the page is loaded for its stream, which needs its live regions alone.
+	Live bool
+}
+
+func (d *Dashboard) newRequest(w http.ResponseWriter, r *http.Request, p *page) *request {
+	return &request{Dashboard: d, w: w, r: r, page: p, Title: p.title, Query: r.URL.Query(), Status: http.StatusOK}
+}
+
+// admit checks the caller's rights to the page, and reads the window.
+func (q *request) admit(call *access.Call) (err error) {
+	pass, refused := call.Admit(q.r.Context(), q.Visitor.credentials)
+	if q.pass = pass; refused != nil {
+		return refused
+	}
+	if domain := q.PathDomain(); domain != "" {
+		if _, refused := limiter.Confine(q.Caller(), domain); refused != nil {
+			return refused
+		}
+	}
+	if windows := q.page.windows; len(windows) > 0 {
+		q.Window, err = watch.ParseWindow(q.Query.Get("window"), watch.TenMinutes, windows[len(windows)-1])
+	}
+	return err
+}
+
+// context returns ctx with the caller.
+func (q *request) context(ctx context.Context) context.Context { return q.pass.Context(ctx) }
+
+// Caller returns who asks; nil if nobody was admitted.
+func (q *request) Caller() *auth.Caller { return q.pass.Caller() }
+
+// May reports whether the caller may make an API call besides that of the page.
+func (q *request) May(call string) bool {
+	return q.Visitor != nil && access.Permits(&q.Visitor.Caller, call)
+}
+
+// Unwatched reports whether the node counts nothing, so that an empty table says nothing about the traffic.
+func (q *request) Unwatched() bool { return q.cfg.Watch.Off() }
+
+// Now returns the node's time.
+func (q *request) Now() time.Time { return time.Unix(0, q.cfg.Clock.Now()) }
+
+// notice adds a warning above the page, once.
+func (q *request) notice(text string) {
+	if !slices.Contains(q.Notices, text) {
+		q.Notices = append(q.Notices, text)
+	}
+}
+
+// optional turns the error of a part that the page can do without into a notice.
+func (q *request) optional(err error) {
+	if err != nil {
+		q.notice(sentence(errorOf(err).Error()))
+	}
+}
+
+// missing tells of members that did not answer.
+func (q *request) missing(members []string) {
+	if len(members) > 0 {
+		q.notice("No answer from " + strings.Join(members, ", ") + ": checks that were asked there are missing.")
+	}
+}
+
+// With returns the address of the page with some parameters changed. An empty value removes one.
+func (q *request) With(pairs ...string) string {
+	query := url.Values{}
+	for name := range q.Query {
+		if value := q.Query.Get(name); value != "" && name != "cursor" {
+			query.Set(name, value)
+		}
+	}
+	return address(q.r.URL.EscapedPath(), query, pairs)
+}
+
+// Link returns the address of another page with parameters, and with the window if one was chosen.
+func (q *request) Link(path string, pairs ...string) string {
+	query := url.Values{}
+	if q.Window == watch.Week {
+		query.Set("window", watch.Day.Name) // not every page has a week
+	} else if q.Query.Get("window") != "" {
+		query.Set("window", q.Window.Name)
+	}
+	return address(path, query, pairs)
+}
+
+func address(path string, query url.Values, pairs []string) string {
+	for pair := range slices.Chunk(pairs, 2) {
+		if query.Del(pair[0]); pair[1] != "" {
+			query.Set(pair[0], pair[1])
+		}
+	}
+	return strings.TrimSuffix(path+"?"+query.Encode(), "?")
+}
+
+// errorOf classes the error of a service, which may be one of gRPC.
+func errorOf(err error) *limiter.Error {
+	if s, ok := status.FromError(err); ok {
+		return &limiter.Error{Code: limiter.Code(s.Code()), Message: s.Message()}
+	}
+	return problem.Of(err)
+}
+
+// into returns a function that asks a question and stores its answer.
+func into[Q, A any](ctx context.Context, answer *A, call func(context.Context, Q) (A, error), question Q) func() error {
+	return func() (err error) {
+		*answer, err = call(ctx, question)
+		return err
+	}
+}
+
+// together asks optional questions at once, so that a slow member delays the page once.
+func (q *request) together(questions ...func() error) {
+	errs := make([]error, len(questions))
+	var wg sync.WaitGroup
+	for i, ask := range questions {
+		wg.Go(func() { errs[i] = ask() })
+	}
+	wg.Wait()
+	for _, err := range errs {
+		q.optional(err)
+	}
+}

@@ -1,0 +1,122 @@
+// Package ui is the dashboard at /ui/.
+//
+// The server renders every page, so all of them work without script. With script, a tab opens one event stream
+// on the address of its page. The server then renders the page's live regions every second, and sends those that
+// have changed. A page asks the same services as the API does, under the rule of the call that it stands for.
+package ui
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/weir-io/weir/api/admin"
+	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/frontend/authapi"
+	"github.com/weir-io/weir/internal/frontend/watchapi"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/policystore"
+)
+
+// Path is where the dashboard begins.
+const Path = "/ui/"
+
+// Config is what a Dashboard is made of.
+type Config struct {
+	NodeID   string
+	Version  string
+	Limiter  *limiter.Limiter
+	Gate     *admission.Gate
+	Records  func() *records.Table // clients and lists
+	Guard    *access.Guard
+	Watch    *watchapi.Service
+	Admin    *admin.Admin
+	Policies func() *policy.Snapshot // those in force
+	Clock    clock.Clock
+	Logger   *slog.Logger
+	Shed     *shed.Counts
+
+	Members      watch.Members
+	BucketMemory func() (used, most int64)   // of this node, in bytes
+	DeriveKey    func(purpose string) []byte // from the cluster's secret; nil until that is known
+	Auth         *authapi.Service
+	Principals   func() (t *auth.Table, known bool)
+	Audit        *admin.Audit
+	AuditLog     *audit.Log
+	Quarantined  func() []policystore.Quarantined // the documents that this node cannot put in force
+}
+
+// A Dashboard is the handler of all paths below [Path].
+type Dashboard struct {
+	cfg     Config
+	mux     *http.ServeMux
+	pages   []*page
+	streams atomic.Int32 // that are open
+	blocks  sync.Mutex   // held while a key is being blocked
+}
+
+// New returns a Dashboard.
+func New(cfg Config) *Dashboard {
+	d := &Dashboard{cfg: cfg, mux: http.NewServeMux(), pages: allPages()}
+	for _, p := range d.pages {
+		call := cfg.Guard.Call(p.call)
+		d.mux.HandleFunc(p.pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, p, call) })
+	}
+	d.mux.HandleFunc("GET "+staticPath+"{file}", serveStatic)
+	d.mux.HandleFunc("GET "+loginPath, d.serveLoginPage)
+	d.mux.HandleFunc("POST "+loginPath, d.serveLogin)
+	d.mux.HandleFunc("POST "+logoutPath, d.serveLogout)
+	d.mux.HandleFunc(Path, func(w http.ResponseWriter, r *http.Request) {
+		if q := d.newRequest(w, r, &page{}); d.enter(q) {
+			d.fail(q, errNoPage)
+		}
+	})
+	cfg.Members.Handle(memoryTopic, d.answerMemory)
+	return d
+}
+
+// contentPolicy lets a page use the node's own scripts, styles and images, and nothing else.
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// ServeHTTP implements [http.Handler].
+func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Security-Policy", contentPolicy)
+	w.Header().Set("Referrer-Policy", "same-origin") // addresses hold keys
+	d.mux.ServeHTTP(w, r)
+}
+
+// serve admits a request, and answers with its page or with the page's stream.
+func (d *Dashboard) serve(w http.ResponseWriter, r *http.Request, p *page, call *access.Call) {
+	q := d.newRequest(w, r, p)
+	if !d.enter(q) {
+		return
+	}
+	if err := q.admit(call); err != nil {
+		d.fail(q, err)
+		return
+	}
+	if q.wantsStream() {
+		d.stream(q)
+		return
+	}
+	ctx, cancel := context.WithTimeout(q.context(r.Context()), loadTime)
+	defer cancel()
+	data, err := p.load(ctx, q)
+	switch {
+	case err != nil:
+		d.fail(q, err)
+	case data != nil:
+		d.render(q, p.template, data)
+	}
+}

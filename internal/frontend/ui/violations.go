@@ -1,0 +1,67 @@
+package ui
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/weir-io/weir/internal/frontend/watchapi"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/limiter"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+func violationPages() []*page {
+	return []*page{{
+		pattern: "GET /ui/violations", title: "Violations", section: "Violations", call: "GET /v1/violations",
+		template: "violations", load: loadViolations,
+	}}
+}
+
+// violationRows is the length of a page of violations.
+const violationRows = 50
+
+type violationList struct {
+	suggestions
+	Violations []*weirv1.Violation
+	Next       string // the cursor of the next page
+	Filtered   bool
+	Problem    string // what is wrong with a filter
+}
+
+func loadViolations(ctx context.Context, q *request) (any, error) {
+	get := q.Query.Get
+	v := &violationList{suggestions: suggest(ctx, q), Filtered: get("domain")+get("policy")+get("attribute")+get("since") != ""}
+	list, err := listViolations(ctx, q)
+	if err != nil {
+		e := errorOf(err)
+		if e.Code != limiter.InvalidArgument {
+			return nil, err
+		}
+		q.Status, v.Problem = http.StatusBadRequest, sentence(e.Error())
+	}
+	q.missing(list.GetMissing())
+	v.Violations, v.Next = list.GetViolations(), list.GetNextCursor()
+	return v, nil
+}
+
+func listViolations(ctx context.Context, q *request) (*weirv1.ListViolationsResponse, error) {
+	get := q.Query.Get
+	in := &weirv1.ListViolationsRequest{
+		Domain: get("domain"), Policy: get("policy"), Attribute: get("attribute"), Cursor: get("cursor"), Limit: violationRows,
+	}
+	// Pages show attributes as NAME=VALUE, so that is what people type.
+	if name, value, ok := strings.Cut(in.GetAttribute(), "="); ok && !strings.Contains(name, ":") {
+		in.Attribute = name + ":" + value
+	}
+	if since := strings.TrimSpace(get("since")); since != "" {
+		at, ok := watchapi.TimeOf(since, q.Now())
+		if !ok {
+			return nil, watch.Invalid("since", "%.64q is not a time: write one like 2027-01-31T12:00:00Z, or 10m for ten minutes ago", since)
+		}
+		in.Since = timestamppb.New(at)
+	}
+	return q.cfg.Watch.ListViolations(ctx, in)
+}

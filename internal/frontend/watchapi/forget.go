@@ -1,0 +1,83 @@
+package watchapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/audit/chain"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/limiter"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const forgetTopic = "watch.forget"
+
+// A forgetting is what members are asked to erase.
+type forgetting struct {
+	Domains          []string // nil = all
+	Attribute, Value string
+}
+
+// Forget has all members erase a value. The audit record names the attribute, and not the value.
+func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *weirv1.ForgetResponse, _ error) {
+	domains, err := watch.Domains(ctx, in.GetDomain())
+	switch {
+	case err != nil:
+		return nil, err
+	case !bounds.IsName(in.GetAttribute()):
+		return nil, watch.Invalid("attribute", "%.80q is not a name: use %s", in.GetAttribute(), bounds.NameRule)
+	case in.GetValue() == "" || len(in.GetValue()) > bounds.MaxValue:
+		return nil, watch.Invalid("value", "has %d bytes: give 1 to %d", len(in.GetValue()), bounds.MaxValue)
+	}
+	if err := validNames(in.GetDomain(), ""); err != nil {
+		return nil, err
+	}
+	question, err := json.Marshal(forgetting{domains, in.GetAttribute(), in.GetValue()})
+	if err != nil {
+		return nil, err
+	}
+	record := chain.Record{Action: "keys.forget", Object: cmp.Or(in.GetDomain(), "*") + "/" + in.GetAttribute()}
+	err = s.cfg.Recorder.Do(ctx, record, func() error {
+		erased := watch.Ask(ctx, s.cfg.Members, forgetTopic, question, func(b []byte) (uint64, error) {
+			return strconv.ParseUint(string(b), 10, 32)
+		})
+		out = &weirv1.ForgetResponse{Nodes: erased.Nodes, Missing: erased.Missing}
+		for _, n := range erased.Of {
+			out.Erased += n
+		}
+		return nil
+	})
+	if errors.Is(err, audit.ErrUnrecorded) {
+		return nil, &limiter.Error{Code: limiter.Shed, Message: err.Error()}
+	}
+	return out, err
+}
+
+// answerForget erases a value at this node. The value may be plain text, or a label as it is shown.
+func (s *Service) answerForget(_ context.Context, question []byte) ([]byte, error) {
+	var q forgetting
+	if err := json.Unmarshal(question, &q); err != nil {
+		return nil, err
+	}
+	if s.cfg.Usage == nil {
+		return []byte("0"), nil
+	}
+	if addr, ok := httpattr.ParseAddr(q.Value); ok && q.Attribute == "client_ip" {
+		q.Value = addr.String() // as checks spell it
+	}
+	erased := 0
+	for _, label := range slices.Compact([]string{q.Value, s.cfg.Namer.Value(s.cfg.Policies(), q.Attribute, q.Value)}) {
+		erased += s.cfg.Usage.Forget(q.Domains, q.Attribute, label) + s.cfg.Violations.Forget(q.Domains, q.Attribute, label)
+		if s.cfg.Incidents != nil {
+			erased += s.cfg.Incidents.Forget(q.Domains, q.Attribute, label)
+		}
+	}
+	return strconv.AppendInt(nil, int64(erased), 10), nil
+}

@@ -1,0 +1,154 @@
+package watchapi_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/incidentstest"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const (
+	attacker  = "203.0.113.7"
+	usualRate = 6 // checks a second
+)
+
+// A site is three nodes that get the checks of 250 ordinary clients, and at times those of an attacker.
+type site struct {
+	*nodetest.Cluster
+	t      *testing.T
+	clock  *incidentstest.Clock
+	random *rand.Rand
+
+	others, othersDenied int
+}
+
+// rounds lets rounds pass with an attack of so many checks a second, and returns how many of those were denied.
+func (s *site) rounds(n, attack int) (denied int) {
+	s.clock.Rounds(s.t.Context(), n, func() {
+		for _, n := range s.Nodes {
+			batch := &weirv1.CheckBatchRequest{}
+			for i := range (usualRate + attack) / len(s.Nodes) {
+				addr, path := attacker, "/search"
+				if i < usualRate/len(s.Nodes) {
+					addr = fmt.Sprintf("198.51.%d.9", s.random.IntN(250))
+					path = []string{"/", "/search", "/cart", "/offers"}[s.random.IntN(4)]
+				}
+				batch.Requests = append(batch.Requests, &weirv1.CheckRequest{Domain: "shop", Attributes: []*weirv1.Attribute{
+					{Key: "client_ip", Value: addr}, {Key: "path", Value: path},
+				}})
+			}
+			denied += s.check(n, batch)
+		}
+	})
+	s.Agree(10 * time.Second)
+	return denied
+}
+
+func (s *site) check(n *nodetest.Node, batch *weirv1.CheckBatchRequest) (attackDenied int) {
+	got, err := n.Limiter.CheckBatch(s.t.Context(), batch)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for i, verdict := range got.GetResponses() {
+		other := batch.GetRequests()[i].GetAttributes()[0].GetValue() != attacker
+		if other {
+			s.others++
+		}
+		switch {
+		case verdict.GetAllowed():
+		case other:
+			s.othersDenied++
+		default:
+			attackDenied++
+		}
+	}
+	return attackDenied
+}
+
+// wantMetrics checks that exactly one node has each line.
+func (s *site) wantMetrics(lines ...string) {
+	s.t.Helper()
+	var all string
+	for _, n := range s.Nodes {
+		_, text := send(s.t, n, "GET /metrics", "", "")
+		all += text
+	}
+	for _, line := range lines {
+		if got := strings.Count(all, "\n"+line+"\n"); got != 1 {
+			s.t.Errorf("%d nodes have the metric %s, want one", got, line)
+		}
+	}
+}
+
+// await reads a stream until its incident and the response have some states.
+func await(t *testing.T, stream weirv1.Security_StreamIncidentsClient, states string) *weirv1.Incident {
+	t.Helper()
+	for last := (*weirv1.Incident)(nil); ; {
+		m, err := stream.Recv()
+		if err != nil {
+			t.Fatalf("the stream has ended with %v after %v, want %s", err, last, states)
+		}
+		if last = m; m.GetState()+" "+m.GetProposal().GetState() == states {
+			return m
+		}
+	}
+}
+
+func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
+	t.Parallel()
+	s := &site{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2))}
+	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
+	s.Apply(s.Nodes[0], "{domain: shop, respond: apply, policies: [{name: pace, key: [client_ip], limits: [{algorithm: fixed_window, rate: 10000/1m}]}]}")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	security := weirv1.NewSecurityClient(s.Nodes[2].Conn)
+	stream, err := security.StreamIncidents(ctx, &weirv1.StreamIncidentsRequest{})
+	if err == nil {
+		_, err = stream.Header()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const attack = 20 * usualRate
+	s.rounds(6, 0)
+	s.rounds(3, attack)
+	m := await(t, stream, "open applied")
+	named := slices.ContainsFunc(m.GetSubjects(), func(s *weirv1.IncidentSubject) bool { return s.GetValue() == attacker })
+	if m.GetKind() != "flood" || !named || m.GetProposal().GetOthersHit() != 0 || len(m.GetEvidence()) == 0 {
+		t.Errorf("got %v, want a flood of %s with evidence, and a response that hits nobody else", m, attacker)
+	}
+	if denied := s.rounds(1, attack); denied != 10*attack {
+		t.Errorf("%d of %d checks of the attack were denied", denied, 10*attack)
+	}
+	s.wantMetrics(`weir_incidents_open{severity="` + m.GetSeverity() + `"} 1`)
+
+	s.rounds(8, 0)
+	await(t, stream, "ended ended")
+	if denied := s.rounds(1, len(s.Nodes)); denied != 0 {
+		t.Errorf("%d checks of the address were denied after its attack", denied)
+	}
+	if s.othersDenied*1000 >= s.others {
+		t.Errorf("%d of %d checks of others were denied, want fewer than 0.1 %%", s.othersDenied, s.others)
+	}
+	if list, err := security.ListIncidents(ctx, &weirv1.ListIncidentsRequest{}); len(list.GetIncidents()) != 1 {
+		t.Errorf("ListIncidents = %v, %v; want one incident", list, err)
+	}
+	s.wantMetrics(`weir_incidents_total{kind="flood"} 1`, `weir_responses_total{action="deny",mode="apply"} 1`)
+	nodetest.Eventually(t, "the audit log has the start and the end", func() error {
+		_, text := send(t, s.Nodes[1], "GET /v1/audit?actor=weir:detector", "", "")
+		if !strings.Contains(text, "emergency.start") || !strings.Contains(text, "emergency.end") || !strings.Contains(text, m.GetId()) {
+			return errors.New(text)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,113 @@
+package certs
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-io/weir/internal/file/smallfile"
+)
+
+// A file is a path and the flag that gave it.
+type file struct{ flag, path string }
+
+func (f file) wrap(err error) error { return fmt.Errorf("%s: %s: %w", f.flag, f.path, err) }
+
+// A digest tells two readings of a source apart.
+type digest [sha256.Size]byte
+
+// A source is files that come in force together. They are compared by content, which shows a rename and a
+// swapped symbolic link as well as a write.
+type source struct {
+	use   string
+	files []file
+	// apply puts the texts of the files in force and returns their certificates, or changes nothing.
+	apply func(texts [][]byte) ([]*x509.Certificate, error)
+
+	expires atomic.Int64 // Unix seconds
+	stale   atomic.Bool  // the files cannot be used, and earlier ones are in force
+
+	once     bool   // one of the files is a pipe or the like, which cannot be read again
+	inForce  digest // what was applied last
+	seen     digest // the last reading
+	reported bool   // an error was returned for seen
+}
+
+func (s *source) notAfter() time.Time { return time.Unix(s.expires.Load(), 0).UTC() }
+
+// open puts the files in force for the first time.
+func (s *source) open() error {
+	s.once = slices.ContainsFunc(s.files, irregular)
+	texts, sum, err := s.read(true)
+	if err != nil {
+		return err
+	}
+	s.seen = sum
+	return s.put(texts)
+}
+
+// look reads the files, and puts them in force if they have changed and two readings in a row agree: a file may be
+// half written, or a key may follow its certificate. It returns the error of bad files once, and goes on trying
+// them, since their authority or their first day may yet come.
+func (s *source) look() (changed bool, err error) {
+	if s.once {
+		return false, nil
+	}
+	texts, sum, err := s.read(false)
+	if sum != s.seen {
+		s.seen, s.reported = sum, false
+		return false, nil
+	}
+	if sum == s.inForce {
+		s.stale.Store(false)
+		return false, nil
+	}
+	if err == nil {
+		err = s.put(texts)
+	}
+	s.stale.Store(err != nil)
+	if err != nil && s.reported {
+		return false, nil
+	}
+	s.reported = err != nil
+	return err == nil, err
+}
+
+// put applies the texts of the last reading.
+func (s *source) put(texts [][]byte) error {
+	list, err := s.apply(texts)
+	if err != nil {
+		return err
+	}
+	first := slices.MinFunc(list, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	s.expires.Store(first.NotAfter.Unix())
+	s.inForce = s.seen
+	return nil
+}
+
+// read returns the texts of the files, and a digest of them or of the error. Only the first reading may wait for a pipe.
+func (s *source) read(first bool) (texts [][]byte, sum digest, err error) {
+	for _, f := range s.files {
+		var text []byte
+		if !first && irregular(f) {
+			err = f.wrap(errors.New("it is not a regular file"))
+		} else if text, err = smallfile.Read(f.path); err != nil {
+			err = fmt.Errorf("%s: %w", f.flag, err)
+		}
+		if err != nil {
+			return nil, sha256.Sum256([]byte(err.Error())), err
+		}
+		texts, sum = append(texts, text), sha256.Sum256(slices.Concat(sum[:], text))
+	}
+	return texts, sum, nil
+}
+
+func irregular(f file) bool {
+	info, err := os.Stat(f.path)
+	return err == nil && !info.Mode().IsRegular()
+}

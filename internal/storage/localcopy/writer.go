@@ -1,0 +1,234 @@
+package localcopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/recall"
+)
+
+// A Node knows whose counts its store has, and hands copies to their owners.
+type Node interface {
+	// Held returns the stamp that a copy of a partition would have now. ok is false unless the store has all of it.
+	Held(partition int) (s recall.Stamp, ok bool)
+	// Spares returns the copies that wait for their owners.
+	Spares() []recall.Copy
+	// Loaded takes the copies that the file had at the start. It is called at least once.
+	Loaded([]recall.Copy)
+}
+
+// Config configures a Writer.
+type Config struct {
+	Path    string
+	Keys    *seal.Keys    // nil = the file is plain
+	Cluster func() string // id of the cluster, empty until it has one
+	Buckets *bucket.Store
+	Node    Node
+	Now     func() int64 // decision time
+	// HasSnapshot says that cold partitions can read a snapshot. Outdated copies in the file then give way to it.
+	HasSnapshot bool
+	// MaxBytes is how much of the file is read into memory at most.
+	MaxBytes int64
+	// Interval lies between the beginnings of two rounds; rounds that take long have longer intervals.
+	Interval time.Duration
+	Logger   *slog.Logger
+}
+
+// How a Writer spends its time.
+const (
+	costShare  = 32               // a round takes at most one part in so many of the time
+	maxPause   = 15 * time.Second // between two rounds, however long they take
+	retryPause = 5 * time.Second  // after a round that failed
+	fullPause  = time.Minute      // after a round that filled the disk, which raft's log needs too
+	stallTime  = 30 * time.Second // for reading the file, and for one round
+	closeTime  = 8 * time.Second  // for the last round
+	killTime   = time.Second      // for a round that is under way, if no last one is wanted
+)
+
+// A Writer reads the file at the start, and then keeps it up to date. It is a [prometheus.Collector].
+type Writer struct {
+	cfg  Config
+	log  *slog.Logger
+	stop chan bool     // takes whether a last round is wanted
+	done chan struct{} // closed when the goroutine has ended; nil before Start
+
+	copied atomic.Pointer[time.Time] // when the last round began that ended well
+	bytes  atomic.Int64              // of the file
+
+	out output // only the goroutine of Start uses it
+}
+
+// New returns a Writer that does nothing yet.
+func New(cfg Config) *Writer {
+	w := &Writer{cfg: cfg, log: slog.New(collapse.New(cfg.Logger.Handler())).With("file", cfg.Path), stop: make(chan bool, 1)}
+	w.out.cfg = &w.cfg
+	w.copied.Store(new(time.Now()))
+	return w
+}
+
+// Start reads the file in the background, and then begins to write it.
+func (w *Writer) Start() {
+	w.done = make(chan struct{})
+	go func() {
+		defer close(w.done)
+		if w.load() {
+			w.run()
+		}
+	}()
+}
+
+// Close writes what has changed since the last round, unless ctx has ended. It waits for the disk until ctx
+// ends, and for closeTime at most. A copy that stays incomplete is logged.
+func (w *Writer) Close(ctx context.Context) {
+	if w.done == nil {
+		return
+	}
+	last, patience := ctx.Err() == nil, closeTime
+	w.stop <- last
+	if !last { // a round that is under way should not write into the directory of the next process
+		ctx, patience = context.WithoutCancel(ctx), killTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	select {
+	case <-w.done:
+	case <-ctx.Done():
+		w.log.Warn("the last changes are missing from the local copy of counts: the disk is too slow", "lag", w.Lag().Round(time.Second))
+	}
+}
+
+// Lag returns the age of the oldest change that the file may lack.
+func (w *Writer) Lag() time.Duration { return time.Since(*w.copied.Load()) }
+
+// load gives the node the copies in the file, and reports whether the file may be replaced.
+func (w *Writer) load() bool {
+	slow := time.AfterFunc(stallTime, func() {
+		w.log.Warn("the local copy of counts takes long to read: the node starts without it, and adds it later")
+		w.cfg.Node.Loaded(nil)
+	})
+	copies, err := w.read()
+	slow.Stop()
+	for i := range copies {
+		copies[i].Outdated = copies[i].Outdated || err != nil
+	}
+	if w.cfg.HasSnapshot {
+		copies = slices.DeleteFunc(copies, func(c recall.Copy) bool { return c.Outdated })
+	}
+	w.cfg.Node.Loaded(copies)
+	switch {
+	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
+		w.log.Warn("the local copy of counts is neither read nor written", "err", err)
+		return false
+	case err != nil:
+		w.log.Warn("the local copy of counts is not read to its end: counts that no other node has may be lost", "err", err, "copies", len(copies))
+	}
+	return true
+}
+
+func (w *Writer) read() ([]recall.Copy, error) {
+	f, err := os.Open(w.cfg.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	copies, err := read(w.cfg.Keys.Reader(seal.Counts, f), min(info.Size(), w.cfg.MaxBytes), w.cfg.Cluster())
+	if err == nil && info.Size() > w.cfg.MaxBytes {
+		err = fmt.Errorf("it has %d bytes, and at most %d are read: was bucket_memory lowered?", info.Size(), w.cfg.MaxBytes)
+	}
+	return copies, err
+}
+
+// run writes until Close.
+func (w *Writer) run() {
+	defer w.out.abandon()
+	next := time.NewTimer(w.cfg.Interval)
+	defer next.Stop()
+	for {
+		select {
+		case <-next.C:
+			next.Reset(w.round(false))
+		case last := <-w.stop:
+			if last {
+				w.round(true)
+			}
+			return
+		}
+	}
+}
+
+// round brings the file up to date, and returns the pause until the next round.
+func (w *Writer) round(last bool) time.Duration {
+	began := time.Now()
+	stalled := time.AfterFunc(stallTime, func() {
+		w.out.release()
+		w.log.Warn("the local copy of counts falls behind: the disk is too slow; checks are not affected")
+	})
+	defer stalled.Stop()
+	err := w.out.write(last)
+	took := time.Since(began) // waiting for the disk costs no processor time
+	if err = cmp.Or(err, w.out.commit()); err != nil {
+		return w.fail(err)
+	}
+	w.copied.Store(&began)
+	w.bytes.Store(w.out.size)
+	return max(w.cfg.Interval-time.Since(began), min((costShare-1)*took, maxPause))
+}
+
+// fail gives the present file up, and returns the pause until the next attempt.
+func (w *Writer) fail(err error) time.Duration {
+	w.out.abandon()
+	if !errors.Is(err, syscall.ENOSPC) {
+		w.log.Warn("the local copy of counts is not written; checks are not affected", "err", err)
+		return retryPause
+	}
+	w.log.Warn("the disk is full, so the local copy of counts is removed: make room; checks are not affected",
+		"err", errors.Join(err, Remove(w.cfg.Path)))
+	w.bytes.Store(0)
+	return fullPause
+}
+
+// Remove deletes the copy at a path, if there is one.
+func Remove(path string) error {
+	for _, file := range []string{path + unfinished, path} {
+		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+var (
+	lagDesc   = prometheus.NewDesc("weir_local_copy_lag_seconds", "Age of the oldest change that the copy of counts in the data directory may lack.", nil, nil)
+	bytesDesc = prometheus.NewDesc("weir_local_copy_bytes", "Size of the copy of counts that this process keeps in the data directory.", nil, nil)
+)
+
+// Describe implements [prometheus.Collector].
+func (w *Writer) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollect(w, ch) }
+
+// Collect implements [prometheus.Collector].
+func (w *Writer) Collect(ch chan<- prometheus.Metric) {
+	ch <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, w.Lag().Seconds())
+	ch <- prometheus.MustNewConstMetric(bytesDesc, prometheus.GaugeValue, float64(w.bytes.Load()))
+}

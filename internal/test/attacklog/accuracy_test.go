@@ -1,0 +1,163 @@
+package attacklog
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/accesslog"
+	"github.com/weir-io/weir/internal/attack/detect"
+)
+
+var (
+	seeds    = flag.String("seeds", "1-3", "run the detector on these seeds, as 1-20 or 3,7; from 2000 they are held out")
+	dump     = flag.String("dump", "", "write the logs, their labels and their attacks to this folder")
+	noStatus = flag.Bool("nostatus", false, "hide the status from the detector, as most live checks do")
+	calm     = flag.Bool("calm", false, "leave the attacks out of the generated logs")
+	realLog  = flag.String("real", "../../../../shared/data/access-2015.log.gz", "the real log, compressed")
+)
+
+// slowest is the longest median time to detect.
+var slowest = map[string]time.Duration{
+	string(detect.Flood):            30 * time.Second,
+	string(detect.DistributedFlood): 30 * time.Second,
+	StuffingFromOne:                 3 * time.Minute,
+	StuffingFromMany:                10 * time.Minute,
+	string(detect.SlowDrip):         45 * time.Minute,
+}
+
+func TestAccuracyOnGeneratedLogs(t *testing.T) {
+	var r Report
+	for _, seed := range chosenSeeds(t) {
+		log := Generate(seed, Options{Calm: *calm})
+		write(t, log, fmt.Sprint("seed-", seed))
+		r.Add(log.Judge(incidentsOf(log)))
+	}
+	t.Log("\n" + r.String())
+	if r.Precision() < 0.95 || r.Recall() < 0.9 {
+		t.Errorf("precision %.3f and recall %.3f, want at least 0.95 and 0.9", r.Precision(), r.Recall())
+	}
+	for group, want := range slowest {
+		if got, _ := r.Median(group); got > want {
+			t.Errorf("the median time to detect %s is %s, want at most %s", group, got, want)
+		}
+	}
+}
+
+func TestAccuracyOnRealLog(t *testing.T) {
+	log := &Log{Name: "real log", Lines: inOrder(realLines(t))}
+	r := log.Judge(incidentsOf(log))
+	t.Log("\n" + r.String())
+	if len(r.Alarms) > 2 {
+		t.Errorf("%d alarms, want at most 2", len(r.Alarms))
+	}
+}
+
+// The real log may raise two alarms by itself, which count as wrong in every run.
+func TestAccuracyOnRealLogWithAttacks(t *testing.T) {
+	var r Report
+	chosen, lines := chosenSeeds(t), realLines(t)
+	for _, seed := range chosen {
+		log := Lay(seed, lines)
+		write(t, log, fmt.Sprint("real-", seed))
+		r.Add(log.Judge(incidentsOf(log)))
+	}
+	t.Log("\n" + r.String())
+	if most := 2*len(chosen) + len(r.Alarms)/20; r.Recall() < 0.9 || r.Wrong() > most {
+		t.Errorf("recall %.3f with %d wrong alarms, want at least 0.9 with at most %d", r.Recall(), r.Wrong(), most)
+	}
+}
+
+// incidentsOf runs a detector over a log and two hours more, and returns the last version of each incident.
+func incidentsOf(log *Log) []detect.Incident {
+	d := detect.New(detect.Config{Domain: "shop"})
+	latest := map[string]detect.Incident{}
+	next := log.Lines[0].Time().Truncate(detect.Round).Add(detect.Round)
+	stepTo := func(now time.Time) {
+		for ; !next.After(now); next = next.Add(detect.Round) {
+			for _, in := range d.Step(next) {
+				latest[in.ID] = in
+			}
+		}
+	}
+	for i := range log.Lines {
+		stepTo(log.Lines[i].Time())
+		e := log.Lines[i].Event()
+		if *noStatus {
+			e.Status = 0
+		}
+		d.Add(&e)
+	}
+	stepTo(next.Add(2 * time.Hour))
+	return slices.Collect(maps.Values(latest))
+}
+
+func chosenSeeds(t *testing.T) (chosen []uint64) {
+	t.Helper()
+	for part := range strings.SplitSeq(*seeds, ",") {
+		from, to, isRange := strings.Cut(part, "-")
+		if !isRange {
+			to = from
+		}
+		first, err1 := strconv.ParseUint(from, 10, 16)
+		last, err2 := strconv.ParseUint(to, 10, 16)
+		if err1 != nil || err2 != nil || first > last {
+			t.Fatalf("-seeds: %q is not a seed below 65536 or a range such as 1-20", part)
+		}
+		for seed := first; seed <= last; seed++ {
+			chosen = append(chosen, seed)
+		}
+	}
+	return chosen
+}
+
+func realLines(t *testing.T) []Line {
+	t.Helper()
+	packed, err := os.ReadFile(*realLog)
+	if err != nil {
+		t.Skip("the access log is not beside the repository:", err)
+	}
+	text, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	records, err := accesslog.All(accesslog.NewReader(text, accesslog.Format{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := make([]Line, len(records))
+	for i := range records {
+		lines[i] = lineOf(&records[i])
+	}
+	return lines
+}
+
+// write writes a log to the folder of -dump.
+func write(t *testing.T, log *Log, name string) {
+	t.Helper()
+	if *dump == "" {
+		return
+	}
+	var text, labels, attacks bytes.Buffer
+	for _, a := range log.Attacks {
+		fmt.Fprintln(&attacks, a)
+	}
+	name = filepath.Join(*dump, name)
+	err := errors.Join(log.WriteText(&text), log.WriteLabels(&labels), os.MkdirAll(*dump, 0o755),
+		os.WriteFile(name+".log", text.Bytes(), 0o644),
+		os.WriteFile(name+".labels", labels.Bytes(), 0o644),
+		os.WriteFile(name+".attacks", attacks.Bytes(), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+}

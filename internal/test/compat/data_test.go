@@ -1,0 +1,193 @@
+package compat
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// The data directories and cold snapshots of every release open whole. The cluster takes a new node and a
+// change, and has all of it after another stop.
+func TestDataOpensWhole(t *testing.T) {
+	t.Parallel()
+	forReleases(t, "", func(t *testing.T, r release) {
+		t.Parallel()
+		for _, s := range scenes {
+			t.Run(s.name, func(t *testing.T) {
+				t.Parallel() // it waits for elections and leases most of the time
+				dir, rec := s.unpack(t, r)
+				released := contents(t, dir)["n1/last-good"]
+				c := &reopened{t: t, dir: dir, rec: rec}
+				c.start(s.nodes)
+				c.add("new")
+				for _, conn := range c.conns {
+					poll.Eventually(t, "the recorded answers", func() error { return rec.answeredBy(t, conn) })
+					must(t, rec.historyAt(t, conn, s.compacted))
+				}
+				next := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: document("later", "1/1s")}}, Actor: "upgrade"}
+				var made *weirv1.ApplyPoliciesResponse
+				poll.Eventually(t, "a change", func() (err error) {
+					made, err = weirv1.NewAdminClient(c.conns[0]).ApplyPolicies(t.Context(), next)
+					return err
+				})
+				poll.Eventually(t, "all nodes to agree", func() error { return agree(t, c.conns...) })
+				rec.Changes = append(rec.Changes, change{made.GetPolicyVersion(), "later", next.GetDocuments()[0].GetText(), "upgrade", ""})
+
+				c.kill()
+				for i := range s.nodes {
+					bundle, err := state.Decode(contents(t, dir)[fmt.Sprintf("n%d/last-good", i+1)])
+					if must(t, err); !bytes.Contains(released, bundle.Identity.Secret[:]) {
+						t.Errorf("n%d has another secret than the release had", i+1)
+					}
+				}
+				c.start(s.nodes)
+				for _, conn := range c.conns {
+					poll.Eventually(t, "the history after a restart", func() error { return rec.historyAt(t, conn, s.compacted) })
+				}
+			})
+		}
+	})
+}
+
+// A cluster begins again from the cold snapshot of a release alone.
+func TestColdSnapshotRestores(t *testing.T) {
+	t.Parallel()
+	forReleases(t, "", func(t *testing.T, r release) {
+		dir, rec := sceneNamed("one").unpack(t, r)
+		cold := filepath.Join(dir, coldFolder)
+		if !exists(cold) {
+			t.Skipf("release %s wrote no cold snapshots", r)
+		}
+		must(t, os.RemoveAll(filepath.Join(dir, "n1")))
+		run(t, "", thisTree.binary(t), "snapshot", "verify", "--from", "file:"+cold)
+		run(t, "", thisTree.binary(t), "snapshot", "restore", "--from", "file:"+cold, "--data-dir", filepath.Join(dir, "n1"), "--node-id", "n1")
+		c := &reopened{t: t, dir: dir, rec: rec}
+		c.start(1)
+		poll.Eventually(t, "the recorded answers", func() error { return rec.answeredBy(t, c.conns[0]) })
+		must(t, rec.historyAt(t, c.conns[0], false))
+	})
+}
+
+// A reopened cluster runs in this process on recorded directories. Its clock goes on from the time of the
+// recording, so that windows and emergencies have not ended.
+type reopened struct {
+	t     *testing.T
+	dir   string
+	rec   *recording
+	key   string    // file of data keys; empty = none
+	began time.Time // of the first start
+	seeds []string
+	nodes []*node.Node
+	conns []*grpc.ClientConn
+}
+
+// Now implements clock.Clock.
+func (c *reopened) Now() int64 { return c.rec.Time.Add(time.Minute + time.Since(c.began)).UnixNano() }
+
+// start starts the recorded nodes and waits until they are ready.
+func (c *reopened) start(size int) {
+	if c.began.IsZero() {
+		c.began = time.Now()
+		c.t.Cleanup(c.kill)
+	}
+	for i := range size {
+		c.launch(fmt.Sprint("n", i+1))
+	}
+	for _, n := range c.nodes {
+		poll.Eventually(c.t, n.ID()+" to be ready", n.Ready)
+	}
+}
+
+// add starts a node without a directory, which joins.
+func (c *reopened) add(id string) {
+	poll.Eventually(c.t, id+" to be ready", c.launch(id).Ready)
+}
+
+func (c *reopened) launch(id string) *node.Node {
+	cfg := nodetest.Config(c.t, id)
+	cfg.DataDir, cfg.Clock, cfg.Join = filepath.Join(c.dir, id), c, c.seeds
+	cfg.DataKey = c.key
+	if id == "new" {
+		cfg.DataDir = ""
+	}
+	if cold := filepath.Join(c.dir, coldFolder); exists(cold) {
+		cfg.Snapshot = "file:" + cold
+	}
+	n, err := node.Start(c.t.Context(), cfg)
+	must(c.t, err)
+	c.nodes, c.seeds = append(c.nodes, n), append(c.seeds, n.Addresses().Gossip)
+	c.conns = append(c.conns, nodetest.Dial(c.t, n.Addresses().GRPC))
+	return n
+}
+
+func (c *reopened) kill() {
+	for _, n := range c.nodes {
+		n.Kill()
+	}
+	c.nodes, c.conns, c.seeds = nil, nil, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// answeredBy returns an error unless a node is of the recorded cluster, and says all that the release said.
+func (r *recording) answeredBy(t *testing.T, conn *grpc.ClientConn) error {
+	members, err := weirv1.NewAdminClient(conn).ListMembers(t.Context(), &weirv1.ListMembersRequest{})
+	if members.GetClusterId() != r.Cluster {
+		return errors.Join(err, fmt.Errorf("cluster %q, want %q", members.GetClusterId(), r.Cluster))
+	}
+	for _, q := range r.Questions {
+		got, err := q.ask(t, conn)
+		if err == nil {
+			err = lacks(q.Call+q.Request, got, q.Answer)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keptChanges is how many changes the snapshots of every release have at least.
+const keptChanges = 256
+
+// historyAt returns an error unless a node lists the recorded changes with their actors and reasons, and has
+// their texts. Of a compacted log only the last changes count, and no texts.
+func (r *recording) historyAt(t *testing.T, conn *grpc.ClientConn, compacted bool) error {
+	admin := weirv1.NewAdminClient(conn)
+	history, err := admin.GetHistory(t.Context(), &weirv1.GetHistoryRequest{Limit: 1000})
+	if err != nil {
+		return err
+	}
+	for _, c := range r.Changes[max(0, len(r.Changes)-keptChanges):] {
+		if !slices.ContainsFunc(history.GetChanges(), func(v *weirv1.Revision) bool {
+			return v.GetVersion() == c.Version && v.GetActor() == c.Actor && v.GetChangeReason() == c.Reason &&
+				slices.Equal(v.GetDomains(), []string{c.Domain}) && v.GetTimeNanos() > 0
+		}) {
+			return fmt.Errorf("the history lacks %+v", c)
+		}
+		if compacted || c.Text == "" {
+			continue
+		}
+		then, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{Domain: c.Domain, Version: c.Version})
+		if docs := then.GetDocuments(); len(docs) != 1 || docs[0].GetText() != c.Text {
+			return errors.Join(err, fmt.Errorf("version %d of %s is %v, want %q", c.Version, c.Domain, docs, c.Text))
+		}
+	}
+	return nil
+}

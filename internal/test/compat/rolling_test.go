@@ -1,0 +1,204 @@
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Three nodes of a release are replaced one by one under load, and then replaced by that release again. No
+// check fails, every count is exact, and each node takes a change after each step.
+func TestRollingUpgrade(t *testing.T) {
+	forReleases(t, "rolling", func(t *testing.T, r release) {
+		old, present := r.binary(t), thisTree.binary(t)
+		dir := volume.InMemory(t)
+		nodes := newCluster(t, dir, 3, "--snapshot", "file:"+filepath.Join(dir, coldFolder))
+		start(old, nodes...)
+		nodes[0].apply(change{Domain: "shop", Text: slowQuota})
+		settle(t, nodes)
+		l := startLoad(t, nodes)
+
+		changes := 0
+		for _, binary := range []string{present, old} {
+			for _, p := range nodes {
+				stop(syscall.SIGTERM, p)
+				start(binary, p)
+				for _, through := range nodes {
+					changes++
+					through.apply(change{Domain: "search", Text: document("search", fmt.Sprint(changes, "/1s"))})
+				}
+				settle(t, nodes)
+				l.await(200)
+				if r == "6bfe06e" && binary == present {
+					colonsWaitForAll(t, p, p == nodes[len(nodes)-1])
+					freshWaitsForAll(t, p, p == nodes[len(nodes)-1])
+				}
+			}
+		}
+
+		l.stop()
+		for _, p := range nodes {
+			poll.Eventually(t, "exact counts at "+p.id, func() error { return l.countedBy(p) })
+			got, err := p.admin().GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{Domain: "search"})
+			must(t, err)
+			if want := document("search", fmt.Sprint(changes, "/1s")); got.GetDocuments()[0].GetText() != want {
+				t.Errorf("%s has %v, want the last change", p.id, got)
+			}
+		}
+		t.Logf("%d checks, %d of them degraded", l.checks.Load(), l.degraded.Load())
+	})
+}
+
+// colonsWaitForAll checks that a new node takes a document which 6bfe06e would misread only if all nodes are new.
+func colonsWaitForAll(t *testing.T, p *process, all bool) {
+	const text = "domain: web\npolicies:\n  - {name: a, match: {a:b: c}, key: [], limits: [{algorithm: token_bucket, rate: 1/s}]}\n"
+	poll.Eventually(t, "a document with a colon in a name", func() error {
+		_, err := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
+		if refused := err != nil && strings.Contains(err.Error(), "quote it"); all && err != nil || !all && !refused {
+			return fmt.Errorf("all nodes are new: %t; the error is %w", all, err)
+		}
+		return nil
+	})
+}
+
+// freshWaitsForAll checks that a new node takes cold_start fresh, and ends the cold state, only if all nodes are
+// new. The old release then opens a log that has such an end.
+func freshWaitsForAll(t *testing.T, p *process, all bool) {
+	const text = "domain: web\npolicies: [{name: a, key: [], cold_start: fresh, limits: unlimited}]\n"
+	poll.Eventually(t, "cold_start fresh, and the end of the cold state", func() error {
+		_, fresh := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
+		_, warm := p.admin().Warm(t.Context(), &weirv1.WarmRequest{All: true})
+		refused := strings.Contains(fmt.Sprint(fresh), "leave it out") && warm != nil
+		if err := errors.Join(fresh, warm); all && err != nil || !all && !refused {
+			return fmt.Errorf("all nodes are new: %t; the errors are %w", all, err)
+		}
+		return nil
+	})
+}
+
+// slowQuota gives each user a quota of which nothing comes back during a test.
+const (
+	quota     = 10_000
+	slowQuota = `domain: shop
+policies:
+  - name: users
+    key: [user]
+    limits: [{name: quota, algorithm: token_bucket, rate: 10000/366d, burst: 10000}]
+`
+)
+
+// settle waits until all nodes have the same policies and a share of the partitions, and no partition moves or
+// lacks its replica.
+func settle(t *testing.T, nodes []*process) {
+	t.Helper()
+	poll.Within(t, 2*time.Minute, "the cluster to settle", func() error {
+		table, err := nodes[0].admin().GetTable(t.Context(), &weirv1.GetTableRequest{})
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(table.GetRows(), func(r *weirv1.Row) bool { return r.GetReplica() < 0 || r.GetTarget() >= 0 }) {
+			return errors.New("a partition moves, or has no replica")
+		}
+		members := table.GetMembers()
+		if len(members) != len(nodes) || slices.ContainsFunc(members, func(m *weirv1.Member) bool { return m.GetOwned() < 200 }) {
+			return fmt.Errorf("the members are %v", members)
+		}
+		return agree(t, nodes[0].conn, nodes[1].conn, nodes[2].conn)
+	})
+}
+
+const (
+	workers        = 4
+	usersPerWorker = 64 // the first of them has spent its quota
+)
+
+// A load asks through the Go client, and counts what was admitted.
+type load struct {
+	t                *testing.T
+	stop             func()
+	admitted         [workers][usersPerWorker]uint64 // each worker writes its own
+	checks, degraded atomic.Int64
+}
+
+func userOf(worker, i int) string { return fmt.Sprintf("user-%d-%d", worker, i) }
+
+func startLoad(t *testing.T, nodes []*process) *load {
+	c, err := client.New([]string{nodes[0].grpc, nodes[1].grpc, nodes[2].grpc}, client.WithTimeout(poll.Patience))
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	l := &load{t: t, stop: sync.OnceFunc(func() {
+		cancel()
+		wg.Wait()
+		must(t, c.Close())
+	})}
+	t.Cleanup(l.stop)
+	for worker := range workers {
+		l.check(c, worker, 0, quota)
+		wg.Go(func() {
+			pace := time.NewTicker(5 * time.Millisecond)
+			defer pace.Stop()
+			for i := 0; ctx.Err() == nil && !t.Failed(); i++ {
+				l.check(c, worker, i%usersPerWorker, 1)
+				<-pace.C
+			}
+		})
+	}
+	return l
+}
+
+// check asks once. It is not cancelled, since its hits would be unknown then.
+func (l *load) check(c *client.Client, worker, i int, hits uint32) {
+	user, admitted := userOf(worker, i), &l.admitted[worker][i]
+	v, err := c.Check(context.Background(), client.Request{Domain: "shop", Attributes: []client.Attribute{{Key: "user", Value: user}}, Hits: hits})
+	if want := *admitted < quota; err != nil || v.Allowed != want {
+		l.t.Errorf("%s after %d hits: %+v, %v; want allowed = %t", user, *admitted, v, err, want)
+	}
+	if v.Allowed {
+		*admitted += uint64(hits)
+	}
+	if l.checks.Add(1); v.Degraded {
+		l.degraded.Add(1)
+	}
+}
+
+// await waits for n more checks.
+func (l *load) await(n int64) {
+	until := l.checks.Load() + n
+	poll.Eventually(l.t, "checks", poll.True(func() bool { return l.checks.Load() >= until || l.t.Failed() }))
+}
+
+// countedBy returns an error unless every user has, at a node, exactly what the load has left. The load has stopped.
+func (l *load) countedBy(p *process) error {
+	var wrong []string
+	for worker := range l.admitted {
+		for i, admitted := range l.admitted[worker] {
+			got, err := p.admin().InspectKey(l.t.Context(), &weirv1.InspectKeyRequest{
+				Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "user", Value: userOf(worker, i)}},
+			})
+			if err != nil {
+				return err
+			}
+			if left := got.GetBuckets()[0].GetStatus().GetRemaining(); left != quota-admitted {
+				wrong = append(wrong, fmt.Sprintf("%s has %d left after %d hits", userOf(worker, i), left, admitted))
+			}
+		}
+	}
+	if len(wrong) > 0 {
+		return errors.New(strings.Join(wrong, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+package drill
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/volume"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// quotas are 1000 hits in a window that outlasts a drill, in the default mode and in strict.
+const quotas = `domain: quota
+policies:
+  - {name: default, match: {mode: default}, key: [client], limits: [{algorithm: fixed_window, rate: 1000/366d}]}
+  - {name: strict, match: {mode: strict}, key: [client], partition_mode: strict, limits: [{algorithm: fixed_window, rate: 1000/366d}]}
+`
+
+// customers is enough keys for most partitions to have one of each kind.
+const customers = 6000
+
+// usedBy returns how much of its quota a customer has used.
+func usedBy(customer int) uint32 { return []uint32{0, 100, 1000}[customer%3] }
+
+// askCustomers charges all customers with what they use, or looks at their quotas.
+func askCustomers(n *node, peek bool) ([]*weirv1.CheckResponse, error) {
+	batch := &weirv1.CheckBatchRequest{}
+	for k := range customers {
+		r := &weirv1.CheckRequest{Domain: "quota", Peek: peek || usedBy(k) == 0, Attributes: []*weirv1.Attribute{
+			{Key: "mode", Value: []string{"default", "strict"}[k%2]}, {Key: "client", Value: fmt.Sprint(k)},
+		}}
+		if !r.Peek {
+			r.Hits = usedBy(k)
+		}
+		batch.Requests = append(batch.Requests, r)
+	}
+	r, err := n.CheckBatch(n.t.Context(), batch)
+	return r.GetResponses(), err
+}
+
+// exact returns an error unless every customer has what it should, by an answer that is not degraded.
+func exact(n *node) error {
+	answers, err := askCustomers(n, true)
+	for k, r := range answers {
+		if r.GetRemaining() != uint64(1000-usedBy(k)) || r.GetDegraded() {
+			return fmt.Errorf("customer %d has used %d: %v", k, usedBy(k), r)
+		}
+	}
+	return err
+}
+
+// chargeCustomers lets the customers use their quotas, once every partition is in its place.
+func chargeCustomers(n *node) {
+	n.applied(quotas)
+	_, err := weir(n.t, "cluster", "wait", "--addr", n.grpc)
+	must(n.t, err)
+	_, err = askCustomers(n, false)
+	must(n.t, err)
+	must(n.t, exact(n))
+}
+
+// copiedLocally waits until the data directories have all that the nodes have admitted or replicated so far.
+func copiedLocally(nodes ...*node) {
+	began := time.Now().Add(time.Second)
+	for _, n := range nodes {
+		poll.Eventually(n.t, "the local copy of "+n.id, poll.True(func() bool {
+			return time.Since(began).Seconds() > n.metric("weir_local_copy_lag_seconds")
+		}))
+	}
+}
+
+// The first answers of nodes that say they are ready are exact.
+func TestTotalStopKeepsCounts(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
+			nodes := newCluster(t, size, "--bootstrap-expect", fmt.Sprint(size))
+			start(nodes...)
+			sharing(nodes...)
+			chargeCustomers(nodes[0])
+			stop(syscall.SIGTERM, nodes...)
+			start(nodes...)
+			must(t, exact(nodes[0]))
+
+			copiedLocally(nodes...)
+			stop(syscall.SIGKILL, nodes...)
+			start(nodes...)
+			must(t, exact(nodes[0]))
+		})
+	}
+}
+
+func TestTotalStopWithOneNodeLost(t *testing.T) {
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3")
+	start(nodes...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	copiedLocally(nodes...)
+	stop(syscall.SIGKILL, nodes...)
+	start(nodes[1:]...)
+	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[1]) })
+}
+
+// Of five nodes, the two without a vote stand still until the others own their partitions.
+func TestCountsComeBackAfterAPause(t *testing.T) {
+	nodes := newCluster(t, 5, "--no-local-copy")
+	for _, n := range nodes[:3] {
+		n.args = append(n.args, "--bootstrap-expect", "3")
+	}
+	start(nodes[:3]...)
+	start(nodes[3:]...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	time.Sleep(time.Second) // the replicas need the last hits
+	for _, n := range nodes[3:] {
+		must(t, n.cmd.Process.Signal(syscall.SIGSTOP))
+	}
+	sharing(nodes[:3]...)
+	if exact(nodes[0]) == nil {
+		t.Fatal("no partition has started cold")
+	}
+	for _, n := range nodes[3:] {
+		must(t, n.cmd.Process.Signal(syscall.SIGCONT))
+	}
+	began := time.Now()
+	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[0]) })
+	t.Logf("the counts are back %v after the pause", time.Since(began))
+}
+
+// A file that is damaged, or a disk that is full or hangs, costs the copy and no check.
+func TestDiskOfTheLocalCopy(t *testing.T) {
+	n := newCluster(t, 1)[0]
+	disk := volume.Mount(t, n.dir)
+	start(n)
+	chargeCustomers(n)
+	warned := func(of string) {
+		t.Helper()
+		poll.Eventually(t, "a warning of "+of, poll.True(func() bool {
+			log, _ := os.ReadFile(n.log)
+			return strings.Contains(string(log), of)
+		}))
+	}
+	rounds := 0
+	churn := func() { // new keys each time: a key that is spent does not change
+		t.Helper()
+		rounds++
+		_, err := n.CheckBatch(t.Context(), group{"replay", fmt.Sprint(rounds, "-")}.batch(false))
+		must(t, err)
+		must(t, exact(n))
+	}
+	n.applied(shop())
+
+	thaw := disk.Freeze()
+	poll.Eventually(t, "the copy to fall behind", poll.True(func() bool {
+		churn()
+		return n.metric("weir_local_copy_lag_seconds") > 3
+	}))
+	thaw()
+
+	free := disk.Fill()
+	churn()
+	warned("the disk is full")
+	churn()
+	free()
+	stop(syscall.SIGTERM, n)
+	start(n)
+	must(t, exact(n))
+
+	stop(syscall.SIGTERM, n)
+	must(t, os.WriteFile(filepath.Join(n.dir, "counts"), []byte("noise"), 0o600))
+	start(n)
+	warned("it is damaged")
+	_, err := askCustomers(n, true)
+	must(t, err)
+}
+
+// A cluster without --snapshot is backed up through one of its nodes, and begins again on another machine.
+func TestBackupOfARunningCluster(t *testing.T) {
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3")
+	start(nodes...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	backup := "file:" + volume.InMemory(t)
+	_, err := weir(t, "snapshot", "save", "--addr", nodes[1].grpc, "--to", backup)
+	must(t, err)
+	stop(syscall.SIGKILL, nodes...)
+
+	n := newCluster(t, 1)[0]
+	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", n.dir, "--node-id", n.id)
+	must(t, err)
+	start(n)
+	must(t, exact(n))
+}
+
+// Three of five nodes restart while the other two are down. They have handed partitions to those two just before.
+func TestCountsOutlastASecondLoss(t *testing.T) {
+	nodes := newCluster(t, 5)
+	for _, n := range nodes[:3] {
+		n.args = append(n.args, "--bootstrap-expect", "3")
+	}
+	start(nodes[:3]...)
+	start(nodes[3:]...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	copiedLocally(nodes...)
+	stop(syscall.SIGKILL, nodes[3:]...)
+	sharing(nodes[:3]...)
+	copiedLocally(nodes[:3]...)
+	stop(syscall.SIGKILL, nodes[:3]...)
+	start(nodes[:3]...)
+	start(nodes[3:]...)
+	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[0]) })
+}

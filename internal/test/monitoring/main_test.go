@@ -1,0 +1,15 @@
+package monitoring
+
+import (
+	"log"
+	"os"
+	"testing"
+)
+
+// TestMain runs the tests in the folder of the rules.
+func TestMain(m *testing.M) {
+	if err := os.Chdir("../../../deploy/prometheus"); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}

@@ -1,0 +1,64 @@
+package poll_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/poll"
+)
+
+func TestUntil(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		err := poll.Until(t.Context(), "the third call", func() error {
+			if calls++; calls < 3 {
+				return errors.New("too few")
+			}
+			return nil
+		})
+		if err != nil || calls != 3 {
+			t.Errorf("Until = %v after %d calls, want nil after 3", err, calls)
+		}
+		never := errors.New("the disk is away")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		err = poll.Until(ctx, "the disk", func() error { return never })
+		if !errors.Is(err, never) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the disk") {
+			t.Errorf("Until = %v, want what was waited for, the last error and that of the context", err)
+		}
+		ctx, cancel = context.WithCancel(t.Context())
+		cancel()
+		if err := poll.Until(ctx, "the disk", func() error { return never }); !errors.Is(err, context.Canceled) {
+			t.Errorf("Until = %v, want context.Canceled", err)
+		}
+	})
+}
+
+// A recorder is a test that Eventually may end.
+type recorder struct {
+	testing.TB
+	fatal string
+}
+
+func (r *recorder) Fatalf(format string, args ...any) { r.fatal = fmt.Sprintf(format, args...) }
+
+func TestEventuallyEndsTheTest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &recorder{TB: t}
+		began := time.Now()
+		poll.Eventually(r, "a leader", poll.True(func() bool { return false }))
+		if took := time.Since(began); took != poll.Patience || !strings.Contains(r.fatal, "a leader") {
+			t.Errorf("%q after %v, want the test ended after %v", r.fatal, took, poll.Patience)
+		}
+		r.fatal = ""
+		poll.Eventually(r, "nothing", poll.True(func() bool { return true }))
+		if r.fatal != "" {
+			t.Errorf("the test ended with %q although the condition was true", r.fatal)
+		}
+	})
+}

@@ -1,0 +1,191 @@
+package alert
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/notify"
+)
+
+// Config is what an Alerter is made of.
+type Config struct {
+	NodeID    string
+	Members   watch.Members
+	Table     func() []Member
+	Leader    func() string // returns the id of the leader, "" if this node knows none
+	Cluster   func() string // returns the id of the cluster
+	Receivers []notify.Receiver
+	Transport http.RoundTripper // to the receivers; nil = the network
+	Registry  *prometheus.Registry
+	Clock     clock.Clock
+	Logger    *slog.Logger
+}
+
+// Tests with real nodes replace these two, so that minutes pass for alerts alone.
+var (
+	roundEvery = 5 * time.Second // the time between two rounds
+	dateOf     = clock.Clock.Now
+)
+
+// quietRounds is how many rounds a member waits for a judge before it asks whether it is the judge itself.
+const quietRounds = 3
+
+// askTime is how long members may take to answer.
+const askTime = 2 * time.Second
+
+// An Alerter is one node's part in judging alerts.
+type Alerter struct {
+	cfg       Config
+	notifier  *notify.Notifier
+	delivered chan struct{} // holds one element after a receiver has taken a message
+
+	sampling sync.Mutex // guards the next three
+	history  history
+	sampled  time.Time
+	readings readings
+
+	mu      sync.Mutex // guards the rest
+	state   *state     // the newest that this node has made or was handed; never nil
+	own     bool       // this node has made it, so its notifier may know what no other does
+	judging bool
+	quiet   int // rounds since a judge was heard
+}
+
+// New returns an Alerter, and has it answer other members.
+func New(cfg Config) *Alerter {
+	a := &Alerter{cfg: cfg, delivered: make(chan struct{}, 1), state: &state{}}
+	a.notifier = notify.New(notify.Config{
+		Receivers: cfg.Receivers, Cluster: cfg.Cluster, Transport: cfg.Transport, Clock: cfg.Clock, Metrics: cfg.Registry,
+		Logger: cfg.Logger, Delivered: func() {
+			select {
+			case a.delivered <- struct{}{}:
+			default:
+			}
+		},
+	})
+	cfg.Members.Handle(askTopic, a.answer)
+	cfg.Members.Handle(handTopic, a.take)
+	return a
+}
+
+// Run samples, judges and notifies until ctx ends.
+func (a *Alerter) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { a.notifier.Run(ctx) })
+	for beat := clock.Beat(roundEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.delivered:
+		case <-beat:
+			if a.read(); a.due() {
+				a.judge(ctx)
+			}
+			beat = clock.Beat(roundEvery)
+		}
+		a.hand(ctx)
+	}
+}
+
+func (a *Alerter) now() time.Time { return time.Unix(0, dateOf(a.cfg.Clock)).UTC() }
+
+func (a *Alerter) leads() bool { return a.cfg.Leader() == a.cfg.NodeID }
+
+// read returns the readings of this node, from a new sample if one is due. It is due half a round early, so that
+// members whose clocks differ a little sample in the same round.
+func (a *Alerter) read() readings {
+	a.sampling.Lock()
+	defer a.sampling.Unlock()
+	if now := a.now().Add(roundEvery / 2).Truncate(sampleEvery); now.After(a.sampled) {
+		families, _ := a.cfg.Registry.Gather() // with an error, it returns the metrics that it could collect
+		a.sampled, a.readings = now, a.history.sample(now, families, queries)
+	}
+	return a.readings
+}
+
+// due counts a round, and reports whether this node may be its judge.
+func (a *Alerter) due() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.quiet++
+	return a.judging || a.quiet >= quietRounds || a.leads()
+}
+
+// answer answers a question.
+func (a *Alerter) answer(_ context.Context, packed []byte) ([]byte, error) {
+	var q question
+	if err := unpack(packed, &q); err != nil {
+		return nil, err
+	}
+	out := answer{Leads: a.leads(), Readings: a.read()}
+	a.mu.Lock()
+	if q.Asker != a.cfg.NodeID {
+		if q.Leads && !out.Leads {
+			a.resignLocked()
+		}
+		if a.own {
+			out.State = a.ownStateLocked()
+		} else if a.state.Serial > q.Has {
+			out.State = a.state
+		}
+	}
+	a.mu.Unlock()
+	return pack(out)
+}
+
+func (a *Alerter) resignLocked() {
+	a.judging = false
+	a.notifier.Resign()
+}
+
+// ownStateLocked returns the state with what this node's receivers have heard by now.
+func (a *Alerter) ownStateLocked() *state {
+	s := *a.state
+	s.Told, s.Receivers = a.notifier.State(), a.notifier.Statuses()
+	return &s
+}
+
+// hand gives the state to all members, if this node judges. One that misses it gets that of the next round.
+func (a *Alerter) hand(ctx context.Context) {
+	a.mu.Lock()
+	if !a.judging {
+		a.mu.Unlock()
+		return
+	}
+	s := a.ownStateLocked()
+	s.Serial++
+	a.state = s
+	a.mu.Unlock()
+	packed, err := pack(s)
+	if err != nil {
+		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	a.cfg.Members.Gather(ctx, handTopic, packed)
+}
+
+// take takes the state that a judge hands out. A node that has judged keeps its own until that judge has heard it.
+func (a *Alerter) take(_ context.Context, packed []byte) ([]byte, error) {
+	s := &state{}
+	if err := unpack(packed, s); err != nil {
+		return nil, err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if s.Serial > a.state.Serial && (!a.own || slices.Contains(s.Heard, a.cfg.NodeID)) {
+		a.resignLocked()
+		a.state, a.own, a.quiet = s, false, 0
+	}
+	return nil, nil
+}

@@ -1,0 +1,109 @@
+package alert
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/weir-io/weir/internal/watch/notify"
+)
+
+// judge asks all members, and judges the rules unless another of them is the judge.
+func (a *Alerter) judge(ctx context.Context) {
+	leads := a.leads()
+	answers := a.ask(ctx, leads)
+	if ctx.Err() != nil {
+		return // members have failed because this node stops
+	}
+	r := &round{now: a.now(), readings: map[string]readings{}, led: leads || a.cfg.Leader() != ""}
+	outranked := false
+	for id, said := range answers {
+		r.readings[id] = said.Readings
+		outranked = outranked || !leads && (said.Leads || id < a.cfg.NodeID)
+	}
+	members := a.cfg.Table()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if outranked {
+		if a.resignLocked(); !a.own {
+			a.state = newest(a.state, answers) // a judge hands nothing to a node outside the table
+		}
+		return
+	}
+	if newest(a.state, answers).Serial == 0 && len(answers) < len(members) && a.quiet < quietRounds {
+		return // this node has just started, and a member that it does not reach yet may have a state
+	}
+	before, serial := a.inheritLocked(answers)
+	s := &state{Serial: serial, Judge: a.cfg.NodeID, Judged: r.now, Heard: slices.Collect(maps.Keys(answers))}
+	s.Roll = before.Roll.next(r, members)
+	s.Verdict = before.Verdict.next(r)
+	a.state, a.own, a.judging = s, true, true
+	a.notifier.Update(s.Verdict.firingBeyond(verdict{}))
+	a.log("an alert fires", s.Verdict.firingBeyond(before.Verdict))
+	a.log("an alert is resolved", before.Verdict.firingBeyond(s.Verdict))
+}
+
+// ask returns the answers of the members by their ids.
+func (a *Alerter) ask(ctx context.Context, leads bool) map[string]*answer {
+	a.mu.Lock()
+	q, _ := pack(question{Asker: a.cfg.NodeID, Leads: leads, Has: a.state.Serial}) // it always has JSON
+	a.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	packed, _ := a.cfg.Members.Gather(ctx, askTopic, q) // pings tell why a member has not answered
+	answers := map[string]*answer{}
+	for id := range packed {
+		if said := (&answer{}); unpack(packed[id], said) == nil {
+			answers[id] = said
+		}
+	}
+	return answers
+}
+
+// newest returns the state with the highest serial. Among equals, it is that of the node that made it.
+func newest(s *state, answers map[string]*answer) *state {
+	for id, said := range answers {
+		if other := said.State; other != nil && (other.Serial > s.Serial || other.Serial == s.Serial && other.Judge == id) {
+			s = other
+		}
+	}
+	return s
+}
+
+// inheritLocked returns the state that this node goes on from, and the highest serial of all. The notifier learns
+// what other judges have told, so that nothing is repeated, and what only they have seen is resolved.
+func (a *Alerter) inheritLocked(answers map[string]*answer) (from *state, serial uint64) {
+	from, latest := a.state, newest(a.state, answers)
+	var others []*state
+	if !a.judging && (!a.own || latest != a.state) {
+		if from = latest; a.own {
+			others = append(others, a.ownStateLocked())
+		}
+		a.learn(a.notifier.Restore, from)
+	}
+	for id, said := range answers {
+		if s := said.State; s != nil && s != from && s.Judge == id {
+			others = append(others, s)
+		}
+	}
+	for _, s := range others {
+		a.learn(a.notifier.Merge, s)
+	}
+	return from, latest.Serial
+}
+
+// learn gives the notifier what the judge of a state has told.
+func (a *Alerter) learn(read func([]byte) error, s *state) {
+	if len(s.Told) == 0 {
+		return
+	}
+	if err := read(s.Told); err != nil {
+		a.cfg.Logger.Warn("notifications of another judge may be repeated", "judge", s.Judge, "err", err)
+	}
+}
+
+func (a *Alerter) log(message string, alerts []notify.Alert) {
+	for _, one := range alerts {
+		a.cfg.Logger.Info(message, "alert", one.Name, "severity", one.Severity, "summary", one.Summary)
+	}
+}
