@@ -43,10 +43,9 @@ func (s *Store) startInForce() error {
 	s.informed.Store(true)
 	s.activate(st)
 	if t := st.Table; !stale(t, s.Table()) {
-		s.cfg.OnTable(t)
-		s.table.Store(t)
+		s.lastGood = t
 	}
-	s.log.Info("last-good policies and table are in force until the log is read", "policy_version", s.Policies().Version, "table_epoch", s.Table().Epoch)
+	s.log.Info("last-good policies and table are in force until the log is read", "policy_version", s.Policies().Version, "table_epoch", st.Table.Epoch)
 	return nil
 }
 

@@ -40,42 +40,41 @@ type group struct {
 	transport *raft.NetworkTransport
 	voting    *raftnet.Voting // transport, as raft sees it
 	logs      raft.LogStore
+	stable    raft.StableStore
+	snapshots raft.SnapshotStore
 	disk      *raftdisk.Disk        // nil in memory
 	mark      *raftdisk.Mark        // nil in memory
 	bolt      *raftboltdb.BoltStore // nil in memory
 }
 
-// openGroup starts raft on what the directory holds and reports whether that was
-// nothing. If it fails, it leaves nothing open.
-func (s *Store) openGroup() (opened *group, fresh bool, err error) {
-	cfg := &s.cfg
-	g := &group{streams: raftnet.NewStreams(cfg.Layer)}
+// openGroup opens and checks raft's stores. If it fails, Close releases what it has opened.
+func (s *Store) openGroup() (err error) {
+	g := &group{streams: raftnet.NewStreams(s.cfg.Layer)}
+	s.group = g
+	if g.logs, g.stable, g.snapshots, err = g.openStores(&s.cfg); err != nil {
+		return err
+	}
+	existing, err := raft.HasExistingState(g.logs, g.stable, g.snapshots)
+	if err != nil {
+		return fmt.Errorf("read raft's log: %w", err)
+	}
+	s.fresh = !existing
+	return nil
+}
+
+// startRaft starts raft on the stores that openGroup has opened.
+func (s *Store) startRaft() error {
+	cfg, g := &s.cfg, s.group
+	trust, err := s.startVotes(s.fresh, g.mark)
+	if err != nil {
+		return err
+	}
 	logger := newRaftLog(cfg.Log)
 	directory := &raftnet.Addresses{Newest: cfg.Address}
 	network := raft.NetworkTransportConfig{
 		Stream: g.streams, MaxPool: 3, Timeout: transportTimeout, Logger: logger, ServerAddressProvider: directory.Provider(),
 	}
 	g.transport = raft.NewNetworkTransportWithConfig(&network)
-	defer func() {
-		if err != nil {
-			if g.voting != nil {
-				g.voting.End()
-			}
-			err = errors.Join(err, g.transport.Close(), g.closeStores())
-		}
-	}()
-	logs, stable, snapshots, err := g.openStores(cfg)
-	if err != nil {
-		return nil, false, err
-	}
-	existing, err := raft.HasExistingState(logs, stable, snapshots)
-	if err != nil {
-		return nil, false, fmt.Errorf("read raft's log: %w", err)
-	}
-	trust, err := s.startVotes(!existing, g.mark)
-	if err != nil {
-		return nil, false, err
-	}
 	g.voting = raftnet.NewVoting(g.transport, raftnet.NewAppends(network), trust, func() []raft.ServerID { return directory.OtherVoters(cfg.NodeID) })
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(cfg.NodeID)
@@ -85,19 +84,15 @@ func (s *Store) openGroup() (opened *group, fresh bool, err error) {
 	conf.SnapshotInterval, conf.SnapshotThreshold, conf.TrailingLogs = snapshotEvery, snapshotEntries, keptEntries
 	conf.ShutdownOnRemove = false // the store's owner closes it
 	conf.Logger = logger
-	g.logs = logs
 	pacer := raftnet.NewPacer(g.voting, directory.Raft.Load)
 	pacer.Log = slog.New(collapse.New(cfg.Log.Handler(), "peer"))
-	r, err := raft.NewRaft(conf, (*machine)(s), pacer.Watch(guardedLog{logs, s, g.streams}), stable, snapshots, pacer)
+	r, err := raft.NewRaft(conf, (*machine)(s), pacer.Watch(guardedLog{g.logs, s, g.streams}), g.stable, g.snapshots, pacer)
 	if err != nil {
-		return nil, false, fmt.Errorf("start raft: %w", err)
+		return fmt.Errorf("start raft: %w", err)
 	}
 	g.raft = r
 	directory.Raft.Store(r)
-	if err := g.electAlone(cfg.NodeID); err != nil {
-		return nil, false, errors.Join(err, r.Shutdown().Error())
-	}
-	return g, !existing, nil
+	return g.electAlone(cfg.NodeID)
 }
 
 // electAlone makes raft hold its election at once if id, this node, is the only voter:
@@ -228,7 +223,13 @@ func (g *group) shutdown() error {
 		g.streams.Refuse(true)
 		g.disk.Close()
 	}
-	err := g.raft.Shutdown().Error()
+	if g.transport == nil { // the store was never started
+		return g.streams.Close()
+	}
+	var err error
+	if g.raft != nil {
+		err = g.raft.Shutdown().Error()
+	}
 	g.transport.CloseStreams()
 	err = errors.Join(err, g.transport.Close())
 	g.voting.End()

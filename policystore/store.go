@@ -162,6 +162,8 @@ type Store struct {
 	home  string // name of the directory's cluster when it was opened; empty = none yet
 	past  past   // set before raft starts
 
+	lastGood *ring.Table // the table of the last-good bundle, which Start delivers; nil if there is none
+
 	applied     atomic.Pointer[state.State] // stored by the state machine only
 	quarantined atomic.Uint64               // entries whose application panicked
 	table       atomic.Pointer[ring.Table]  // stored by deliver only, once it runs
@@ -205,6 +207,20 @@ type Store struct {
 // bundle's table was delivered and its policies are in force. A directory of an earlier
 // release is migrated first, and one with a new data key is rewritten.
 func Open(cfg Config) (*Store, error) {
+	s, err := Load(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Start(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Load is the first half of [Open]: it reads and checks the directory, and puts the last-good policies in force.
+// It calls none of the functions of cfg that reach the cluster, so the caller can build the cluster on the store
+// before [Store.Start]. Methods that need raft, such as Leader and Apply, must not be called until then.
+func Load(cfg Config) (*Store, error) {
 	if err := cfg.fill(); err != nil {
 		return nil, err
 	}
@@ -234,16 +250,26 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	if err := s.openGroup(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Start delivers the last-good table and starts raft. It is called once, after [Load]. If it fails, the store must
+// still be closed.
+func (s *Store) Start() error {
+	if s.lastGood != nil {
+		s.cfg.OnTable(s.lastGood)
+		s.table.Store(s.lastGood)
+	}
 	s.loops.Go(s.deliver)
 	s.loops.Go(s.activateAll)
 	s.saver.Go(s.keep)
-	group, fresh, err := s.openGroup()
-	if err != nil {
-		s.endLoops()
-		s.stop()
-		return nil, err
+	if err := s.startRaft(); err != nil {
+		return err
 	}
-	s.group, s.fresh = group, fresh
+	group := s.group
 	observer := raft.NewObserver(s.watch, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState:
@@ -259,7 +285,7 @@ func Open(cfg Config) (*Store, error) {
 	if group.disk != nil {
 		s.work.Go(s.watchDisk)
 	}
-	return s, nil
+	return nil
 }
 
 // begin reports whether the store is open, and keeps Close waiting until the caller

@@ -50,6 +50,16 @@ type opening struct {
 // layer that Raft returns, calls by the listener of GRPC, checks by ServeStreams. From now on self
 // dials from the address that is bound. The error wraps syscall.EADDRINUSE if the port is taken.
 func Listen(addr string, self *Identity) (*Listener, error) {
+	l, err := Bind(addr, self)
+	if err == nil {
+		l.Start()
+	}
+	return l, err
+}
+
+// Bind is [Listen], except that no connection is greeted before [Listener.Start]. Until then, the caller may still
+// set the functions of self.
+func Bind(addr string, self *Identity) (*Listener, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for peers: %w", err)
@@ -57,9 +67,11 @@ func Listen(addr string, self *Identity) (*Listener, error) {
 	at := listener.Addr()
 	self.bound = at.(*net.TCPAddr).AddrPort().Addr().Unmap()
 	l := &Listener{self: self, listener: listener, raft: newInlet(at), calls: newInlet(at), checks: newInlet(at), done: make(chan struct{})}
-	l.wg.Go(l.accept)
 	return l, nil
 }
+
+// Start begins to greet connections. It is called once, after [Bind].
+func (l *Listener) Start() { l.wg.Go(l.accept) }
 
 // Addr returns the bound address.
 func (l *Listener) Addr() net.Addr { return l.listener.Addr() }
