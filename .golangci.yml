@@ -75,10 +75,10 @@ linters:
         path-except: ^(accesslog|adapt/loop|bounds|bucket|bucket/limit|bucket/overlay|chaos/oracle|chaos/sim|chaos/trace|charge|cluster/core|cluster/core/event|cluster/exchange|cluster/founding|cluster/heal|cluster/lead|cluster/lease|cluster/nodeinfo|cluster/note|cluster/reach|cluster/rights|cluster/route|cluster/rows|cluster/skew|cluster/wire|envoyattr|httpattr|httpverdict|internal/security/audit/chain|internal/security/auth|internal/attack/detect|internal/test/attacklog|internal/file/filetext|internal/base/format|internal/base/lineage|internal/source/listedit|internal/base/minheap|internal/attribute/needs|internal/base/quorum|internal/storage/recall|internal/attribute/reserved|internal/attack/respond|internal/file/strictjson|internal/attribute/useragent|internal/frontend/ui/chart|internal/watch/label|internal/watch/sketch|internal/frontend/render|internal/file/yamlfile|policy|policy/canon|policy/cases|policy/document|policy/fromenvoy|policy/pattern|policy/records|policy/schedule|policy/strictyaml|policy/when|policystore/boltfile|policystore/history|policystore/state|printable|request|ring|rollout/compare|simulate|snapshot/chunk)/[^/]+$
       - linters: [forbidigo]
         text: the wall clock may jump
-        path-except: ^(adapt|cluster|internal/storage/localcopy|limiter|node|policystore|rollout|snapshot)/
+        path-except: ^(adapt|cluster|internal/storage/localcopy|internal/subsystem|limiter|node|policystore|rollout|snapshot)/
       # gosec runs on the packages of security, and on the files of other packages that handle keys.
       - linters: [gosec]
-        path-except: ^(internal/(security|frontend/authapi|test/certstest)/|cmd/weir/internal/(audit|auth|cert)cmd/|(cluster/gossip/seal|cmd/weir/internal/nodes/security|internal/frontend/ui/(cookie|login|principals)|node/local/tls|policystore/datadir/datakey|policystore/raftdisk/sealed)\.go$)
+        path-except: ^(internal/(security|subsystem/security|frontend/authapi|test/certstest)/|cmd/weir/internal/(audit|auth|cert)cmd/|(cluster/gossip/seal|cmd/weir/internal/nodes/security|internal/frontend/ui/(cookie|login|principals)|node/local/tls|policystore/datadir/datakey|policystore/raftdisk/sealed)\.go$)
       # Tests make up secrets and numbers, and read and write their own temporary files.
       - {linters: [gosec], path: _test\.go, text: "^G(101|115|301|302|304|306|703):"}
       # The reference of revive's exported rule wants words beside each constant of a

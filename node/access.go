@@ -4,7 +4,6 @@ import (
 	"net"
 	"strings"
 
-	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/listen"
 )
 
@@ -71,14 +70,4 @@ func (c *Config) validateAccess(bad func(flag, format string, args ...any)) {
 		bad(flag, "%q is beyond loopback, where a node needs %s: give what is missing (`weir cert` makes the files), "+
 			"bind a loopback address, or give --insecure on a network you trust", addr, strings.Join(c.lacks(), ", "))
 	}
-}
-
-// makeGuard returns the guard of all front ends.
-func (n *Node) makeGuard() (*access.Guard, error) {
-	cfg := access.Config{MetricsOpen: n.cfg.MetricsOpen, Record: n.accessLog.Record}
-	if n.cfg.authOn() {
-		cfg.Authenticator = n.login
-	}
-	guard := access.New(cfg)
-	return guard, n.cfg.Registry.Register(guard.Metrics())
 }

@@ -3,13 +3,20 @@ package node
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"net/url"
 	"os"
 	"strings"
 	"syscall"
 
+	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/ring"
 )
 
 // Addresses are where a node's listeners are bound, each as host:port; those of clients may be
@@ -24,6 +31,69 @@ type Addresses struct {
 // the memory and file descriptors that peers and the log need. The server of Redis clients refuses
 // with a message before it is reached.
 const maxConnections = 20_000
+
+// listeners are the bound sockets of a node, apart from those of gossip and profiles.
+type listeners struct {
+	grpc, http net.Listener
+	resp       net.Listener // nil if the Redis protocol is off
+	peers      *peer.Listener
+	identity   *peer.Identity // what the node tells its peers about itself
+}
+
+// close closes the sockets of a node that has failed to start, and so has served nobody.
+func (l *listeners) close() {
+	for _, clients := range []net.Listener{l.grpc, l.http, l.resp} {
+		if clients != nil {
+			_ = clients.Close()
+		}
+	}
+	if l.peers != nil {
+		_ = l.peers.Close()
+	}
+}
+
+// bind binds the listeners of clients and peers, and sets the addresses under which others reach self.
+func (n *Node) bind(l *listeners, self *ring.Member) (err error) {
+	if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr); err != nil {
+		return err
+	}
+	if l.http, err = n.bindClients("http-addr", n.cfg.HTTPAddr); err != nil {
+		return err
+	}
+	l.identity = &peer.Identity{
+		Process: event.Process{ID: self.ID, Boot: self.Boot}, TLS: n.security.Certs,
+		Logger: slog.New(collapse.New(n.log.Handler(), "peer", "reason")),
+	}
+	if l.peers, err = peer.Bind(n.cfg.PeerAddr, l.identity); err != nil {
+		return taken("peer-addr", n.cfg.PeerAddr, err)
+	}
+	n.addr.GRPC, n.addr.HTTP, n.addr.Peer = listen.Addr(l.grpc), listen.Addr(l.http), l.peers.Addr().String()
+	if n.cfg.RESPAddr != "" {
+		if l.resp, err = n.bindClients("resp-addr", n.cfg.RESPAddr); err != nil {
+			return err
+		}
+		n.addr.RESP = listen.Addr(l.resp)
+	}
+	return n.identify(self)
+}
+
+// identify works out what others dial for this node.
+func (n *Node) identify(self *ring.Member) error {
+	for _, a := range []struct {
+		bound string
+		dial  *string
+	}{{n.addr.Peer, &self.PeerAddr}, {n.addr.GRPC, &self.GRPCAddr}, {n.addr.HTTP, &self.HTTPAddr}} {
+		if _, ok := listen.Socket(a.bound); ok {
+			continue // no other machine reaches it
+		}
+		host, err := advertised(n.cfg.Advertise, a.bound)
+		if err != nil {
+			return err
+		}
+		*a.dial = dialled(host, a.bound)
+	}
+	return nil
+}
 
 // bindClients binds a listener of clients and, if it cannot, names the flag to change.
 func (n *Node) bindClients(flag, addr string) (net.Listener, error) {
@@ -88,4 +158,23 @@ func hostID() (string, error) {
 		return "", fmt.Errorf("the host name %q cannot be a node id: give --node-id", name)
 	}
 	return name, nil
+}
+
+// Dashboard returns the URL of the node's dashboard, "" if HTTP is served on a Unix socket.
+func (n *Node) Dashboard() string {
+	at := n.Addresses().HTTP
+	host, port, err := net.SplitHostPort(at)
+	if _, socket := listen.Socket(at); socket || err != nil {
+		return ""
+	}
+	if net.ParseIP(host).IsUnspecified() {
+		if host, err = advertised(n.cfg.Advertise, at); err != nil {
+			host = "localhost"
+		}
+	}
+	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: ui.Path}
+	if n.cfg.TLSCert != "" {
+		u.Scheme = "https"
+	}
+	return u.String()
 }

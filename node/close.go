@@ -16,9 +16,8 @@ func (n *Node) Close(ctx context.Context) error {
 	var err error
 	n.closing.Do(func() {
 		n.log.Info("stopping: draining")
-		n.draining.Store(true)
 		drain, cancel := context.WithTimeout(ctx, drainTime)
-		if leaveErr := n.cluster.Leave(drain); leaveErr != nil {
+		if leaveErr := n.member.Leave(drain); leaveErr != nil {
 			n.log.Warn("drain failed: the table still names this node", "err", leaveErr)
 		}
 		cancel()
@@ -41,63 +40,61 @@ func (n *Node) Kill() {
 	<-n.done
 }
 
-// shutdown stops all that was started, the servers of clients first, and waits for it. Calls that
-// are in flight may finish within finishTime. The peers and the last snapshot have their own times after
-// that, and all end with whole.
-func (n *Node) shutdown(whole context.Context) error {
+// shutdown stops all that was started, and waits for it. Each step has its own time, and all end with ctx.
+func (n *Node) shutdown(ctx context.Context) error {
 	defer close(n.done)
-	ctx, cancel := context.WithTimeout(whole, finishTime)
-	defer cancel()
-	var errs []error
-	step := func(what string, err error) {
-		if err != nil && !errors.Is(err, context.Canceled) {
-			errs = append(errs, fmt.Errorf("stop %s: %w", what, err))
-		}
+	n.stop()
+	errs := []error{stopped("the cluster", n.stopDeciding(ctx))}
+	var spans sync.WaitGroup
+	if n.watching != nil {
+		spans.Go(func() { n.watching.Finish(ctx) })
 	}
-	if n.stop != nil {
-		n.stop()
+	if n.member != nil {
+		errs = append(errs, stopped("the snapshots", n.storage.Finish(ctx)))
+		errs = append(errs, stopped("the log", n.member.Close()))
 	}
-	if n.watchAPI != nil {
-		n.watchAPI.EndStreams()
-	}
-	var servers sync.WaitGroup // both have all the time there is
-	if n.grpc != nil {
-		servers.Go(func() { n.cut("gRPC", n.grpc.Shutdown(ctx)) })
-	}
-	if n.http != nil {
-		servers.Go(func() { n.cut("HTTP", n.http.Shutdown(ctx)) })
-	}
-	if n.resp != nil {
-		servers.Go(func() { n.cut("RESP", n.resp.Shutdown(ctx)) })
-	}
-	servers.Wait()
-	if n.places != nil {
-		step("the geographic databases", n.places.Close())
-	}
-	if n.cluster != nil {
-		last, cancel := context.WithTimeout(whole, peersTime) // a stalled client has used ctx up
-		defer cancel()
-		step("the cluster", n.cluster.Close(last))
-	}
-	var copies sync.WaitGroup // until now peers could charge buckets and hand partitions over
-	copies.Go(func() { n.closeLocalCopy(whole) })
-	copies.Go(func() { n.closeTracer(whole) })
-	step("the snapshots", n.closeSnapshots(whole))
-	copies.Wait()
-	if n.store != nil {
-		step("the log", n.store.Close())
-	}
-	if n.peers != nil {
-		step("the peer listener", n.peers.Close())
-	}
+	spans.Wait()
 	n.wg.Wait()
-	n.closeWatch()
-	n.auditLog.Close()
-	n.accessLog.Close()
-	if n.dir != nil {
-		step("the data dir", n.dir.Close())
+	if n.watching != nil {
+		n.watching.Close()
+	}
+	if n.sources != nil {
+		errs = append(errs, stopped("the geographic databases", n.sources.Close()))
+	}
+	if n.security != nil {
+		n.security.Close()
+	}
+	if n.storage != nil { // last, because the others write to the data directory
+		errs = append(errs, stopped("the data dir", n.storage.Close()))
 	}
 	return errors.Join(errs...)
+}
+
+// stopDeciding stops the servers of clients, whose calls may finish within finishTime, and then the cluster. No count
+// changes after that.
+func (n *Node) stopDeciding(ctx context.Context) error {
+	if n.member == nil {
+		return nil
+	}
+	n.watching.EndStreams()
+	clients, cancel := context.WithTimeout(ctx, finishTime)
+	defer cancel()
+	var servers sync.WaitGroup
+	for _, s := range n.servers {
+		servers.Go(func() { n.cut(s.name, s.Shutdown(clients)) })
+	}
+	servers.Wait()
+	peers, cancel := context.WithTimeout(ctx, peersTime) // a stalled client may have used all of finishTime
+	defer cancel()
+	return n.member.Cluster.Close(peers)
+}
+
+// stopped names the part that could not be stopped. Being cut short by Kill is not an error.
+func stopped(part string, err error) error {
+	if err == nil || errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return fmt.Errorf("stop %s: %w", part, err)
 }
 
 // cut logs that a server of clients was stopped before its calls had ended.

@@ -17,6 +17,8 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/internal/subsystem/watching"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -59,10 +61,11 @@ func TestStalledClientLeavesTheClusterItsTime(t *testing.T) {
 	defer func() { _ = peers.Close() }()
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil)), http: httpapi.New(httpapi.Config{}), done: make(chan struct{})}
-		n.cluster = withUndeliveredHit(t, peers, n.log)
+		http := httpapi.New(httpapi.Config{})
+		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil)), servers: []server{{service: http}}, watching: &watching.Watching{}}
+		n.member = &member.Member{Cluster: withUndeliveredHit(t, peers, n.log)}
 		clients := bufconn.Listen(1024)
-		n.wg.Go(func() { _ = n.http.Serve(clients) })
+		n.wg.Go(func() { _ = http.Serve(clients) })
 		stalled, err := clients.Dial()
 		if err != nil {
 			t.Fatal(err)
@@ -73,7 +76,7 @@ func TestStalledClientLeavesTheClusterItsTime(t *testing.T) {
 		}
 		synctest.Wait()
 		began := time.Now()
-		if err := n.shutdown(t.Context()); err != nil {
+		if err := n.stopDeciding(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if !strings.Contains(log.String(), "client calls were cancelled") {

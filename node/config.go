@@ -1,23 +1,17 @@
 package node
 
 import (
-	"errors"
-	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
-	"strings"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/api/envoy"
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/gossip"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/listen"
-	"github.com/weir-io/weir/snapshot/location"
+	"github.com/weir-io/weir/internal/security/audit"
 )
 
 // MinBucketMemory is the least a node accepts as Config.BucketMemory.
@@ -25,6 +19,12 @@ const MinBucketMemory = 1 << 20
 
 // minRequestMemory is the least a node accepts as Config.RequestMemory: the largest message fits.
 const minRequestMemory = 64 << 20
+
+// Defaults of watching.
+const (
+	defaultWatchRate   = 50_000 // checks a second
+	defaultWatchMemory = 64 << 20
+)
 
 // Config is everything a node can be told. [Default] fills it in. The yaml tags are
 // the names of the settings file; flags and environment spell the same names their
@@ -209,94 +209,6 @@ func (c *Config) listeners() []listener {
 	}
 }
 
-// Validate reports every setting that cannot work, naming its flag and the remedy.
-func (c *Config) Validate() error {
-	var errs []error
-	bad := func(flag, format string, args ...any) {
-		errs = append(errs, fmt.Errorf("--%s: %s", flag, fmt.Sprintf(format, args...)))
-	}
-	if c.NodeID != "" {
-		if err := validID(c.NodeID); err != nil {
-			bad("node-id", "%v", err)
-		}
-	}
-	for _, a := range c.listeners() {
-		if a.addr == "" && a.flag == "resp-addr" {
-			continue // off
-		}
-		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {
-			continue
-		}
-		if _, socket := listen.Socket(a.addr); socket {
-			bad(a.flag, "%q cannot be bound: give host:port; only the listeners of clients take unix:PATH", a.addr)
-		} else if _, _, err := net.SplitHostPort(a.addr); err != nil {
-			bad(a.flag, "%q is not host:port: %v", a.addr, err)
-		}
-	}
-	errs = append(errs, c.validateTLS())
-	c.validateAccess(bad)
-	for _, seed := range c.Join {
-		if err := gossip.ValidSeed(seed); err != nil {
-			bad("join", "%v", err)
-		}
-	}
-	if c.Voters != 1 && c.Voters != 3 && c.Voters != 5 {
-		bad("voters", "%d is not 1, 3 or 5", c.Voters)
-	}
-	switch {
-	case c.BootstrapExpect < 0:
-		bad("bootstrap-expect", "%d is negative: give the number of nodes that start the cluster", c.BootstrapExpect)
-	case c.BootstrapExpect > 1 && c.DataDir == "":
-		bad("bootstrap-expect", "a cluster of %d nodes must keep its log and votes on disk: give --data-dir", c.BootstrapExpect)
-	case c.BootstrapExpect > 1 && len(c.Join) == 0:
-		bad("bootstrap-expect", "%d nodes must find each other: give --join with the gossip addresses of some of them", c.BootstrapExpect)
-	}
-	if c.PoliciesFollow && c.Policies == "" {
-		bad("policies-follow", "there are no files to follow: give --policies with a file or folder")
-	}
-	if !bounds.IsName(c.RESPDomain) {
-		bad("resp-domain", "%q is not a name: use %s", c.RESPDomain, bounds.NameRule)
-	}
-	errs = append(errs, c.checkOIDC())
-	if c.BucketMemory < MinBucketMemory {
-		bad("bucket-memory", "%d bytes are too few: give at least 1MiB", c.BucketMemory)
-	}
-	if _, err := location.Parse(c.Snapshot); err != nil {
-		bad("snapshot", "%v", err)
-	}
-	if c.SnapshotInterval < minSnapshotInterval {
-		bad("snapshot-interval", "%v is too short: give at least %v", c.SnapshotInterval, minSnapshotInterval)
-	}
-	if c.RequestMemory < minRequestMemory {
-		bad("request-memory", "%d bytes are too few for the largest batch: give at least 64MiB", c.RequestMemory)
-	}
-	c.validateAudit(bad)
-	c.validateWatch(bad)
-	c.validateHosts(bad)
-	c.validateTracing(bad)
-	if c.CheckTimeout <= 0 {
-		bad("check-timeout", "%v is not positive: give a duration like 500ms", c.CheckTimeout)
-	}
-	if c.ForwardTimeout <= 0 {
-		bad("forward-timeout", "%v is not positive: give a duration like 250ms", c.ForwardTimeout)
-	}
-	return errors.Join(errs...)
-}
-
-// validID reports why a node id cannot be one. '#' would tie an id to its boot in
-// gossip and in placement.
-func validID(id string) error {
-	if len(id) > 64 {
-		return fmt.Errorf("%q has %d characters: give at most 64", id, len(id))
-	}
-	for _, r := range id {
-		if !strings.ContainsRune("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.:-", r) {
-			return fmt.Errorf("%q has %q: use 1 to 64 characters of A-Z a-z 0-9 _ . : -", id, r)
-		}
-	}
-	return nil
-}
-
 // loopback reports whether a host to bind is reached from this machine only.
 func loopback(host string) bool {
 	if host == "localhost" {
@@ -304,4 +216,20 @@ func loopback(host string) bool {
 	}
 	ip, err := netip.ParseAddr(host)
 	return err == nil && ip.IsLoopback()
+}
+
+// auditFiles returns where the audit log and the access log are written, empty for nowhere. The access log lies
+// beside the audit log, or in the data directory if that is a device or a pipe.
+func (c *Config) auditFiles() (chain, access string) {
+	chain, folder := c.AuditFile, c.DataDir
+	switch {
+	case chain == "" && folder != "":
+		chain = filepath.Join(folder, "audit.jsonl")
+	case chain != "" && !audit.IsStream(chain):
+		folder = filepath.Dir(chain)
+	}
+	if folder == "" {
+		return chain, ""
+	}
+	return chain, filepath.Join(folder, "access.jsonl")
 }

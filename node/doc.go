@@ -1,4 +1,4 @@
-// Package node assembles a running node from the other packages: data directory,
-// listeners, replicated log, cluster, limiter and the servers for clients, started and
-// stopped in order. The binary, the demo and the tests all run nodes through it.
+// Package node runs a node of weir. It validates the settings, connects the node's subsystems to each other and to
+// the servers for clients, and starts and stops them in order. The binary, the demo and the tests all run nodes
+// through it.
 package node

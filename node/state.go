@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"runtime/debug"
 	"slices"
@@ -11,9 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/policystore/probation"
-	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -21,7 +18,7 @@ import (
 func (n *Node) Addresses() Addresses { return n.addr }
 
 // ID returns the node's id.
-func (n *Node) ID() string { return n.self.ID }
+func (n *Node) ID() string { return n.member.Self.ID }
 
 // Members returns what the call ListMembers does, to the program that runs the node. It needs no credential.
 func (n *Node) Members(ctx context.Context) (*weirv1.ListMembersResponse, error) {
@@ -31,84 +28,57 @@ func (n *Node) Members(ctx context.Context) (*weirv1.ListMembersResponse, error)
 // Ready returns nil while the node decides as a member of its cluster, else what is
 // missing.
 func (n *Node) Ready() error {
-	if err := n.failure(); err != nil {
+	if err := n.member.Failure(); err != nil {
 		return err
 	}
-	if n.draining.Load() {
+	if n.member.Draining() {
 		return errors.New("the node is draining")
 	}
-	if err := n.store.Status().Disk; err != nil {
+	if err := n.member.Store.Status().Disk; err != nil {
 		return err
 	}
-	if err := n.cluster.Ready(); err != nil {
+	if err := n.member.Cluster.Ready(); err != nil {
 		return err
 	}
-	if err := n.countsBack(); err != nil {
+	if err := n.member.CountsBack(); err != nil {
 		return err
 	}
-	if err := n.inForce(); err != nil {
+	if err := n.sources.InForce(); err != nil {
 		return err
 	}
-	if lacking := n.store.Policies().Lacking; lacking != nil {
+	if lacking := n.member.Store.Policies().Lacking; lacking != nil {
 		return lacking[slices.Min(slices.Collect(maps.Keys(lacking)))]
 	}
 	return nil
 }
 
+// Seeded returns nil once the cluster has taken or refused the documents that were to
+// seed it. With PoliciesFollow, a cluster that never had a document waits for those of the files.
+func (n *Node) Seeded() error { return n.sources.Seeded() }
+
 // ReportCrashes has the Go runtime write the report of a crash to the data directory too, if there is one. By
 // that file the next start tells a crash during the first use of a policy version from a kill. It replaces the
 // crash output of the whole process, so it is for programs that run one node.
 func (n *Node) ReportCrashes() error {
-	if n.dir == nil {
+	if n.storage.Dir == nil {
 		return nil
 	}
-	return probation.ReportCrashes(n.dir.ProbationFile())
-}
-
-// inForce returns nil once the node decides by the cluster's policies. Before that a check
-// would find no policy and be allowed.
-func (n *Node) inForce() error {
-	if n.settled.Load() { // later changes find the earlier ones in force
-		return nil
-	}
-	if err := n.files.Awaited(); err != nil { // first, so that Settled sees the documents that ended the wait
-		return err
-	}
-	if !n.store.Settled() {
-		return errors.New("the policies of the log are being compiled")
-	}
-	if n.store.Policies().Version == 0 { // there is nothing to seed in a cluster that had policies
-		if err := n.Seeded(); err != nil {
-			return err
-		}
-	}
-	n.settled.Store(true)
-	return nil
+	return probation.ReportCrashes(n.storage.Dir.ProbationFile())
 }
 
 // answers returns nil while checks are answered, which is sooner than Ready where the
 // cluster has no leader to make the node ready.
 func (n *Node) answers() error {
-	if err := n.failure(); err != nil {
+	if err := n.member.Failure(); err != nil {
 		return err
 	}
-	if n.inForce() != nil {
+	if n.sources.InForce() != nil {
 		return n.Ready()
 	}
-	if err := n.cluster.CanAnswer(); err != nil {
+	if err := n.member.Cluster.CanAnswer(); err != nil {
 		return err
 	}
-	return n.countsBack()
-}
-
-// policies returns what the node tells its peers about its policies.
-func (n *Node) policies() cluster.Policies {
-	s := n.store.Policies()
-	p := cluster.Policies{Version: s.Version, Hash: s.Hash, Kinds: uint64(state.KnownKinds())}
-	for _, q := range n.store.Quarantined() {
-		p.Quarantined = append(p.Quarantined, fmt.Sprintf("%s@%d", q.Domain, q.Version))
-	}
-	return p
+	return n.member.CountsBack()
 }
 
 // Done is closed if the node cannot go on, because one of its servers broke, its log is damaged, another
@@ -133,7 +103,7 @@ func (n *Node) register() error {
 	})
 	memory.Set(float64(n.cfg.BucketMemory))
 	all := []prometheus.Collector{
-		build, memory, &n.shed, n.store, n.rollouts,
+		build, memory, &n.shed, n.rollouts,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	}
 	var errs []error
@@ -149,4 +119,14 @@ func buildVersion() string {
 		return info.Main.Version
 	}
 	return "unknown"
+}
+
+// fail ends Done: the node cannot go on, and err says why.
+func (n *Node) fail(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.err == nil {
+		n.err = err
+		close(n.broken)
+	}
 }

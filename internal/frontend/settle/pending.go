@@ -1,5 +1,6 @@
 // Package settle tells whether a cluster has settled: it has a leader, no partition moves, and every one has its
-// replica. A [Gate] keeps a node that has just started out of service until then.
+// replica. A [Gate] keeps a node that has just started out of service until then, and [Probe] asks it
+// for a running node.
 //
 // The package starts no goroutine. A Gate is safe for concurrent use, and takes the time as an argument.
 package settle

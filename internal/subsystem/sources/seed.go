@@ -1,4 +1,4 @@
-package node
+package sources
 
 import (
 	"context"
@@ -8,11 +8,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/inforce"
+)
+
+// How often documents that are to seed the cluster are offered to it, and how long one
+// try may take.
+const (
+	seedRetry   = 200 * time.Millisecond
+	seedTimeout = 5 * time.Second
 )
 
 // seedDocuments reads what an empty cluster is to start with: the text that was set,
@@ -47,6 +55,18 @@ func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string,
 	return docs, warnings, nil
 }
 
+// checkFirstFiles refuses invalid files at a node that can get policies from nowhere else. Any other node starts:
+// its cluster may have good ones.
+func checkFirstFiles(cfg *Config) error {
+	if !cfg.Isolated {
+		return nil
+	}
+	if err := follow.Validate(cfg.Policies); err != nil {
+		return fmt.Errorf("--policies: %s cannot seed a cluster:\n%w", cfg.Policies, err)
+	}
+	return nil
+}
+
 // seedPatience is how long a seed that old nodes cannot read is offered again. A new cluster refuses it until
 // its leader has listed and greeted the members.
 const seedPatience = 15 * time.Second
@@ -58,38 +78,38 @@ func needsNewNodes(d policystore.Document) bool {
 
 // seed gives an empty cluster its first documents. It tries until the log says whether it
 // took them; each try waits for a leader by itself.
-func (n *Node) seed(ctx context.Context, docs []policystore.Document, warnings []string) {
+func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warnings []string) {
 	retry := time.NewTicker(seedRetry)
 	defer retry.Stop()
 	gated := sync.OnceValue(func() bool { return slices.ContainsFunc(docs, needsNewNodes) })
 	patience := int(seedPatience / seedRetry) // refusals that are tried again
 	for {
 		try, cancel := context.WithTimeout(ctx, seedTimeout)
-		res, err := n.store.Apply(try, policystore.Change{
-			Origin: policystore.Origin{Actor: n.self.ID, Reason: "seed of an empty cluster"}, Documents: docs, Seed: true,
+		res, err := s.member.Store.Apply(try, policystore.Change{
+			Origin: policystore.Origin{Actor: s.member.Self.ID, Reason: "seed of an empty cluster"}, Documents: docs, Seed: true,
 		})
 		cancel()
 		early := errors.Is(err, policystore.ErrInvalid) && gated()
 		switch {
 		case err == nil:
-			n.log.Info("empty cluster seeded with policies", "documents", len(docs), "policy_version", res.PolicyVersion)
+			s.cfg.Log.Info("empty cluster seeded with policies", "documents", len(docs), "policy_version", res.PolicyVersion)
 			for _, w := range warnings {
-				n.log.Warn("a seed policy may not do what is meant", "warning", w)
+				s.cfg.Log.Warn("a seed policy may not do what is meant", "warning", w)
 			}
-			n.seeded.Store(true)
+			s.seeded.Store(true)
 			return
-		case errors.Is(err, policystore.ErrSeeded), early && n.store.State().Version > 0:
-			n.log.Info("seed policies ignored: the cluster already has policies")
-			n.seeded.Store(true)
+		case errors.Is(err, policystore.ErrSeeded), early && s.member.Store.State().Version > 0:
+			s.cfg.Log.Info("seed policies ignored: the cluster already has policies")
+			s.seeded.Store(true)
 			return
 		case early && patience > 0:
 			patience--
 		case errors.Is(err, policystore.ErrInvalid):
-			n.log.Error("the cluster refuses the policies that were to seed it", "err", err)
-			n.seeded.Store(true)
+			s.cfg.Log.Error("the cluster refuses the policies that were to seed it", "err", err)
+			s.seeded.Store(true)
 			return
 		case !errors.Is(err, policystore.ErrNoLeader) && ctx.Err() == nil:
-			n.log.Warn("seeding policies", "err", err)
+			s.cfg.Log.Warn("seeding policies", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -99,14 +119,14 @@ func (n *Node) seed(ctx context.Context, docs []policystore.Document, warnings [
 	}
 }
 
-// errNotSeeded is returned by Seeded and Ready while the log has not answered.
+// errNotSeeded is returned by Seeded and InForce while the log has not answered.
 var errNotSeeded = errors.New("the policies that seed an empty cluster are not in force yet")
 
 // Seeded returns nil once the cluster has taken or refused the documents that were to
 // seed it. With PoliciesFollow, a cluster that never had a document waits for those of the files.
-func (n *Node) Seeded() error {
-	if !n.seeded.Load() {
+func (s *Sources) Seeded() error {
+	if !s.seeded.Load() {
 		return errNotSeeded
 	}
-	return n.files.Awaited()
+	return s.files.Awaited()
 }

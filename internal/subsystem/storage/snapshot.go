@@ -1,17 +1,14 @@
-package node
+package storage
 
 import (
-	"context"
 	"fmt"
 	"time"
 
+	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/location"
 )
-
-// minSnapshotInterval is the least that Config.SnapshotInterval accepts.
-const minSnapshotInterval = time.Second
 
 // snapshotLocation returns where cold copies are kept, with the password that the file has.
 func (c *Config) snapshotLocation() (location.Location, error) {
@@ -27,8 +24,8 @@ func (c *Config) snapshotLocation() (location.Location, error) {
 
 // openSnapshots makes what copies the node's partitions and the policies to the place that the
 // settings name, if they name one.
-func (n *Node) openSnapshots() error {
-	at, err := n.cfg.snapshotLocation()
+func (s *Storage) openSnapshots(m *member.Member) error {
+	at, err := s.cfg.snapshotLocation()
 	if err != nil {
 		return err
 	}
@@ -36,46 +33,32 @@ func (n *Node) openSnapshots() error {
 	if store == nil {
 		return nil
 	}
-	store = snapshot.Sealed(store, n.dataKeys, at.String())
-	n.snapshots, err = snapshot.New(snapshot.Config{
-		Store: store, Cluster: n.store.ClusterID, Buckets: n.buckets, Owned: n.owned, Interval: n.cfg.SnapshotInterval,
+	store = snapshot.Sealed(store, s.Keys, at.String())
+	s.snapshots, err = snapshot.New(snapshot.Config{
+		Store: store, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Interval: s.cfg.SnapshotInterval,
+		Owned: func() []snapshot.Row { return owned(m) },
 		State: func() (uint64, func() ([]byte, error)) {
-			st := n.store.State()
-			if !n.store.Leading() || !st.Founded() {
+			st := m.Store.State()
+			if !m.Store.Leading() || !st.Founded() {
 				return 0, nil
 			}
 			return st.Index, st.WithoutPrincipals().Encode
 		},
-		Clock: n.cfg.Clock, Metrics: n.cfg.Registry, Log: n.log,
+		Clock: s.cfg.Clock, Metrics: s.cfg.Metrics, Log: s.cfg.Log,
 	})
 	if err != nil {
 		return fmt.Errorf("--snapshot: %w", err)
 	}
-	n.log.Info("snapshots are written", "to", at)
+	s.cfg.Log.Info("snapshots are written", "to", at)
 	return nil
-}
-
-// startSnapshots begins to copy, once the node takes part in its cluster.
-func (n *Node) startSnapshots() {
-	if n.snapshots != nil {
-		n.snapshots.Start()
-	}
-}
-
-// snapshotLag returns what tells how far the snapshots are behind, nil if none are written.
-func (n *Node) snapshotLag() func() time.Duration {
-	if n.snapshots == nil {
-		return nil
-	}
-	return n.snapshots.Lag
 }
 
 // owned returns the partitions that this process owns. It names none while the nodes' own copies come back
 // at the start: a partition takes one replay, and the snapshot may be older.
-func (n *Node) owned() []snapshot.Row {
-	t := n.cluster.Table()
-	self := t.Find(n.self.ID)
-	if self < 0 || t.Members[self].Boot != n.self.Boot || !n.draining.Load() && n.countsBack() != nil {
+func owned(m *member.Member) []snapshot.Row {
+	t := m.Cluster.Table()
+	self := t.Find(m.Self.ID)
+	if self < 0 || t.Members[self].Boot != m.Self.Boot || !m.Draining() && m.CountsBack() != nil {
 		return nil
 	}
 	var rows []snapshot.Row
@@ -87,10 +70,11 @@ func (n *Node) owned() []snapshot.Row {
 	return rows
 }
 
-// closeSnapshots writes what is left to copy, until ctx ends.
-func (n *Node) closeSnapshots(ctx context.Context) error {
-	if n.snapshots == nil {
+// SnapshotLag returns a function that tells, after Attach, how far the snapshots are behind. It returns nil if none
+// are written.
+func (s *Storage) SnapshotLag() func() time.Duration {
+	if s.cfg.Snapshot == "" {
 		return nil
 	}
-	return n.snapshots.Close(ctx)
+	return func() time.Duration { return s.snapshots.Lag() }
 }

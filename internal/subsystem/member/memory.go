@@ -1,4 +1,4 @@
-package node
+package member
 
 import (
 	"cmp"
@@ -22,8 +22,8 @@ const (
 
 // tendMemory frees expired buckets, tells the store who shares its memory, and logs when that is full, until
 // ctx ends.
-func (n *Node) tendMemory(ctx context.Context) {
-	log := slog.New(collapse.New(n.log.Handler()))
+func (m *Member) tendMemory(ctx context.Context) {
+	log := slog.New(collapse.New(m.cfg.Log.Handler()))
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
 	var domain uint64 // that last filled the memory
@@ -34,18 +34,18 @@ func (n *Node) tendMemory(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		policies := n.store.Policies()
-		n.buckets.SetSharing(sharing(n.cluster.Table(), n.self.ID, policies.Domains()))
-		n.buckets.Sweep(n.cfg.Clock.Now(), sweepSlots)
-		most, short := n.buckets.Shortage()
+		policies := m.Store.Policies()
+		m.Buckets.SetSharing(sharing(m.Cluster.Table(), m.Self.ID, policies.Domains()))
+		m.Buckets.Sweep(m.cfg.Clock.Now(), sweepSlots)
+		most, short := m.Buckets.Shortage()
 		if !short {
 			continue
 		}
 		if most.Domain != domain || name == "" {
-			domain, name = most.Domain, n.domainName(policies, most.Domain)
+			domain, name = most.Domain, m.domainName(policies, most.Domain)
 		}
 		log.Warn("bucket memory is full: new keys of the domain that fills it follow their fail_mode; stop the flood or raise bucket_memory",
-			"domain", cmp.Or(name, fmt.Sprintf("unknown (%016x)", domain)), "domain_bytes", most.Bytes, "bucket_memory", n.cfg.BucketMemory)
+			"domain", cmp.Or(name, fmt.Sprintf("unknown (%016x)", domain)), "domain_bytes", most.Bytes, "bucket_memory", m.cfg.BucketMemory)
 	}
 }
 
@@ -73,13 +73,9 @@ func sharing(t *ring.Table, id string, domains int) bucket.Sharing {
 
 // domainName returns the name of the domain whose rules have an id. It is empty for inline limits that only
 // other nodes were asked for, and for the rules of nodes that name no domain.
-func (n *Node) domainName(policies *policy.Snapshot, id uint64) string {
+func (m *Member) domainName(policies *policy.Snapshot, id uint64) string {
 	if name, ok := policies.DomainByID(id); ok {
 		return name
 	}
-	if id == bucket.DomainID(n.cfg.RESPDomain) {
-		return n.cfg.RESPDomain
-	}
-	name, _ := n.limiter.InlineDomain(id)
-	return name
+	return m.cfg.InlineDomain(id)
 }

@@ -1,0 +1,116 @@
+// Package security is the subsystem that protects a node: certificates, gossip keys, the credentials and roles of
+// callers, the audit log and the access log. A Security is safe for concurrent use once it is attached.
+package security
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/gossipkeys"
+	"github.com/weir-io/weir/internal/security/login"
+	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/internal/subsystem/member"
+)
+
+// Config holds the settings of security. Its fields mean what those of node.Config do.
+type Config struct {
+	subsystem.Env
+	NodeID, DataDir     string
+	TLS                 certs.Config // TLS is off if it names no certificate
+	GossipKeys, DataKey string
+
+	Auth, MetricsOpen bool
+	OIDC              login.OIDC
+
+	AuditFile, AccessFile string // "" if that log is not written
+	AuditRetention        time.Duration
+}
+
+// A Security is the security of one node.
+type Security struct {
+	Certs *certs.Store // nil without TLS
+	Audit *audit.Log
+
+	// Attach sets these.
+	Guard    *access.Guard   // admits the calls of all front ends
+	Recorder *audit.Recorder // records the changes that are not entries of the replicated log
+
+	cfg        Config
+	member     *member.Member
+	gossipKeys *gossipkeys.File // nil if gossip is not encrypted
+	accessLog  *audit.AccessLog // nil if none is kept
+}
+
+// Open reads the certificates and the gossip keys. It writes no file.
+func Open(cfg Config) (*Security, error) {
+	s := &Security{cfg: cfg}
+	if err := s.openCerts(); err != nil {
+		return nil, err
+	}
+	if err := s.openGossipKeys(); err != nil {
+		return nil, err
+	}
+	chain := audit.Config{Path: cfg.AuditFile, Retention: cfg.AuditRetention, Ask: s.askAudit, Clock: cfg.Clock, Logger: cfg.Log}
+	if cfg.DataDir != "" {
+		chain.Mark = filepath.Join(cfg.DataDir, "audit.mark")
+	}
+	s.Audit = audit.New(chain)
+	return s, nil
+}
+
+// Attach builds the guard on the member's principals, and answers the other members' questions.
+func (s *Security) Attach(m *member.Member) error {
+	s.member = m
+	if s.cfg.AccessFile != "" {
+		s.accessLog = audit.NewAccessLog(s.cfg.AccessFile, s.cfg.Clock, s.cfg.Log)
+	}
+	s.Recorder = &audit.Recorder{Store: m.Store, Access: s.accessLog}
+	guard := access.Config{MetricsOpen: s.cfg.MetricsOpen, Record: s.accessLog.Record}
+	if s.cfg.Auth {
+		guard.Authenticator = login.New(login.Config{
+			Principals: m.Store.Principals, OIDC: s.cfg.OIDC, Clock: s.cfg.Clock, Logger: s.cfg.Log,
+		})
+	}
+	s.Guard = access.New(guard)
+	m.Cluster.Handle(audit.Topic, s.Audit.Answer)
+	m.Cluster.Handle(gossipKeysTopic, s.answerGossipKeys)
+	return errors.Join(s.cfg.Metrics.Register(s.Guard.Metrics()), s.cfg.Metrics.Register(s.Audit))
+}
+
+// askAudit asks the other members for lines of the audit log.
+func (s *Security) askAudit(ctx context.Context, question []byte) (others [][]byte, silent int) {
+	answers, failed := s.member.Cluster.Gather(ctx, audit.Topic, question)
+	delete(answers, s.member.Self.ID)
+	delete(failed, s.member.Self.ID)
+	return slices.Collect(maps.Values(answers)), len(failed)
+}
+
+// Start begins to write the audit log. It is called after the member has started, so that a data directory that the
+// member refuses is left as it is.
+func (s *Security) Start() { s.Audit.Start() }
+
+// Run reads certificates and gossip keys again when their files change, until ctx ends.
+func (s *Security) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	if s.Certs != nil {
+		wg.Go(func() { s.Certs.Follow(ctx) })
+	}
+	if s.gossipKeys != nil {
+		wg.Go(func() { s.gossipKeys.Watch(ctx) })
+	}
+	wg.Wait()
+}
+
+// Close writes the last lines of both logs.
+func (s *Security) Close() {
+	s.Audit.Close()
+	s.accessLog.Close()
+}

@@ -1,0 +1,134 @@
+// Package storage is the subsystem that keeps a node's data beyond its process: the data directory, the local copy
+// of the counts, and cold snapshots. Its methods are called by one goroutine, in the order that package subsystem
+// describes.
+package storage
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/localcopy"
+	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/policystore/datadir"
+	"github.com/weir-io/weir/ring"
+	"github.com/weir-io/weir/snapshot"
+)
+
+// Config holds the settings of storage. Its fields mean what those of node.Config do.
+type Config struct {
+	subsystem.Env
+	NodeID, DataDir, DataKey       string
+	NoLocalCopy                    bool
+	Snapshot, SnapshotPasswordFile string
+	SnapshotInterval               time.Duration
+	BucketMemory                   int64
+}
+
+// A Storage is where one node keeps its data.
+type Storage struct {
+	Dir  *datadir.Dir // nil if the node keeps everything in memory
+	Keys *seal.Keys   // nil if nothing is encrypted
+
+	cfg       Config
+	snapshots *snapshot.Copier  // nil if none are written
+	localCopy *localcopy.Writer // nil if none is kept
+}
+
+// Open reads the data keys, and opens and locks the data directory.
+func Open(cfg Config) (*Storage, error) {
+	keys, err := seal.Load(cfg.DataKey)
+	if err != nil {
+		return nil, err
+	}
+	s := &Storage{Keys: keys, cfg: cfg}
+	if cfg.DataDir == "" {
+		return s, nil
+	}
+	if s.Dir, err = datadir.OpenSealed(cfg.DataDir, cfg.NodeID, keys); err != nil {
+		return nil, fmt.Errorf("--data-dir: %w", err)
+	}
+	return s, nil
+}
+
+// NodeID returns the id that the data directory or the settings give the node, or "" if it has none yet.
+func (s *Storage) NodeID() string {
+	if s.Dir == nil {
+		return s.cfg.NodeID
+	}
+	return s.Dir.NodeID()
+}
+
+// Claim records the node's id in the data directory, and returns the boot number of this process.
+func (s *Storage) Claim(id string) (ring.Boot, error) {
+	if s.Dir == nil {
+		return ring.Boot(time.Now().UnixMicro()), nil //nolint:forbidigo // no date: a number that rises from process to process
+	}
+	if err := s.Dir.SetNodeID(id); err != nil {
+		return 0, fmt.Errorf("--data-dir: %w", err)
+	}
+	return ring.Boot(s.Dir.Boot()), nil
+}
+
+// KeepsCounts reports whether counts survive a stop of all nodes.
+func (s *Storage) KeepsCounts() bool { return s.cfg.Snapshot != "" || s.keepsLocalCopy() }
+
+func (s *Storage) keepsLocalCopy() bool { return s.Dir != nil && !s.cfg.NoLocalCopy }
+
+// Attach prepares the copies of the member's counts. The member then waits for the local copy before it is ready.
+func (s *Storage) Attach(m *member.Member) error {
+	if err := s.openSnapshots(m); err != nil {
+		return err
+	}
+	if !s.keepsLocalCopy() {
+		return nil
+	}
+	copies := m.Cluster.Copies()
+	copies.Await()
+	s.localCopy = localcopy.New(localcopy.Config{
+		Path: s.Dir.CountsFile(), Keys: s.Keys, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Node: copies,
+		MaxBytes: 4*s.cfg.BucketMemory + 64<<20, Interval: s.cfg.SnapshotInterval, HasSnapshot: s.cfg.Snapshot != "",
+		Now: s.cfg.Clock.Now, Logger: s.cfg.Log,
+	})
+	return s.cfg.Metrics.Register(s.localCopy)
+}
+
+// Start begins to read and write the copies. If the local copy is turned off, Start removes its file, because a later
+// start would take that for a recent copy.
+func (s *Storage) Start() {
+	if s.localCopy != nil {
+		s.localCopy.Start()
+	} else if s.Dir != nil {
+		if err := localcopy.Remove(s.Dir.CountsFile()); err != nil {
+			s.cfg.Log.Warn("the local copy of counts is turned off, but its file stays", "err", err)
+		}
+	}
+	if s.snapshots != nil {
+		s.snapshots.Start()
+	}
+}
+
+// Finish writes the last changes to both copies, until ctx ends, and stops copying. It is called once no count can
+// change any more, and while the log is still open.
+func (s *Storage) Finish(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if s.localCopy != nil {
+		wg.Go(func() { s.localCopy.Close(ctx) })
+	}
+	if s.snapshots == nil {
+		return nil
+	}
+	return s.snapshots.Close(ctx)
+}
+
+// Close unlocks the data directory.
+func (s *Storage) Close() error {
+	if s.Dir == nil {
+		return nil
+	}
+	return s.Dir.Close()
+}

@@ -1,0 +1,146 @@
+// Package watching is the subsystem that observes a node: statistics, usage, violations, attacks, the decision log,
+// alerts and traces. A Watching is safe for concurrent use once it is attached.
+package watching
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/frontend/watchapi"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/internal/watch/alert"
+	"github.com/weir-io/weir/internal/watch/decisionlog"
+	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/internal/watch/notify"
+	"github.com/weir-io/weir/internal/watch/tracing"
+	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/ring"
+)
+
+// Config holds the settings of watching. Its fields mean what those of node.Config do, except that Rate and Memory
+// must be set.
+type Config struct {
+	subsystem.Env
+	NodeID string
+	On     bool // the decision log, alerts and traces also work without it
+	Rate   int
+	Memory int64
+	Names  label.Config
+	Prices []string
+
+	DataDir  string
+	DataKeys *seal.Keys
+
+	DecisionLog        string
+	DecisionLogAllowed float64
+	Notify             string
+	OTLPEndpoint       string
+	TraceShare         float64
+
+	Shed *shed.Counts
+}
+
+// A Watching observes one node.
+type Watching struct {
+	Tracer *tracing.Tracer   // nil if tracing is off
+	API    *watchapi.Service // answers the questions of clients; Attach sets it
+
+	cfg       Config
+	member    *member.Member
+	names     *label.Namer
+	receivers []notify.Receiver
+	alerts    *alert.Alerter
+	decisions *decisionlog.Log // nil without a decision log
+	observer  limiter.Observer // nil if nothing records checks
+	recorders
+}
+
+// Open reads the receivers of alerts, and opens the decision log and the exporter of traces.
+func Open(ctx context.Context, cfg Config) (w *Watching, err error) {
+	w = &Watching{cfg: cfg, names: newNamer(cfg.Names)}
+	if cfg.Notify != "" {
+		if w.receivers, err = notify.ReadReceivers(cfg.Notify); err != nil {
+			return nil, fmt.Errorf("--notify: %w", err)
+		}
+	}
+	if err := w.openDecisionLog(); err != nil {
+		return nil, err
+	}
+	if err := w.openTracer(ctx); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// Attach builds the parts that record the member's checks, and those that evaluate alerts and answer clients.
+func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
+	w.member = m
+	if err := w.makeObserver(changes); err != nil {
+		return err
+	}
+	w.alerts = alert.New(alert.Config{
+		NodeID: w.cfg.NodeID, Members: m.Cluster, Table: w.alertMembers, Cluster: m.Store.ClusterName, Receivers: w.receivers,
+		Leader:   func() string { id, _ := m.Store.Leader(); return id },
+		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
+	})
+	w.API = watchapi.New(watchapi.Config{
+		Config: w.partConfig(0), Stats: w.stats, Usage: w.usage, Violations: w.violations, Cost: w.cost,
+		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes,
+	})
+	return nil
+}
+
+func (w *Watching) alertMembers() (all []alert.Member) {
+	for _, m := range w.member.Cluster.Table().Members {
+		_, alive := w.member.Cluster.Answers(m.ID)
+		all = append(all, alert.Member{ID: m.ID, Alive: alive, Leaving: m.State == ring.Leaving})
+	}
+	return all
+}
+
+// Observed returns cfg with the hooks through which a limiter's checks, and its other changes of buckets, are observed.
+func (w *Watching) Observed(cfg limiter.Config) limiter.Config {
+	cfg.Observer = w.observer
+	if w.Tracer != nil {
+		cfg.Tracer = w.Tracer
+	}
+	if w.accuracy != nil {
+		cfg.Keys, cfg.Reported = w.accuracy.Keys(cfg.Keys), w.accuracy.Reported
+	}
+	return cfg
+}
+
+// Run evaluates alerts and does the background work of the recorders until ctx ends.
+func (w *Watching) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { w.alerts.Run(ctx) })
+	for _, r := range w.all() {
+		wg.Go(func() { r.Run(ctx) })
+	}
+	wg.Wait()
+}
+
+// EndStreams ends the streams that clients follow, so that the servers can stop.
+func (w *Watching) EndStreams() {
+	if w.API != nil {
+		w.API.EndStreams()
+	}
+}
+
+// Close writes the rest of the decision log and of the statistics. It is called after Run has returned.
+func (w *Watching) Close() {
+	if w.decisions != nil {
+		w.decisions.Close()
+	}
+	if w.stats != nil {
+		if err := w.stats.Close(); err != nil {
+			w.cfg.Log.Warn("the latest statistics of checks were not saved", "err", err)
+		}
+	}
+}

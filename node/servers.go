@@ -1,0 +1,155 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/weir-io/weir/api/admin"
+	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/api/decide"
+	"github.com/weir-io/weir/api/envoy"
+	"github.com/weir-io/weir/api/grpcapi"
+	"github.com/weir-io/weir/api/httpapi"
+	"github.com/weir-io/weir/api/openapi"
+	"github.com/weir-io/weir/api/resp"
+	"github.com/weir-io/weir/internal/frontend/authapi"
+	"github.com/weir-io/weir/internal/frontend/gubernator"
+	"github.com/weir-io/weir/internal/frontend/settle"
+	"github.com/weir-io/weir/internal/frontend/ui"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+	"github.com/weir-io/weir/rollout"
+)
+
+// A service is the gRPC, HTTP or Redis server.
+type service interface {
+	Serve(net.Listener) error
+	Shutdown(context.Context) error
+}
+
+// A server is a service with the listener on which it answers clients.
+type server struct {
+	service
+	name     string
+	protocol certs.Protocol
+	listener net.Listener
+}
+
+// makeServers makes the servers of clients over one limiter.
+func (n *Node) makeServers(bound *listeners) error {
+	n.makeLimiter()
+	n.makeAdmin()
+	c, m, guard, tracer := &n.cfg, n.member, n.security.Guard, n.watching.Tracer
+	gate, budget := admission.New(n.answers), admission.NewBudget(c.RequestMemory)
+	budget.Shed = &n.shed
+	grpc := grpcapi.New(grpcapi.Config{
+		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
+	})
+	http := httpapi.New(httpapi.Config{
+		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
+		Warning: m.Cluster.Warning, Insecure: c.plaintext(), Unguarded: c.unguarded(), Hosts: c.HTTPHosts,
+		Metrics: c.Registry, Logger: n.log,
+		InService: settle.Probe(settle.Node{
+			ID: n.ID(), Members: m.Cluster, Admin: n.admin, Draining: m.Draining, Answers: n.answers, Ready: n.Ready,
+		}),
+	})
+	n.servers = []server{{grpc, "gRPC", certs.GRPC, bound.grpc}, {http, "HTTP", certs.HTTP, bound.http}}
+	if bound.resp != nil {
+		redis := resp.New(resp.Config{
+			Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Domain: c.RESPDomain, Shed: &n.shed,
+		})
+		n.servers = append(n.servers, server{redis, "RESP", certs.RESP, bound.resp})
+	}
+	n.mountOperations(grpc, http, gate)
+	n.mountFrontEnds(grpc, http, gate)
+	return errors.Join(guard.Complete(), n.register())
+}
+
+func (n *Node) makeLimiter() {
+	c, m := &n.cfg, n.member
+	n.limiter = limiter.New(n.watching.Observed(limiter.Config{
+		Policies: m.Store.Policies, Records: n.records, Geography: n.sources.Geography(), Signals: m.Regulator,
+		Decider: m.Cluster, Keys: m.Cluster, Protocol: m.Cluster.Protocol, Distance: m.Cluster.CheckTime,
+		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder,
+		Clock: c.Clock, Metrics: c.Registry, Logger: n.log, Shed: &n.shed,
+	}))
+}
+
+func (n *Node) makeAdmin() {
+	m := n.member
+	n.rollouts = rollout.New(rollout.Config{
+		Store: m.Store, Members: m.Cluster, Meter: n.limiter.Meter(), Clock: n.cfg.Clock, Logger: n.log,
+	})
+	n.admin = admin.New(admin.Config{
+		NodeID: n.ID(), Limiter: n.limiter, Rollouts: n.rollouts, Regulator: m.Regulator,
+		Policies: m.Store, Log: m.Store, Snapshot: m.Store.Policies,
+		Members: m.Cluster, Table: m.Cluster.Table, Export: m.Cluster.Export, Cold: m.Cluster.Cold,
+		RotateGossipKeys: n.security.RotateGossipKeys, Recorder: n.security.Recorder,
+		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed,
+		Clock: n.cfg.Clock, Shed: &n.shed,
+	})
+}
+
+// mountOperations mounts what operators and analysts use: the admin API, principals, the audit log, watching and the
+// dashboard.
+func (n *Node) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
+	c, m := &n.cfg, n.member
+	principals, audit := authapi.New(m.Store, c.Clock), admin.NewAudit(n.security.Audit, m.Store.AuditHead)
+	weirv1.RegisterAdminServer(grpc, n.admin)
+	weirv1.RegisterAuthServer(grpc, principals)
+	weirv1.RegisterAuditServer(grpc, audit)
+	n.watching.API.Register(grpc)
+	n.admin.Mount(http)
+	audit.Mount(http)
+	n.watching.API.Mount(http)
+	http.HandleBodiless(openapi.Path, openapi.Methods())
+	http.HandlePages(ui.Path, ui.New(ui.Config{
+		NodeID: n.ID(), Version: c.Version, Guard: n.security.Guard, Gate: gate,
+		Watch: n.watching.API, Admin: n.admin, Limiter: n.limiter, Members: m.Cluster,
+		Policies: m.Store.Policies, Records: m.Store.Records, Quarantined: m.Store.Quarantined,
+		Auth: principals, Principals: m.Store.Principals, DeriveKey: m.Store.DeriveKey,
+		Audit: audit, AuditLog: n.security.Audit, Clock: c.Clock, Logger: n.log, Shed: &n.shed,
+		BucketMemory: func() (used, most int64) { return m.Buckets.Usage().Bytes, c.BucketMemory },
+	}))
+}
+
+// mountFrontEnds mounts the front ends that take checks in the protocols of other products.
+func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
+	c, m := &n.cfg, n.member
+	http.HandleBodiless(decide.Path, decide.New(decide.Config{
+		Limiter: n.limiter, Gate: gate, Proxies: c.TrustedProxies, Policies: m.Store.Policies, Logger: n.log,
+	}).Methods())
+	rls := envoy.New(envoy.Config{
+		Limiter: n.limiter, Gate: gate, Policies: m.Store.Policies, Headers: c.EnvoyHeaders,
+		CountRefused: c.EnvoyCountRefused, Metrics: c.Registry,
+	})
+	rls.Register(grpc)
+	rls.Mount(http)
+	v1 := gubernator.New(gubernator.Config{
+		Limiter: n.limiter, Gate: gate, Clock: c.Clock, InlineLimits: c.InlineLimits, Zone: gubernator.LocalZone(),
+		Ready: n.Ready, Members: func() int { return len(m.Cluster.Table().Members) },
+	})
+	v1.Register(grpc)
+	v1.Mount(http)
+}
+
+// records returns the clients and lists in force, or nil if there are none: checks then skip their look-up.
+func (n *Node) records() policy.Records {
+	table := n.member.Store.Records()
+	if clients, lists := table.Counts(); clients+lists == 0 {
+		return nil
+	}
+	return table
+}
+
+// served records why a server of clients stopped by itself.
+func (n *Node) served(err error) {
+	if err == nil {
+		return
+	}
+	n.log.Error("an API server stopped unexpectedly", "err", err)
+	n.fail(err)
+}

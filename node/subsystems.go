@@ -1,0 +1,96 @@
+package node
+
+import (
+	"cmp"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/cluster"
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/login"
+	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/internal/subsystem/security"
+	"github.com/weir-io/weir/internal/subsystem/sources"
+	"github.com/weir-io/weir/internal/subsystem/storage"
+	"github.com/weir-io/weir/internal/subsystem/watching"
+	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/ring"
+)
+
+// env returns what every subsystem gets. The other functions of this file hand each one its own settings.
+func (n *Node) env() subsystem.Env {
+	return subsystem.Env{Clock: n.cfg.Clock, Log: n.log, Metrics: n.cfg.Registry, Version: n.cfg.Version}
+}
+
+func (n *Node) sourcesConfig() sources.Config {
+	c := &n.cfg
+	return sources.Config{
+		Env: n.env(), SeedDocument: c.SeedDocument, Policies: c.Policies, PoliciesFollow: c.PoliciesFollow,
+		Feeds: c.Feeds, GeoDB: c.GeoDB, Isolated: c.DataDir == "" && len(c.Join) == 0,
+	}
+}
+
+func (n *Node) securityConfig() security.Config {
+	c := &n.cfg
+	auditFile, accessFile := c.auditFiles()
+	return security.Config{
+		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, GossipKeys: c.GossipKeys, DataKey: c.DataKey,
+		TLS: certs.Config{
+			CA: c.TLSCA, Own: certs.Files{Cert: c.TLSCert, Key: c.TLSKey},
+			ClientCA: c.TLSClientCA, Public: certs.Files{Cert: c.PublicCert, Key: c.PublicKey},
+		},
+		Auth: c.authOn(), MetricsOpen: c.MetricsOpen,
+		OIDC:      login.OIDC{Issuer: c.OIDCIssuer, Audience: c.OIDCAudience, RolesClaim: c.OIDCRolesClaim},
+		AuditFile: auditFile, AccessFile: accessFile, AuditRetention: c.AuditRetention,
+	}
+}
+
+func (n *Node) storageConfig() storage.Config {
+	c := &n.cfg
+	return storage.Config{
+		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, DataKey: c.DataKey, NoLocalCopy: c.NoLocalCopy,
+		Snapshot: c.Snapshot, SnapshotPasswordFile: c.SnapshotPasswordFile, SnapshotInterval: c.SnapshotInterval,
+		BucketMemory: c.BucketMemory,
+	}
+}
+
+func (n *Node) watchingConfig(id string) watching.Config {
+	c := &n.cfg
+	return watching.Config{
+		Env: n.env(), NodeID: id, On: c.Watch, Prices: c.Prices, Shed: &n.shed,
+		Rate: cmp.Or(c.WatchRate, defaultWatchRate), Memory: cmp.Or(c.WatchMemory, defaultWatchMemory),
+		Names:   label.Config{Attributes: c.WatchAttributes, Secrets: c.WatchSecrets, NoText: !c.KeyNames},
+		DataDir: c.DataDir, DataKeys: n.storage.Keys,
+		DecisionLog: c.DecisionLog, DecisionLogAllowed: c.DecisionLogAllowed,
+		Notify: c.Notify, OTLPEndpoint: c.OTLPEndpoint, TraceShare: c.TraceShare,
+	}
+}
+
+func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.System) member.Config {
+	c := &n.cfg
+	return member.Config{
+		Env: n.env(), BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
+		Store: policystore.Config{
+			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
+			Audit: n.security.Audit, TerseAudit: c.DataKey != "",
+			OnEvent: n.watching.RecordEvent, Followed: n.sources.Followed,
+		},
+		Cluster: cluster.Config{
+			Self: self, Identity: bound.identity, Listener: bound.peers,
+			GossipAddr: c.GossipAddr, Advertise: c.Advertise, Join: c.Join, GossipKeys: n.security.GossipKeys(),
+			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout,
+			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(),
+		},
+	}
+}
+
+// inlineDomain is [member.Config.InlineDomain].
+func (n *Node) inlineDomain(id uint64) string {
+	if id == bucket.DomainID(n.cfg.RESPDomain) {
+		return n.cfg.RESPDomain
+	}
+	name, _ := n.limiter.InlineDomain(id)
+	return name
+}
