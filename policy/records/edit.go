@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gaissmai/bart"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -96,9 +94,9 @@ func (e *Edit) PutList(l *List) {
 		values.put(name{"", one.Value}, one)
 		if net, ok := networkOf(one.Value); ok {
 			if s.nets == nil {
-				s.nets = &bart.Table[*entry]{}
+				s.nets = newNetworkIndex()
 			}
-			s.nets.Insert(net, one)
+			s.nets.insert(net, one)
 		}
 	}
 	s.values = values.done()
@@ -182,9 +180,9 @@ func (e *Edit) addEntries(domain, list string, entries []Entry) error {
 		values.put(name{"", one.Value}, one)
 		if net, ok := networkOf(one.Value); ok {
 			if next.nets == nil {
-				next.nets = &bart.Table[*entry]{}
+				next.nets = newNetworkIndex()
 			}
-			next.nets = next.nets.InsertPersist(net, one)
+			next.nets = next.nets.with(net, one)
 		}
 	}
 	if next.values = values.done(); next.values.size > maxEntries {
@@ -210,14 +208,14 @@ func (e *Edit) removeEntries(domain, list string, removed []string) int {
 		}
 		count++
 		if net, ok := networkOf(one.Value); ok {
-			next.nets = next.nets.DeletePersist(net)
+			next.nets = next.nets.without(net)
 			emptied[net] = true
 		}
 	}
 	if len(emptied) > 0 && s.list.Attribute != document.ClientIP { // such a list may spell a network in two ways
 		for _, one := range values.all() {
 			if net, ok := networkOf(one.Value); ok && emptied[net] {
-				next.nets = next.nets.InsertPersist(net, one)
+				next.nets = next.nets.with(net, one)
 			}
 		}
 	}

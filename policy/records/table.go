@@ -8,8 +8,6 @@ import (
 	"sort"
 	"sync/atomic"
 
-	"github.com/gaissmai/bart"
-
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -32,7 +30,7 @@ var _ policy.Records = (*Table)(nil)
 type set struct {
 	list   *List // without entries
 	values sharded[*entry]
-	nets   *bart.Table[*entry] // the values that are addresses or networks; nil if there never was one
+	nets   networkIndex // the values that are addresses or networks; nil if there never was one
 
 	rangesEnd int64 // of a list of a bot's addresses: when its last entry ends, in nanoseconds
 }
@@ -91,20 +89,8 @@ func (s *set) holds(value string, now int64) bool {
 		e := s.values.get(name{"", value})
 		return e != nil && !e.Except && !e.ended(now)
 	}
-	e, ok := s.nets.Lookup(ip)
-	if !ok || !e.ended(now) {
-		return ok && !e.Except
-	}
-	one, err := ip.Prefix(ip.BitLen())
-	if err != nil {
-		return false
-	}
-	for _, e := range s.nets.Supernets(one) { // the longest first
-		if !e.ended(now) {
-			return !e.Except
-		}
-	}
-	return false
+	e := s.nets.find(ip, now)
+	return e != nil && !e.Except
 }
 
 // ListAccess implements [policy.Records].
