@@ -8,6 +8,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,7 +103,7 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 	}()
 	var c cli
 	file, env := &settings.File{}, &environment{}
-	parser, err := newParser(ctx, &c, s, file, env)
+	parser, err := newParser(ctx, &c, s, file, env, withoutOtherCommands(args))
 	if err != nil {
 		return fmt.Errorf("command line: %w", err)
 	}
@@ -136,15 +137,41 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 type environment struct{ unknown []settings.Unknown }
 
 // newParser returns the parser of the command line c.
-func newParser(ctx context.Context, c *cli, s *console.Streams, file *settings.File, env *environment) (*kong.Kong, error) {
-	return kong.New(c,
+func newParser(ctx context.Context, c *cli, s *console.Streams, file *settings.File, env *environment, more ...kong.Option) (*kong.Kong, error) {
+	return kong.New(c, append(more,
 		kong.Name("weir"), kong.Description(description),
 		kong.Writers(s.Out, s.Err), kong.Exit(func(code int) { panic(stopped(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, NoAppDescFormat: true, WrapUpperBound: 100}),
 		kong.Vars{"timeout": "5s"}, kong.Bind(s, file, env), kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(settings.DecodeDuration)),
 		kong.PostBuild(settings.WordsInAnyCase),
-	)
+	)...)
+}
+
+// withoutOtherCommands leaves the commands that args do not name out of the parser, because building all of them
+// takes longer than most commands run. serve always stays, since its flags define the settings file. Completion and
+// the search for misspelled WEIR_ variables need every command.
+func withoutOtherCommands(args []string) kong.Option {
+	needsAll := func(v string) bool { return strings.HasPrefix(v, "WEIR_") || strings.HasPrefix(v, "COMP_LINE=") }
+	if len(args) == 0 || slices.ContainsFunc(os.Environ(), needsAll) {
+		return kong.IgnoreFields()
+	}
+	var others []string
+	named := false
+	for field := range reflect.TypeFor[cli]().Fields() {
+		if _, isCommand := field.Tag.Lookup("cmd"); !isCommand {
+			continue
+		}
+		if strings.ToLower(field.Name) == args[0] {
+			named = true
+		} else if field.Name != "Serve" {
+			others = append(others, field.Name)
+		}
+	}
+	if !named {
+		return kong.IgnoreFields()
+	}
+	return kong.IgnoreFields(`^cli\.(` + strings.Join(others, "|") + `)$`)
 }
 
 // asksForJSON reports whether a command line asks for JSON, also one that cannot be parsed:
