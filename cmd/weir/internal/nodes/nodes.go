@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -21,7 +22,6 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/listen"
-	"github.com/weir-io/weir/node/local"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -226,7 +226,9 @@ func Misasked(err error) error {
 // Dial returns a bare connection to one node, for what measures calls; it is made with the
 // first.
 func Dial(addr string) (*grpc.ClientConn, error) {
-	return local.Dial(Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort))
+	return grpc.NewClient("passthrough:///"+Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort), grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(bounds.MaxAnswer)))
 }
 
 // A failure says what a call's error means, and still is that error.
