@@ -1,4 +1,4 @@
-package examples
+package schemas
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 
 // Istio's own types leave the values of patches open, so they are read here, strictly, by those of Envoy.
 func TestIstioIsValid(t *testing.T) {
-	text, err := os.ReadFile("../helm/examples/istio.yaml")
+	text, err := os.ReadFile("../../../deploy/helm/examples/istio.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

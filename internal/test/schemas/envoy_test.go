@@ -1,6 +1,7 @@
-package examples
+package schemas
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"slices"
@@ -20,12 +21,12 @@ import (
 
 // Envoy is not run: its file is read strictly, by the types that its configuration is made of.
 func TestEnvoyIsValid(t *testing.T) {
-	text, err := os.ReadFile("envoy/envoy.yaml")
+	text, err := os.ReadFile("../../../deploy/examples/envoy/envoy.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	tryEnvoy(t, text)
-	cluster, service := tryEnvoy(t, secured(text))
+	cluster, service := tryEnvoy(t, bytes.ReplaceAll(text, []byte("#secure "), nil))
 	var upstream tlsv3.UpstreamTlsContext
 	if err := errors.Join(cluster.GetTransportSocket().GetTypedConfig().UnmarshalTo(&upstream), upstream.ValidateAll()); err != nil {
 		t.Fatal(err)
