@@ -14,17 +14,17 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestMain(m *testing.M) {
 	if settings := os.Getenv(callerVariable); settings == "" {
-		goleak.VerifyTestMain(m)
+		suite.Main(m)
 	} else if passed, err := runCaller(settings); err != nil {
 		fmt.Print(err)
 	} else {

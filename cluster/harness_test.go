@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/goleak"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -20,14 +19,11 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/ring"
 )
 
-// memberlist does not wait for a probe under way when it is shut down. On a busy machine that takes
-// up to 2.4 s, and ends by itself.
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
-}
+func TestMain(m *testing.M) { suite.Main(m) }
 
 // patience bounds every wait; a test that runs into it has failed.
 const patience = 20 * time.Second

@@ -20,14 +20,15 @@ import (
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/timers"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/ring"
 )
 
-// memberlist does not wait for a probe under way when it is shut down. On a busy machine that takes
-// up to 2.4 s, and ends by itself.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
+	timers.Halve()
+	suite.Main(m)
 }
 
 // testGossip is a gossip of a test.

@@ -3,11 +3,11 @@ package main
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/weir-io/weir/internal/base/timers"
+	"github.com/weir-io/weir/internal/test/suite"
 )
 
-// A command that has returned leaves no goroutine behind. memberlist does not wait for a probe
-// under way when it is shut down; that ends by itself.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
+	timers.Halve()
+	suite.Main(m)
 }

@@ -10,14 +10,6 @@ import (
 	"time"
 )
 
-// CallsByPattern returns the API call of each page, for the tests of package ui_test.
-func CallsByPattern() map[string]string {
-	calls := map[string]string{}
-	for _, p := range allPages() {
-		calls[p.pattern] = p.call
-	}
-	return calls
-}
 
 func TestACookieOpensOnlyInItsClusterAndItsLife(t *testing.T) {
 	jar := func(secret byte) (*cookieJar, error) {

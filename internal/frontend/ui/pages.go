@@ -60,3 +60,12 @@ func allPages() []*page {
 		costPages(),
 	)
 }
+
+// CallsByPattern returns the API call whose role each page needs, by the page's pattern.
+func CallsByPattern() map[string]string {
+	calls := map[string]string{}
+	for _, p := range allPages() {
+		calls[p.pattern] = p.call
+	}
+	return calls
+}

@@ -29,11 +29,15 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Tests with real nodes replace these two, so that minutes pass for alerts alone.
-var (
-	roundEvery = 5 * time.Second // the time between two rounds
-	dateOf     = clock.Clock.Now
-)
+// roundEvery is the time between two rounds.
+const roundEvery = 5 * time.Second
+
+// A pacer is a clock that gives alerts their own rounds and date. With it, a test of real nodes lets minutes pass for
+// alerts alone.
+type pacer interface {
+	AlertRound() time.Duration
+	AlertDate() int64
+}
 
 // quietRounds is how many rounds a member waits for a judge before it asks whether it is the judge itself.
 const quietRounds = 3
@@ -44,6 +48,8 @@ const askTime = 2 * time.Second
 // An Alerter is one node's part in judging alerts.
 type Alerter struct {
 	cfg       Config
+	round     time.Duration
+	date      func() int64
 	notifier  *notify.Notifier
 	delivered chan struct{} // holds one element after a receiver has taken a message
 
@@ -62,6 +68,10 @@ type Alerter struct {
 // New returns an Alerter, and has it answer other members.
 func New(cfg Config) *Alerter {
 	a := &Alerter{cfg: cfg, delivered: make(chan struct{}, 1), state: &state{}}
+	a.round, a.date = roundEvery, cfg.Clock.Now
+	if p, ok := cfg.Clock.(pacer); ok {
+		a.round, a.date = p.AlertRound(), p.AlertDate
+	}
 	a.notifier = notify.New(notify.Config{
 		Receivers: cfg.Receivers, Cluster: cfg.Cluster, Transport: cfg.Transport, Clock: cfg.Clock, Metrics: cfg.Registry,
 		Logger: cfg.Logger, Delivered: func() {
@@ -81,7 +91,7 @@ func (a *Alerter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { a.notifier.Run(ctx) })
-	for beat := clock.Beat(roundEvery); ; {
+	for beat := clock.Beat(a.round); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -90,13 +100,13 @@ func (a *Alerter) Run(ctx context.Context) {
 			if a.read(); a.due() {
 				a.judge(ctx)
 			}
-			beat = clock.Beat(roundEvery)
+			beat = clock.Beat(a.round)
 		}
 		a.hand(ctx)
 	}
 }
 
-func (a *Alerter) now() time.Time { return time.Unix(0, dateOf(a.cfg.Clock)).UTC() }
+func (a *Alerter) now() time.Time { return time.Unix(0, a.date()).UTC() }
 
 func (a *Alerter) leads() bool { return a.cfg.Leader() == a.cfg.NodeID }
 
@@ -105,7 +115,7 @@ func (a *Alerter) leads() bool { return a.cfg.Leader() == a.cfg.NodeID }
 func (a *Alerter) read() readings {
 	a.sampling.Lock()
 	defer a.sampling.Unlock()
-	if now := a.now().Add(roundEvery / 2).Truncate(sampleEvery); now.After(a.sampled) {
+	if now := a.now().Add(a.round / 2).Truncate(sampleEvery); now.After(a.sampled) {
 		families, _ := a.cfg.Registry.Gather() // with an error, it returns the metrics that it could collect
 		a.sampled, a.readings = now, a.history.sample(now, families, queries)
 	}

@@ -17,11 +17,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/node/nodetest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -184,7 +184,7 @@ func TestLinesBeyondTheRateAreCounted(t *testing.T) {
 func TestAMovedFileIsOpenedAgain(t *testing.T) {
 	r := open(t, func(*decisionlog.Config) {})
 	r.check(2, "before", "/pay")
-	nodetest.Eventually(t, "the first line", func() error {
+	poll.Eventually(t, "the first line", func() error {
 		if _, entries := read(t, r.path); len(entries) == 0 {
 			return os.ErrNotExist
 		}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/goccy/go-yaml"
-	"go.uber.org/goleak"
 
 	"github.com/weir-io/weir/chaos/oracle"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/test/suite"
 )
 
 // demoReportOf drives the demo's traffic at fake nodes over one limiter of that many
@@ -153,4 +153,4 @@ func mustCount(t *testing.T, s string) (n int64) {
 	return n
 }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { suite.Main(m) }

@@ -1,4 +1,4 @@
-package rollout_test
+package integration
 
 import (
 	"context"
@@ -101,7 +101,7 @@ func (f fleet) nowDenied(n *nodetest.Node) (count uint64) {
 	return count
 }
 
-func TestOnThreeNodes(t *testing.T) {
+func TestRolloutOnThreeNodes(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	c.Apply(c.Nodes[0], quota(1e9))

@@ -1,4 +1,4 @@
-package alert_test
+package integration
 
 import (
 	"encoding/json"
@@ -23,8 +23,8 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A site is a real cluster whose alerts can skip time. It is its own clock, and its webhook for warnings and worse.
-type site struct {
+// An alertSite is a real cluster whose alerts can skip time. It is its own clock, and its webhook for warnings and worse.
+type alertSite struct {
 	*nodetest.Cluster
 	t *testing.T
 	clock.Clock
@@ -34,9 +34,11 @@ type site struct {
 	heard []string // as "firing n2 does not answer"
 }
 
-func (s *site) date() int64 { return s.Now() + s.skipped.Load() }
+func (s *alertSite) AlertRound() time.Duration { return 20 * time.Millisecond }
 
-func (s *site) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+func (s *alertSite) AlertDate() int64 { return s.Now() + s.skipped.Load() }
+
+func (s *alertSite) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Status string
 		Alerts []struct{ Summary string }
@@ -52,7 +54,7 @@ func (s *site) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 }
 
 // hears returns an error unless the messages whose text has a word are the wanted ones.
-func (s *site) hears(word string, want ...string) error {
+func (s *alertSite) hears(word string, want ...string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	got := slices.DeleteFunc(slices.Clone(s.heard), func(m string) bool { return !strings.Contains(m, word) })
@@ -62,7 +64,7 @@ func (s *site) hears(word string, want ...string) error {
 	return nil
 }
 
-func write(t *testing.T, text string) string {
+func writeReceivers(t *testing.T, text string) string {
 	path := filepath.Join(t.TempDir(), "notify.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -70,20 +72,20 @@ func write(t *testing.T, text string) string {
 	return path
 }
 
-func start(t *testing.T, nodes int, watch bool) *site {
+func startAlertSite(t *testing.T, nodes int, watch bool) *alertSite {
 	t.Parallel()
-	s := &site{t: t, Clock: clock.NewSystem()}
+	s := &alertSite{t: t, Clock: clock.NewSystem()}
 	hook := httptest.NewServer(s)
 	t.Cleanup(hook.Close)
-	path := write(t, "receivers: [{type: webhook, url: '"+hook.URL+"', secret: 0123456789abcdef, min_severity: warning}]")
+	path := writeReceivers(t, "receivers: [{type: webhook, url: '"+hook.URL+"', secret: 0123456789abcdef, min_severity: warning}]")
 	s.Cluster = nodetest.Start(t, nodes, func(c *node.Config) { c.Clock, c.Notify, c.Watch = s, path, watch })
 	return s
 }
 
 // until waits for a list of a node that is judged from now on, and passes a check.
-func (s *site) until(n *nodetest.Node, what string, good func(*weirv1.ListAlertsResponse) bool) (r *weirv1.ListAlertsResponse) {
+func (s *alertSite) until(n *nodetest.Node, what string, good func(*weirv1.ListAlertsResponse) bool) (r *weirv1.ListAlertsResponse) {
 	s.t.Helper()
-	client, now := weirv1.NewWatchClient(nodetest.Dial(s.t, n.Addresses().GRPC)), time.Unix(0, s.date())
+	client, now := weirv1.NewWatchClient(nodetest.Dial(s.t, n.Addresses().GRPC)), time.Unix(0, s.AlertDate())
 	nodetest.Eventually(s.t, what, func() (err error) {
 		r, err = client.ListAlerts(s.t.Context(), &weirv1.ListAlertsRequest{})
 		if err == nil && (r.GetJudged().AsTime().Before(now) || !good(r)) {
@@ -95,20 +97,20 @@ func (s *site) until(n *nodetest.Node, what string, good func(*weirv1.ListAlerts
 }
 
 // skip moves the clock, and waits for a round.
-func (s *site) skip(n *nodetest.Node, d time.Duration) *weirv1.ListAlertsResponse {
+func (s *alertSite) skip(n *nodetest.Node, d time.Duration) *weirv1.ListAlertsResponse {
 	s.t.Helper()
 	s.skipped.Add(int64(d))
 	return s.until(n, "a round", func(*weirv1.ListAlertsResponse) bool { return true })
 }
 
-func is(name, state string) func(*weirv1.ListAlertsResponse) bool {
+func alertIs(name, state string) func(*weirv1.ListAlertsResponse) bool {
 	return func(r *weirv1.ListAlertsResponse) bool {
 		return slices.ContainsFunc(r.GetAlerts(), func(a *weirv1.Alert) bool { return a.GetName() == name && a.GetState() == state })
 	}
 }
 
 // roles returns the leader, once it judges, and the other running nodes.
-func (s *site) roles() (leader *nodetest.Node, others []*nodetest.Node) {
+func (s *alertSite) roles() (leader *nodetest.Node, others []*nodetest.Node) {
 	s.t.Helper()
 	all := s.Running()
 	id := s.until(all[0], "the leader judges", func(r *weirv1.ListAlertsResponse) bool {
@@ -120,7 +122,7 @@ func (s *site) roles() (leader *nodetest.Node, others []*nodetest.Node) {
 	return leader, slices.Delete(all, at, at+1)
 }
 
-func (s *site) page(n *nodetest.Node, path string, want ...string) {
+func (s *alertSite) page(n *nodetest.Node, path string, want ...string) {
 	s.t.Helper()
 	answer, err := http.Get("http://" + n.Addresses().HTTP + path)
 	if err != nil {
@@ -135,15 +137,14 @@ func (s *site) page(n *nodetest.Node, path string, want ...string) {
 	}
 }
 
-func TestWithRealNodes(t *testing.T) {
-	alert.Hurry(t, func(c clock.Clock) int64 { return c.(*site).date() })
+func TestAlertsOfRealNodes(t *testing.T) {
 	t.Run("a killed node is told once, and resolved", killANode)
 	t.Run("a join and a drain raise nothing above info", joinAndDrain)
 }
 
 func killANode(t *testing.T) {
 	const name = "WeirNodeDown"
-	s := start(t, 4, true)
+	s := startAlertSite(t, 4, true)
 	leader, others := s.roles()
 	members, err := leader.Members(t.Context())
 	if err != nil {
@@ -157,7 +158,7 @@ func killANode(t *testing.T) {
 	}
 	summary := victim.ID() + " does not answer"
 	s.Kill(victim)
-	s.until(leader, "it is pending", is(name, alert.Pending))
+	s.until(leader, "it is pending", alertIs(name, alert.Pending))
 	s.skip(leader, time.Minute)
 	nodetest.Eventually(t, "the webhook hears", func() error { return s.hears(summary, "firing "+summary) })
 	for _, n := range s.Running() {
@@ -169,7 +170,7 @@ func killANode(t *testing.T) {
 
 	s.Kill(leader)
 	next, _ := s.roles()
-	if !is(name, alert.Firing)(s.skip(next, time.Second)) {
+	if !alertIs(name, alert.Firing)(s.skip(next, time.Second)) {
 		t.Error("the alert has ended with its leader")
 	}
 	s.StartAgain(victim)
@@ -177,7 +178,7 @@ func killANode(t *testing.T) {
 }
 
 func joinAndDrain(t *testing.T) {
-	s := start(t, 3, false)
+	s := startAlertSite(t, 3, false)
 	first := s.Nodes[0]
 	s.skip(first, 15*time.Second)
 	s.Join("n4")
@@ -201,14 +202,14 @@ func joinAndDrain(t *testing.T) {
 	if err := s.hears(""); err != nil {
 		t.Error(err)
 	}
-	if !is("WeirMembersChanged", alert.Firing)(last) {
+	if !alertIs("WeirMembersChanged", alert.Firing)(last) {
 		t.Errorf("the join was not noticed: %v", last)
 	}
 }
 
 func TestABadFileOfReceiversRefusesTheStart(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
-	cfg.Notify = write(t, "receivers:\n  - {type: pigeon}")
+	cfg.Notify = writeReceivers(t, "receivers:\n  - {type: pigeon}")
 	n, err := node.Start(t.Context(), cfg)
 	if err == nil {
 		n.Kill()

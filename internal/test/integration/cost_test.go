@@ -1,4 +1,4 @@
-package cost_test
+package integration
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func document(domain string) string {
+func costDocument(domain string) string {
 	return "domain: " + domain + `
 policies:
   - {name: roomy, key: [user], limits: [{algorithm: fixed_window, rate: 1000/30d}]}
@@ -26,8 +26,8 @@ policies:
 func TestDomainsAddUpToTheProcess(t *testing.T) {
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.Prices = []string{"cpu_hour=3600"} })
 	n := c.Nodes[0]
-	c.Apply(n, document("shop"))
-	c.Apply(n, document("blog"))
+	c.Apply(n, costDocument("shop"))
+	c.Apply(n, costDocument("blog"))
 	conn := nodetest.Dial(t, n.Addresses().GRPC)
 	batch := &weirv1.CheckBatchRequest{}
 	for i := range 1000 {

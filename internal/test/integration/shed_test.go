@@ -1,4 +1,4 @@
-package shed_test
+package integration
 
 import (
 	"fmt"

@@ -1,6 +1,8 @@
-package decisionlog_test
+package integration
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -17,7 +19,12 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestAFileThatCannotBeOpenedStopsTheStart(t *testing.T) {
+const loggedShop = `domain: shop
+policies:
+  - {name: per-user, match: {path: /pay}, key: [user, api_key], limits: [{name: hourly, algorithm: fixed_window, rate: 1/h}]}
+`
+
+func TestADecisionLogThatCannotBeOpenedStopsTheStart(t *testing.T) {
 	dir := t.TempDir()
 	for _, path := range []string{filepath.Join(dir, "no", "such.jsonl"), dir, filepath.Join(dir, "audit.jsonl")} {
 		cfg := nodetest.Config(t, "a")
@@ -37,23 +44,30 @@ func TestANodeLogsDenialsAndEventsOnce(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "decisions.jsonl")
 	nodeLog, err := os.Create(filepath.Join(dir, "node.log"))
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { _ = nodeLog.Close() })
 	c := nodetest.Start(t, 1, func(cfg *node.Config) {
 		cfg.DataDir, cfg.DecisionLog, cfg.Watch = filepath.Join(dir, "data"), path, false
 		cfg.Logger = slog.New(slog.NewTextHandler(nodeLog, nil))
 	})
 	n := c.Nodes[0]
-	c.Apply(n, shop)
+	c.Apply(n, loggedShop)
 	var want []string
 	logged := func(err error, more ...string) {
 		t.Helper()
-		must(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		want = append(want, more...)
 		nodetest.Eventually(t, "the lines", func() error {
 			var got []string
-			_, entries := read(t, path)
-			for _, e := range entries {
+			for line := range bytes.Lines(must(os.ReadFile(path))) {
+				var e struct{ Kind, Event, Name, Stage, Actor, Reason string }
+				if err := json.Unmarshal(line, &e); err != nil {
+					return fmt.Errorf("%q: %w", line, err)
+				}
 				got = append(got, strings.Join(strings.Fields(fmt.Sprintln(e.Kind, e.Event, e.Name, e.Stage, e.Actor, e.Reason)), " "))
 			}
 			if !slices.Equal(got, want) {
@@ -83,7 +97,7 @@ func TestANodeLogsDenialsAndEventsOnce(t *testing.T) {
 
 	rollout := func(rate string) error {
 		_, err := n.Admin.StartRollout(t.Context(), &weirv1.StartRolloutRequest{
-			Documents: []*weirv1.Document{{Text: strings.ReplaceAll(shop, "1/h", rate)}},
+			Documents: []*weirv1.Document{{Text: strings.ReplaceAll(loggedShop, "1/h", rate)}},
 			Stages:    []string{"10", "50"}, Actor: "ann", ChangeReason: "more",
 		})
 		return err
@@ -103,7 +117,9 @@ func TestANodeLogsDenialsAndEventsOnce(t *testing.T) {
 	logged(move(weirv1.RolloutMove_ROLLOUT_MOVE_ABORT), "rollout aborted 10 bob seen")
 
 	text, err := os.ReadFile(nodeLog.Name())
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for part, want := range map[string]int{`"emergency started"`: 2, `"emergency ended"`: 2, `msg="rollout `: 5, "actor=bob reason=seen": 3} {
 		if got := strings.Count(string(text), part); got != want {
 			t.Errorf("the node's log has %s %d times, want %d", part, got, want)
@@ -114,7 +130,9 @@ func TestANodeLogsDenialsAndEventsOnce(t *testing.T) {
 func gauge(t *testing.T, metrics prometheus.Gatherer, name string) float64 {
 	t.Helper()
 	families, err := metrics.Gather()
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, f := range families {
 		if f.GetName() == name {
 			return f.GetMetric()[0].GetGauge().GetValue()

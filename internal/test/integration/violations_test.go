@@ -1,4 +1,4 @@
-package violations_test
+package integration
 
 import (
 	"bufio"
@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-var denials = flag.Int("denials", 20_000, "how many keys TestRealNodes denies while its readers do not read")
+var denials = flag.Int("denials", 20_000, "how many keys TestViolationsOfRealNodes denies while its readers do not read")
 
 func denyAt(t *testing.T, n *nodetest.Node, from, count int) {
 	t.Helper()
@@ -60,11 +61,28 @@ func nextEvent(t *testing.T, lines *bufio.Scanner) map[string]string {
 	return nil
 }
 
-func TestRealNodes(t *testing.T) {
+const onceADay = `
+domain: shop
+policies:
+  - name: user
+    key: [user]
+    limits: [{name: day, algorithm: fixed_window, rate: 1/day}, {name: hour, algorithm: fixed_window, rate: 1/hour}]
+`
+
+func liveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// It measures the heap, so it runs alone.
+func TestViolationsOfRealNodes(t *testing.T) {
 	const memory = 4 << 20
 	c := nodetest.Start(t, 3, func(c *node.Config) { c.Watch, c.KeyNames, c.WatchMemory, c.WatchRate = true, true, memory, 1e9 })
 	a, b := c.Nodes[0], c.Nodes[1]
-	c.Apply(a, documents[0])
+	c.Apply(a, onceADay)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
@@ -83,7 +101,7 @@ func TestRealNodes(t *testing.T) {
 	if next := nextEvent(t, openEvents(ctx, t, a, e["id"])); next["event"] != "violation" || !strings.Contains(next["data"], `"user":"2"`) {
 		t.Fatalf("after resuming: got %v", next)
 	}
-	stream, err := weirv1.NewWatchClient(b.Conn).StreamViolations(ctx, &streamRequest{LastEventId: e["id"]})
+	stream, err := weirv1.NewWatchClient(b.Conn).StreamViolations(ctx, &weirv1.StreamViolationsRequest{LastEventId: e["id"]})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,13 +114,13 @@ func TestRealNodes(t *testing.T) {
 	for range 4 {
 		openEvents(ctx, t, a, "")
 	}
-	before := heap()
+	before := liveHeap()
 	for i := 0; i < *denials; i += 1000 {
 		denyAt(t, c.Nodes[i/1000%3], i, 1000)
 	}
-	grown := heap() - before
+	grown := liveHeap() - before
 	began = time.Now()
-	page, err := weirv1.NewWatchClient(c.Nodes[2].Conn).ListViolations(ctx, &listRequest{Limit: 1000})
+	page, err := weirv1.NewWatchClient(c.Nodes[2].Conn).ListViolations(ctx, &weirv1.ListViolationsRequest{Limit: 1000})
 	t.Logf("%d denials: the heap of three nodes grew by %d bytes; a page took %v", *denials, grown, time.Since(began))
 	if err != nil || len(page.GetViolations()) == 0 || page.GetNextCursor() == "" {
 		t.Errorf("got %d violations, %v", len(page.GetViolations()), err)

@@ -1,4 +1,4 @@
-package gubernator_test
+package integration
 
 import (
 	"encoding/json"

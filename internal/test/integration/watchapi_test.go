@@ -1,4 +1,4 @@
-package watchapi_test
+package integration
 
 import (
 	"encoding/json"

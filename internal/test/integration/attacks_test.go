@@ -1,4 +1,4 @@
-package watchapi_test
+package integration
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 )
 
 // A site is three nodes that get the checks of 250 ordinary clients, and at times those of an attacker.
-type site struct {
+type attackedSite struct {
 	*nodetest.Cluster
 	t      *testing.T
 	clock  *incidentstest.Clock
@@ -32,7 +32,7 @@ type site struct {
 }
 
 // rounds lets rounds pass with an attack of so many checks a second, and returns how many of those were denied.
-func (s *site) rounds(n, attack int) (denied int) {
+func (s *attackedSite) rounds(n, attack int) (denied int) {
 	s.clock.Rounds(s.t.Context(), n, func() {
 		for _, n := range s.Nodes {
 			batch := &weirv1.CheckBatchRequest{}
@@ -53,7 +53,7 @@ func (s *site) rounds(n, attack int) (denied int) {
 	return denied
 }
 
-func (s *site) check(n *nodetest.Node, batch *weirv1.CheckBatchRequest) (attackDenied int) {
+func (s *attackedSite) check(n *nodetest.Node, batch *weirv1.CheckBatchRequest) (attackDenied int) {
 	got, err := n.Limiter.CheckBatch(s.t.Context(), batch)
 	if err != nil {
 		s.t.Fatal(err)
@@ -75,7 +75,7 @@ func (s *site) check(n *nodetest.Node, batch *weirv1.CheckBatchRequest) (attackD
 }
 
 // wantMetrics checks that exactly one node has each line.
-func (s *site) wantMetrics(lines ...string) {
+func (s *attackedSite) wantMetrics(lines ...string) {
 	s.t.Helper()
 	var all string
 	for _, n := range s.Nodes {
@@ -105,7 +105,7 @@ func await(t *testing.T, stream weirv1.Security_StreamIncidentsClient, states st
 
 func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	t.Parallel()
-	s := &site{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2))}
+	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2))}
 	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
 	s.Apply(s.Nodes[0], "{domain: shop, respond: apply, policies: [{name: pace, key: [client_ip], limits: [{algorithm: fixed_window, rate: 10000/1m}]}]}")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -1,0 +1,29 @@
+// Package suite runs the tests of packages that spend most of their time waiting for nodes, timeouts or sockets.
+package suite
+
+import (
+	"flag"
+	"runtime"
+	"strconv"
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+// atOnce is how many parallel tests run at a time, also on a machine with fewer processors.
+const atOnce = 8
+
+// Overlap lets more tests run in parallel than the machine has processors, unless the command line sets -parallel.
+// A TestMain calls it before the flags are parsed.
+func Overlap() {
+	if err := flag.Set("test.parallel", strconv.Itoa(max(atOnce, runtime.GOMAXPROCS(0)))); err != nil {
+		panic(err)
+	}
+}
+
+// Main calls [Overlap], runs the tests and exits. It fails if they leave a goroutine behind.
+func Main(m *testing.M) {
+	Overlap()
+	// memberlist does not wait for a probe that is under way when it is shut down. The probe ends by itself.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
+}
