@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/internal/base/loopback"
 )
 
 const (
@@ -107,8 +108,7 @@ func isSocket(addr string) bool {
 // isLocal reports whether an address is a unix socket or on loopback.
 func isLocal(addr string) bool {
 	host, _, err := net.SplitHostPort(strings.TrimPrefix(strings.TrimPrefix(addr, dnsScheme), "passthrough:///"))
-	ip, _ := netip.ParseAddr(host) // the zero address is not on loopback
-	return isSocket(addr) || err == nil && (host == "" || strings.EqualFold(host, "localhost") || ip.IsLoopback())
+	return isSocket(addr) || err == nil && (host == "" || loopback.Host(strings.ToLower(host)))
 }
 
 // connect returns the node at an endpoint. Its connection is made by the first call.

@@ -81,7 +81,7 @@ func startGuarded(t *testing.T, l net.Listener, hosts ...string) *guarded {
 	return g
 }
 
-func loopback() net.Listener { return must(net.Listen("tcp", "127.0.0.1:0")) }
+func listenLocally() net.Listener { return must(net.Listen("tcp", "127.0.0.1:0")) }
 
 func callerOf(ctx context.Context) string {
 	p, _ := peer.FromContext(ctx)
@@ -124,7 +124,7 @@ var patient = client.WithTimeout(10 * time.Second)
 
 func TestTLSAndKeyCoverEveryPath(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, loopback(), "weir.test")
+	g := startGuarded(t, listenLocally(), "weir.test")
 	socket := filepath.Join(t.TempDir(), "s")
 	startGuarded(t, must(net.Listen("unix", socket)))
 	_, port, _ := net.SplitHostPort(g.addr)
@@ -170,7 +170,7 @@ func TestTLSAndKeyCoverEveryPath(t *testing.T) {
 
 func TestKeyStaysOnTheMachineWithoutTLS(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, loopback())
+	g := startGuarded(t, listenLocally())
 	_, port, _ := net.SplitHostPort(g.addr)
 	key, beyond := client.WithKey("good"), "0.0.0.0:"+port // the same server, by an address that is not loopback
 	if _, err := client.New([]string{g.addr, beyond}, key); !errors.Is(err, client.ErrPlaintextKey) {
@@ -191,7 +191,7 @@ func TestKeyStaysOnTheMachineWithoutTLS(t *testing.T) {
 
 func TestChangedCredentialsAreUsed(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, loopback(), "weir.test")
+	g := startGuarded(t, listenLocally(), "weir.test")
 	var key atomic.Value
 	var config atomic.Pointer[tls.Config]
 	key.Store("foreign")
@@ -221,7 +221,7 @@ func TestChangedCredentialsAreUsed(t *testing.T) {
 
 func TestRefusedChecksAreFewLogins(t *testing.T) {
 	t.Parallel()
-	first, second := startGuarded(t, loopback()), startGuarded(t, loopback())
+	first, second := startGuarded(t, listenLocally()), startGuarded(t, listenLocally())
 	c, began := dialWith(t, []string{first.addr, second.addr}, client.WithKey("bad"), patient), time.Now()
 	for range 500 {
 		if _, err := c.Check(t.Context(), client.Request{}); status.Code(err) != codes.Unauthenticated || errors.Is(err, client.ErrNoNode) {
@@ -237,7 +237,7 @@ func TestRefusalsAreLoudAndFollowTheFailMode(t *testing.T) {
 	var lines bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&lines) // the default of slog writes there
-	g := startGuarded(t, loopback(), "weir.test")
+	g := startGuarded(t, listenLocally(), "weir.test")
 	trust := client.WithTLS(g.trust(""))
 	for want, opts := range map[string][]client.Option{
 		"unknown caller":  {patient, trust, client.WithKey("bad")},

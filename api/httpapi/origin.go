@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/loopback"
 )
 
 // decidePath is where proxies ask. They pass on the fields of their clients, Origin among them.
@@ -36,11 +37,12 @@ const otherHost = "open it as localhost or 127.0.0.1, or add the name to http_ho
 // A page of that name is of the same origin as the node (DNS rebinding). Over TLS, the browser has checked the name.
 func (s *Server) foreignHost(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !local.IP.IsLoopback() || loopbackHost(r.Host) || admission.OfHTTP(r).Encrypted() {
+	if !ok || !local.IP.IsLoopback() || admission.OfHTTP(r).Encrypted() {
 		return false
 	}
 	host := httpattr.Host(r.Host)
-	return !slices.ContainsFunc(s.cfg.Hosts, func(name string) bool { return httpattr.Host(name) == host })
+	return !loopback.InBrowser(host) &&
+		!slices.ContainsFunc(s.cfg.Hosts, func(name string) bool { return httpattr.Host(name) == host })
 }
 
 // privately returns a handler that refuses foreign hosts also without Origin, which a browser's GET lacks.
@@ -66,13 +68,4 @@ func sameOrigin(r *http.Request, origin string) bool {
 		return false // at the default ports, Host is the same for both schemes
 	}
 	return ok && strings.EqualFold(host, r.Host)
-}
-
-// loopbackHost reports whether the field Host names this machine whatever DNS says.
-func loopbackHost(field string) bool {
-	host := httpattr.Host(field)
-	if addr, ok := httpattr.ParseAddr(host); ok {
-		return addr.IsLoopback()
-	}
-	return host == "localhost" || strings.HasSuffix(host, ".localhost")
 }

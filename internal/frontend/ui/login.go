@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/api/httpapi"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/security/certs"
@@ -204,9 +205,7 @@ func belowPath(next string) string {
 // plainBeyondLoopback reports whether the browser's address is one at which it refuses Secure cookies. Browsers send
 // Sec-Fetch-Site only to addresses that they trust, such as that of a proxy with TLS.
 func plainBeyondLoopback(r *http.Request) bool {
-	host := httpattr.Host(r.Host)
-	addr, isAddr := httpattr.ParseAddr(host)
-	local := isAddr && addr.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
+	local := loopback.InBrowser(httpattr.Host(r.Host))
 	return !local && !admission.OfHTTP(r).Encrypted() && r.Header.Get("Sec-Fetch-Site") == ""
 }
 

@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"net/url"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/weir-io/weir/internal/base/loopback"
 )
 
 // The bounds of what a provider sends.
@@ -33,10 +34,7 @@ func CheckIssuer(issuer string) error {
 	return nil
 }
 
-func plainOnLoopback(u *url.URL) bool {
-	ip, err := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "http" && (u.Hostname() == "localhost" || err == nil && ip.IsLoopback())
-}
+func plainOnLoopback(u *url.URL) bool { return u.Scheme == "http" && loopback.Host(u.Hostname()) }
 
 // A transport bounds a provider's answers, and keeps redirects and the URL of the keys to https.
 type transport struct {

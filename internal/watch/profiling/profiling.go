@@ -18,6 +18,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/loopback"
 )
 
 const (
@@ -62,7 +64,7 @@ func local(next http.Handler) http.HandlerFunc {
 		reached, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 		host := (&url.URL{Host: r.Host}).Hostname()
 		_, err := netip.ParseAddr(host)
-		if reached != nil && reached.IP.IsLoopback() && err != nil && !strings.EqualFold(host, "localhost") {
+		if reached != nil && reached.IP.IsLoopback() && err != nil && !loopback.Host(strings.ToLower(host)) {
 			http.Error(w, "profiles are not served under this host name: use localhost or an address", http.StatusForbidden)
 			return
 		}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/listen"
 )
 
@@ -153,8 +153,7 @@ func (s *Security) Dial(addr string) (*grpc.ClientConn, error) {
 
 func onLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr) // Reachable has made it
-	ip, _ := netip.ParseAddr(host)        // the zero address is not on loopback
-	return ip.IsLoopback() || strings.EqualFold(host, "localhost")
+	return loopback.Host(strings.ToLower(host))
 }
 
 // A bearer is the metadata of every call of a bare connection.
