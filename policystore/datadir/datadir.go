@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -175,7 +176,7 @@ func (d *Dir) save(m meta) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(d.path, metaFile), append(raw, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(d.path, metaFile), append(raw, '\n')); err != nil {
 		return err
 	}
 	d.meta = m
@@ -274,7 +275,7 @@ func (d *Dir) SetVotes(on bool) error {
 // Probe returns why the disk takes no write, nil if it does.
 func (d *Dir) Probe() error {
 	path := filepath.Join(d.path, probeFile)
-	return errors.Join(replaceFile(path, make([]byte, probeSize)), os.Remove(path))
+	return errors.Join(atomicfile.Write(path, make([]byte, probeSize)), os.Remove(path))
 }
 
 // RaftLog returns the path of raft's log.
@@ -305,42 +306,4 @@ func (d *Dir) Close() error {
 		return fmt.Errorf("data dir %s: release its lock: %w", d.path, err)
 	}
 	return nil
-}
-
-// replaceFile replaces a file as a whole: after a crash at any time the old one or the new
-// one is there. Only the file's owner may read it. Calls for one path must not overlap.
-func replaceFile(path string, content []byte) error {
-	return replaceFileBy(path, func(to io.Writer) error {
-		_, err := to.Write(content)
-		return err
-	})
-}
-
-// replaceFileBy is replaceFile for the content that a function writes.
-func replaceFileBy(path string, write func(io.Writer) error) error {
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncFolder(filepath.Dir(path))
-}
-
-// syncFolder makes the names in a folder durable.
-func syncFolder(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -130,9 +131,13 @@ func (d *Dir) resealStream(name, purpose string) error {
 		return err
 	}
 	defer func() { _ = old.Close() }() // only read
-	return replaceFileBy(path, func(to io.Writer) error {
+	temp, err := atomicfile.Stage(path, func(to io.Writer) error {
 		return errors.Join(d.keys.Rewrite(purpose, to, old), old.Close()) // Windows replaces no open file
 	})
+	if err != nil {
+		return err
+	}
+	return atomicfile.Commit(temp, path)
 }
 
 // readSealed returns the content of one of sealedFiles, nil if there is no such file.
@@ -156,5 +161,5 @@ func (d *Dir) writeSealed(name string, content []byte) error {
 	if err := d.BeginSealing(); err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(d.path, name), d.keys.Seal(name, content))
+	return atomicfile.Write(filepath.Join(d.path, name), d.keys.Seal(name, content))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -50,18 +51,18 @@ func (d *Dir) EndRecovery(name string) error {
 	defer d.mu.Unlock()
 	next := d.meta
 	next.ClusterID, next.NoVote = name, false
-	if err := errors.Join(syncFolder(d.RaftFolder()), d.save(next)); err != nil {
+	if err := errors.Join(atomicfile.SyncFolder(d.RaftFolder()), d.save(next)); err != nil {
 		return err
 	}
 	if err := os.Remove(filepath.Join(d.path, recoveryFile)); err != nil {
 		return err
 	}
-	return syncFolder(d.path) // if the file came back, it would replace a newer log
+	return atomicfile.SyncFolder(d.path) // if the file came back, it would replace a newer log
 }
 
 // Supersede notes that the directory's cluster was recovered without this node, and has a new name.
 func (d *Dir) Supersede(name string) error {
-	return replaceFile(filepath.Join(d.path, supersededFile), []byte(name+"\n"))
+	return atomicfile.Write(filepath.Join(d.path, supersededFile), []byte(name+"\n"))
 }
 
 // Superseded returns the name that Supersede has noted, empty if there is none.

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
@@ -203,7 +204,7 @@ func (l *List) save() {
 		err = os.WriteFile(l.path+".tmp", raw, 0o600)
 	}
 	if err == nil {
-		err = os.Rename(l.path+".tmp", l.path)
+		err = atomicfile.Rename(l.path+".tmp", l.path)
 	}
 	if err != nil {
 		l.log.Warn("the list of activating policy versions is not saved", "file", l.path, "err", err)

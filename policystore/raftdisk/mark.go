@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/weir-io/weir/internal/file/atomicfile"
 )
 
 // markFormat is the name of a mark: the identity of the log's file, and its last index.
@@ -47,7 +49,7 @@ func OpenMark(log string, last uint64) (*Mark, error) {
 		}
 		path := filepath.Join(m.folder, e.Name())
 		if was != file || index > last {
-			err = os.Rename(path, m.RestoredFile())
+			err = atomicfile.Rename(path, m.RestoredFile())
 		} else {
 			err = os.Remove(path)
 		}
@@ -68,7 +70,7 @@ func (m *Mark) at(last uint64) string {
 func (m *Mark) move(last uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if to := m.at(last); os.Rename(m.path, to) == nil {
+	if to := m.at(last); atomicfile.Rename(m.path, to) == nil {
 		m.path = to
 	}
 }

@@ -12,6 +12,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
 
@@ -74,13 +75,10 @@ func Reseal(old Bolt, covered uint64) (err error) {
 		return err
 	}
 	// The mark names the old file. A log without a mark is taken as it is, and the file restored stays if it exists.
-	if err := errors.Join(old.Close(), os.Remove(old.Mark.path), syncFolder(filepath.Dir(path))); err != nil {
+	if err := errors.Join(old.Close(), os.Remove(old.Mark.path), atomicfile.SyncFolder(filepath.Dir(path))); err != nil {
 		return err
 	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	return syncFolder(filepath.Dir(path))
+	return atomicfile.Commit(next, path)
 }
 
 // copyTo writes all that the disk holds to a new file, and reads it back.
@@ -134,13 +132,4 @@ func (d *Disk) copyEntries(to *Disk, covered uint64) error {
 		}
 	}
 	return to.StoreLogs(batch)
-}
-
-// syncFolder makes the names in a folder durable.
-func syncFolder(path string) error {
-	folder, err := os.Open(path) //nolint:gosec // a folder of the data directory
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
 }

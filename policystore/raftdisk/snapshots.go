@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 )
@@ -135,7 +136,7 @@ func (s Snapshots) Reseal() error {
 			if !e.IsDir() || s.hasFirstKey(e.Name()) {
 				continue
 			}
-			if err := errors.Join(os.RemoveAll(path+unfinished), os.Rename(path, path+unfinished)); err != nil {
+			if err := errors.Join(os.RemoveAll(path+unfinished), atomicfile.Rename(path, path+unfinished)); err != nil {
 				return err
 			}
 			path += unfinished
@@ -144,7 +145,7 @@ func (s Snapshots) Reseal() error {
 			return err
 		}
 	}
-	return syncFolder(s.folder())
+	return atomicfile.SyncFolder(s.folder())
 }
 
 // unfinished ends the name of a snapshot that raft ignores, also if only a part of it gets removed.

@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
@@ -103,7 +104,7 @@ func (s *Store) put(ctx context.Context, values []snapshot.Value) error {
 		return err
 	}
 	for _, v := range values {
-		if err := os.Rename(unnamed[0], filepath.Join(s.folder(v.Group), v.Name)); err != nil {
+		if err := atomicfile.Rename(unnamed[0], filepath.Join(s.folder(v.Group), v.Name)); err != nil {
 			return err
 		}
 		unnamed = unnamed[1:]
@@ -163,7 +164,7 @@ func (s *Store) Get(ctx context.Context, group, name string) ([]byte, error) {
 
 // read returns the bytes of a file, unless its size is beyond the bound of its kind.
 func read(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := atomicfile.Open(path)
 	if err != nil {
 		return nil, err
 	}

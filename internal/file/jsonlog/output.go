@@ -6,6 +6,8 @@ import (
 	"os/signal"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/weir-io/weir/internal/file/atomicfile"
 )
 
 var newline = []byte{'\n'}
@@ -74,7 +76,7 @@ func takeBack(f *os.File, n int) bool {
 		return false
 	}
 	info, err := f.Stat()
-	return err == nil && f.Truncate(info.Size()-int64(n)) == nil
+	return err == nil && atomicfile.Truncate(f, info.Size()-int64(n)) == nil
 }
 
 func (o *output) close() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/auth"
 )
 
@@ -214,7 +215,7 @@ func (l *AccessLog) write(lines []accessLine) error {
 		return err
 	}
 	if _, err = f.Write(text); err != nil {
-		_ = f.Truncate(size) // leaves no half line; the first error says more
+		_ = atomicfile.Truncate(f, size) // leaves no half line; the first error says more
 	}
 	return errors.Join(err, f.Close())
 }
@@ -222,9 +223,10 @@ func (l *AccessLog) write(lines []accessLine) error {
 // rotate renames the file to NAME.1, and that one to NAME.2. The oldest is overwritten.
 func (l *AccessLog) rotate() error {
 	for i := accessRotated - 1; i > 0; i-- {
-		if err := os.Rename(fmt.Sprintf("%s.%d", l.path, i), fmt.Sprintf("%s.%d", l.path, i+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := atomicfile.Rename(fmt.Sprintf("%s.%d", l.path, i), fmt.Sprintf("%s.%d", l.path, i+1))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return os.Rename(l.path, l.path+".1")
+	return atomicfile.Rename(l.path, l.path+".1")
 }

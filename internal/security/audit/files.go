@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 )
 
@@ -62,7 +63,7 @@ func rotatedFrom(path string) (paths []string, err error) {
 
 // lastLineOf returns the last sound line of the file at path.
 func lastLineOf(path string) (chain.Line, error) {
-	f, err := os.Open(path) //nolint:gosec // the operator names the file
+	f, err := atomicfile.Open(path)
 	if err != nil {
 		return chain.Line{}, err
 	}
@@ -172,7 +173,7 @@ func (s *files) write(text []byte) error {
 func (s *files) rotate() error {
 	s.names.Lock()
 	defer s.names.Unlock()
-	if err := os.Rename(s.path, rotatedName(s.path, s.first.Index)); err != nil {
+	if err := atomicfile.Rename(s.path, rotatedName(s.path, s.first.Index)); err != nil {
 		return err
 	}
 	s.first = chain.Line{}
@@ -211,7 +212,7 @@ func (s *files) setAside() (folder string, err error) {
 	}
 	s.info = nil
 	for _, path := range append(older, s.path) {
-		if err := os.Rename(path, filepath.Join(folder, filepath.Base(path))); err != nil {
+		if err := atomicfile.Rename(path, filepath.Join(folder, filepath.Base(path))); err != nil {
 			return "", err
 		}
 	}
@@ -222,7 +223,7 @@ func (s *files) setAside() (folder string, err error) {
 func (s *files) scan(after uint64, v visit) error {
 	s.names.RLock()
 	older, listErr := rotatedFrom(s.path)
-	current, err := os.Open(s.path)
+	current, err := atomicfile.Open(s.path)
 	s.names.RUnlock()
 	if err == nil {
 		defer func() { _ = current.Close() }()
@@ -250,7 +251,7 @@ func (s *files) scan(after uint64, v visit) error {
 }
 
 func scanFile(path string, after uint64, v visit) (ended bool, err error) {
-	f, err := os.Open(path) //nolint:gosec // the operator names the file
+	f, err := atomicfile.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil // it has just expired
 	}

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 )
 
@@ -69,7 +69,7 @@ func Verify(paths []string, mark uint64, partial bool) (Verified, error) {
 	var v Verified
 	var sources []*source
 	for _, path := range paths {
-		f, err := os.Open(path) //nolint:gosec // the user names the file
+		f, err := atomicfile.Open(path)
 		if err != nil {
 			return v, err
 		}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
@@ -72,10 +73,10 @@ func NewAuthority(dir string, valid Validity) (*Authority, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := Create(files.Key, key, secretMode); err != nil {
+	if err := atomicfile.Create(files.Key, key, secretMode); err != nil {
 		return nil, err
 	}
-	if err := Create(files.Cert, cert, publicMode); err != nil {
+	if err := atomicfile.Create(files.Cert, cert, publicMode); err != nil {
 		return nil, errors.Join(err, os.Remove(files.Key))
 	}
 	return OpenAuthority(dir)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
@@ -18,11 +19,11 @@ func (a *Authority) CopyTo(dir string, files Files) (Files, error) {
 		return Files{}, err
 	}
 	in := func(path string) string { return filepath.Join(dir, filepath.Base(path)) }
-	staged, err := stage(in(a.Files.Cert), roots, publicMode)
+	staged, err := atomicfile.StageShared(in(a.Files.Cert), roots, publicMode)
 	if err != nil {
 		return Files{}, err
 	}
-	if err := os.Rename(staged, in(a.Files.Cert)); err != nil {
+	if err := atomicfile.Rename(staged, in(a.Files.Cert)); err != nil {
 		return Files{}, errors.Join(err, os.Remove(staged))
 	}
 	copied := Files{Cert: in(files.Cert), Key: in(files.Key)}

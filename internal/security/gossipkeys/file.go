@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -90,52 +91,41 @@ func (f *File) useLocked(keys []keyring.Key) {
 	f.log.Info("gossip keys loaded", "file", f.path, "keys", len(keys), "first_changed", keys[0] != old[0])
 }
 
-// beside returns the file that the path leads to, and a new one with mode 0600 in the same directory. It fails if
-// the file is read-only, although it could be replaced.
-func (f *File) beside() (target string, next *os.File, err error) {
+// stage returns the file that the path leads to, and a temporary one beside it with a text. It fails if the file is
+// read-only, although it could be replaced.
+func (f *File) stage(text []byte) (target, temp string, err error) {
 	if target, err = filepath.EvalSymlinks(f.path); err != nil {
-		return "", nil, err
+		return "", "", err
 	}
 	present, err := os.OpenFile(target, os.O_WRONLY, 0)
 	if err != nil {
-		return "", nil, err
+		return "", "", err
 	}
 	info, err := present.Stat()
 	if err = errors.Join(err, present.Close()); err != nil {
-		return "", nil, err
+		return "", "", err
 	}
 	if info.Mode()&0o222 == 0 { // root may open it all the same
-		return "", nil, fmt.Errorf("%s is read-only", target)
+		return "", "", fmt.Errorf("%s is read-only", target)
 	}
-	next, err = os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*")
-	return target, next, err
+	temp, err = atomicfile.StageShared(target, text, 0o600)
+	return target, temp, err
 }
 
 // writable returns why write would fail, as far as that shows without a change.
 func (f *File) writable() error {
-	_, next, err := f.beside()
+	_, temp, err := f.stage(nil)
 	if err != nil {
 		return err
 	}
-	return errors.Join(next.Close(), os.Remove(next.Name()))
+	return os.Remove(temp)
 }
 
 // write replaces the file atomically and durably.
 func (f *File) write(keys []keyring.Key) error {
-	target, next, err := f.beside()
+	target, temp, err := f.stage(keyring.Text(keys...))
 	if err != nil {
 		return err
 	}
-	_, err = next.Write(keyring.Text(keys...))
-	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), target)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(next.Name()))
-	}
-	dir, err := os.Open(filepath.Dir(target))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.Commit(temp, target)
 }

@@ -2,12 +2,11 @@ package localcopy
 
 import (
 	"bufio"
-	"errors"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/recall"
 )
@@ -181,18 +180,14 @@ func (o *output) rename() (err error) {
 	if err := o.file.Close(); err != nil {
 		return err
 	}
-	if err := os.Rename(o.cfg.Path+unfinished, o.cfg.Path); err != nil {
+	if err := atomicfile.Commit(o.cfg.Path+unfinished, o.cfg.Path); err != nil {
 		return err
 	}
 	if o.file, err = os.OpenFile(o.cfg.Path, os.O_WRONLY|os.O_APPEND, 0); err != nil {
 		return err
 	}
 	o.unnamed, o.wholeSize = false, o.size
-	dir, err := os.Open(filepath.Dir(o.cfg.Path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return nil
 }
 
 // abandon gives the file up. The next round begins a new one.

@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +17,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/recall"
 )
@@ -199,7 +199,7 @@ func (w *Writer) round(last bool) time.Duration {
 // fail gives the present file up, and returns the pause until the next attempt.
 func (w *Writer) fail(err error) time.Duration {
 	w.out.abandon()
-	if !errors.Is(err, syscall.ENOSPC) {
+	if !atomicfile.DiskFull(err) {
 		w.log.Warn("the local copy of counts is not written; checks are not affected", "err", err)
 		return retryPause
 	}

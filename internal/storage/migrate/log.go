@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"
@@ -95,14 +95,7 @@ func migrateLog(dir *datadir.Dir, from snapshot) error {
 		return fmt.Errorf("%w: the log is left as it is; make room on the disk if it is full, "+
 			"or restore the directory from a backup if it is damaged", err)
 	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	folder, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return atomicfile.Commit(next, path)
 }
 
 // writeLog writes the successor of a log of format 1 to a path, and reads it back.

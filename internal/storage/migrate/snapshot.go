@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -64,7 +65,7 @@ func (s snapshot) migrate(dir *datadir.Dir, store raft.SnapshotStore) error {
 	}
 	old := filepath.Join(dir.RaftFolder(), "snapshots", s.ID)
 	ignored := old + ".tmp" // by raft, also if only a part of it gets removed
-	if err := os.Rename(old, ignored); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Rename(old, ignored); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return os.RemoveAll(ignored)

@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
 
@@ -111,28 +111,20 @@ func (f *file) save(again bool) error {
 	if err := f.checkInTime(); err != nil {
 		return err
 	}
-	out, err := os.OpenFile(f.path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	temp, err := atomicfile.Stage(f.path, func(out io.Writer) error {
+		w := bufio.NewWriterSize(f.keys.Writer(seal.Stats, out), 64<<10)
+		if err := sv.write(w); err != nil {
+			return err
+		}
+		return w.Flush()
+	})
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(f.keys.Writer(seal.Stats, out), 64<<10)
-	if err = sv.write(w); err == nil {
-		err = w.Flush()
+	if err := f.checkInTime(); err != nil {
+		return errors.Join(err, os.Remove(temp))
 	}
-	if err == nil {
-		err = out.Sync()
-	}
-	if err = errors.Join(err, out.Close(), f.checkInTime()); err == nil {
-		err = os.Rename(out.Name(), f.path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(out.Name())) // raft's log needs the room
-	}
-	dir, err := os.Open(filepath.Dir(f.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.Commit(temp, f.path)
 }
 
 func (f *file) checkInTime() error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
@@ -76,7 +77,7 @@ func (c *caCmd) Run(s *console.Streams) error {
 		return fmt.Errorf("--dir: %w", err)
 	}
 	gossip := filepath.Join(c.Dir, "gossip.keys")
-	if err := certs.Create(gossip, keyring.Text(keyring.New()), 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := atomicfile.Create(gossip, keyring.Text(keyring.New()), 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return report(s, ca.Files, gossip)

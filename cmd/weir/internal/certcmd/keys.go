@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
@@ -26,7 +27,7 @@ Example:
 
 // Run makes the file.
 func (c *keyCmd) Run(s *console.Streams) error {
-	err := certs.Create(c.File, keyring.Text(keyring.New()), 0o600)
+	err := atomicfile.Create(c.File, keyring.Text(keyring.New()), 0o600)
 	kept := errors.Is(err, fs.ErrExist)
 	if kept {
 		_, err = keyring.Read(c.File)
@@ -58,5 +59,5 @@ func copyForNode(ca *certs.Authority, files certs.Files, out string) (certs.File
 	if err != nil {
 		return files, fmt.Errorf("%w: copy a member's gossip.keys there", err)
 	}
-	return files, certs.Create(own, keyring.Text(keys...), 0o600)
+	return files, atomicfile.Create(own, keyring.Text(keys...), 0o600)
 }
