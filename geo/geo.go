@@ -19,6 +19,7 @@ import (
 
 	"github.com/oschwald/maxminddb-golang/v2"
 
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -69,7 +70,7 @@ func Open(paths []string, log *slog.Logger) (*Database, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	d.stop = stop
-	d.wg.Go(func() { d.watch(ctx) })
+	d.wg.Go(func() { filepoll.Run(ctx, time.After, checkEvery, d.refresh) })
 	return d, nil
 }
 
@@ -80,27 +81,16 @@ func (d *Database) Close() error {
 	return nil
 }
 
-func (d *Database) watch(ctx context.Context) {
-	t := time.NewTicker(checkEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			d.refresh()
-		}
-	}
-}
-
 // refresh reads the files again that were replaced.
 func (d *Database) refresh() {
 	for _, f := range d.files {
 		info, err := os.Stat(f.path)
-		if err == nil && os.SameFile(info, f.state) && info.ModTime().Equal(f.state.ModTime()) && info.Size() == f.state.Size() {
+		if !f.state.Mode().IsRegular() || err == nil && filepoll.Same(info, f.state) { // a pipe is read only once
 			continue
 		}
-		if err == nil {
+		if filepoll.Irregular(f.path) {
+			err = errors.New("it is not a regular file")
+		} else if err == nil {
 			err = f.read()
 		}
 		if err != nil {

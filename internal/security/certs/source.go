@@ -1,15 +1,14 @@
 package certs
 
 import (
-	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
@@ -17,9 +16,6 @@ import (
 type file struct{ flag, path string }
 
 func (f file) wrap(err error) error { return fmt.Errorf("%s: %s: %w", f.flag, f.path, err) }
-
-// A digest tells two readings of a source apart.
-type digest [sha256.Size]byte
 
 // A source is files that come in force together. They are compared by content, which shows a rename and a
 // swapped symbolic link as well as a write.
@@ -32,10 +28,10 @@ type source struct {
 	expires atomic.Int64 // Unix seconds
 	stale   atomic.Bool  // the files cannot be used, and earlier ones are in force
 
-	once     bool   // one of the files is a pipe or the like, which cannot be read again
-	inForce  digest // what was applied last
-	seen     digest // the last reading
-	reported bool   // an error was returned for seen
+	once     bool             // one of the files is a pipe or the like, which cannot be read again
+	inForce  filepoll.Sum     // what was applied last
+	seen     filepoll.Content // the last reading
+	reported bool             // an error was returned for seen
 }
 
 func (s *source) notAfter() time.Time { return time.Unix(s.expires.Load(), 0).UTC() }
@@ -43,11 +39,11 @@ func (s *source) notAfter() time.Time { return time.Unix(s.expires.Load(), 0).UT
 // open puts the files in force for the first time.
 func (s *source) open() error {
 	s.once = slices.ContainsFunc(s.files, irregular)
-	texts, sum, err := s.read(true)
+	texts, err := s.read(true)
 	if err != nil {
 		return err
 	}
-	s.seen = sum
+	s.seen.Record(texts, nil)
 	return s.put(texts)
 }
 
@@ -58,12 +54,12 @@ func (s *source) look() (changed bool, err error) {
 	if s.once {
 		return false, nil
 	}
-	texts, sum, err := s.read(false)
-	if sum != s.seen {
-		s.seen, s.reported = sum, false
+	texts, err := s.read(false)
+	if s.seen.Record(texts, err) {
+		s.reported = false
 		return false, nil
 	}
-	if sum == s.inForce {
+	if s.seen.Sum == s.inForce {
 		s.stale.Store(false)
 		return false, nil
 	}
@@ -86,12 +82,12 @@ func (s *source) put(texts [][]byte) error {
 	}
 	first := slices.MinFunc(list, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	s.expires.Store(first.NotAfter.Unix())
-	s.inForce = s.seen
+	s.inForce = s.seen.Sum
 	return nil
 }
 
-// read returns the texts of the files, and a digest of them or of the error. Only the first reading may wait for a pipe.
-func (s *source) read(first bool) (texts [][]byte, sum digest, err error) {
+// read returns the texts of the files. Only the first reading may wait for a pipe.
+func (s *source) read(first bool) (texts [][]byte, err error) {
 	for _, f := range s.files {
 		var text []byte
 		if !first && irregular(f) {
@@ -100,14 +96,11 @@ func (s *source) read(first bool) (texts [][]byte, sum digest, err error) {
 			err = fmt.Errorf("%s: %w", f.flag, err)
 		}
 		if err != nil {
-			return nil, sha256.Sum256([]byte(err.Error())), err
+			return nil, err
 		}
-		texts, sum = append(texts, text), sha256.Sum256(slices.Concat(sum[:], text))
+		texts = append(texts, text)
 	}
-	return texts, sum, nil
+	return texts, nil
 }
 
-func irregular(f file) bool {
-	info, err := os.Stat(f.path)
-	return err == nil && !info.Mode().IsRegular()
-}
+func irregular(f file) bool { return filepoll.Irregular(f.path) }

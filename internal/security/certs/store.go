@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/file/filepoll"
 )
 
 // A Config names the PEM files of a node.
@@ -90,16 +91,7 @@ func (s *Store) now() time.Time { return time.Unix(0, s.cfg.Clock.Now()) }
 const lookEvery = 250 * time.Millisecond
 
 // Follow puts changes of the files in force until ctx ends. It must be called at most once.
-func (s *Store) Follow(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-clock.Beat(lookEvery):
-			s.look()
-		}
-	}
-}
+func (s *Store) Follow(ctx context.Context) { filepoll.Run(ctx, clock.Beat, lookEvery, s.look) }
 
 // look reads all files once.
 func (s *Store) look() {

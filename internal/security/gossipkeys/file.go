@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/file/atomicfile"
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -47,16 +48,8 @@ func (f *File) Keys() []keyring.Key { return *f.keys.Load() }
 
 // Watch follows the file until ctx ends. It returns at once for a pipe, which can be read only once.
 func (f *File) Watch(ctx context.Context) {
-	if info, err := os.Stat(f.path); err == nil && !info.Mode().IsRegular() {
-		return
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-clock.Beat(watchEvery):
-			f.reload()
-		}
+	if !filepoll.Irregular(f.path) {
+		filepoll.Run(ctx, clock.Beat, watchEvery, f.reload)
 	}
 }
 
@@ -75,7 +68,7 @@ func (f *File) reload() {
 }
 
 func (f *File) read() ([]keyring.Key, error) {
-	if info, err := os.Stat(f.path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
+	if filepoll.Irregular(f.path) {
 		return nil, fmt.Errorf("%s is not a regular file", f.path)
 	}
 	return keyring.Read(f.path)

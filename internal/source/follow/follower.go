@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
@@ -71,7 +72,7 @@ type Follower struct {
 	// Only the goroutine of Run uses these.
 	now      view
 	files    reader
-	loaded   string               // files.sum of good or invalid
+	loaded   filepoll.Sum         // files.Sum of good or invalid
 	diff     *difference          // between good and the log; nil = to be worked out
 	diffAt   bucket.PolicyVersion // of that log
 	wasEqual bool                 // the log has been equal to good
@@ -101,14 +102,8 @@ func (f *Follower) Run(ctx context.Context) {
 	if f.cfg.Follow {
 		round = f.follow
 	}
-	for {
-		round(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(roundTime): // no ticker: after a slow round, two looks would come at once
-		}
-	}
+	round(ctx)
+	filepoll.Run(ctx, time.After, roundTime, func() { round(ctx) })
 }
 
 // Awaited returns an error while a cluster that never had a document waits for those of the followed files.
@@ -154,13 +149,13 @@ func (f *Follower) follow(ctx context.Context) {
 func (f *Follower) read() (settled, fresh bool) {
 	f.files.look()
 	f.now.offered = ""
-	if f.files.steady < settleRounds {
+	if f.files.Steady < settleRounds {
 		return false, false
 	}
-	if fresh = f.files.sum != f.loaded; fresh {
+	if fresh = f.files.Sum != f.loaded; fresh {
 		var s *set
 		s, f.now.invalid = f.files.load()
-		f.loaded, f.now.refused = f.files.sum, nil
+		f.loaded, f.now.refused = f.files.Sum, nil
 		if s != nil {
 			f.wasEqual = f.wasEqual && s.digest == f.now.good.digest
 			f.now.good, f.diff, f.waited = s, nil, 0
@@ -192,7 +187,7 @@ func (f *Follower) update(st *state.State) {
 
 // agreed reports whether this node is to propose its files now.
 func (f *Follower) agreed(ctx context.Context, st *state.State) (tally, bool) {
-	if len(f.diff.emptied) > 0 && f.files.steady < emptyRounds {
+	if len(f.diff.emptied) > 0 && f.files.Steady < emptyRounds {
 		return nil, false
 	}
 	if f.cfg.Store.Table().Find(f.cfg.NodeID) < 0 {

@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
 )
@@ -21,10 +21,9 @@ const (
 
 // A reader looks at the files of a path, and tells for how long they have stayed as they are.
 type reader struct {
+	filepoll.Content
 	path   string
 	listed []listed // at the last look
-	sum    string   // of their texts, or the error
-	steady int      // looks since they last changed
 	texts  []document.Source
 	err    error
 }
@@ -34,10 +33,7 @@ type listed struct {
 	info fs.FileInfo
 }
 
-func (l listed) same(o listed) bool {
-	return l.name == o.name && os.SameFile(l.info, o.info) && l.info.Size() == o.info.Size() &&
-		l.info.ModTime().Equal(o.info.ModTime())
-}
+func (l listed) same(o listed) bool { return l.name == o.name && filepoll.Same(l.info, o.info) }
 
 // look looks at the files once more. A file that was written with the same text has changed too: its writer may
 // not have finished with the others.
@@ -45,28 +41,21 @@ func (r *reader) look() {
 	now, err := list(r.path)
 	same := slices.EqualFunc(now, r.listed, listed.same)
 	r.listed = now
-	r.steady++
-	if same && err == nil && r.err == nil && r.steady > settleRounds && r.steady%rereadRounds != 0 {
+	if same && err == nil && r.err == nil && r.Steady >= settleRounds && (r.Steady+1)%rereadRounds != 0 {
+		r.Steady++
 		return
 	}
 	var texts []document.Source
 	if err == nil {
 		texts, err = read(now)
 	}
-	if sum := sumOf(texts, err); !same || sum != r.sum {
-		r.sum, r.steady, r.texts, r.err = sum, 0, texts, err
-	}
-}
-
-func sumOf(texts []document.Source, err error) string {
-	if err != nil {
-		return err.Error()
-	}
-	h := sha256.New()
+	var parts [][]byte
 	for _, t := range texts {
-		_, _ = fmt.Fprintf(h, "%q %d\n%s", t.Name, len(t.Text), t.Text) // a hash takes all
+		parts = append(parts, []byte(t.Name), t.Text)
 	}
-	return string(h.Sum(nil))
+	if r.Record(parts, err) || !same {
+		r.Steady, r.texts, r.err = 0, texts, err
+	}
 }
 
 // list returns the files of a path, if they are within the bounds and git is not writing them.
