@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-
-	"github.com/weir-io/weir/internal/file/atomicfile"
 )
 
 // markFormat is the name of a mark: the identity of the log's file, and its last index.
@@ -49,7 +47,7 @@ func OpenMark(log string, last uint64) (*Mark, error) {
 		}
 		path := filepath.Join(m.folder, e.Name())
 		if was != file || index > last {
-			err = atomicfile.Rename(path, m.RestoredFile())
+			err = os.Rename(path, m.RestoredFile())
 		} else {
 			err = os.Remove(path)
 		}
@@ -70,7 +68,7 @@ func (m *Mark) at(last uint64) string {
 func (m *Mark) move(last uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if to := m.at(last); atomicfile.Rename(m.path, to) == nil {
+	if to := m.at(last); os.Rename(m.path, to) == nil {
 		m.path = to
 	}
 }
