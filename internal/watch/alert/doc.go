@@ -1,4 +1,4 @@
-// Package alert judges the alerts of deploy/prometheus/rules.yaml inside the cluster, and has receivers told of them.
+// Package alert defines weir's alerts, evaluates them inside the cluster, and notifies receivers.
 //
 // Each node reads its own metrics every 15 s, and keeps the history of the counters that rules need. Every 5 s the
 // judge asks all members for their readings, judges the rules, and hands the result to them. So any member lists the

@@ -11,9 +11,10 @@ type rule struct {
 	name, severity string
 	hold           time.Duration // how long an instance is pending before it fires
 	ofDomains      bool          // its instances have the label domain
-	when           expr
-	condition      string // when it fires, in words
-	summary        string // with the placeholders of [expand]
+	when           expr          // the condition as the cluster evaluates it
+	promQL         string        // the condition as Prometheus evaluates it
+	condition      string        // when it fires, in words
+	summary        string        // with the placeholders of [expand]
 	description    string
 }
 

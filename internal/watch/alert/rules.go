@@ -5,11 +5,15 @@ import (
 	"time"
 )
 
-// rules are those of deploy/prometheus/rules.yaml, in its order. Tests compare the two.
+//go:generate go test -run TestRulesFileIsCurrent -rewrite
+
+// rules are all alerts. deploy/prometheus/rules.yaml is generated from them. The cases beside that file test both
+// forms of each condition.
 var rules = []rule{
 	{
 		name: "WeirNodeDown", severity: critical, hold: minute,
 		when:      fact(nodesDown),
+		promQL:    `up{job="weir"} == 0`,
 		condition: "a node does not answer for 1 min",
 		summary:   "{{ $labels.instance }} does not answer",
 		description: "If most voters are up, the replicas of its partitions have taken over with their copies of the " +
@@ -18,7 +22,9 @@ var rules = []rule{
 	},
 	{
 		name: "WeirNoLeader", severity: critical, hold: 30 * time.Second,
-		when:      fact(noLeader),
+		when: fact(noLeader),
+		// Each node sets the state it is in to 1. No series at all is WeirNodeDown's to tell.
+		promQL:    `sum by (job) (weir_raft_state{job="weir", state="leader"}) == 0`,
 		condition: "no node leads for 30 s",
 		summary:   "no leader for 30 s",
 		description: "Checks go on, but policies and the table stand still, and rows of a node that dies now get no new " +
@@ -26,7 +32,10 @@ var rules = []rule{
 	},
 	{
 		name: "WeirChecksFail", severity: critical, hold: 5 * minute,
-		when:      checks("outcome=error").in(5 * minute).sum().per(checks().in(5 * minute).sum()).above(0.001),
+		when: checks("outcome=error").in(5 * minute).sum().per(checks().in(5 * minute).sum()).above(0.001),
+		// Errors, not denials: the asker got no verdict.
+		promQL: `sum by (job) (rate(weir_checks_total{job="weir", outcome="error"}[5m]))
+			  / sum by (job) (rate(weir_checks_total{job="weir"}[5m])) > 0.001`,
 		condition: "over 0.1 % of checks end in an error for 5 min",
 		summary:   "{{ $value | humanizePercentage }} of checks get no verdict",
 		description: "Shed for overload, out of time, or asked of a node that is still starting. What clients do without " +
@@ -34,7 +43,13 @@ var rules = []rule{
 	},
 	{
 		name: "WeirNodesDisagree", severity: critical, hold: minute,
-		when:      spread(policyVersion).or(spread(metric("weir_table_epoch"))).or(spread(membersUp)),
+		when: spread(policyVersion).or(spread(metric("weir_table_epoch"))).or(spread(membersUp)),
+		// Versions differ for a moment with every change; that they go on to is a node
+		// that no longer follows the log.
+		promQL: `(max by (job) (weir_policy_version{job="weir"}) - min by (job) (weir_policy_version{job="weir"}) > 0)
+			  or (max by (job) (weir_table_epoch{job="weir"}) - min by (job) (weir_table_epoch{job="weir"}) > 0)
+			  or (max by (job) (weir_members{job="weir", state="up"})
+			    - min by (job) (weir_members{job="weir", state="up"}) > 0)`,
 		condition: "nodes have different policy versions, tables or members for 1 min",
 		summary:   "nodes have followed different policies, tables or members for a minute",
 		description: "Compare weir_policy_version, weir_table_epoch and weir_members by instance. The one behind is cut " +
@@ -44,6 +59,8 @@ var rules = []rule{
 		name: "WeirInexact", severity: critical,
 		when: metric("weir_accuracy_wrong_total", "kind=over").in(10 * minute).sum().
 			per(metric("weir_accuracy_judged_total").in(10 * minute).sum()).above(0.001),
+		promQL: `sum by (job) (increase(weir_accuracy_wrong_total{job="weir", kind="over"}[10m]))
+			  / sum by (job) (increase(weir_accuracy_judged_total{job="weir"}[10m])) > 0.001`,
 		condition:   "over 0.1 % of the checks judged in 10 min were admitted wrongly",
 		summary:     "{{ $value | humanizePercentage }} of the judged checks were admitted beyond their limit",
 		description: "Sampled keys got more than their policies allow, and the answers were not marked as degraded.",
@@ -51,6 +68,7 @@ var rules = []rule{
 	{
 		name: "WeirPoliciesDiffer", severity: critical, hold: 15 * time.Second,
 		when:      metric("weir_policy_conflicts").max().above(0),
+		promQL:    `max by (job) (weir_policy_conflicts{job="weir"}) > 0`,
 		condition: "nodes have different policies at one version for 15 s",
 		summary:   "nodes have different policies at the same version",
 		description: "An acknowledged change was lost on some of them, as by a restored backup. /readyz of those that " +
@@ -59,6 +77,7 @@ var rules = []rule{
 	{
 		name: "WeirAuditStopped", severity: critical, hold: minute,
 		when:      metric("weir_audit_up").min(instance).below(1),
+		promQL:    `weir_audit_up{job="weir"} == 0`,
 		condition: "a node cannot write its audit log for 1 min",
 		summary:   "{{ $labels.instance }} cannot write its audit log",
 		description: "Changes are refused, and checks go on. The node's log says why. Look at the space and the " +
@@ -67,13 +86,16 @@ var rules = []rule{
 	{
 		name: "WeirAttack", severity: critical,
 		when:        metric("weir_incidents_open", "severity=critical").max().above(0),
+		promQL:      `max by (job) (weir_incidents_open{job="weir", severity="critical"}) > 0`,
 		condition:   "a critical incident is open",
 		summary:     "an attack goes on",
 		description: "The command `weir security list --open` shows who attacks what, and the proposed response.",
 	},
 	{
 		name: "WeirCertificateExpires", severity: warning,
-		when:        certificateLeft.below(7 * day.Seconds()),
+		when: certificateLeft.below(7 * day.Seconds()),
+		// It goes on beside the critical one, so that no "resolved" is sent on the last day.
+		promQL:      `weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400`,
 		condition:   "a certificate has less than 7 days left",
 		summary:     "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 7 days left",
 		description: "Replace its file. The node reads it again without a restart.",
@@ -81,20 +103,29 @@ var rules = []rule{
 	{
 		name: "WeirCertificateExpires", severity: critical,
 		when:        certificateLeft.below(day.Seconds()),
+		promQL:      `weir_certificate_not_after_seconds{job="weir"} - time() < 86400`,
 		condition:   "a certificate has less than 24 h left",
 		summary:     "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 24 hours left",
 		description: "Replace its file now. Peers and clients refuse a certificate that has expired.",
 	},
 	{
 		name: "WeirDegraded", severity: warning, hold: 2 * minute,
-		when:        degraded("reason!=cold").sum().per(checks().in(2 * minute).sum()).above(0.01),
+		when: degraded("reason!=cold").sum().per(checks().in(2 * minute).sum()).above(0.01),
+		// All reasons together, except cold, which WeirCold tells.
+		promQL: `sum by (job) (rate(weir_degraded_total{job="weir", reason!="cold"}[2m]))
+			  / sum by (job) (rate(weir_checks_total{job="weir"}[2m])) > 0.01`,
 		condition:   "over 1 % of checks are degraded for 2 min",
 		summary:     "{{ $value | humanizePercentage }} of checks are degraded",
 		description: "These checks were not decided by their key's owner. weir_degraded_total has the reasons.",
 	},
 	{
 		name: "WeirChecksSlow", severity: warning, hold: 5 * minute,
-		when:      calls("path=local").sum(instance, "le").p99().above(0.01),
+		when: calls("path=local").sum(instance, "le").p99().above(0.01),
+		// A 99th percentile needs a hundred calls.
+		promQL: `histogram_quantile(0.99, sum by (job, instance, le)
+			    (rate(weir_check_duration_seconds_bucket{job="weir", path="local"}[5m]))) > 0.01
+			  and sum by (job, instance)
+			    (increase(weir_check_duration_seconds_bucket{job="weir", path="local", le="+Inf"}[5m])) >= 100`,
 		condition: "a node's p99 of local calls is over 10 ms for 5 min",
 		summary:   "one in a hundred local calls at {{ $labels.instance }} takes {{ $value | humanizeDuration }}",
 		description: "A local check should take microseconds. The node lacks processor time, or its batches are very " +
@@ -102,7 +133,11 @@ var rules = []rule{
 	},
 	{
 		name: "WeirForwardsSlow", severity: warning, hold: 5 * minute,
-		when:      calls("path=forwarded").sum("le").p99().above(0.05),
+		when: calls("path=forwarded").sum("le").p99().above(0.05),
+		promQL: `histogram_quantile(0.99, sum by (job, le)
+			    (rate(weir_check_duration_seconds_bucket{job="weir", path="forwarded"}[5m]))) > 0.05
+			  and sum by (job)
+			    (increase(weir_check_duration_seconds_bucket{job="weir", path="forwarded", le="+Inf"}[5m])) >= 100`,
 		condition: "the p99 of forwarded calls is over 50 ms for 5 min",
 		summary:   "one in a hundred forwarded checks takes {{ $value | humanizeDuration }}",
 		description: "A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at " +
@@ -112,6 +147,9 @@ var rules = []rule{
 		name: "WeirMemoryNearlyFull", severity: warning, hold: 5 * minute,
 		when: metric("weir_bucket_bytes").sum(instance).per(metric("weir_bucket_memory_bytes").sum(instance)).above(0.9).
 			or(degraded("reason=memory").rate(instance).above(0)),
+		// A domain is full from about 70 % of bucket_memory on, so keys that find no room count too.
+		promQL: `max by (job, instance) (weir_bucket_bytes{job="weir"} / weir_bucket_memory_bytes{job="weir"}) > 0.9
+			  or sum by (job, instance) (rate(weir_degraded_total{job="weir", reason="memory"}[2m])) > 0`,
 		condition: "buckets take over 90 % of their memory, or new keys find no room, for 5 min",
 		summary:   "{{ $labels.instance }} is short of memory for new keys",
 		description: "Its buckets take over 90 % of bucket_memory, or new keys that it is asked for find no room and " +
@@ -120,13 +158,16 @@ var rules = []rule{
 	{
 		name: "WeirPeerUnreachable", severity: warning, hold: minute,
 		when:        metric("weir_peer_breaker_state").sum("peer").above(0),
+		promQL:      `count by (job, peer) (weir_peer_breaker_state{job="weir"} == 1)`,
 		condition:   "a node cannot reach a peer for 1 min",
 		summary:     "{{ $labels.peer }} is out of reach for {{ $value }} of its peers",
 		description: "Checks of its keys go through other members or to replicas, and may be degraded.",
 	},
 	{
 		name: "WeirShedding", severity: warning, hold: 2 * minute,
-		when:        metric("weir_shed_total").in(2*minute).rate(instance, "where").above(0),
+		when: metric("weir_shed_total").in(2*minute).rate(instance, "where").above(0),
+		// One burst leaves the window before the two minutes are over.
+		promQL:      `sum by (job, instance, where) (rate(weir_shed_total{job="weir"}[2m])) > 0`,
 		condition:   "a node refuses work for overload for 2 min",
 		summary:     "{{ $labels.instance }} refuses work for overload: {{ $labels.where }}",
 		description: "Clients get UNAVAILABLE or 503, and may try again.",
@@ -134,6 +175,7 @@ var rules = []rule{
 	{
 		name: "WeirClockSkew", severity: warning, hold: 2 * minute,
 		when:        metric("weir_clock_skew_seconds").sum(instance).apply(math.Abs).above(0.1),
+		promQL:      `abs(weir_clock_skew_seconds{job="weir"}) > 0.1`,
 		condition:   "a clock is off by over 0.1 s for 2 min",
 		summary:     "the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}",
 		description: "Check its time service. Beyond 0.5 s the node gets no further partitions, beyond 2 s it is drained.",
@@ -142,6 +184,15 @@ var rules = []rule{
 		name: "WeirDenySurge", severity: warning, ofDomains: true,
 		when: share(checks("outcome=denied", "policy!=_none|_other").in(10*minute), checks().in(10*minute)).above(0.5).
 			and(share(hourBefore(checks("outcome=denied")), hourBefore(checks())).below(0.1)),
+		// Both spans need 20 checks, and the policy must be an hour old.
+		promQL: `sum by (job, domain, policy)
+			    (increase(weir_checks_total{job="weir", policy!~"_none|_other", outcome="denied"}[10m]))
+			  / (sum by (job, domain, policy) (increase(weir_checks_total{job="weir"}[10m])) >= 20) > 0.5
+			and
+			sum by (job, domain, policy) (increase(weir_checks_total{job="weir", outcome="denied"}[1h] offset 10m))
+			  / (sum by (job, domain, policy) (increase(weir_checks_total{job="weir"}[1h] offset 10m)) >= 20) < 0.1
+			and
+			count by (job, domain, policy) (weir_checks_total{job="weir"} offset 1h)`,
 		condition: "a policy denies over 50 % in 10 min, and under 10 % in the hour before",
 		summary:   "{{ $labels.domain }}/{{ $labels.policy }} denies {{ $value | humanizePercentage }} of its checks",
 		description: "It denied under 10 % in the hour before. A client has changed its traffic, or the policy was " +
@@ -151,13 +202,23 @@ var rules = []rule{
 		name: "WeirUnusualTraffic", severity: warning, hold: 5 * minute, ofDomains: true,
 		when: checks().in(5 * minute).rate(domain).above(10).and(checks().in(5 * minute).aged(time.Hour).rate(domain).
 			minus(hourBefore(checks()).rate(domain).apply(func(v float64) float64 { return 4 * v })).above(0)),
+		// The hour before ends 10 minutes ago, so the rise is not part of it until the alert has fired.
+		// The domain must be an hour old.
+		promQL: `sum by (job, domain) (rate(weir_checks_total{job="weir"}[5m])) > 10
+			and
+			sum by (job, domain) (rate(weir_checks_total{job="weir"}[5m]))
+			  > 4 * sum by (job, domain) (rate(weir_checks_total{job="weir"}[1h] offset 10m))
+			and
+			count by (job, domain) (weir_checks_total{job="weir"} offset 1h)`,
 		condition:   "a domain has over 10 checks a second and four times its hour before, for 5 min",
 		summary:     "{{ $labels.domain }} gets {{ $value | humanize }} checks a second",
 		description: "That is over four times its rate in the hour before.",
 	},
 	{
 		name: "WeirNotificationsFail", severity: warning, hold: 10 * minute,
-		when:        metric("weir_notifications_total", "outcome=failed").in(3 * minute).rate("receiver").above(0),
+		when: metric("weir_notifications_total", "outcome=failed").in(3 * minute).rate("receiver").above(0),
+		// A message that fails is sent again about once a minute.
+		promQL:      `sum by (job, receiver) (rate(weir_notifications_total{job="weir", outcome="failed"}[3m])) > 0`,
 		condition:   "messages to a receiver fail for 10 min",
 		summary:     "messages to the receiver {{ $labels.receiver }} fail",
 		description: "The receiver hears of no alerts. weir keeps trying, and the leader's log has the error.",
@@ -165,6 +226,7 @@ var rules = []rule{
 	{
 		name: "WeirCold", severity: warning, hold: 10 * minute,
 		when:      metric("weir_cold_rows", "state=half").sum().above(0),
+		promQL:    `sum by (job) (weir_cold_rows{job="weir", state="half"}) > 0`,
 		condition: "limits suppose lost counts for 10 min",
 		summary:   "{{ $value }} partitions have lost their counts",
 		description: "Their keys start as their cold_start says. If no node will return with the counts, `weir cluster " +
@@ -173,6 +235,7 @@ var rules = []rule{
 	{
 		name: "WeirLocalCopyStale", severity: warning, hold: 5 * minute,
 		when:      metric("weir_local_copy_lag_seconds").max(instance).above(60),
+		promQL:    `weir_local_copy_lag_seconds{job="weir"} > 60`,
 		condition: "the local copy is over 1 min old for 5 min",
 		summary:   "{{ $labels.instance }} has not written its local copy of counts for {{ $value | humanizeDuration }}",
 		description: "Checks are not affected. If all nodes stopped now, counts since then could be lost. The log says " +
@@ -181,6 +244,7 @@ var rules = []rule{
 	{
 		name: "WeirPolicyFilesInvalid", severity: warning, hold: minute,
 		when:        metric("weir_policy_files_invalid").max(instance).above(0),
+		promQL:      `weir_policy_files_invalid{job="weir"} > 0`,
 		condition:   "a node's followed policy files are invalid or refused for 1 min",
 		summary:     "the policy files of {{ $labels.instance }} are invalid",
 		description: "The last good policies stay in force. The node's log says what is wrong with the files.",
@@ -188,6 +252,7 @@ var rules = []rule{
 	{
 		name: "WeirPolicyFilesDiffer", severity: warning, hold: 5 * minute,
 		when:        metric("weir_policy_files_differ").max(instance).above(0),
+		promQL:      `weir_policy_files_differ{job="weir"} > 0`,
 		condition:   "a node's followed policy files are not in force for 5 min",
 		summary:     "the policy files of {{ $labels.instance }} are not in force",
 		description: "Most nodes that follow files must have the same ones. The node's log says what each has.",
@@ -195,6 +260,7 @@ var rules = []rule{
 	{
 		name: "WeirSnapshotStale", severity: warning, hold: 5 * minute,
 		when:      metric("weir_snapshot_lag_seconds").max(instance).above(60),
+		promQL:    `weir_snapshot_lag_seconds{job="weir"} > 60`,
 		condition: "the snapshot is over 1 min old for 5 min",
 		summary:   "{{ $labels.instance }} has not written its snapshot for {{ $value | humanizeDuration }}",
 		description: "Checks are not affected. If all nodes stopped now, counts since then would be lost. The log says " +
@@ -202,7 +268,13 @@ var rules = []rule{
 	},
 	{
 		name: "WeirSnapshotRefused", severity: warning,
-		when:      metric("weir_snapshot_refused_total").in(10 * minute).sum("why").above(0),
+		when: metric("weir_snapshot_refused_total").in(10 * minute).sum("why").above(0),
+		// Copies are mostly refused before the first scrape of a process, which shows no increase.
+		promQL: `sum by (job, why) (
+			  (weir_snapshot_refused_total{job="weir"} > 0
+			    and on (job, instance) time() - process_start_time_seconds{job="weir"} < 600)
+			    or increase(weir_snapshot_refused_total{job="weir"}[10m])
+			) > 0`,
 		condition: "a snapshot of a partition was unusable in the last 10 min",
 		summary:   "snapshots of partitions are refused: {{ $labels.why }}",
 		description: "Keys of these partitions start as their cold_start says, until their periods are over. `weir " +
@@ -211,6 +283,7 @@ var rules = []rule{
 	{
 		name: "WeirSlowNode", severity: warning,
 		when:        metric("weir_member_unfit", "why=gray|fenced").max("member").above(0),
+		promQL:      `max by (job, member) (weir_member_unfit{job="weir", why=~"gray|fenced"}) > 0`,
 		condition:   "the leader drains a node that is slow",
 		summary:     "{{ $labels.member }} is drained because it does not answer checks in time",
 		description: "Check its processor and its network. It gets partitions again by itself.",
@@ -218,6 +291,7 @@ var rules = []rule{
 	{
 		name: "WeirReplicasLag", severity: warning, hold: minute,
 		when:      metric("weir_replica_lag_seconds").max(instance).above(0.5),
+		promQL:    `weir_replica_lag_seconds{job="weir"} > 0.5`,
 		condition: "a node's replicas are over 0.5 s behind for 1 min",
 		summary:   "the replicas of {{ $labels.instance }} are {{ $value | humanizeDuration }} behind",
 		description: "A crash of the node would lose what it admitted in that time. Check its links to the other nodes, " +
@@ -225,7 +299,9 @@ var rules = []rule{
 	},
 	{
 		name: "WeirLoginsFail", severity: warning, hold: 5 * minute,
-		when:      metric("weir_auth_failures_total").in(2 * minute).rate().above(1),
+		when: metric("weir_auth_failures_total").in(2 * minute).rate().above(1),
+		// Of all nodes and reasons together. The short window keeps one burst from lasting five minutes.
+		promQL:    `sum by (job) (rate(weir_auth_failures_total{job="weir"}[2m])) > 1`,
 		condition: "over one call a second is refused for its credential for 5 min",
 		summary:   "{{ $value | humanize }} logins fail each second",
 		description: "weir_auth_failures_total has the reasons, and access.jsonl of each node the addresses. A client " +
@@ -234,20 +310,26 @@ var rules = []rule{
 	{
 		name: "WeirSuspicion", severity: warning, hold: 2 * minute,
 		when:        metric("weir_incidents_open", "severity=warning").max().above(0),
+		promQL:      `max by (job) (weir_incidents_open{job="weir", severity="warning"}) > 0`,
 		condition:   "an incident of severity warning is open for 2 min",
 		summary:     "some traffic looks like an attack",
 		description: "The command `weir security list --open` shows the evidence beside its baseline.",
 	},
 	{
 		name: "WeirPolicyChanged", severity: info,
-		when:        policyVersion.max().above(0).changed("version", 10*minute),
+		when: policyVersion.max().above(0).changed("version", 10*minute),
+		// weir_policy_changes_total also rises when a node starts and replays its log. Version 0 is a node that starts.
+		promQL: `max by (job) (weir_policy_version{job="weir"})
+			  > min_over_time((max by (job) (weir_policy_version{job="weir"}) > 0)[10m:15s])`,
 		condition:   "the policy version rose in the last 10 min",
 		summary:     "the policies have changed to version {{ $value | printf \"%.0f\" }}",
 		description: "The change is less than 10 minutes old. `weir policy history` has its actor and its reason.",
 	},
 	{
 		name: "WeirMembersChanged", severity: info,
-		when:        membersUp.max().above(0).changed("members", 10*minute),
+		when: membersUp.max().above(0).changed("members", 10*minute),
+		// A node that starts knows no members yet.
+		promQL:      `max by (job) (changes((weir_members{job="weir", state="up"} > 0)[10m:15s])) > 0`,
 		condition:   "the number of members that are up changed in the last 10 min",
 		summary:     "the number of members that are up has changed",
 		description: "A node has joined, left or gone silent in the last 10 minutes. `weir cluster members` lists them.",
@@ -255,6 +337,7 @@ var rules = []rule{
 	{
 		name: "WeirResponseApplied", severity: info,
 		when:        metric("weir_responses_total", "mode=apply").in(10 * minute).sum().above(0),
+		promQL:      `sum by (job) (increase(weir_responses_total{job="weir", mode="apply"}[10m])) > 0`,
 		condition:   "a response to an attack was applied in the last 10 min",
 		summary:     "a response to an attack was applied",
 		description: "It ends by itself within an hour. `weir security undo ID` ends it at once.",
@@ -263,6 +346,10 @@ var rules = []rule{
 		name: "WeirLimitNear", severity: info, hold: 15 * minute, ofDomains: true,
 		when: share(metric("weir_near_limit_total", "policy!=_other").in(5*minute),
 			checks("outcome=allowed").in(5*minute)).above(0.3),
+		// It needs 20 allowed checks in 5 minutes.
+		promQL: `sum by (job, domain, policy) (increase(weir_near_limit_total{job="weir", policy!="_other"}[5m]))
+			  / (sum by (job, domain, policy)
+			    (increase(weir_checks_total{job="weir", outcome="allowed"}[5m])) >= 20) > 0.3`,
 		condition: "over 30 % of what a policy allows is near its limit for 15 min",
 		summary: "{{ $value | humanizePercentage }} of what {{ $labels.domain }}/{{ $labels.policy }} allows is near " +
 			"its limit",
@@ -272,6 +359,11 @@ var rules = []rule{
 		name: "WeirUsageGrows", severity: info, ofDomains: true,
 		when: checks().in(day).aged(8 * day).sum(domain).atLeast(1000).
 			per(checks().in(day).before(7 * day).aged(8 * day).sum(domain)).above(1.5),
+		// It needs 1,000 checks in the day, and a domain that was there when the day a week ago began.
+		promQL: `(sum by (job, domain) (increase(weir_checks_total{job="weir"}[1d])) >= 1000)
+			  / (sum by (job, domain) (increase(weir_checks_total{job="weir"}[1d] offset 7d)) > 0) > 1.5
+			and
+			count by (job, domain) (last_over_time(weir_checks_total{job="weir"}[1h] offset 7d23h))`,
 		condition:   "a domain's last day had over 1.5 times the checks of that day a week ago",
 		summary:     "{{ $labels.domain }} had {{ $value | printf \"%.1f\" }} times the checks of the same day a week ago",
 		description: "See who has grown, and whether limits and nodes still fit.",

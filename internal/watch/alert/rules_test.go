@@ -43,36 +43,13 @@ func span(text string) time.Duration {
 	return must(time.ParseDuration(cmp.Or(text, "0")))
 }
 
-func TestRulesAreThoseOfPrometheus(t *testing.T) {
-	var file struct {
-		Groups []struct {
-			Rules []struct {
-				Alert, For          string
-				Labels, Annotations map[string]string
-			}
-		}
-	}
-	readYAML(t, deployed+"rules.yaml", &file)
-	var got, want []string
-	for _, g := range file.Groups {
-		for _, r := range g.Rules {
-			summary := r.Annotations["summary"]
-			want = append(want, fmt.Sprintln(r.Alert, r.Labels["severity"], span(r.For), strings.Contains(summary, ".domain"),
-				summary, r.Annotations["description"], r.Annotations["runbook_url"]))
-		}
-	}
+func TestSummariesExpand(t *testing.T) {
 	for _, r := range rules {
-		got = append(got, fmt.Sprintln(r.name, r.severity, r.hold, r.ofDomains, r.summary, r.description, r.runbook()))
 		if text := expand(r.summary, nil, 1); strings.Contains(text, "{{") || strings.Contains(text, "%!") {
 			t.Errorf("the summary of %s comes out as %q", r.name, text)
 		}
-	}
-	if len(got) != len(want) {
-		t.Fatalf("rules.go has %d rules, and rules.yaml %d", len(got), len(want))
-	}
-	for i := range got {
-		if got[i] != want[i] {
-			t.Errorf("rules.go has\n%sand rules.yaml\n%s", got[i], want[i])
+		if want := strings.Contains(r.summary, ".domain"); r.ofDomains != want {
+			t.Errorf("ofDomains of %s is %t, want %t", r.name, r.ofDomains, want)
 		}
 	}
 }

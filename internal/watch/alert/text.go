@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// placeholder matches what rules.yaml puts into summaries: a label, or the value with a way to write it.
+// placeholder matches what rules put into summaries: a label, or the value with a way to write it.
 var placeholder = regexp.MustCompile(`{{ \$(?:labels\.(\w+)|value(?: \| ([^}]+))?) }}`)
 
 // expand fills in the placeholders of a summary.
