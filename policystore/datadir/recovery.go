@@ -20,9 +20,11 @@ const (
 )
 
 // OpenExisting is Open for a directory that a node has used. It makes none.
+//
+// Deprecated: Use [OpenExistingSealed] with nil keys.
 func OpenExisting(path string) (*Dir, error) { return OpenExistingSealed(path, nil) }
 
-// OpenExistingSealed is OpenExisting with data keys, which may be nil.
+// OpenExistingSealed is OpenSealed for a directory that a node has used. It makes none.
 func OpenExistingSealed(path string, keys *seal.Keys) (*Dir, error) {
 	if _, err := os.Stat(filepath.Join(path, metaFile)); err != nil {
 		return nil, fmt.Errorf("%s is no data dir of a node: %w: give the --data-dir that the node ran with", path, err)

@@ -18,7 +18,7 @@ const Lasts = time.Hour
 // EmergencyPrefix begins the name of a response's emergency. The incident's id follows.
 const EmergencyPrefix = "incident-"
 
-// The actions of a proposal, and the states that [Propose] gives it.
+// The actions of a proposal, and the states that [Recent.Propose] gives it.
 const (
 	Deny     = "deny"
 	Limit    = "limit"
@@ -33,25 +33,17 @@ const (
 	floodUnseen = time.Minute
 )
 
-// Propose returns the answer to an incident, nil for a remark. events are the domain's last minutes, as from
-// [Recent.Events]. Those for which allowed reports true pass all policies and are left out; it may be nil.
-// A proposal that is refused has a reason and no document.
-func Propose(domain string, in *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool) *weirv1.Proposal {
-	return propose(domain, in, events, allowed, nil)
-}
-
-// Propose is [Propose] on the [Window] before now. It also knows which subjects were silent.
+// Propose returns the answer to an incident, simulated on the [Window] before now. It returns nil for an incident of
+// severity info. A proposal that is refused has a reason and no document.
 func (r *Recent) Propose(domain string, in *detect.Incident, now time.Time) *weirv1.Proposal {
 	var mask uint32
 	for s := range r.window(now) {
 		mask |= s.mask
 	}
-	return propose(domain, in, r.Events(now), nil, func(c client) bool { return c.hash()&mask == 0 })
+	return propose(domain, in, r.Events(now), func(c client) bool { return c.hash()&mask == 0 })
 }
 
-func propose(
-	domain string, whole *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool, sampled func(client) bool,
-) *weirv1.Proposal {
+func propose(domain string, whole *detect.Incident, events []detect.Event, sampled func(client) bool) *weirv1.Proposal {
 	if whole.Severity == detect.Info {
 		return nil
 	}
@@ -61,7 +53,7 @@ func propose(
 		return refuse(&weirv1.Proposal{Action: Deny}, err.Error())
 	}
 	r.spared = len(whole.Subjects) - len(in.Subjects)
-	t := newTraffic(in, events, allowed)
+	t := newTraffic(in, events)
 	if reason := t.proxy(); reason != "" {
 		return refuse(&weirv1.Proposal{Action: Deny}, reason)
 	}

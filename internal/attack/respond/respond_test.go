@@ -44,7 +44,7 @@ func TestPropose(t *testing.T) {
 		{"user_agent", "#0123456789ab", far, "deny refused 0/0 0/0"},
 	} {
 		in, events := scene(tt.attribute, tt.value, tt.from)
-		p := respond.Propose("d", in, events, nil)
+		p := respond.Propose("d", in, events)
 		got := fmt.Sprintf("%s %s %d/%d %d/%d", p.Action, p.State, p.AttackDenied, p.AttackChecks, p.OthersHit, p.OtherClients)
 		if got != tt.want {
 			t.Errorf("%s %q: %s (%s), want %s", tt.attribute, tt.value, got, p.Reason, tt.want)
@@ -59,11 +59,8 @@ func TestUsersBehindAnAddressAreOthers(t *testing.T) {
 		events = append(events, event("203.0.113.7", -10, 1))
 		events[len(events)-1].User = fmt.Sprint("u", i)
 	}
-	if p := respond.Propose("d", in, events, nil); p.State != respond.Refused || p.OthersHit != 12 || len(p.Hit) != 10 {
+	if p := respond.Propose("d", in, events); p.State != respond.Refused || p.OthersHit != 12 || len(p.Hit) != 10 {
 		t.Errorf("got %v, want a refusal for 12 users", p)
-	}
-	if p := respond.Propose("d", in, events, func(e *detect.Event) bool { return e.User != "" }); p.State != respond.Proposed {
-		t.Errorf("with those users allowed: %v", p)
 	}
 }
 
@@ -73,7 +70,7 @@ func TestManySubjectsFitAnEmergency(t *testing.T) {
 		value := fmt.Sprintf("2001:db8:aaaa:bbbb:cccc:dddd:eeee:%x", 0x1000+i)
 		in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: value})
 	}
-	p := respond.Propose("d", in, events, nil)
+	p := respond.Propose("d", in, events)
 	if p.State != respond.Proposed || len(p.Document) > 64<<10 || !strings.Contains(p.Summary, "left out") {
 		t.Errorf("%s (%s), %d bytes: %s", p.State, p.Reason, len(p.Document), p.Summary)
 	}
@@ -91,7 +88,7 @@ func TestFloodIsSimulatedThoughClientsAreSampled(t *testing.T) {
 			r.Add(&other)
 			r.Add(&flood)
 		}
-		p := respond.Propose("d", in, r.Events(since), nil)
+		p := respond.Propose("d", in, r.Events(since))
 		if p.State != respond.Proposed || p.AttackDenied != 2000 || p.OtherClients < 50 || r.Bytes() > 40<<10 {
 			t.Errorf("%s: got %v from %d bytes, want a denial of 2000 checks", from, p, r.Bytes())
 		}
@@ -150,7 +147,7 @@ func TestDistributedFloodThatNamesOrdinaryClients(t *testing.T) {
 				in.Subjects = append(in.Subjects, detect.Subject{Attribute: "client_ip", Value: e.Addr.String()})
 			}
 		}
-		p := respond.Propose("d", in, events, nil)
+		p := respond.Propose("d", in, events)
 		if got := fmt.Sprint(p.Action, " ", p.State, " ", p.AttackDenied, p.OthersHit); got != tt.want {
 			t.Errorf("%+v: got %s (%s)", tt, got, p.Reason)
 		}

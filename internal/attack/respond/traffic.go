@@ -53,18 +53,17 @@ type traffic struct {
 	wide bool
 }
 
-func newTraffic(in *detect.Incident, events []detect.Event, allowed func(*detect.Event) bool) *traffic {
+func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 	t, subjects := &traffic{since: in.Since.UnixNano()}, newSubjects(in)
 	if t.wide = in.Kind == detect.DistributedFlood && subjects.attribute == detect.ClientIP && len(in.Subjects) > 1; t.wide {
 		t.since = max(t.since, in.Detected.Add(-floodUnseen).UnixNano())
 	}
 	residents := map[client]bool{}
 	for i := range events {
-		if e := &events[i]; allowed == nil || !allowed(e) {
-			t.requests = append(t.requests, request{Event: e})
-			if e.At < t.since && e.User != "" && e.Status < 400 && subjects.attribute == detect.ClientIP {
-				residents[client{e.Addr, e.User}] = true
-			}
+		e := &events[i]
+		t.requests = append(t.requests, request{Event: e})
+		if e.At < t.since && e.User != "" && e.Status < 400 && subjects.attribute == detect.ClientIP {
+			residents[client{e.Addr, e.User}] = true
 		}
 	}
 	clients := map[client]*conduct{}
