@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/listen"
 )
 
@@ -19,7 +20,7 @@ func (c *Config) exposed() (flag, addr string) {
 		if _, ok := listen.Socket(l.addr); ok {
 			continue
 		}
-		if host, _, err := net.SplitHostPort(l.addr); err == nil && !loopback(host) {
+		if host, _, err := net.SplitHostPort(l.addr); err == nil && !loopback.Host(host) {
 			return l.flag, l.addr
 		}
 	}

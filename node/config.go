@@ -2,7 +2,6 @@ package node
 
 import (
 	"log/slog"
-	"net/netip"
 	"path/filepath"
 	"time"
 
@@ -207,15 +206,6 @@ func (c *Config) listeners() []listener {
 	return []listener{
 		{"grpc-addr", c.GRPCAddr}, {"peer-addr", c.PeerAddr}, {"http-addr", c.HTTPAddr}, {"gossip-addr", c.GossipAddr}, {"resp-addr", c.RESPAddr},
 	}
-}
-
-// loopback reports whether a host to bind is reached from this machine only.
-func loopback(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsLoopback()
 }
 
 // auditFiles returns where the audit log and the access log are written, empty for nowhere. The access log lies

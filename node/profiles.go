@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/watch/profiling"
 	"github.com/weir-io/weir/listen"
 )
@@ -21,7 +22,7 @@ func (n *Node) serveProfiles(ctx context.Context) error {
 		return taken("debug-addr", n.cfg.DebugAddr, err)
 	}
 	n.addr.Debug = listen.Addr(l)
-	if host, _, _ := net.SplitHostPort(n.cfg.DebugAddr); loopback(host) {
+	if host, _, _ := net.SplitHostPort(n.cfg.DebugAddr); loopback.Host(host) {
 		n.log.Info("serving profiles", "addr", n.addr.Debug)
 	} else {
 		n.log.Warn("serving profiles beyond loopback, without TLS or credentials", "addr", n.addr.Debug)

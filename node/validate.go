@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cluster/gossip"
+	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/watch/cost"
@@ -242,7 +243,7 @@ func (c *Config) validateTracing(bad func(flag, format string, args ...any)) {
 	_, socket := listen.Socket(c.DebugAddr)
 	if host, _, err := net.SplitHostPort(c.DebugAddr); err != nil || socket {
 		bad("debug-addr", "%.80q is not host:port: give an address like 127.0.0.1:6060", c.DebugAddr)
-	} else if !loopback(host) && !c.Insecure {
+	} else if !loopback.Host(host) && !c.Insecure {
 		bad("debug-addr", "%q is beyond loopback, and profiles have neither TLS nor credentials: "+
 			"bind a loopback address like 127.0.0.1:6060, or give --insecure on a network you trust", c.DebugAddr)
 	}
