@@ -11,6 +11,7 @@ import (
 // Callers choose paths and addresses: the memory for them is bounded, and a request that finds no room passes
 // and is reported.
 func TestAsyncIsBounded(t *testing.T) {
+	t.Parallel()
 	c, err := Dial("127.0.0.1:1") // nothing listens
 	if err != nil {
 		t.Fatal(err)

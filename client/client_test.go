@@ -135,6 +135,7 @@ func TestRetryAfterIsNeverEarly(t *testing.T) {
 }
 
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	unavailable := status.Error(codes.Unavailable, "starting")
 	t.Run("first address refuses connections", func(t *testing.T) {
 		s := startServer(t, allow)

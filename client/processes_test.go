@@ -29,6 +29,7 @@ const sharedLimit = 60
 // exactly the limit passes. With an Async more passes, and all of the excess becomes debt.
 // The excess depends on the scheduler here; TestAsyncBounds of package proxy bounds it in virtual time.
 func TestProcessesShareALimit(t *testing.T) {
+	t.Parallel()
 	cluster := nodetest.Start(t, 1)
 	cluster.Apply(cluster.Nodes[0], fmt.Sprintf("domain: site\npolicies: [{name: p, key: [client], limits: [{algorithm: token_bucket, rate: 1/d, burst: %d}]}]\n", sharedLimit))
 	addr := cluster.Nodes[0].Addresses().GRPC

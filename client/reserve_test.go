@@ -53,6 +53,7 @@ policies:
 // TestUsage tries what the client promises against three nodes, each subtest with keys of its
 // own.
 func TestUsage(t *testing.T) {
+	t.Parallel()
 	cluster := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.InlineLimits = false })
 	cluster.Apply(cluster.Nodes[0], usagePolicies)
 	addrs := make([]string, len(cluster.Nodes))
@@ -242,6 +243,7 @@ func second[A, B any](_ A, b B) B { return b }
 // Each reservation is settled at most once: its hits may stay taken, but never come back
 // twice.
 func TestSettleOnce(t *testing.T) {
+	t.Parallel()
 	cluster := nodetest.Start(t, 3)
 	cluster.Apply(cluster.Nodes[0], usagePolicies)
 	var addrs []string

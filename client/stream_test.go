@@ -79,6 +79,7 @@ func TestSlowCheckDelaysNoOther(t *testing.T) {
 // A frozen node costs the calls of one moment some time; those after it pass it over until it
 // answers again.
 func TestFrozenNodeIsPassedOver(t *testing.T) {
+	t.Parallel()
 	var frozen atomic.Bool
 	frozen.Store(true)
 	thaw := make(chan struct{})
@@ -146,6 +147,7 @@ func TestRoundRobin(t *testing.T) {
 
 // A name stands for all its addresses, and is looked up again if they do not answer.
 func TestNameWithSeveralAddresses(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, allow)
 	_, port, _ := net.SplitHostPort(s.addr)
 	var asked atomic.Int64

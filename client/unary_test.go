@@ -57,6 +57,7 @@ func TestUnaryInterceptorSeesEveryCheck(t *testing.T) {
 }
 
 func TestUnaryChecksPassAFrozenNodeOver(t *testing.T) {
+	t.Parallel()
 	frozen := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()

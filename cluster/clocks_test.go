@@ -14,6 +14,7 @@ func (c anHourAhead) Now() int64 { return c.Clock.Now() + int64(time.Hour) }
 
 // All nodes find the one whose clock is wrong, also that node itself.
 func TestPingsShowSkew(t *testing.T) {
+	t.Parallel()
 	members := append(startMembers(t, 2), startMember(t, "n3", "c1", anHourAhead{clock.NewSystem()}))
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	eventually(t, "all nodes know all skews", func() error {

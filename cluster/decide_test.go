@@ -35,6 +35,7 @@ func wantDecided(t testing.TB, b *charge.Batch) {
 
 // Each key has one count, its owner's, whichever node is asked.
 func TestOneCountForEveryKey(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	const keys, limit = 64, 5
@@ -86,6 +87,7 @@ func TestForwardedItemsAreMarked(t *testing.T) {
 // Charges of one request at three owners are taken all or none, whichever refuses, and what
 // a peek says is what a take would meet.
 func TestAllOrNothingAcrossOwners(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	loose, tight := window(10, 1, bucket.FailLocal), window(2, 2, bucket.FailLocal)
@@ -125,6 +127,7 @@ func TestAllOrNothingAcrossOwners(t *testing.T) {
 // A shadow charge of another owner denies nothing, and is taken only with the verdict:
 // it is not even touched by requests that are refused.
 func TestShadowAcrossOwners(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	enforce, shadow := window(1, 1, bucket.FailLocal), window(3, 2, bucket.FailLocal)
@@ -167,6 +170,7 @@ func TestShadowAcrossOwners(t *testing.T) {
 
 // A node whose table is old is told by the one it asks where the row is now.
 func TestRedirect(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
@@ -187,6 +191,7 @@ func TestRedirect(t *testing.T) {
 
 // An item is split if the rows of its charges have moved from one node to two.
 func TestRedirectOfScatteredCharges(t *testing.T) {
+	t.Parallel()
 	members := startMembersWithoutHandIn(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(p int) int { return p % 3 })
@@ -329,6 +334,7 @@ func TestFailModes(t *testing.T) {
 
 // Permits go back and buckets are reset through any node.
 func TestKeysThroughAnyNode(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	permits := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Concurrency, Count: 1, TTL: time.Hour}, Hash: bucket.Hash{Hi: 1}, Version: 1, FailMode: bucket.FailLocal}
@@ -379,6 +385,7 @@ func TestWithoutTable(t *testing.T) {
 // A row whose owner was replaced by a node that has no copy of it is cold: what its keys had
 // used is not known, so each counts as half used.
 func TestRowsWithoutACopyAreCold(t *testing.T) {
+	t.Parallel()
 	members := startMembersWithoutHandIn(t, 3) // a former owner would take its own copy back
 	item := []bucket.Charge{hit(keyAt(1, 1), window(4, 1, bucket.FailLocal))}
 	for epoch, want := range []int{4, 2, 2} { // the first owner ever has nothing to know
@@ -397,6 +404,7 @@ func TestRowsWithoutACopyAreCold(t *testing.T) {
 
 // Every check ends by its deadline, whatever the owner does.
 func TestDeadlineWithAnOwnerThatHangs(t *testing.T) {
+	t.Parallel()
 	stuck := &testClock{Clock: clock.NewSystem()}
 	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), startMember(t, "n2", "c1", stuck)}
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))

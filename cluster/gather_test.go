@@ -12,6 +12,7 @@ import (
 
 // Every member either answers or is reported with the reason why it did not.
 func TestGather(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 4)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	for _, m := range members[:2] {
@@ -32,6 +33,7 @@ func TestGather(t *testing.T) {
 
 // An answer has the same bound at the node that asks and at the others.
 func TestGatherBoundsAnswers(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	for size, want := range map[int]int{4 << 20: 2, 4<<20 + 1: 0} {

@@ -15,6 +15,7 @@ import (
 // A node that has other policies than most at the same version is not ready, and says so. A node
 // that is a version behind is no concern.
 func TestPoliciesThatDiffer(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	set := func(i int, version bucket.PolicyVersion, hash string) {
 		members[i].policies.Store(&Policies{Version: version, Hash: hash})

@@ -12,6 +12,7 @@ import (
 
 // A version of the protocol counts once every member is known to speak it.
 func TestProtocolOfAllMembers(t *testing.T) {
+	t.Parallel()
 	c := clock.NewSystem()
 	speaking := func(id string, newest uint32) *member {
 		return startMemberAs(t, &peer.Identity{

@@ -13,6 +13,7 @@ import (
 // A table that does not come is waited for once, not once for every item: those behind
 // still have time to be decided.
 func TestLateTableIsWaitedForOnce(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(p int) int { return 2 * (p % 2) }) // even rows go to n1, which asks
@@ -38,6 +39,7 @@ func TestLateTableIsWaitedForOnce(t *testing.T) {
 // Charges of one item whose partitions went to different nodes, one of them to none: that one is
 // not decided.
 func TestRedirectToRowWithoutOwner(t *testing.T) {
+	t.Parallel()
 	members := startMembersWithoutHandIn(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
@@ -60,6 +62,7 @@ func TestRedirectToRowWithoutOwner(t *testing.T) {
 // An owner that lost its row and has it again, by a table that it has not applied yet, is
 // asked once more by that table.
 func TestRedirectToTheOneThatWasAsked(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	old := members[0].view.Load()

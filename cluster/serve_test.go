@@ -266,6 +266,7 @@ func TestBrokenStreams(t *testing.T) {
 
 // A node refuses another one of its own id, and one whose id a live process has.
 func TestNodesAreRefused(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	n := members[0]

@@ -11,6 +11,7 @@ import (
 
 // A shadow that cannot be decided is reported as such, and changes no verdict.
 func TestShadowThatFailsDeniesNothing(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	withFullQueue(t, members, func(p int) int { return p % 3 })
 	enforce, shadow := hit(keyAt(1, 1), window(9, 1, bucket.FailLocal)), hit(keyAt(2, 1), window(9, 2, bucket.FailLocal))

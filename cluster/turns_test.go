@@ -38,6 +38,7 @@ func TestTableAppliedAfterClose(t *testing.T) {
 // Hits that are admitted as soon as a row has arrived stay counted: this node owns the
 // row before any check uses the table that brings it.
 func TestRowsCountFromTheStart(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	rule := window(1, 1, bucket.FailClosed)
 	item := []bucket.Charge{hit(keyAt(bucket.Partitions-1, 1), rule)}
@@ -92,6 +93,7 @@ func TestFullQueueDelaysNoOtherOwner(t *testing.T) {
 
 // A refusal is answered in time, although an owner that took does not say that it gave back.
 func TestRefundIsNotWaitedForToTheEnd(t *testing.T) {
+	t.Parallel()
 	stuck := &testClock{Clock: clock.NewSystem()}
 	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), startMember(t, "n2", "c1", stuck), startMember(t, "n3", "c1", clock.NewSystem())}
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))

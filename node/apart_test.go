@@ -146,6 +146,7 @@ func allSeedsAreForeign(t *testing.T, size int) *node.Node {
 // The data directory of a cluster's only voter is started at another address, among the nodes of another cluster.
 // The node leads, and yet serves nothing, at a second start too.
 func TestDirectoryOfAnOnlyVoterIsRefused(t *testing.T) {
+	t.Parallel()
 	own, other := nodetest.Start(t, 1), nodetest.Start(t, 1)
 	own.Apply(own.Nodes[0], hundredADay)
 	own.Kill(own.Nodes[0])
@@ -220,6 +221,7 @@ func TestFreshNodeBetweenTwoClusters(t *testing.T) {
 // A fresh node gets the addresses of a dead node of another cluster, which dials them while the cluster of the
 // node's seeds has no leader. The node waits for the cluster of its seeds.
 func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	own, other := nodetest.Start(t, 3), nodetest.Start(t, 3)
 	ownID, otherID := savedCluster(t, own), savedCluster(t, other)
 	own.Kill(own.Nodes[1])
@@ -236,6 +238,7 @@ func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
 
 // A node with an emptied directory whose seeds are down joins the cluster that dials its address.
 func TestFreshNodeWhoseSeedsAreDown(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 3)
 	gone := c.Join("n4")
 	c.Kill(gone)

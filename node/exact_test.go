@@ -204,6 +204,7 @@ func (w *witness) bothLimits(t *testing.T) {
 
 // Each of five nodes gets 50 requests for one key at once, and together they admit its limit.
 func TestFiveNodesAdmitOneLimit(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 5)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies: [{name: all, key: [], limits: [{algorithm: sliding_log, rate: 100/h}]}]")
 	settled(t, c)

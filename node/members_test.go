@@ -24,6 +24,7 @@ import (
 // A fourth node joins and one leaves while clients are at work: every call is
 // answered by an owner, and all nodes soon route by the same table.
 func TestJoinAndLeaveUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], threeADay)
 
@@ -95,6 +96,7 @@ func ownedBy(t *testing.T, n *nodetest.Node) map[string]int {
 
 // The table is the leader's: every node routes by the same rows at the same epoch.
 func TestOneTableForAll(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 3)
 	settled(t, c)
 	c.Agree(poll.Patience)
@@ -289,6 +291,7 @@ func TestClientsOfALeavingNode(t *testing.T) {
 
 // Two nodes have one voter. If that dies, the other goes on with its half of each limit, and says so.
 func TestOneOfTwoDies(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 2)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies:\n  - {name: p, key: [client], limits: [{algorithm: sliding_log, rate: 10/day}]}\n")
 	left := c.Nodes[1]

@@ -107,6 +107,7 @@ var allMistakes = []mistake{
 // the wrong directory, id, seed or address. No policy, row, vote or count crosses, and each mistake that
 // is one is told in one line. `make mistakes` makes 20.
 func TestMistakes(t *testing.T) {
+	t.Parallel()
 	clusters := [2]*nodetest.Cluster{nodetest.Start(t, 3), nodetest.Start(t, 3)}
 	names := [2]string{"a", "b"}
 	var ids [2]string

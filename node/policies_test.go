@@ -14,6 +14,7 @@ import (
 
 // Plans warn of settings that nodes lack, and a bypass shows in explanations and in the history.
 func TestOperatorIsTold(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 2, func(cfg *node.Config) { cfg.NoLocalCopy = true })
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	api := &apitest.Node{URL: "http://" + c.Nodes[0].Addresses().HTTP}

@@ -7,6 +7,7 @@ import (
 )
 
 func TestMACsAreSecretBeforeTheFirstPolicy(t *testing.T) {
+	t.Parallel()
 	empty, err := inforce.Empty()
 	if err != nil {
 		t.Fatal(err)

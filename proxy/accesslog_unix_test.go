@@ -14,6 +14,7 @@ import (
 )
 
 func TestAnAccessLogThatNobodyReadsHoldsNoRequestUp(t *testing.T) {
+	t.Parallel()
 	var reader *os.File
 	o := startObserved(t, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
 		err := syscall.Mkfifo(cfg.AccessLog, 0o600)

@@ -149,6 +149,7 @@ func TestWhatOnlyHTTP2CanSpell(t *testing.T) {
 }
 
 func TestStalledClients(t *testing.T) {
+	t.Parallel()
 	const stall = 500 * time.Millisecond
 	var cases sync.WaitGroup // they mostly wait, so they run at once however few processors there are
 	defer cases.Wait()

@@ -169,6 +169,7 @@ func TestLimits(t *testing.T) {
 
 // Malformed requests are refused and take no hits from a limit.
 func TestHostileRequests(t *testing.T) {
+	t.Parallel()
 	served := make(chan string, 16)
 	s := start(t, 1, func(_ http.ResponseWriter, r *http.Request) { served <- r.RequestURI }, nil)
 	const key = "X-Api-Key: k\r\n"
@@ -224,6 +225,7 @@ func TestTrustedProxies(t *testing.T) {
 
 // Requests of a leaky bucket wait for their turn in the proxy.
 func TestShapes(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, nil)
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -310,6 +312,7 @@ func TestStreams(t *testing.T) {
 
 // An upgraded connection carries bytes both ways, and ends when the proxy stops.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, _ *http.Request) {
 		conn, rw, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -352,6 +355,7 @@ func TestUpgrade(t *testing.T) {
 
 // While nodes die, others decide. The proxy fails closed, so a request without a verdict shows.
 func TestNodesDie(t *testing.T) {
+	t.Parallel()
 	s := start(t, 3, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) { cfg.NoAnswer = client.FailClosed })
 	stop := make(chan struct{})
 	statuses := make(chan int, 1<<16)

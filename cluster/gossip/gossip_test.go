@@ -89,6 +89,7 @@ func (h *testGossip) sees(t testing.TB, want string) {
 }
 
 func TestGossipReportsMembers(t *testing.T) {
+	t.Parallel()
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 7, a.Addr()))
 	c := startGossip(t, gossipOf(t, "c", 3, a.Addr()))
@@ -128,6 +129,7 @@ func TestGossipReportsMembers(t *testing.T) {
 }
 
 func TestGossipUpdatesInOrder(t *testing.T) {
+	t.Parallel()
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 1, a.Addr()))
 	a.sees(t, "a#1 b#1")
@@ -141,6 +143,7 @@ func TestGossipUpdatesInOrder(t *testing.T) {
 }
 
 func TestSeedThatComesLater(t *testing.T) {
+	t.Parallel()
 	addr := freeaddr.Free(t)
 	a := startGossip(t, gossipOf(t, "a", 1, "127.0.0.1:1", "no such name", addr))
 	cfg := gossipOf(t, "b", 2)
@@ -150,6 +153,7 @@ func TestSeedThatComesLater(t *testing.T) {
 }
 
 func TestLastKnownIsFoundAgain(t *testing.T) {
+	t.Parallel()
 	a := startGossip(t, gossipOf(t, "a", 1))
 	first := gossipOf(t, "b", 1, a.Addr())
 	first.Bind = freeaddr.Free(t) // a port that the system does not reuse while b is away
@@ -164,6 +168,7 @@ func TestLastKnownIsFoundAgain(t *testing.T) {
 }
 
 func TestRestartIsNoConflict(t *testing.T) {
+	t.Parallel()
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 1, a.Addr()))
 	a.sees(t, "a#1 b#1")
@@ -182,6 +187,7 @@ func TestRestartIsNoConflict(t *testing.T) {
 
 // Of two live nodes with one id, the later one ends, and does not take the place of the first.
 func TestNodeWithDuplicateIDStops(t *testing.T) {
+	t.Parallel()
 	witness := startGossip(t, gossipOf(t, "w", 1))
 	cfg := gossipOf(t, "n", 1, witness.Addr())
 	cfg.Self.ClusterID, cfg.Self.Fresh = "one", false
@@ -206,6 +212,7 @@ func TestNodeWithDuplicateIDStops(t *testing.T) {
 
 // Nodes of other clusters are refused, whichever side dials, and whenever a node got its cluster.
 func TestClustersDoNotMix(t *testing.T) {
+	t.Parallel()
 	start := func(id string, boot ring.Boot, cluster string, join ...string) *testGossip {
 		cfg := gossipOf(t, id, boot, join...)
 		cfg.Self.ClusterID, cfg.Self.Fresh = cluster, cluster == ""

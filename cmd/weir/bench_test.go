@@ -28,6 +28,7 @@ func TestBenchSendsAttributes(t *testing.T) {
 
 // The node is away for 30 of the 100 checks that are measured.
 func TestBenchOutlastsANodeThatIsAway(t *testing.T) {
+	t.Parallel()
 	f := startFake(t)
 	var checks atomic.Int64
 	f.check = func(*weirv1.CheckRequest) (*weirv1.CheckResponse, error) {

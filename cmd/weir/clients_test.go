@@ -8,6 +8,7 @@ import (
 )
 
 func TestClients(t *testing.T) {
+	t.Parallel()
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	at("clients", "put", "shop", "acme", "--tier", "gold", "--limit", "per-client/pace:rate=500/s", "--label", "region=eu", "--reason", "contract").want(t, exitOK, "policy version 8")
@@ -33,6 +34,7 @@ func TestClients(t *testing.T) {
 }
 
 func TestLists(t *testing.T) {
+	t.Parallel()
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	at("lists", "put", "shop", "offices", "192.0.2.0/24", "--of", "client_ip").want(t, exitOK, "policy version 8")

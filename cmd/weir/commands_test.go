@@ -248,6 +248,7 @@ func TestReplayGoesThroughAllNodes(t *testing.T) {
 }
 
 func TestReplayKeepsPace(t *testing.T) {
+	t.Parallel()
 	a := startFake(t)
 	log := `::1 - - [17/May/2015:10:05:03 +0000] "GET / HTTP/1.1" 200 1
 ::1 - - [17/May/2015:10:05:33 +0000] "GET / HTTP/1.1" 200 1
@@ -293,6 +294,7 @@ func TestBench(t *testing.T) {
 
 // A paced run makes as many calls as were due, whatever each took.
 func TestBenchKeepsItsRate(t *testing.T) {
+	t.Parallel()
 	f := startFake(t)
 	r := decode[bench.Report](t, weir(t, "bench", "--addr", f.addr, "--concurrency", "8", "--rate", "400", "--duration", "500ms", "-o", "json").want(t, exitOK))
 	if r.Checks.Calls != 200 || r.Empty.Calls != 200 {
@@ -324,6 +326,7 @@ func TestClusterAsAFakeSeesIt(t *testing.T) {
 
 // An interrupted benchmark prints its measurements up to then.
 func TestInterruptedBenchPrintsWhatItHas(t *testing.T) {
+	t.Parallel()
 	f := startFake(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

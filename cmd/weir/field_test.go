@@ -16,6 +16,7 @@ import (
 // TestFieldLogs simulates logs as they are found at real sites: testdata/field has a
 // folder each, with the policies that were asked about.
 func TestFieldLogs(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		dir, log string
 		flags    []string

@@ -51,6 +51,7 @@ func TestMountedConfigMap(t *testing.T) {
 }
 
 func TestPoliciesLargerThanAnAnswer(t *testing.T) {
+	t.Parallel()
 	at := atNode(t)
 	var all strings.Builder
 	for i := range 3 {
@@ -81,6 +82,7 @@ func TestPolicyListAndDelete(t *testing.T) {
 }
 
 func TestClientFiles(t *testing.T) {
+	t.Parallel()
 	at := atNode(t)
 	apply := func(text string, more ...string) result {
 		return at(text, append([]string{"clients", "apply", "-f", "-"}, more...)...)
@@ -100,6 +102,7 @@ func TestClientFiles(t *testing.T) {
 }
 
 func TestListFiles(t *testing.T) {
+	t.Parallel()
 	at := atNode(t)
 	put := func(text string, more ...string) result {
 		return at(text, append([]string{"lists", "put", "shop", "drop", "--of", "client_ip", "--action", "block"}, more...)...)
@@ -151,6 +154,7 @@ func TestRefreshKeepsTheActionOfAList(t *testing.T) {
 }
 
 func TestListLargerThanAnAnswer(t *testing.T) {
+	t.Parallel()
 	at := atNode(t)
 	keys := func(from, to, size int) string {
 		var b strings.Builder

@@ -29,6 +29,7 @@ func germany(t *testing.T) string {
 }
 
 func TestGeographyWithoutANode(t *testing.T) {
+	t.Parallel()
 	const warning = "geo.country has no value"
 	db := germany(t)
 	doc := file(t, "geo.yaml", "domain: site\npolicies:\n"+

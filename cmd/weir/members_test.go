@@ -41,6 +41,7 @@ func TestMembersShowSkew(t *testing.T) {
 }
 
 func TestOutputOfDrainAndRemove(t *testing.T) {
+	t.Parallel()
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", Owned: 3, Replicated: 4}, {NodeId: "n2"}}
 	for _, tt := range []struct{ command, text, fields string }{

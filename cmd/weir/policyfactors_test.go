@@ -10,6 +10,7 @@ import (
 )
 
 func TestPolicyFactors(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 1)
 	addr := c.Nodes[0].Addresses().GRPC
 	weir(t, "policy", "factors", "--addr", addr).want(t, exitOK, "no policy adapts")

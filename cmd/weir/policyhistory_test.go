@@ -15,6 +15,7 @@ import (
 )
 
 func TestPolicyHistory(t *testing.T) {
+	t.Parallel()
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	faster := file(t, "shop.yaml", strings.Replace(apitest.Shop, "rate: 10/s", "rate: 20/s", 1))
@@ -46,6 +47,7 @@ func policyCommands(t *testing.T) (*nodetest.Cluster, func(args ...string) resul
 }
 
 func TestVersionsAtARealNode(t *testing.T) {
+	t.Parallel()
 	c, at := policyCommands(t)
 	web := &apitest.Node{URL: "http://" + c.Nodes[0].Addresses().HTTP}
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)

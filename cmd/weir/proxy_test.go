@@ -109,6 +109,7 @@ func TestProxyFlags(t *testing.T) {
 }
 
 func TestProxyUsage(t *testing.T) {
+	t.Parallel()
 	base := []string{"proxy", "--domain", "site", "--upstream", "http://127.0.0.1:1"}
 	for _, c := range []struct{ args, want []string }{
 		{[]string{"--upstream", "127.0.0.1:8080"}, []string{"--upstream", "http://127.0.0.1:8080"}},

@@ -25,6 +25,7 @@ func wantEntries(t *testing.T, at func(string, ...string) result, want string) {
 }
 
 func TestOneEmptyFileAmongSeveral(t *testing.T) {
+	t.Parallel()
 	at, empty := atNode(t), file(t, "empty.txt", "# failed\n")
 	put := func(text string, more ...string) result {
 		return at(text, append([]string{"lists", "put", "shop", "pub", "--of", "user", "-f", "-"}, more...)...)

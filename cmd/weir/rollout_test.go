@@ -8,6 +8,7 @@ import (
 )
 
 func TestRollout(t *testing.T) {
+	t.Parallel()
 	c, at := policyCommands(t)
 	const text = "domain: shop\npolicies: [{name: quota, key: [user], limits: [{algorithm: fixed_window, rate: %d/day}]}]\n"
 	c.Apply(c.Nodes[0], fmt.Sprintf(text, 100))

@@ -130,6 +130,7 @@ func TestWordsInAnyCase(t *testing.T) {
 }
 
 func TestBadSettings(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name, text string
 		want       []string // in the message

@@ -103,6 +103,7 @@ func TestCommandsAreConsistent(t *testing.T) {
 
 // Every command has help with an example, in each of the places where people look for it.
 func TestHelp(t *testing.T) {
+	t.Parallel()
 	root := weir(t, "--help").want(t, exitOK, "weir demo", "Exit codes")
 	for _, same := range [][]string{{}, {"help"}} {
 		if r := weir(t, same...); r.code != exitOK || r.out != root.out {
@@ -124,6 +125,7 @@ func TestHelp(t *testing.T) {
 // Errors have the exit code that the documentation says, in one line of JSON on standard
 // error if JSON is wanted, and nothing stands on standard output then.
 func TestErrorsAreAlikeEverywhere(t *testing.T) {
+	t.Parallel()
 	gone := deadAddr(t)
 	bad := file(t, "bad.yaml", "domain: shop\npolicies:\n  - {name: a}\n")
 	good := file(t, "good.yaml", "domain: shop\npolicies: []\n")

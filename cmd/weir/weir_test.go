@@ -73,6 +73,7 @@ func file(t testing.TB, name, text string) string {
 }
 
 func TestUsageErrors(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		args []string
 		want string // in the message

@@ -138,6 +138,7 @@ func (s *alertSite) page(n *nodetest.Node, path string, want ...string) {
 }
 
 func TestAlertsOfRealNodes(t *testing.T) {
+	t.Parallel()
 	t.Run("a killed node is told once, and resolved", killANode)
 	t.Run("a join and a drain raise nothing above info", joinAndDrain)
 }
@@ -208,6 +209,7 @@ func joinAndDrain(t *testing.T) {
 }
 
 func TestABadFileOfReceiversRefusesTheStart(t *testing.T) {
+	t.Parallel()
 	cfg := nodetest.Config(t, "n1")
 	cfg.Notify = writeReceivers(t, "receivers:\n  - {type: pigeon}")
 	n, err := node.Start(t.Context(), cfg)

@@ -83,6 +83,7 @@ func TestDomainsAddUpToTheProcess(t *testing.T) {
 }
 
 func TestPrices(t *testing.T) {
+	t.Parallel()
 	if got, err := cost.ParsePrices([]string{"CPU_hour = 0.04", "gib_hour=5e-3"}); err != nil || got != (cost.Prices{CPUHour: 0.04, GiBHour: 0.005}) {
 		t.Errorf("got %v, %v", got, err)
 	}

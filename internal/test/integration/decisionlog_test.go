@@ -25,6 +25,7 @@ policies:
 `
 
 func TestADecisionLogThatCannotBeOpenedStopsTheStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, path := range []string{filepath.Join(dir, "no", "such.jsonl"), dir, filepath.Join(dir, "audit.jsonl")} {
 		cfg := nodetest.Config(t, "a")

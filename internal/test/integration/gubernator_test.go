@@ -57,6 +57,7 @@ func ask(t *testing.T, url string, requests ...string) []response {
 }
 
 func TestAnswers(t *testing.T) {
+	t.Parallel()
 	const under, over = "UNDER_LIMIT", "OVER_LIMIT"
 	type step struct {
 		wait      time.Duration // before the request
@@ -107,6 +108,7 @@ func TestAnswers(t *testing.T) {
 }
 
 func TestAnyNamesAndKeysCountApart(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("x", 3000)
 	var requests []string
 	for _, name := range []string{"a", "a:leaky", "a b", "a_b", "größe", long + "1", long + "2", long[:58], long[:64]} {
@@ -128,6 +130,7 @@ func TestAnyNamesAndKeysCountApart(t *testing.T) {
 }
 
 func TestABadRequestLeavesItsNeighboursAlone(t *testing.T) {
+	t.Parallel()
 	n := apitest.Open(t)
 	const named = `"name":"n","unique_key":"k",`
 	for request, want := range map[string]string{
@@ -148,6 +151,7 @@ func TestABadRequestLeavesItsNeighboursAlone(t *testing.T) {
 }
 
 func TestBadCalls(t *testing.T) {
+	t.Parallel()
 	n := apitest.Open(t)
 	for body, want := range map[string]string{
 		`{"requests":[{}` + strings.Repeat(",{}", 1000) + `]}`:    `400 {"code":11,`,
@@ -172,6 +176,7 @@ func TestBadCalls(t *testing.T) {
 }
 
 func TestANodeThatIsNotReady(t *testing.T) {
+	t.Parallel()
 	n := apitest.Open(t)
 	n.Missing.Store(new(errors.New("no quorum")))
 	for route, want := range map[string]int{"GET /v1/HealthCheck": 503, "GET /v1/LiveCheck": 200, "POST /v1/GetRateLimits": 503} {

@@ -102,6 +102,7 @@ func (f fleet) nowDenied(n *nodetest.Node) (count uint64) {
 }
 
 func TestRolloutOnThreeNodes(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 3)
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	c.Apply(c.Nodes[0], quota(1e9))

@@ -14,6 +14,7 @@ import (
 )
 
 func TestANodeCountsWhatItRefuses(t *testing.T) {
+	t.Parallel()
 	n := nodetest.Start(t, 1, func(c *node.Config) { c.BucketMemory, c.RequestMemory = 2<<20, 64<<20 }).Nodes[0]
 	addr := n.Addresses().HTTP
 	shows := func(lines ...string) {

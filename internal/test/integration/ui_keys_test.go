@@ -143,6 +143,7 @@ func keysBlock(attribute string) url.Values {
 }
 
 func TestResetAndBlockChangeTheNextCheck(t *testing.T) {
+	t.Parallel()
 	site := keysStart(t, 2)
 	for _, c := range []struct {
 		name, policy string
@@ -190,6 +191,7 @@ func TestResetAndBlockChangeTheNextCheck(t *testing.T) {
 }
 
 func TestKeyPages(t *testing.T) {
+	t.Parallel()
 	site := keysStart(t, 1)
 	const one = "/ui/keys/one?domain=shop&policy="
 	run := func(name string, f func(keysSite)) { t.Run(name, func(t *testing.T) { f(keysSite{t, site.node}) }) }
@@ -324,6 +326,7 @@ func TestKeysWithinTheCallersRights(t *testing.T) {
 }
 
 func TestResetDuringARollout(t *testing.T) {
+	t.Parallel()
 	for name, candidate := range map[string]string{
 		"other algorithm": "{name: user, key: [user], limits: [{name: quota, algorithm: sliding_log, rate: 1/h}]}",
 		"other key":       "{name: user, key: [{user: lower}], limits: [{name: pace, algorithm: token_bucket, rate: 2/h, burst: 1}]}",
