@@ -3,7 +3,6 @@ package policy
 import (
 	"strings"
 
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -15,13 +14,14 @@ type clientSource interface {
 }
 
 // hasSource reports whether the node finds an attribute's value itself, so that the request's does not count.
-// A client that leaves its id or address out gains nothing. Only user_agent is a source that the request brings.
+// A client that leaves its id or address out gains nothing.
+// The attributes of the agent are derived only if the request lacks them: it chooses its user_agent anyway.
 func (sc *choiceScratch) hasSource(name string) bool {
 	switch {
 	case reserved.OfPlace(name):
 		return sc.facts.Geography != nil
 	case reserved.OfAgent(name):
-		return sc.sent(httpattr.NameUserAgent) != ""
+		return sc.sent(name) == ""
 	case !reserved.OfClient(name):
 		return name == document.DomainAttribute
 	case sc.client != nil:
@@ -38,14 +38,14 @@ func (sc *choiceScratch) derive(name string) string {
 	if name == document.DomainAttribute {
 		return sc.domain
 	}
-	value, sent := sc.fromSource(name), sc.sent(name)
-	if sent == "" || sent == value {
-		return value
-	}
-	if !sc.hasSource(name) {
+	sent := sc.sent(name)
+	if sent != "" && !sc.hasSource(name) {
 		return sent
 	}
-	sc.overridden = name
+	value := sc.fromSource(name)
+	if sent != "" && sent != value {
+		sc.overridden = name
+	}
 	return value
 }
 

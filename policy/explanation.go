@@ -6,7 +6,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -200,8 +199,7 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 		}
 	}
 	for name := range read {
-		own := sc.hasSource(name) || reserved.OfAgent(name) && sc.sent(name) == ""
-		if name != document.DomainAttribute && own && sc.derive(name) != "" {
+		if name != document.DomainAttribute && sc.hasSource(name) && sc.derive(name) != "" {
 			e.Derived[name] = sc.derive(name)
 		}
 	}

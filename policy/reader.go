@@ -40,6 +40,10 @@ func (r *Reader) Value(attribute string) string {
 	return r.sc.Value(attribute)
 }
 
+// Impostor reports whether user_agent names a well-known bot, and client_ip is not among that bot's addresses.
+// The request's own agent.verified has no effect on it.
+func (r *Reader) Impostor() bool { return r.sc.ofAgent(reserved.AgentVerified) == "false" }
+
 // AppendPart appends the value of one part of a policy's key, spelt as it is counted.
 func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
 	value := r.Value(part.Attribute)

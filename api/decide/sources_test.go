@@ -187,3 +187,24 @@ policies:
 		}
 	}
 }
+
+func TestOnlyTheOperatorNamesAgentAttributes(t *testing.T) {
+	const doc = `domain: site
+policies:
+  - {name: bots, match: {agent.class: bot}, key: [], limits: [{algorithm: fixed_window, rate: 0/s}]}
+`
+	h := decide.New(decide.Config{Limiter: apitest.Open(t, doc).Limiter, Proxies: httpattr.Loopback})
+	for named, want := range map[string]int{
+		"":                            429,
+		"&header.agent.bot=X-Class":   429,
+		"&header.agent.class=X-Class": 200,
+		"&attr.agent.class=gold":      200,
+	} {
+		w := ask(h, "domain=site&header.user_agent=User-Agent"+named,
+			"User-Agent", "Googlebot/2.1", "Agent.class", "gold", "X-Class", "gold",
+			"X-Forwarded-Uri", "/?agent.class=gold&attr.agent.class=gold&header.agent.class=X-Class")
+		if w.Code != want {
+			t.Errorf("the query ends in %q: %d, want %d", named, w.Code, want)
+		}
+	}
+}

@@ -12,8 +12,8 @@ var (
 		useragent.Browser.String(), useragent.Tool.String(), useragent.Bot.String(), useragent.None.String(),
 	}
 
-	classSpelling    = spelling{"a class is browser, tool, bot or none", among(agentClasses...), strings.ToLower}
-	verifiedSpelling = spelling{"it is true or false", among("true", "false"), strings.ToLower}
+	classSpelling    = spelling{"a derived class is browser, tool, bot or none", among(agentClasses...), strings.ToLower}
+	verifiedSpelling = spelling{"the derived value is true or false", among("true", "false"), strings.ToLower}
 	botSpelling      = spelling{"the known bots are " + strings.Join(useragent.Names(), ", "), botName, strings.ToLower}
 )
 

@@ -26,3 +26,24 @@ func TestOrdinaryNamesBesideDerivedOnes(t *testing.T) {
 		}
 	}
 }
+
+// Requests may send any value under agent., so `weir policy validate --strict` must accept these policies.
+func TestAgentValuesGetNotesAndNoWarnings(t *testing.T) {
+	for policy, want := range map[string]string{
+		"key: [agent.class]":                           `weir derives "agent.class" from user_agent unless`,
+		"match: {agent.class: gold}":                   `"gold" matches only requests that send their own agent.class`,
+		"match: {agent.bot: Googlebot}":                `write "googlebot"`,
+		`when: 'attr["agent.verified"] == "yes"'`:      `"yes" matches only requests that send their own`,
+		`when: 'attr["agent.bot"].startsWith("Acme")'`: `"Acme" matches only requests that send their own`,
+		`when: 'attr["agent.class"] == ""'`:            `so it is never absent`,
+	} {
+		d := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s}], "+policy))
+		if got := d.Notes.Error(); !strings.Contains(got, want) || len(d.Warnings) > 0 {
+			t.Errorf("%s: notes %q and warnings %q, want the note %q", policy, got, d.Warnings, want)
+		}
+	}
+	cost := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s, cost: {attribute: agent.bot}}]"))
+	if err := cost.CheckOldNodes(); err != nil || len(cost.Notes) > 0 {
+		t.Errorf("a cost is never derived, but has the notes %q, and beside old nodes: %v", cost.Notes, err)
+	}
+}

@@ -53,7 +53,10 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 		return Cost{}
 	}
 	name := r.NameOf(fields["attribute"], "")
-	if reserved.Name(name) && !reserved.OfAgent(name) { // documents of release 6bfe06e may have such a cost
+	if reserved.OfAgent(name) { // a cost is always the request's own value
+		return Cost{Attribute: name}
+	}
+	if reserved.Name(name) {
 		r.Report(fields["attribute"].Value.GetToken(), fields["attribute"].Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(name))
 	}
 	r.adviseName(strictyaml.TokenOf(fields["attribute"].Value), fields["attribute"].Path, name)

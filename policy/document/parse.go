@@ -45,7 +45,7 @@ type reader struct {
 	change     bool     // see ParseChange
 	unreadable Problems // see Document.CheckOldNodes
 
-	nameNotes map[string]Problem // by attribute: see adviseName
+	nameNotes map[string]Problem // by subject: see noteOnce
 
 	zones      zones
 	whens      map[string]*when.Condition // compiled, by their texts

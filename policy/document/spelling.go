@@ -144,9 +144,7 @@ func cleanPath(text string) string {
 
 // adviseSpelling warns of a value or glob that weir does not produce for an attribute.
 func (r *reader) adviseSpelling(at *token.Token, path, attribute, text string, glob bool) {
-	if why := misfit(attribute, text, glob); why != "" {
-		r.warn(at, path, "%s", why)
-	}
+	r.adviseMisfit(at, path, attribute, misfit(attribute, text, glob))
 }
 
 // Misfit returns why a value can never be one that weir produces for an attribute, "" if it can.
@@ -173,7 +171,11 @@ func unlike(attribute, text, want string) string {
 	if want == text {
 		return ""
 	}
-	why := fmt.Sprintf("%s fits no %s, since %s", strictyaml.Clip(text), attribute, spellings[attribute].rule)
+	format := "%s fits no %s, since %s"
+	if reserved.OfAgent(attribute) {
+		format = "%s matches only requests that send their own %s, since %s"
+	}
+	why := fmt.Sprintf(format, strictyaml.Clip(text), attribute, spellings[attribute].rule)
 	if want != "" {
 		why += ": write " + strictyaml.Clip(want)
 	}
@@ -244,9 +246,7 @@ func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
 		case x.Relation == when.Equality:
 			r.adviseSpelling(at, f.Path, x.Attribute, x.Text, false)
 		case x.Relation == when.Part:
-			if why := partMisfit(x); why != "" {
-				r.warn(at, f.Path, "%s", why)
-			}
+			r.adviseMisfit(at, f.Path, x.Attribute, partMisfit(x))
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attack/detect"
-	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/limiter"
@@ -42,7 +41,7 @@ func appendRecord(b []byte, c *tap.Check, at, weight int64) []byte {
 	if !c.Verdict.Allowed && c.Verdict.Reason != limiter.Unavailable {
 		flags |= flagDenied
 	}
-	if c.Raw(reserved.AgentVerified) == "false" {
+	if c.Impostor() {
 		flags |= flagImpostor
 	}
 	var query uint32 // FNV-1a from zero, so that no query is 0

@@ -20,7 +20,7 @@ const (
 const BotListPrefix = "bot:"
 
 // Name reports whether nodes derive an attribute. A request's own value counts only where a node has no
-// source for it, and that of domain never does.
+// source for it, except that those of the agent always count, and that of domain never does.
 func Name(name string) bool {
 	return name == "domain" || OfClient(name) || OfPlace(name) || OfAgent(name)
 }

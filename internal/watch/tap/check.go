@@ -33,6 +33,9 @@ func (c *Check) Raw(attribute string) string {
 	return c.read().Value(attribute)
 }
 
+// Impostor reports what [policy.Reader.Impostor] does.
+func (c *Check) Impostor() bool { return c.Verdict.Err == nil && c.read().Impostor() }
+
 // Value returns the label of an attribute, empty if it is absent.
 func (c *Check) Value(attribute string) []byte {
 	raw := c.Raw(attribute)

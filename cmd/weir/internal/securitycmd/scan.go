@@ -10,7 +10,6 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
-	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -67,7 +66,7 @@ func (s *scan) add(rec *accesslog.Record) {
 	}
 	e.Denied = e.Denied || s.choice.Access == policy.Block
 	s.reader.Load(s.noPolicies, facts, s.domain, s.attributes)
-	e.Impostor = s.reader.Value(reserved.AgentVerified) == "false"
+	e.Impostor = s.reader.Impostor()
 	s.detector.Add(&e)
 	s.recent.Add(&e)
 }
