@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -32,7 +33,8 @@ type Config struct {
 
 // A Regulator is one node's part in adapting limits.
 type Regulator struct {
-	cfg Config
+	cfg   Config
+	asker *ask.Asker
 
 	mu    sync.Mutex
 	heard map[bucket.Signal]loop.Figures // guarded by mu: since the leader last collected
@@ -57,8 +59,9 @@ func (b board) state(id bucket.Signal) loop.State {
 // New returns a Regulator that answers the leader from now on.
 func New(cfg Config) *Regulator {
 	r := &Regulator{cfg: cfg, heard: map[bucket.Signal]loop.Figures{}}
-	cfg.Cluster.Handle(topicCollect, r.answerCollect)
-	cfg.Cluster.Handle(topicPublish, r.answerPublish)
+	r.asker = ask.NewAsker(cfg.Cluster, cfg.Logger)
+	topicCollect.Handle(cfg.Cluster, r.answerCollect)
+	topicPublish.Handle(cfg.Cluster, r.answerPublish)
 	return r
 }
 

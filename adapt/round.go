@@ -2,19 +2,18 @@ package adapt
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/policy"
 )
 
-// The two questions of a round. Messages are JSON.
-const (
-	topicCollect = "adapt.collect" // is empty and answered by a tally
-	topicPublish = "adapt.publish" // is a board and has an empty answer
+// The two questions of a round.
+var (
+	topicCollect = ask.LegacyTopic("adapt.collect", ask.Empty(), ask.JSON[tally]())
+	topicPublish = ask.LegacyTopic("adapt.publish", ask.JSON[board](), ask.Empty())
 )
 
 // askTimeout bounds each question, so that a slow node does not delay the next round.
@@ -89,12 +88,7 @@ func (r *Regulator) lead(ctx context.Context, signals []policy.Signal) {
 			r.cfg.Logger.WarnContext(ctx, "adaptive limit is at its minimum and still misses its target", "domain", s.Domain, "signal", s.Settings.Signal, "factor", is.Factor)
 		}
 	}
-	question, err := json.Marshal(next)
-	if err != nil {
-		r.cfg.Logger.ErrorContext(ctx, "cannot encode adaptive factors", "err", err)
-		return
-	}
-	r.ask(ctx, topicPublish, question)
+	gather(ctx, r, topicPublish, next)
 }
 
 // collect returns the figures of all nodes that answer, and the newest of their boards.
@@ -102,12 +96,7 @@ func (r *Regulator) collect(ctx context.Context) tally {
 	r.mu.Lock()
 	sum := tally{Heard: map[bucket.Signal]loop.Figures{}, Board: r.board}
 	r.mu.Unlock()
-	for node, answer := range r.ask(ctx, topicCollect, nil) {
-		var t tally
-		if err := json.Unmarshal(answer, &t); err != nil {
-			r.cfg.Logger.WarnContext(ctx, "cannot decode the signals of a peer", "peer", node, "err", err)
-			continue
-		}
+	for _, t := range gather(ctx, r, topicCollect, ask.None{}) {
 		for id, f := range t.Heard {
 			sum.Heard[id] = sum.Heard[id].Join(f)
 		}
@@ -119,36 +108,35 @@ func (r *Regulator) collect(ctx context.Context) tally {
 	return sum
 }
 
-// ask returns the answers that arrive in time. A node that misses a round takes part in the next.
-func (r *Regulator) ask(ctx context.Context, topic string, question []byte) map[string][]byte {
+// gather returns the answers that arrive in time. A node that misses a round takes part in the next.
+func gather[Q, A any](ctx context.Context, r *Regulator, topic ask.Topic[Q, A], question Q) map[string]A {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers, failed := r.cfg.Cluster.Gather(ctx, topic, question)
-	for node, err := range failed {
+	answers, err := topic.Gather(ctx, r.asker, question)
+	if err != nil {
+		r.cfg.Logger.ErrorContext(ctx, "cannot encode adaptive factors", "err", err)
+	}
+	for node, err := range answers.Silent {
 		r.cfg.Logger.DebugContext(ctx, "peer missed a round of adaptive limits", "peer", node, "err", err)
 	}
-	return answers
+	return answers.Of
 }
 
-func (r *Regulator) answerCollect(context.Context, []byte) ([]byte, error) {
+func (r *Regulator) answerCollect(context.Context, ask.None) (tally, error) {
 	r.mu.Lock()
 	t := tally{Heard: r.heard, CPU: r.cfg.CPU(), Board: r.board}
 	r.heard, r.age = map[bucket.Signal]loop.Figures{}, 0
 	r.mu.Unlock()
-	return json.Marshal(t)
+	return t, nil
 }
 
 // answerPublish puts a board in force, unless a later one has overtaken it.
-func (r *Regulator) answerPublish(_ context.Context, question []byte) ([]byte, error) {
-	var b board
-	if err := json.Unmarshal(question, &b); err != nil {
-		return nil, fmt.Errorf("decode adaptive factors: %w", err)
-	}
+func (r *Regulator) answerPublish(_ context.Context, b board) (ask.None, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if b.Round > r.board.Round {
 		r.unled = 0
 		r.setLocked(b)
 	}
-	return nil, nil
+	return ask.None{}, nil
 }

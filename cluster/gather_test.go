@@ -8,6 +8,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/weir-io/weir/internal/base/ask"
 )
 
 // Every member either answers or is reported with the reason why it did not.
@@ -26,6 +29,20 @@ func TestGather(t *testing.T) {
 		if fmt.Sprintf("%s", answers) != "map[n1:hello from n1 n2:hello from n2]" ||
 			len(failed) != 2 || status.Code(failed["n3"]) != codes.Unimplemented || !errors.Is(failed["n4"], errSilent) {
 			return fmt.Errorf("Gather = %s, %v", answers, failed)
+		}
+		return nil
+	})
+
+	typed := ask.NewTopic[*wrapperspb.StringValue, *wrapperspb.StringValue]("typed")
+	typed.Handle(members[0], func(_ context.Context, q *wrapperspb.StringValue) (*wrapperspb.StringValue, error) {
+		return q, nil
+	})
+	members[1].Handle("typed", func(context.Context, []byte) ([]byte, error) { return []byte{0xff}, nil })
+	eventually(t, "package ask to tell the four members apart", func() error {
+		got, _ := typed.Gather(t.Context(), ask.NewAsker(members[1], nil), wrapperspb.String("hello"))
+		if got.Of["n1"].GetValue() != "hello" ||
+			got.Unreadable["n2"] == nil || got.Unsupported["n3"] == nil || got.Silent["n4"] == nil {
+			return fmt.Errorf("Gather = %+v", got)
 		}
 		return nil
 	})

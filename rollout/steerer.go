@@ -2,26 +2,29 @@ package rollout
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/rollout/compare"
 )
 
+var (
+	// versionTopic asks for the version that a node has applied.
+	versionTopic = ask.LegacyTopic("policy-version", ask.Empty(), ask.JSON[bucket.PolicyVersion]())
+	// reportsTopic asks for a node's reports by domain.
+	reportsTopic = ask.LegacyTopic("rollout", ask.Empty(), ask.JSON[map[string]report]())
+)
+
 const (
-	versionTopic  = "policy-version"      // asks for the version that a node has applied
-	topic         = "rollout"             // asks for a node's reports
 	round         = time.Second           // between two judgements of the leader
 	surveyTimeout = 2 * time.Second       // for all nodes to answer
 	moveTimeout   = time.Minute           // for the leader's own moves; a step compiles the candidate
@@ -50,18 +53,23 @@ type Config struct {
 }
 
 // A Steerer shows and moves the rollouts of a cluster from one of its nodes.
-type Steerer struct{ cfg Config }
+type Steerer struct {
+	cfg   Config
+	asker *ask.Asker
+}
 
 // New returns a Steerer, which reports this node's figures to other nodes from now on.
 func New(cfg Config) *Steerer {
-	s := &Steerer{cfg}
-	cfg.Members.Handle(topic, s.answer)
-	cfg.Members.Handle(versionTopic, func(context.Context, []byte) ([]byte, error) { return json.Marshal(cfg.Store.State().Version) })
+	s := &Steerer{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger)}
+	reportsTopic.Handle(cfg.Members, s.answer)
+	versionTopic.Handle(cfg.Members, func(context.Context, ask.None) (bucket.PolicyVersion, error) {
+		return cfg.Store.State().Version, nil
+	})
 	return s
 }
 
 // answer returns this node's reports by domain.
-func (s *Steerer) answer(context.Context, []byte) ([]byte, error) {
+func (s *Steerer) answer(context.Context, ask.None) (map[string]report, error) {
 	reports := map[string]report{}
 	for _, stored := range s.cfg.Store.State().Running() {
 		r := s.cfg.Store.Policies().Rollout(stored.GetRollout().GetDomain())
@@ -76,7 +84,7 @@ func (s *Steerer) answer(context.Context, []byte) ([]byte, error) {
 		}
 		reports[r.Domain] = own
 	}
-	return json.Marshal(reports)
+	return reports, nil
 }
 
 // survey asks all nodes about the rollouts that run in a state, and returns the results by domain.
@@ -90,19 +98,14 @@ func (s *Steerer) survey(ctx context.Context, st *state.State) map[string]*surve
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	answers, failed := s.cfg.Members.Gather(ctx, topic, nil)
-	for _, node := range slices.Sorted(maps.Keys(answers)) {
-		var reports map[string]report
-		if err := json.Unmarshal(answers[node], &reports); err != nil {
-			failed[node] = err
-			continue
-		}
+	answers, _ := reportsTopic.Gather(ctx, s.asker, ask.None{}) // there is nothing to encode
+	for _, node := range answers.Nodes() {
 		for domain, sv := range surveys {
-			sv.add(node, reports[domain])
+			sv.add(node, answers.Of[node][domain])
 		}
 	}
 	for _, sv := range surveys {
-		sv.missing = slices.Sorted(maps.Keys(failed))
+		sv.missing = answers.Missing()
 	}
 	return surveys
 }
@@ -112,12 +115,9 @@ func (s *Steerer) survey(ctx context.Context, st *state.State) map[string]*surve
 func (s *Steerer) newest(ctx context.Context) *state.State {
 	ctx, cancel := context.WithTimeout(ctx, round)
 	defer cancel()
-	answers, _ := s.cfg.Members.Gather(ctx, versionTopic, nil)
-	for _, answer := range answers {
-		var version bucket.PolicyVersion
-		if json.Unmarshal(answer, &version) == nil {
-			_ = s.cfg.Store.Follow(ctx, version) // the log refuses a move that is made on an older state
-		}
+	answers, _ := versionTopic.Gather(ctx, s.asker, ask.None{}) // there is nothing to encode
+	for _, version := range answers.Of {
+		_ = s.cfg.Store.Follow(ctx, version) // the log refuses a move that is made on an older state
 	}
 	return s.cfg.Store.State()
 }

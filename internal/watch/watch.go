@@ -10,7 +10,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/label"
@@ -40,10 +40,8 @@ type Config struct {
 
 // Members are the nodes of a cluster, this one included.
 type Members interface {
-	// Handle makes h answer the questions of a topic at this node. An answer has at most 4 MiB.
-	Handle(topic string, h func(ctx context.Context, question []byte) (answer []byte, err error))
-	// Gather puts a question to all members. Each id is in exactly one of the two maps.
-	Gather(ctx context.Context, topic string, question []byte) (answers map[string][]byte, failed map[string]error)
+	ask.Mux
+	ask.Gatherer
 }
 
 // askTime is how long a member may take to answer. It leaves the rest of a second for merging.
@@ -56,21 +54,25 @@ type Answers[A any] struct {
 	Missing []string // that did not answer in time, or with something that cannot be read; sorted
 }
 
-// Ask puts a question to all members, and decodes their answers.
-func Ask[A any](ctx context.Context, m Members, topic string, question []byte, decode func([]byte) (A, error)) Answers[A] {
+// Ask puts a question to all members. It returns an error only if the question cannot be encoded.
+func Ask[Q, A any](ctx context.Context, by *ask.Asker, topic ask.Topic[Q, A], question Q) (Answers[A], error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answers, failed := m.Gather(ctx, topic, question)
-	out := Answers[A]{Missing: slices.Collect(maps.Keys(failed))}
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		if a, err := decode(answers[id]); err != nil {
-			out.Missing = append(out.Missing, id)
-		} else {
-			out.Nodes, out.Of = append(out.Nodes, id), append(out.Of, a)
-		}
+	got, err := topic.Gather(ctx, by, question)
+	out := Answers[A]{Nodes: got.Nodes(), Missing: got.Missing()}
+	for _, id := range out.Nodes {
+		out.Of = append(out.Of, got.Of[id])
 	}
-	slices.Sort(out.Missing)
-	return out
+	return out, err
+}
+
+// AskRaw is [Ask] for the topics of v0.3.0 whose handlers write their own bytes.
+func AskRaw[A any](ctx context.Context, by *ask.Asker, name string, question []byte,
+	decode func([]byte) (A, error),
+) Answers[A] {
+	topic := ask.LegacyTopic(name, ask.Verbatim[[]byte](), ask.Codec[A]{Decode: decode})
+	answers, _ := Ask(ctx, by, topic, question) // bytes need no encoding
+	return answers
 }
 
 // Domains returns the domains that a question is about: the one that it names, or else all of its caller's.

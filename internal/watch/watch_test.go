@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 )
@@ -26,7 +28,12 @@ func (slowMembers) Gather(ctx context.Context, _ string, _ []byte) (map[string][
 func TestAskNamesTheMissingWithinASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		got := watch.Ask(t.Context(), slowMembers{}, "topic", nil, func(b []byte) (int, error) { return strconv.Atoi(string(b)) })
+		var log strings.Builder
+		asker := ask.NewAsker(slowMembers{}, slog.New(slog.NewTextHandler(&log, nil)))
+		got := watch.AskRaw(t.Context(), asker, "topic", nil, func(b []byte) (int, error) { return strconv.Atoi(string(b)) })
+		if !strings.Contains(log.String(), "peer=n2") {
+			t.Errorf("the log is %q, want the unreadable answer of n2", &log)
+		}
 		if want := "{[n1 n4] [1 4] [n0 n2 n3]}"; fmt.Sprint(got) != want || time.Since(began) >= time.Second {
 			t.Errorf("Ask = %v after %v, want %s within a second", got, time.Since(began), want)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -176,7 +177,7 @@ func (j *judge) step(ctx context.Context, name string, d *domain, events []detec
 func (j *judge) lastSave(ctx context.Context, name string) []byte {
 	saved, _ := j.answerSave(ctx, []byte(name))
 	if len(saved) == 0 {
-		for _, b := range watch.Ask(ctx, j.cfg.Members, savedTopic, []byte(name), func(b []byte) ([]byte, error) { return b, nil }).Of {
+		for _, b := range watch.AskRaw(ctx, j.asker, savedTopic, []byte(name), ask.Verbatim[[]byte]().Decode).Of {
 			if len(b) > len(saved) {
 				saved = b
 			}

@@ -86,7 +86,7 @@ func (t *Tracker) lead(ctx context.Context, work func(*judge)) bool {
 
 // takeOver returns a judge that goes on from the newest board of any member.
 func (t *Tracker) takeOver(ctx context.Context, term uint64, now time.Time) *judge {
-	for _, b := range watch.Ask(ctx, t.cfg.Members, boardTopic, nil, decodeBoard).Of {
+	for _, b := range watch.AskRaw(ctx, t.asker, boardTopic, nil, decodeBoard).Of {
 		t.adopt(b)
 	}
 	b := t.current()
@@ -119,7 +119,7 @@ func (t *Tracker) Round(ctx context.Context) {
 // gather returns the events of each domain in the order of their times, by the leader's clock. Those that are
 // older than the round are left out: they would look like a burst.
 func (j *judge) gather(ctx context.Context) map[string][]detect.Event {
-	got := watch.Ask(ctx, j.cfg.Members, sampleTopic, strconv.AppendInt(nil, int64(j.members), 10), validSample)
+	got := watch.AskRaw(ctx, j.asker, sampleTopic, strconv.AppendInt(nil, int64(j.members), 10), validSample)
 	j.members, j.missing = len(got.Nodes)+len(got.Missing), got.Missing
 	events, now := map[string][]detect.Event{}, j.now.UnixNano()
 	from := now - int64(detect.Round)

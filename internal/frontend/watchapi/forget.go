@@ -3,13 +3,12 @@ package watchapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
-	"strconv"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/watch"
@@ -17,7 +16,8 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-const forgetTopic = "watch.forget"
+// forgetTopic is answered with the number of entries that a member has erased.
+var forgetTopic = ask.LegacyTopic("watch.forget", ask.JSON[forgetting](), ask.JSON[uint32]())
 
 // A forgetting is what members are asked to erase.
 type forgetting struct {
@@ -39,18 +39,15 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 	if err := validNames(in.GetDomain(), ""); err != nil {
 		return nil, err
 	}
-	question, err := json.Marshal(forgetting{domains, in.GetAttribute(), in.GetValue()})
-	if err != nil {
-		return nil, err
-	}
 	record := chain.Record{Action: "keys.forget", Object: cmp.Or(in.GetDomain(), "*") + "/" + in.GetAttribute()}
 	err = s.cfg.Recorder.Do(ctx, record, func() error {
-		erased := watch.Ask(ctx, s.cfg.Members, forgetTopic, question, func(b []byte) (uint64, error) {
-			return strconv.ParseUint(string(b), 10, 32)
-		})
+		erased, err := watch.Ask(ctx, s.asker, forgetTopic, forgetting{domains, in.GetAttribute(), in.GetValue()})
+		if err != nil {
+			return err
+		}
 		out = &weirv1.ForgetResponse{Nodes: erased.Nodes, Missing: erased.Missing}
 		for _, n := range erased.Of {
-			out.Erased += n
+			out.Erased += uint64(n)
 		}
 		return nil
 	})
@@ -61,13 +58,9 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 }
 
 // answerForget erases a value at this node. The value may be plain text, or a label as it is shown.
-func (s *Service) answerForget(_ context.Context, question []byte) ([]byte, error) {
-	var q forgetting
-	if err := json.Unmarshal(question, &q); err != nil {
-		return nil, err
-	}
+func (s *Service) answerForget(_ context.Context, q forgetting) (uint32, error) {
 	if s.cfg.Usage == nil {
-		return []byte("0"), nil
+		return 0, nil
 	}
 	if addr, ok := httpattr.ParseAddr(q.Value); ok && q.Attribute == "client_ip" {
 		q.Value = addr.String() // as checks spell it
@@ -79,5 +72,5 @@ func (s *Service) answerForget(_ context.Context, question []byte) ([]byte, erro
 			erased += s.cfg.Incidents.Forget(q.Domains, q.Attribute, label)
 		}
 	}
-	return strconv.AppendInt(nil, int64(erased), 10), nil
+	return uint32(erased), nil
 }

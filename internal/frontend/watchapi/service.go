@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/attack/incidents"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
@@ -46,6 +47,7 @@ const maxQuestions = 8
 // A Service answers the questions of watching.
 type Service struct {
 	cfg      Config
+	asker    *ask.Asker
 	turns    chan struct{}   // holds an element for each question that is being answered
 	stopping context.Context // ends with EndStreams
 	stop     context.CancelFunc
@@ -54,8 +56,9 @@ type Service struct {
 // New returns a Service, and has it answer other members.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, turns: make(chan struct{}, maxQuestions)}
+	s.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	s.stopping, s.stop = context.WithCancel(context.Background())
-	cfg.Members.Handle(forgetTopic, s.answerForget)
+	forgetTopic.Handle(cfg.Members, s.answerForget)
 	return s
 }
 

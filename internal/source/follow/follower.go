@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
@@ -65,9 +66,10 @@ type view struct {
 
 // A Follower is one node's part in following files.
 type Follower struct {
-	cfg  Config
-	log  *slog.Logger
-	view atomic.Pointer[view] // a copy of now
+	cfg   Config
+	asker *ask.Asker
+	log   *slog.Logger
+	view  atomic.Pointer[view] // a copy of now
 
 	// Only the goroutine of Run uses these.
 	now      view
@@ -86,6 +88,7 @@ type Follower struct {
 // New returns a Follower, which reads nothing before [Follower.Run].
 func New(cfg Config) *Follower {
 	f := &Follower{cfg: cfg, log: cfg.Logger.With("path", cfg.Path), idle: map[string]bool{}}
+	f.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	f.files.path, f.now.good = cfg.Path, &set{}
 	f.publish()
 	return f

@@ -2,21 +2,20 @@ package follow
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
 )
 
 // Topic names the questions that [Follower.Answer] answers.
 const Topic = "policy-files"
+
+var filesTopic = ask.LegacyTopic(Topic, ask.JSON[[]string](), ask.JSON[answer]())
 
 const (
 	askTimeout = 5 * time.Second
@@ -34,12 +33,10 @@ type answer struct {
 }
 
 // Answer answers a question of another Follower.
-func (f *Follower) Answer(_ context.Context, question []byte) ([]byte, error) {
-	var domains []string
-	if err := json.Unmarshal(question, &domains); err != nil {
-		return nil, fmt.Errorf("read the domains of a question: %w", err)
-	}
-	return json.Marshal(f.answer(domains))
+func (f *Follower) Answer(ctx context.Context, question []byte) ([]byte, error) {
+	return filesTopic.Serve(ctx, question, func(_ context.Context, domains []string) (answer, error) {
+		return f.answer(domains), nil
+	})
 }
 
 func (f *Follower) answer(domains []string) answer {
@@ -64,25 +61,12 @@ func (f *Follower) answer(domains []string) answer {
 func (f *Follower) ask(ctx context.Context, domains []string) (answers map[string]answer, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	question, _ := json.Marshal(domains) // strings cannot fail
-	raw, failed := f.cfg.Members.Gather(ctx, Topic, question)
-	answers = map[string]answer{}
-	for id, text := range raw {
-		var a answer
-		if err := json.Unmarshal(text, &a); err != nil {
-			silent = append(silent, id)
-			continue
-		}
-		answers[id] = a
+	got, _ := filesTopic.Gather(ctx, f.asker, domains) // strings always have JSON
+	for id := range got.Unsupported {
+		got.Of[id] = answer{}
 	}
-	for id, err := range failed {
-		if status.Code(err) == codes.Unimplemented {
-			answers[id] = answer{}
-		} else {
-			silent = append(silent, id)
-		}
-	}
-	return answers, silent
+	clear(got.Unsupported)
+	return got.Of, got.Missing()
 }
 
 // Check returns an error that says why and what to do, if this node or a member that answers follows one of

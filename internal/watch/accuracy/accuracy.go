@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -42,6 +43,7 @@ type Config struct {
 // A Meter is safe for concurrent use.
 type Meter struct {
 	cfg    Config
+	asker  *ask.Asker
 	book   book
 	ledger *ledger
 
@@ -53,10 +55,11 @@ type Meter struct {
 // New returns a Meter, and has it answer other members.
 func New(cfg Config) *Meter {
 	m := &Meter{cfg: cfg, ledger: newLedger(cfg.Metrics)}
+	m.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	m.judge.most = min(max(int(cfg.Memory/keyBytes), 1), maxKeys)
 	m.book.sample.Store(&sample{})
 	cfg.Members.Handle(notesTopic, m.answerNotes)
-	cfg.Members.Handle(totalsTopic, m.answerTotals)
+	totalsTopic.Handle(cfg.Members, m.answerTotals)
 	return m
 }
 

@@ -38,7 +38,7 @@ func (m *Meter) hold(ctx context.Context) {
 	if yields {
 		j.keep(nil, byMembers, &t)
 	} else if text, err := encode(j.question(m.cfg.NodeID, sent)); err == nil {
-		answers := watch.Ask(ctx, m.cfg.Members, notesTopic, text, decodeAnswer)
+		answers := watch.AskRaw(ctx, m.asker, notesTopic, text, decodeAnswer)
 		j.take(m.cfg.NodeID, answers, sent, m.cfg.Clock.Now(), &t)
 	}
 	m.ledger.add(sent, &t)

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-const totalsTopic = "watch.accuracy.totals"
+var totalsTopic = ask.LegacyTopic("watch.accuracy.totals", ask.Verbatim[string](), ask.Proto[*weirv1.Accuracy]())
 
 // A tally counts the checks of one round.
 type tally struct {
@@ -107,21 +107,19 @@ func addTo(sum, a *weirv1.Accuracy) {
 }
 
 // answerTotals returns this node's counts in the window that is named.
-func (m *Meter) answerTotals(_ context.Context, window []byte) ([]byte, error) {
-	w, err := watch.ParseWindow(string(window), watch.TenMinutes, watch.Week)
+func (m *Meter) answerTotals(_ context.Context, window string) (*weirv1.Accuracy, error) {
+	w, err := watch.ParseWindow(window, watch.TenMinutes, watch.Week)
 	if err != nil {
 		return nil, err
 	}
-	return proto.Marshal(m.ledger.sum(w, m.cfg.Clock.Now()))
+	return m.ledger.sum(w, m.cfg.Clock.Now()), nil
 }
 
 // Totals returns the counts of all members that answer.
 func (m *Meter) Totals(ctx context.Context, w watch.Window) *weirv1.Accuracy {
 	sum := &weirv1.Accuracy{}
-	for _, a := range watch.Ask(ctx, m.cfg.Members, totalsTopic, []byte(w.Name), func(b []byte) (*weirv1.Accuracy, error) {
-		a := &weirv1.Accuracy{}
-		return a, proto.Unmarshal(b, a)
-	}).Of {
+	answers, _ := watch.Ask(ctx, m.asker, totalsTopic, w.Name) // a text needs no encoding
+	for _, a := range answers.Of {
 		addTo(sum, a)
 	}
 	return sum

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/notify"
 )
@@ -50,6 +51,7 @@ type Alerter struct {
 	cfg       Config
 	round     time.Duration
 	date      func() int64
+	asker     *ask.Asker
 	notifier  *notify.Notifier
 	delivered chan struct{} // holds one element after a receiver has taken a message
 
@@ -72,6 +74,7 @@ func New(cfg Config) *Alerter {
 	if p, ok := cfg.Clock.(pacer); ok {
 		a.round, a.date = p.AlertRound(), p.AlertDate
 	}
+	a.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	a.notifier = notify.New(notify.Config{
 		Receivers: cfg.Receivers, Cluster: cfg.Cluster, Transport: cfg.Transport, Clock: cfg.Clock, Metrics: cfg.Registry,
 		Logger: cfg.Logger, Delivered: func() {
@@ -81,8 +84,8 @@ func New(cfg Config) *Alerter {
 			}
 		},
 	})
-	cfg.Members.Handle(askTopic, a.answer)
-	cfg.Members.Handle(handTopic, a.take)
+	askTopic.Handle(cfg.Members, a.answer)
+	handTopic.Handle(cfg.Members, a.take)
 	return a
 }
 
@@ -131,11 +134,7 @@ func (a *Alerter) due() bool {
 }
 
 // answer answers a question.
-func (a *Alerter) answer(_ context.Context, packed []byte) ([]byte, error) {
-	var q question
-	if err := unpack(packed, &q); err != nil {
-		return nil, err
-	}
+func (a *Alerter) answer(_ context.Context, q *question) (*answer, error) {
 	out := answer{Leads: a.leads(), Readings: a.read()}
 	a.mu.Lock()
 	if q.Asker != a.cfg.NodeID {
@@ -149,7 +148,7 @@ func (a *Alerter) answer(_ context.Context, packed []byte) ([]byte, error) {
 		}
 	}
 	a.mu.Unlock()
-	return pack(out)
+	return &out, nil
 }
 
 func (a *Alerter) resignLocked() {
@@ -175,27 +174,20 @@ func (a *Alerter) hand(ctx context.Context) {
 	s.Serial++
 	a.state = s
 	a.mu.Unlock()
-	packed, err := pack(s)
-	if err != nil {
-		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err)
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	a.cfg.Members.Gather(ctx, handTopic, packed)
+	if _, err := handTopic.Gather(ctx, a.asker, s); err != nil {
+		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err)
+	}
 }
 
 // take takes the state that a judge hands out. A node that has judged keeps its own until that judge has heard it.
-func (a *Alerter) take(_ context.Context, packed []byte) ([]byte, error) {
-	s := &state{}
-	if err := unpack(packed, s); err != nil {
-		return nil, err
-	}
+func (a *Alerter) take(_ context.Context, s *state) (ask.None, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if s.Serial > a.state.Serial && (!a.own || slices.Contains(s.Heard, a.cfg.NodeID)) {
 		a.resignLocked()
 		a.state, a.own, a.quiet = s, false, 0
 	}
-	return nil, nil
+	return ask.None{}, nil
 }

@@ -46,18 +46,12 @@ func (a *Alerter) judge(ctx context.Context) {
 // ask returns the answers of the members by their ids.
 func (a *Alerter) ask(ctx context.Context, leads bool) map[string]*answer {
 	a.mu.Lock()
-	q, _ := pack(question{Asker: a.cfg.NodeID, Leads: leads, Has: a.state.Serial}) // it always has JSON
+	q := &question{Asker: a.cfg.NodeID, Leads: leads, Has: a.state.Serial}
 	a.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	packed, _ := a.cfg.Members.Gather(ctx, askTopic, q) // pings tell why a member has not answered
-	answers := map[string]*answer{}
-	for id := range packed {
-		if said := (&answer{}); unpack(packed[id], said) == nil {
-			answers[id] = said
-		}
-	}
-	return answers
+	answers, _ := askTopic.Gather(ctx, a.asker, q) // the question always has JSON
+	return answers.Of                              // pings tell why a member has not answered
 }
 
 // newest returns the state with the highest serial. Among equals, it is that of the node that made it.

@@ -7,13 +7,14 @@ import (
 	"io"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch/notify"
 )
 
 // The topics name the form of their messages too.
-const (
-	askTopic  = "alerts.ask.1"  // a question, and an answer
-	handTopic = "alerts.hand.1" // a state, and no answer
+var (
+	askTopic  = ask.LegacyTopic("alerts.ask.1", packedJSON[question](), packedJSON[answer]())
+	handTopic = ask.LegacyTopic("alerts.hand.1", packedJSON[state](), ask.Empty())
 )
 
 // A question asks a member for its readings.
@@ -47,6 +48,17 @@ const (
 	packFrom    = 256 << 10
 	maxUnpacked = 32 << 20
 )
+
+// packedJSON returns the codec of pack and unpack.
+func packedJSON[T any]() ask.Codec[*T] {
+	return ask.Codec[*T]{
+		Encode: func(message *T) ([]byte, error) { return pack(message) },
+		Decode: func(packed []byte) (*T, error) {
+			message := new(T)
+			return message, unpack(packed, message)
+		},
+	}
+}
 
 // pack returns a message as JSON, compressed if it is long.
 func pack(message any) ([]byte, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -49,6 +50,7 @@ type Config struct {
 // A Meter is safe for concurrent use.
 type Meter struct {
 	cfg     Config
+	asker   *ask.Asker
 	most    int // domains with names of their own
 	seconds *prometheus.CounterVec
 
@@ -77,7 +79,8 @@ func New(cfg Config) *Meter {
 			Name: "weir_cost_cpu_seconds_total", Help: "The process's CPU time, divided among domains; _node has the rest.",
 		}, []string{"domain"}),
 	}
-	cfg.Members.Handle(topic, m.answer)
+	m.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	topic.Handle(cfg.Members, m.answer)
 	cfg.Metrics.MustRegister(m)
 	return m
 }

@@ -3,18 +3,18 @@ package cost
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
 
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-const topic = "watch.cost"
+var topic = ask.LegacyTopic("watch.cost", ask.JSON[question](), ask.JSON[map[string]use]())
 
 // Bounds of an answer.
 const (
@@ -29,11 +29,7 @@ type question struct {
 }
 
 // answer returns this node's uses by domain.
-func (m *Meter) answer(_ context.Context, text []byte) ([]byte, error) {
-	var q question
-	if err := json.Unmarshal(text, &q); err != nil {
-		return nil, err
-	}
+func (m *Meter) answer(_ context.Context, q question) (map[string]use, error) {
 	window, err := watch.ParseWindow(q.Window, watch.Hour, watch.Week)
 	if err != nil {
 		return nil, err
@@ -46,7 +42,7 @@ func (m *Meter) answer(_ context.Context, text []byte) ([]byte, error) {
 		uses[domain] = uses[domain].plus(use{Bytes: bytes})
 	}
 	maps.DeleteFunc(uses, func(domain string, _ use) bool { return !watch.Covers(q.Domains, domain) })
-	return json.Marshal(uses)
+	return uses, nil
 }
 
 // Cost answers for the cluster.
@@ -59,17 +55,10 @@ func (m *Meter) Cost(ctx context.Context, in *weirv1.GetCostRequest) (*weirv1.Ge
 	if err != nil {
 		return nil, err
 	}
-	text, err := json.Marshal(question{window.Name, domains})
-	if err != nil {
-		return nil, err
-	}
 	var answers watch.Answers[map[string]use]
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		answers = watch.Ask(ctx, m.cfg.Members, topic, text, func(b []byte) (uses map[string]use, err error) {
-			err = json.Unmarshal(b, &uses)
-			return uses, err
-		})
+		answers, _ = watch.Ask(ctx, m.asker, topic, question{window.Name, domains}) // strings always have JSON
 	})
 	counted, err := m.cfg.Stats.Stats(ctx, &weirv1.GetStatsRequest{Window: window.Name, Domain: in.GetDomain(), Limit: maxPolicies})
 	if asking.Wait(); err != nil {

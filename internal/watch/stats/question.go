@@ -141,7 +141,7 @@ func (s *Series) ask(ctx context.Context, q question) (*report, error) {
 		return nil, err
 	}
 	sum := &report{first: q.Last - q.Points + 1, points: make([]point, q.Points), rows: map[name]counts{}}
-	answers := watch.Ask(ctx, s.cfg.Members, topic, raw, func(answer []byte) (none struct{}, err error) {
+	answers := watch.AskRaw(ctx, s.asker, topic, raw, func(answer []byte) (none struct{}, err error) {
 		if err = readAnswer(answer, len(sum.points), nil); err == nil { // a damaged answer adds nothing
 			err = readAnswer(answer, len(sum.points), sum)
 		}

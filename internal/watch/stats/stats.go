@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/watch"
 )
@@ -27,8 +28,9 @@ const (
 
 // A Series is safe for concurrent use.
 type Series struct {
-	cfg  watch.Config
-	file *file // nil without a data directory
+	cfg   watch.Config
+	asker *ask.Asker
+	file  *file // nil without a data directory
 
 	rows   *rows
 	took   [bins]atomic.Uint64 // calls by their time
@@ -48,6 +50,7 @@ type Series struct {
 // New returns a Series. It keeps its history in the folder dir, unless that is empty.
 func New(cfg watch.Config, dir string, keys *seal.Keys) *Series {
 	s := &Series{cfg: cfg, rows: newRows(min(cfg.Memory/2, maxNameBytes)), behind: make(chan struct{}, 1)}
+	s.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	if dir != "" {
 		s.file = newFile(s, filepath.Join(dir, seal.Stats), keys)
 	}

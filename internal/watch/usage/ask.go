@@ -127,7 +127,7 @@ func (c *Counter) ask(ctx context.Context, q question, windowName, domain string
 // gather puts a question to all members once, and returns the sum with some rows.
 func (c *Counter) gather(ctx context.Context, q question, rows int) *total {
 	b, _ := json.Marshal(q) // numbers and strings cannot fail
-	sum := &total{Answers: watch.Ask(ctx, c.cfg.Members, topic, b, q.decodeAnswer)}
+	sum := &total{Answers: watch.AskRaw(ctx, c.asker, topic, b, q.decodeAnswer)}
 	sum.merge(q.By, rows)
 	return sum
 }

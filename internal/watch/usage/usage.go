@@ -14,6 +14,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/sketch"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -26,6 +27,7 @@ const checksPerLock = 128
 // A Counter is safe for concurrent use.
 type Counter struct {
 	cfg        watch.Config
+	asker      *ask.Asker
 	attributes []string
 	sent       []bool // for each attribute: requests carry it, and it is not derived
 	limit      int    // of held
@@ -50,6 +52,7 @@ func New(cfg watch.Config) *Counter {
 		limit:  int(cfg.Memory - cfg.Memory/8), // the rest is for the work of a question
 		groups: map[groupID]*group{}, strangers: map[string]int{},
 	}
+	c.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	c.recent = make([]*group, len(c.attributes)+1)
 	for _, name := range c.attributes {
 		c.sent = append(c.sent, !reserved.Name(name))

@@ -156,7 +156,7 @@ func join(first *report, parts []report) *sum {
 func (t *Tracker) askNewest(ctx context.Context, q *query, out *weirv1.ListViolationsResponse) (newest []listed, more bool) {
 	ctx, cancel := context.WithTimeout(ctx, newestTime)
 	defer cancel()
-	answers := watch.Ask(ctx, t.cfg.Members, topicNewest, marshal(q), decodeAnswer)
+	answers := watch.AskRaw(ctx, t.asker, topicNewest, marshal(q), decodeAnswer)
 	out.Nodes, out.Missing = answers.Nodes, append(out.Missing, answers.Missing...)
 	horizon := place{Since: math.MinInt64} // behind it, a member has left parts out
 	for i, a := range answers.Of {
@@ -243,7 +243,7 @@ func (t *Tracker) askParts(ctx context.Context, keys map[ident][]report, q *quer
 	for id := range keys {
 		question.Idents = id.append(question.Idents)
 	}
-	answers := watch.Ask(ctx, t.cfg.Members, topicParts, marshal(question), decodeAnswer)
+	answers := watch.AskRaw(ctx, t.asker, topicParts, marshal(question), decodeAnswer)
 	for i, a := range answers.Of {
 		for _, p := range a.parts {
 			if parts, asked := keys[p.ident]; asked {

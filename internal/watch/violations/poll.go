@@ -102,7 +102,7 @@ func (t *Tracker) poll(ctx context.Context) bool {
 	defer cancel()
 	first, cancel := context.WithTimeout(ctx, pollTime)
 	defer cancel()
-	answers := watch.Ask(first, t.cfg.Members, topicChanges, marshal(cursors), decodeAnswer)
+	answers := watch.AskRaw(first, t.asker, topicChanges, marshal(cursors), decodeAnswer)
 	for _, id := range answers.Missing {
 		n.cursors[id] = cursors[id]
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -30,6 +31,7 @@ const (
 // A Tracker is safe for concurrent use.
 type Tracker struct {
 	cfg   watch.Config
+	asker *ask.Asker
 	owner func(bucket.Hash) string
 	store *store
 	feed  *feed
@@ -47,6 +49,7 @@ func New(cfg watch.Config, owner func(bucket.Hash) string) *Tracker {
 		cfg.Logger.Warn("dropped violations are missing from the metrics", "err", err)
 	}
 	t := &Tracker{cfg: cfg, owner: owner}
+	t.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	t.store = newStore(cfg.Memory/100*storeShare, dropped.WithLabelValues("open"), dropped.WithLabelValues("ended"))
 	t.feed = newFeed(cfg.Memory, dropped.WithLabelValues("stream"), dropped.WithLabelValues("reader"))
 	cfg.Members.Handle(topicNewest, t.answerNewest)

@@ -1,0 +1,82 @@
+package ask_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/weir-io/weir/internal/base/ask"
+)
+
+type text = wrapperspb.StringValue
+
+var greeting = ask.NewTopic[*text, *text]("greeting")
+
+func greet(_ context.Context, q *text) (*text, error) {
+	return &text{Value: "hello " + q.GetValue()}, nil
+}
+
+// mixed is a cluster with one member of each outcome. The tests of package cluster use real members.
+type mixed struct{ handler ask.Handler[[]byte, []byte] }
+
+func (m *mixed) Handle(_ string, h ask.Handler[[]byte, []byte]) { m.handler = h }
+
+func (m *mixed) Gather(ctx context.Context, _ string, question []byte) (map[string][]byte, map[string]error) {
+	answer, _ := m.handler(ctx, question)
+	return map[string][]byte{"good": answer, "garbled": {0xff}},
+		map[string]error{"down": errors.New("no ping"), "old": status.Error(codes.Unimplemented, "no handler")}
+}
+
+func TestGatherTellsOutcomesApart(t *testing.T) {
+	var log strings.Builder
+	members := &mixed{}
+	greeting.Handle(members, greet)
+	asker := ask.NewAsker(members, slog.New(slog.NewTextHandler(&log, nil)))
+	for range 3 {
+		got, err := greeting.Gather(t.Context(), asker, &text{Value: "ann"})
+		if err != nil || got.Of["good"].GetValue() != "hello ann" ||
+			got.Silent["down"] == nil || got.Unsupported["old"] == nil || got.Unreadable["garbled"] == nil {
+			t.Fatalf("Gather = %+v, %v; want one member of each outcome", got, err)
+		}
+		if got, want := fmt.Sprint(got.Nodes(), got.Missing()), "[good] [down garbled old]"; got != want {
+			t.Errorf("nodes and missing are %s, want %s", got, want)
+		}
+	}
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "topic=greeting peer=garbled") {
+		t.Errorf("the log is %q, want one line about the unreadable answer", got)
+	}
+}
+
+func TestBadQuestions(t *testing.T) {
+	if _, err := greeting.Gather(t.Context(), ask.NewAsker(nil, nil), &text{Value: "\xff"}); err == nil {
+		t.Error("a question that cannot be encoded gave no error")
+	}
+	if answer, err := greeting.Serve(t.Context(), []byte{0xff}, greet); err == nil {
+		t.Errorf("a question that cannot be decoded got the answer %q", answer)
+	}
+}
+
+// Earlier releases read these bytes, so a codec adds nothing to them.
+func TestLegacyBytes(t *testing.T) {
+	roundTrip(t, ask.JSON[uint32](), 17, "17")
+	roundTrip(t, ask.JSON[struct{ Window string }](), struct{ Window string }{"1h"}, `{"Window":"1h"}`)
+	roundTrip(t, ask.Verbatim[string](), "10m", "10m")
+	roundTrip(t, ask.Empty(), ask.None{}, "")
+}
+
+func roundTrip[T comparable](t *testing.T, c ask.Codec[T], message T, wire string) {
+	t.Helper()
+	if got, err := c.Encode(message); err != nil || string(got) != wire {
+		t.Errorf("Encode(%v) = %q, %v; want %q", message, got, err, wire)
+	}
+	if got, err := c.Decode([]byte(wire)); err != nil || got != message {
+		t.Errorf("Decode(%q) = %v, %v; want %v", wire, got, err, message)
+	}
+}
