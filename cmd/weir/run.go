@@ -144,7 +144,7 @@ func newParser(ctx context.Context, c *cli, s *console.Streams, file *settings.F
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, NoAppDescFormat: true, WrapUpperBound: 100}),
 		kong.Vars{"timeout": "5s"}, kong.Bind(s, file, env), kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(settings.DecodeDuration)),
-		kong.PostBuild(settings.WordsInAnyCase),
+		kong.PostBuild(settings.WordsInAnyCase), settingGroups,
 	)...)
 }
 

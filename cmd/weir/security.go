@@ -8,24 +8,24 @@ import (
 
 // securitySettings say how a node protects its connections, its calls and its data.
 type securitySettings struct {
-	Insecure    bool   `env:"WEIR_INSECURE" help:"Allow listeners beyond loopback without TLS, gossip keys or credentials (${env})."`
-	TLSCA       string `name:"tls-ca" env:"WEIR_TLS_CA" placeholder:"FILE" help:"Authorities of the nodes' certificates (${env})."`
-	TLSCert     string `name:"tls-cert" env:"WEIR_TLS_CERT" placeholder:"FILE" help:"This node's certificate; turns TLS on (${env})."`
-	TLSKey      string `name:"tls-key" env:"WEIR_TLS_KEY" placeholder:"FILE" help:"Key of that certificate (${env})."`
-	TLSClientCA string `name:"tls-client-ca" env:"WEIR_TLS_CLIENT_CA" placeholder:"FILE" help:"Authorities of clients' certificates; default: --tls-ca (${env})."`
-	PublicCert  string `env:"WEIR_PUBLIC_CERT" placeholder:"FILE" help:"Certificate that clients see; default: --tls-cert (${env})."`
-	PublicKey   string `env:"WEIR_PUBLIC_KEY" placeholder:"FILE" help:"Key of that certificate (${env})."`
-	GossipKeys  string `env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env})."`
-	DataKey     string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Keys in base64: the first encrypts what the node stores, all decrypt it (${env})."`
+	Insecure    bool   `group:"encryption" env:"WEIR_INSECURE" help:"Allow listeners beyond loopback without TLS, gossip keys or credentials (${env})."`
+	TLSCA       string `group:"encryption" name:"tls-ca" env:"WEIR_TLS_CA" placeholder:"FILE" help:"CA certificates that verify the nodes' certificates (${env})."`
+	TLSCert     string `group:"encryption" name:"tls-cert" env:"WEIR_TLS_CERT" placeholder:"FILE" help:"This node's certificate; turns TLS on (${env})."`
+	TLSKey      string `group:"encryption" name:"tls-key" env:"WEIR_TLS_KEY" placeholder:"FILE" help:"Private key of --tls-cert (${env})."`
+	TLSClientCA string `group:"encryption" name:"tls-client-ca" env:"WEIR_TLS_CLIENT_CA" placeholder:"FILE" help:"CA certificates that verify clients' certificates; default: --tls-ca (${env})."`
+	PublicCert  string `group:"encryption" env:"WEIR_PUBLIC_CERT" placeholder:"FILE" help:"Certificate that clients see; default: --tls-cert (${env})."`
+	PublicKey   string `group:"encryption" env:"WEIR_PUBLIC_KEY" placeholder:"FILE" help:"Private key of --public-cert (${env})."`
+	GossipKeys  string `group:"encryption" env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env})."`
+	DataKey     string `group:"encryption" env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Keys in base64: the first encrypts what the node stores, all decrypt it (${env})."`
 
-	Auth           string `env:"WEIR_AUTH" word:"" placeholder:"on|off" help:"Whether callers need credentials; default: on beyond loopback, but off with --insecure and no TLS (${env})."`
-	OIDCIssuer     string `name:"oidc-issuer" env:"WEIR_OIDC_ISSUER" placeholder:"URL" help:"OpenID provider whose tokens are credentials (${env})."`
-	OIDCAudience   string `name:"oidc-audience" env:"WEIR_OIDC_AUDIENCE" placeholder:"NAME" help:"Audience that those tokens must name (${env})."`
-	OIDCRolesClaim string `name:"oidc-roles-claim" env:"WEIR_OIDC_ROLES_CLAIM" placeholder:"NAME" help:"Claim with their roles; default: roles (${env})."`
-	MetricsOpen    bool   `env:"WEIR_METRICS_OPEN" help:"Serve /metrics without credentials (${env})."`
+	Auth           string `group:"auth" env:"WEIR_AUTH" word:"" placeholder:"on|off" help:"Whether callers need credentials; default: on beyond loopback, but off with --insecure and no TLS (${env})."`
+	OIDCIssuer     string `group:"auth" name:"oidc-issuer" env:"WEIR_OIDC_ISSUER" placeholder:"URL" help:"OpenID provider whose tokens are credentials (${env})."`
+	OIDCAudience   string `group:"auth" name:"oidc-audience" env:"WEIR_OIDC_AUDIENCE" placeholder:"NAME" help:"Audience that those tokens must name (${env})."`
+	OIDCRolesClaim string `group:"auth" name:"oidc-roles-claim" env:"WEIR_OIDC_ROLES_CLAIM" placeholder:"NAME" help:"Token claim that lists the caller's roles; default: roles (${env})."`
+	MetricsOpen    bool   `group:"auth" env:"WEIR_METRICS_OPEN" help:"Serve /metrics without credentials (${env})."`
 
-	AuditFile      string        `env:"WEIR_AUDIT_FILE" placeholder:"FILE" help:"Where the audit log is written; default: audit.jsonl in the data dir (${env})."`
-	AuditRetention time.Duration `env:"WEIR_AUDIT_RETENTION" placeholder:"TIME" help:"How long rotated audit files are kept; default: 400d (${env})."`
+	AuditFile      string        `group:"logs" env:"WEIR_AUDIT_FILE" placeholder:"FILE" help:"Where the audit log is written; default: audit.jsonl in the data dir (${env})."`
+	AuditRetention time.Duration `group:"logs" env:"WEIR_AUDIT_RETENTION" placeholder:"TIME" help:"How long rotated audit files are kept; default: 400d (${env})."`
 }
 
 // fillSecurity copies the settings into those of a node.

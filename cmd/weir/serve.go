@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
@@ -33,29 +35,48 @@ const (
 	notReadyPause = 5 * time.Second
 )
 
+// settingGroups are the headings of `weir serve --help`. They appear in the order of their first settings.
+var settingGroups = kong.Groups{
+	"basics":     "Basic settings:",
+	"cluster":    "Running several nodes as a cluster:",
+	"checks":     "Client addresses and request options:",
+	"resources":  "Memory limits and timeouts:",
+	"logs":       "Logs, tracing and profiling:",
+	"encryption": "TLS and encryption:",
+	"auth":       "Authentication:",
+	"watching":   "Usage statistics, dashboard and alerts:",
+	"snapshots":  "Snapshots and saved counts:",
+	"protocols":  "Redis clients and Envoy:",
+}
+
 type serveCmd struct {
-	NodeID          string           `name:"node-id" env:"WEIR_NODE_ID" placeholder:"NAME" help:"Names the node for life; default: the data dir's, else the host name (${env})."`
-	DataDir         string           `env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Keeps node id, cluster id, raft's log and a copy of counts; without it all is in memory (${env})."`
-	GRPCAddr        string           `name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Where clients and admin come in (default ${default}, ${env})."`
-	PeerAddr        string           `env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Where other nodes come in (default ${default}, ${env})."`
-	HTTPAddr        string           `name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"HTTP checks, metrics and health (default ${default}, ${env})."`
-	GossipAddr      string           `env:"WEIR_GOSSIP_ADDR" default:"127.0.0.1:7946" placeholder:"HOST:PORT" help:"Gossip, tcp and udp (default ${default}, ${env})."`
-	TrustedProxies  httpattr.Proxies `env:"WEIR_TRUSTED_PROXIES" default:"loopback" placeholder:"CIDR,…" help:"Proxies that are believed when they name the client in X-Forwarded-For (default ${default}, ${env})."`
-	GeoDB           []string         `name:"geo-db" env:"WEIR_GEO_DB" placeholder:"FILE,…" help:"Databases (.mmdb) that say where clients are, for policies that name geo.country, geo.continent or geo.asn (${env})."`
-	Advertise       string           `env:"WEIR_ADVERTISE" placeholder:"HOST" help:"What others dial; default: the bound address, or the first private one (${env})."`
-	Zone            string           `env:"WEIR_ZONE" placeholder:"NAME" help:"Failure zone: replicas lie in another one if there is one (${env})."`
-	Join            []string         `env:"WEIR_JOIN" placeholder:"HOST:PORT" help:"Gossip addresses of any members: HOST:PORT is every address of the name, srv:NAME those of its SRV records, file:PATH those in a file; all are looked up again and again (${env})."`
-	BootstrapExpect int              `env:"WEIR_BOOTSTRAP_EXPECT" default:"0" placeholder:"N" help:"How many fresh nodes must see each other before they start a cluster; 0: one without --join, none with it (${env})."`
-	Voters          int              `env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote: 1, 3 or 5 (default ${default}, ${env})."`
-	Policies        string           `env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder that seeds an empty cluster (${env})."`
-	PoliciesFollow  bool             `env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse changes of them by hand (${env})."`
-	BucketMemory    settings.Size    `env:"WEIR_BUCKET_MEMORY" default:"1GiB" placeholder:"SIZE" help:"Bound of all buckets; 1GiB holds about 10M (default ${default}, ${env})."`
-	RequestMemory   settings.Size    `env:"WEIR_REQUEST_MEMORY" default:"256MiB" placeholder:"SIZE" help:"Bound of requests and answers in flight; beyond it batches are refused (default ${default}, ${env})."`
-	CheckTimeout    time.Duration    `env:"WEIR_CHECK_TIMEOUT" default:"500ms" placeholder:"TIME" help:"Deadline of a check whose caller set none (default ${default}, ${env})."`
-	ForwardTimeout  time.Duration    `env:"WEIR_FORWARD_TIMEOUT" default:"250ms" placeholder:"TIME" help:"Longest wait for one hop of a check (default ${default}, ${env})."`
-	InlineLimits    bool             `env:"WEIR_INLINE_LIMITS" default:"true" help:"Let requests bring their limit along instead of being held to policies; =false refuses them (${env})."`
-	LogLevel        string           `env:"WEIR_LOG_LEVEL" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default}, ${env})."`
-	LogFormat       string           `env:"WEIR_LOG_FORMAT" word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default}, ${env})."`
+	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with (${env})."`
+	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse changes of them by hand (${env})."`
+	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
+	GRPCAddr       string `group:"basics" name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Address for gRPC clients and weir's commands (default ${default}, ${env})."`
+	HTTPAddr       string `group:"basics" name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"Address for the HTTP API, the dashboard, metrics and health checks (default ${default}, ${env})."`
+
+	NodeID          string   `group:"cluster" name:"node-id" env:"WEIR_NODE_ID" placeholder:"NAME" help:"Permanent name of the node; default: the one in the data directory, else the host name (${env})."`
+	Join            []string `group:"cluster" env:"WEIR_JOIN" placeholder:"HOST:PORT" help:"Gossip addresses of any members: HOST:PORT is every address of the name, srv:NAME those of its SRV records, file:PATH those in a file; all are looked up repeatedly (${env})."`
+	BootstrapExpect int      `group:"cluster" env:"WEIR_BOOTSTRAP_EXPECT" default:"0" placeholder:"N" help:"How many fresh nodes must see each other before they start a cluster; with 0, a node starts its own cluster unless it has --join (${env})."`
+	PeerAddr        string   `group:"cluster" env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Address that other nodes connect to (default ${default}, ${env})."`
+	GossipAddr      string   `group:"cluster" env:"WEIR_GOSSIP_ADDR" default:"127.0.0.1:7946" placeholder:"HOST:PORT" help:"Address for gossip, by which nodes find each other; TCP and UDP (default ${default}, ${env})."`
+	Advertise       string   `group:"cluster" env:"WEIR_ADVERTISE" placeholder:"HOST" help:"Host at which other nodes reach this one; default: the bound address, or the first private one (${env})."`
+	Zone            string   `group:"cluster" env:"WEIR_ZONE" placeholder:"NAME" help:"Failure zone of the node; replicas are placed in another zone if there is one (${env})."`
+	Voters          int      `group:"cluster" env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote in leader elections: 1, 3 or 5 (default ${default}, ${env})."`
+
+	TrustedProxies httpattr.Proxies `group:"checks" env:"WEIR_TRUSTED_PROXIES" default:"loopback" placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For (default ${default}, ${env})."`
+	GeoDB          []string         `group:"checks" name:"geo-db" env:"WEIR_GEO_DB" placeholder:"FILE,…" help:"Databases (.mmdb) that say where clients are, for policies that name geo.country, geo.continent or geo.asn (${env})."`
+	InlineLimits   bool             `group:"checks" env:"WEIR_INLINE_LIMITS" default:"true" help:"Let requests carry their own limit instead of using policies; =false refuses them (${env})."`
+
+	BucketMemory   settings.Size `group:"resources" env:"WEIR_BUCKET_MEMORY" default:"1GiB" placeholder:"SIZE" help:"Memory limit for counts; 1GiB holds about 10 million buckets (default ${default}, ${env})."`
+	RequestMemory  settings.Size `group:"resources" env:"WEIR_REQUEST_MEMORY" default:"256MiB" placeholder:"SIZE" help:"Memory limit for requests and answers in flight; beyond it batches are refused (default ${default}, ${env})."`
+	CheckTimeout   time.Duration `group:"resources" env:"WEIR_CHECK_TIMEOUT" default:"500ms" placeholder:"TIME" help:"Deadline of a check whose caller set none (default ${default}, ${env})."`
+	ForwardTimeout time.Duration `group:"resources" env:"WEIR_FORWARD_TIMEOUT" default:"250ms" placeholder:"TIME" help:"Longest wait for another node to answer a check (default ${default}, ${env})."`
+
+	LogLevel  string `group:"logs" env:"WEIR_LOG_LEVEL" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default}, ${env})."`
+	LogFormat string `group:"logs" env:"WEIR_LOG_FORMAT" word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default}, ${env})."`
+
 	securitySettings
 	watchSettings
 	snapshotSettings
@@ -64,18 +85,18 @@ type serveCmd struct {
 
 // snapshotSettings say where and how often a node writes snapshots.
 type snapshotSettings struct {
-	Snapshot             string        `env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where copies of counts and policies are kept outside the nodes: file:DIR or redis://HOST:PORT/DB; default: nowhere (${env})."`
-	SnapshotPasswordFile string        `env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of that Redis server (${env})."`
-	SnapshotInterval     time.Duration `env:"WEIR_SNAPSHOT_INTERVAL" default:"1s" placeholder:"TIME" help:"Time between two copies of what changed (default ${default}, ${env})."`
-	NoLocalCopy          bool          `env:"WEIR_NO_LOCAL_COPY" help:"Keep no copy of counts in the data directory (${env})."`
+	Snapshot             string        `group:"snapshots" env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where copies of counts and policies are kept outside the nodes: file:DIR or redis://HOST:PORT/DB; default: nowhere (${env})."`
+	SnapshotPasswordFile string        `group:"snapshots" env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of that Redis server (${env})."`
+	SnapshotInterval     time.Duration `group:"snapshots" env:"WEIR_SNAPSHOT_INTERVAL" default:"1s" placeholder:"TIME" help:"Time between two copies of what changed (default ${default}, ${env})."`
+	NoLocalCopy          bool          `group:"snapshots" env:"WEIR_NO_LOCAL_COPY" help:"Keep no copy of counts in the data directory (${env})."`
 }
 
 // frontEndSettings are those of the protocols of others.
 type frontEndSettings struct {
-	RESPAddr          string        `name:"resp-addr" env:"WEIR_RESP_ADDR" placeholder:"HOST:PORT" help:"Where clients of Redis come in; default: nowhere (${env})."`
-	RESPDomain        string        `name:"resp-domain" env:"WEIR_RESP_DOMAIN" default:"redis" placeholder:"NAME" help:"Domain that keys of CL.THROTTLE count in (default ${default}, ${env})."`
-	EnvoyHeaders      envoy.Headers `env:"WEIR_ENVOY_HEADERS" default:"standard" placeholder:"KIND" help:"Header fields that clients behind Envoy get: standard, legacy or none (default ${default}, ${env})."`
-	EnvoyCountRefused bool          `env:"WEIR_ENVOY_COUNT_REFUSED" help:"Count Envoy's descriptors that have room although another one refuses the call (${env})."`
+	RESPAddr          string        `group:"protocols" name:"resp-addr" env:"WEIR_RESP_ADDR" placeholder:"HOST:PORT" help:"Address for Redis clients; default: none (${env})."`
+	RESPDomain        string        `group:"protocols" name:"resp-domain" env:"WEIR_RESP_DOMAIN" default:"redis" placeholder:"NAME" help:"Domain that keys of CL.THROTTLE count in (default ${default}, ${env})."`
+	EnvoyHeaders      envoy.Headers `group:"protocols" env:"WEIR_ENVOY_HEADERS" default:"standard" placeholder:"KIND" help:"Header fields that clients behind Envoy get: standard, legacy or none (default ${default}, ${env})."`
+	EnvoyCountRefused bool          `group:"protocols" env:"WEIR_ENVOY_COUNT_REFUSED" help:"Count Envoy's descriptors that are within their limit even if another one refuses the call (${env})."`
 }
 
 // Help is shown by --help.

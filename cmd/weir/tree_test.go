@@ -122,6 +122,21 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+func TestEverySettingHasAGroup(t *testing.T) {
+	for _, f := range commandTree(t)["serve"].Flags {
+		if f.Group == nil || settingGroups[f.Group.Key] == "" {
+			t.Errorf("--%s has no heading in the help: give its field a tag group with a key of settingGroups", f.Name)
+		}
+	}
+	help := weir(t, "serve", "--help").want(t, exitOK).out
+	_, fromBasics, _ := strings.Cut(help, "\n"+settingGroups["basics"]+"\n")
+	for key, heading := range settingGroups {
+		if key != "basics" && !strings.Contains(fromBasics, "\n"+heading+"\n") {
+			t.Errorf("the heading %q does not follow the basic settings", heading)
+		}
+	}
+}
+
 // Errors have the exit code that the documentation says, in one line of JSON on standard
 // error if JSON is wanted, and nothing stands on standard output then.
 func TestErrorsAreAlikeEverywhere(t *testing.T) {
