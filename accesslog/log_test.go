@@ -2,12 +2,10 @@ package accesslog
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,6 +14,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/weir-io/weir/internal/test/reallog"
 )
 
 const goodLine = `::1 - - [17/May/2015:10:05:03 +0000] "GET / HTTP/1.1" 200 1`
@@ -247,20 +247,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // The file holds 10,000 lines of a real site. The user agent of line 8899 was cut off.
 func TestRealLog(t *testing.T) {
-	const file = "../../shared/data/access-2015.log.gz"
-	f, err := os.Open(file)
-	if errors.Is(err, os.ErrNotExist) {
-		t.Skipf("the sample log %s is not there: it lies beside the checkout, not in it", file)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = f.Close() }()
-	text, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := NewReader(text, Format{})
+	r := NewReader(reallog.Open(t), Format{})
 	m := NewMerger(Window, r)
 	recs, err := All(m)
 	if err != nil {

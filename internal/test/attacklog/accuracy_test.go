@@ -2,7 +2,6 @@ package attacklog
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/test/reallog"
 )
 
 var (
@@ -24,7 +24,6 @@ var (
 	dump     = flag.String("dump", "", "write the logs, their labels and their attacks to this folder")
 	noStatus = flag.Bool("nostatus", false, "hide the status from the detector, as most live checks do")
 	calm     = flag.Bool("calm", false, "leave the attacks out of the generated logs")
-	realLog  = flag.String("real", "../../../../shared/data/access-2015.log.gz", "the real log, compressed")
 )
 
 // slowest is the longest median time to detect.
@@ -123,15 +122,7 @@ func chosenSeeds(t *testing.T) (chosen []uint64) {
 
 func realLines(t *testing.T) []Line {
 	t.Helper()
-	packed, err := os.ReadFile(*realLog)
-	if err != nil {
-		t.Skip("the access log is not beside the repository:", err)
-	}
-	text, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		t.Fatal(err)
-	}
-	records, err := accesslog.All(accesslog.NewReader(text, accesslog.Format{}))
+	records, err := accesslog.All(accesslog.NewReader(reallog.Open(t), accesslog.Format{}))
 	if err != nil {
 		t.Fatal(err)
 	}

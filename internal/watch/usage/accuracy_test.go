@@ -1,21 +1,19 @@
 package usage_test
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
 	"flag"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
 	"testing"
 
 	"github.com/weir-io/weir/accesslog"
+	"github.com/weir-io/weir/internal/test/reallog"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -174,15 +172,7 @@ func TestDistinctValuesBeyondTheRate(t *testing.T) {
 }
 
 func replay(t *testing.T, c *nodetest.Cluster) {
-	packed, err := os.ReadFile("../../../../shared/data/access-2015.log.gz")
-	if err != nil {
-		t.Skip("the access log is not beside the repository:", err)
-	}
-	text, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		t.Fatal(err)
-	}
-	records, err := accesslog.All(accesslog.NewReader(text, accesslog.Format{}))
+	records, err := accesslog.All(accesslog.NewReader(reallog.Open(t), accesslog.Format{}))
 	if err != nil {
 		t.Fatal(err)
 	}
