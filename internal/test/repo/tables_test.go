@@ -95,7 +95,7 @@ func TestRoutesTable(t *testing.T) {
 }
 
 func TestCallsTable(t *testing.T) {
-	for _, service := range []string{"Limiter", "Admin", "Auth"} {
+	for _, service := range []string{"Limiter", "Admin", "Auth", "Audit", "Watch", "Security"} {
 		rows := captures(`(?m)^(\| `+service+` \|.*)$`, section(t, "docs/api.md", "gRPC"))
 		calls := captures(`(?m)^ +rpc (\w+)\(`, read(t, "proto/weir/v1/"+strings.ToLower(service)+".proto"))
 		compare(t, "the table of "+service+"'s calls in docs/api.md", quoted(strings.Join(rows, "\n"), 1), calls)
