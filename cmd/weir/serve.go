@@ -66,7 +66,7 @@ type serveCmd struct {
 	Voters          int      `group:"cluster" env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote in leader elections: 1, 3 or 5 (default ${default}, ${env})."`
 
 	TrustedProxies httpattr.Proxies `group:"checks" env:"WEIR_TRUSTED_PROXIES" default:"loopback" placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For (default ${default}, ${env})."`
-	GeoDB          []string         `group:"checks" name:"geo-db" env:"WEIR_GEO_DB" placeholder:"FILE,…" help:"Databases (.mmdb) that say where clients are, for policies that name geo.country, geo.continent or geo.asn (${env})."`
+	GeoDB          []string         `group:"checks" name:"geo-db" env:"WEIR_GEO_DB" placeholder:"FILE" help:"Databases (.mmdb) that say where clients are, for policies that name geo.country, geo.continent or geo.asn (${env})."`
 	InlineLimits   bool             `group:"checks" env:"WEIR_INLINE_LIMITS" default:"true" help:"Let requests carry their own limit instead of using policies; =false refuses them (${env})."`
 
 	BucketMemory   settings.Size `group:"resources" env:"WEIR_BUCKET_MEMORY" default:"1GiB" placeholder:"SIZE" help:"Memory limit for counts; 1GiB holds about 10 million buckets (default ${default}, ${env})."`

@@ -10,16 +10,16 @@ type watchSettings struct {
 	Watch           bool          `group:"watching" env:"WEIR_WATCH" default:"true" help:"Record usage and violations; =false turns that off (${env})."`
 	WatchRate       int           `group:"watching" env:"WEIR_WATCH_RATE" default:"50000" placeholder:"N" help:"Checks recorded per second; above this rate they are sampled (default ${default}, ${env})."`
 	WatchMemory     settings.Size `group:"watching" env:"WEIR_WATCH_MEMORY" default:"64MiB" placeholder:"SIZE" help:"Memory limit for usage and violations (default ${default}, ${env})."`
-	WatchAttributes []string      `group:"watching" env:"WEIR_WATCH_ATTRIBUTES" placeholder:"NAME,…" help:"Attributes that usage is counted by; default: client_ip, user, client, path, method, user_agent, geo.country, geo.asn (${env})."`
-	WatchSecrets    []string      `group:"watching" env:"WEIR_WATCH_SECRETS" placeholder:"NAME,…" help:"Attributes that are shown as a hash; default: api_key, token, session, password, authorization (${env})."`
+	WatchAttributes []string      `group:"watching" env:"WEIR_WATCH_ATTRIBUTES" placeholder:"NAME" help:"Attributes that usage is counted by; default: client_ip, user, client, path, method, user_agent, geo.country, geo.asn (${env})."`
+	WatchSecrets    []string      `group:"watching" env:"WEIR_WATCH_SECRETS" placeholder:"NAME" help:"Attributes that are shown as a hash; default: api_key, token, session, password, authorization (${env})."`
 	KeyNames        bool          `group:"watching" env:"WEIR_KEY_NAMES" default:"true" help:"Keep the text of keys and attributes; =false keeps hashes alone (${env})."`
 
 	DecisionLog        string  `group:"logs" env:"WEIR_DECISION_LOG" placeholder:"FILE" help:"Where denials are written as JSON lines; - for standard output; default: nowhere (${env})."`
 	DecisionLogAllowed float64 `group:"logs" env:"WEIR_DECISION_LOG_ALLOWED" placeholder:"SHARE" help:"Share of allowed checks that are written too, 0 to 1; default: 0 (${env})."`
 
-	HTTPHosts []string `group:"watching" name:"http-hosts" env:"WEIR_HTTP_HOSTS" placeholder:"NAME,…" help:"Host names besides localhost under which a loopback listener serves the dashboard and usage (${env})."`
+	HTTPHosts []string `group:"watching" name:"http-hosts" env:"WEIR_HTTP_HOSTS" placeholder:"NAME" help:"Host names besides localhost under which a loopback listener serves the dashboard and usage (${env})."`
 
-	Prices []string `group:"watching" env:"WEIR_PRICES" placeholder:"NAME=PRICE,…" help:"What an hour of a core and of a GiB cost, as cpu_hour=0.04,gib_hour=0.005 (${env})."`
+	Prices []string `group:"watching" env:"WEIR_PRICES" placeholder:"NAME=PRICE" help:"What an hour of a core and of a GiB cost, as cpu_hour=0.04,gib_hour=0.005 (${env})."`
 	Notify string   `group:"watching" env:"WEIR_NOTIFY" placeholder:"FILE" help:"Receivers of alerts: webhooks, Slack, PagerDuty, Alertmanager (${env})."`
 	Feeds  string   `group:"checks" env:"WEIR_FEEDS" placeholder:"FILE" help:"Lists of addresses that follow a file or a URL (${env})."`
 

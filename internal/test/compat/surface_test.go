@@ -56,7 +56,7 @@ func surfaceOf(t *testing.T, r release, known []string) []string {
 
 var (
 	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z][a-z-]*)*)(?: [<\[]\S*)*  +[A-Z]`)
-	helpFlag     = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--(?:\[no-\])?[a-z][a-z0-9-]*)`)
+	helpFlag     = regexp.MustCompile(`(?m)^  (?:(-\w), |    )?(--(?:\[no-\])?[a-z][a-z0-9-]*)`)
 	helpVariable = regexp.MustCompile(`WEIR_[A-Z_]+`)
 )
 
