@@ -112,7 +112,6 @@ func frontEnds(t *testing.T, c *nodetest.Cluster) []frontEnd {
 // A key that is used up through one front end is denied through every other, and all of them at
 // once admit exactly the limit.
 func TestOneCountBehindAllFrontEnds(t *testing.T) {
-	t.Parallel()
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies:\n  - {name: user, key: [user], limits: [{algorithm: fixed_window, rate: 40/366d}]}\n")
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)

@@ -332,7 +332,6 @@ func TestSeedOnlyAnEmptyCluster(t *testing.T) {
 // A node that must compile its policies anew is not ready before they are in force:
 // until then it would allow what they limit.
 func TestReadyWithPoliciesOnly(t *testing.T) {
-	t.Parallel()
 	c := nodetest.Start(t, 1)
 	var text strings.Builder
 	text.WriteString(threeADay)
@@ -354,7 +353,6 @@ func TestReadyWithPoliciesOnly(t *testing.T) {
 // allowed. A single node waits for no peer: it starts and restarts in less time
 // than an election takes at least.
 func TestReadyMeansInForce(t *testing.T) {
-	t.Parallel()
 	cfg := nodetest.Config(t, "n1")
 	cfg.Policies = written(t, threeADay)
 	const election = 500 * time.Millisecond // the shortest that raft waits for a leader

@@ -51,7 +51,6 @@ func TestMountedConfigMap(t *testing.T) {
 }
 
 func TestPoliciesLargerThanAnAnswer(t *testing.T) {
-	t.Parallel()
 	at := atNode(t)
 	var all strings.Builder
 	for i := range 3 {
@@ -154,7 +153,6 @@ func TestRefreshKeepsTheActionOfAList(t *testing.T) {
 }
 
 func TestListLargerThanAnAnswer(t *testing.T) {
-	t.Parallel()
 	at := atNode(t)
 	keys := func(from, to, size int) string {
 		var b strings.Builder
