@@ -27,6 +27,21 @@ func TestOwnAgentAttributesCount(t *testing.T) {
 		{`match: {agent.class: none}`, "user=ann", true},
 		{`key: [agent.class]`, "user_agent=curl/8", true},
 
+		// A derived class is never absent, so these conditions ask whether the request has sent one.
+		{`when: 'attr["agent.class"] == ""'`, "user_agent=curl/8", true},
+		{`when: 'attr["agent.class"] == ""'`, "user_agent=curl/8 agent.class=gold", false},
+		{`when: 'attr["agent.class"] in ["", "free"]'`, "user=ann", true},
+		{`when: '!("agent.class" in attr) && attr.user == "ann"'`, "user=ann", true},
+		{`when: '!("agent.class" in attr) && attr.user == "ann"'`, "user=bob", false},
+		{`when: '!("agent.class" in attr) && int(attr.n) > 1'`, "n=2", true},
+		{`when: 'size(attr["agent.class"]) == 0'`, "user=ann", true},
+		// These conditions may be about the derived class, and see only that.
+		{`when: '"agent.class" in attr'`, "user_agent=curl/8", true},
+		{`when: 'attr["agent.class"] != "tool"'`, "user_agent=curl/8", false},
+		{`when: 'attr["agent.class"] in ["", "bot"]'`, "user_agent=curl/8", false},
+		{`when: '!attr["agent.class"].matches("^t")'`, "user_agent=curl/8", false},
+		{`when: 'attr["agent.class"] != attr.claimed'`, "user_agent=curl/8 claimed=tool", false},
+
 		{onlyOwn, "user_agent=curl/8 agent.class=gold", true},
 		{onlyOwn, "user_agent=curl/8", false},
 		{onlyOwn, "user=ann", false},

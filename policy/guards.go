@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/schedule"
 	"github.com/weir-io/weir/policy/when"
@@ -14,6 +15,7 @@ type guard struct {
 	schedules []*schedule.Schedule // any of them must be on; none = always
 	condition *when.Condition      // nil for none
 	numbers   []int32              // of the attributes that the condition names
+	sentClass bool                 // see testsSentClass
 }
 
 // newGuard returns the guard of a policy, nil for none.
@@ -23,6 +25,7 @@ func newGuard(p *document.Policy, number func(string) int32) *guard {
 	}
 	g := &guard{group: p.Group, schedules: p.Schedules, condition: p.When}
 	if p.When != nil {
+		g.sentClass = testsSentClass(p.When)
 		for _, name := range p.When.Names() {
 			g.numbers = append(g.numbers, number(name))
 		}
@@ -54,6 +57,9 @@ func (sc *choiceScratch) holds(g *guard) bool {
 	}
 	sc.guard = g
 	ok, err := g.condition.Holds(sc)
+	if !ok && g.sentClass && sc.sent(reserved.AgentClass) == "" {
+		ok, err = g.condition.Holds(withoutClass{sc})
+	}
 	if err != nil {
 		sc.failed++
 	}

@@ -8,11 +8,7 @@ import (
 )
 
 var (
-	agentClasses = []string{
-		useragent.Browser.String(), useragent.Tool.String(), useragent.Bot.String(), useragent.None.String(),
-	}
-
-	classSpelling    = spelling{"a derived class is browser, tool, bot or none", among(agentClasses...), strings.ToLower}
+	classSpelling    = spelling{"a derived class is browser, tool, bot or none", among(useragent.Classes()...), strings.ToLower}
 	verifiedSpelling = spelling{"the derived value is true or false", among("true", "false"), strings.ToLower}
 	botSpelling      = spelling{"the known bots are " + strings.Join(useragent.Names(), ", "), botName, strings.ToLower}
 )

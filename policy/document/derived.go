@@ -19,7 +19,7 @@ func (r *reader) adviseName(at *token.Token, path, name string) {
 	var note string
 	switch {
 	case name == reserved.AgentClass:
-		note = "weir derives %s from user_agent unless a request sends its own, so it is never absent: " +
+		note = "weir derives %s from user_agent unless a request sends its own: " +
 			"a request with neither has the class none"
 	case reserved.OfAgent(name):
 		note = "weir derives %s from user_agent unless a request sends its own: requests must send one of the two"

@@ -35,7 +35,7 @@ func TestAgentValuesGetNotesAndNoWarnings(t *testing.T) {
 		"match: {agent.bot: Googlebot}":                `write "googlebot"`,
 		`when: 'attr["agent.verified"] == "yes"'`:      `"yes" matches only requests that send their own`,
 		`when: 'attr["agent.bot"].startsWith("Acme")'`: `"Acme" matches only requests that send their own`,
-		`when: 'attr["agent.class"] == ""'`:            `so it is never absent`,
+		`when: 'attr["agent.class"] == ""'`:            `a request with neither has the class none`,
 	} {
 		d := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s}], "+policy))
 		if got := d.Notes.Error(); !strings.Contains(got, want) || len(d.Warnings) > 0 {

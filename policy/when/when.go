@@ -63,7 +63,8 @@ type Condition struct {
 	cel    cel.Program // nil if form is set
 
 	comparisons []Comparison
-	never       bool // whether its literals make it false
+	presence    []string // see TestsPresence
+	never       bool     // whether its literals make it false
 }
 
 // String returns the expression as it was written.
@@ -194,6 +195,7 @@ func compile(text string, shallow bool) (c *Condition, err error) {
 	if err := c.examine(root, root.Expr()); err != nil {
 		return nil, err
 	}
+	c.presence = presenceTests(root, c.comparisons)
 	// A pattern that is not a regular expression is found by Program only.
 	program, err := env.Program(checked, cel.EvalOptions(cel.OptOptimize))
 	if err != nil {

@@ -80,5 +80,10 @@ func index() map[string]meaning {
 	return all
 }
 
+// Classes returns the names of all classes.
+func Classes() []string {
+	return []string{Browser.String(), Tool.String(), Bot.String(), None.String()}
+}
+
 // Names returns the names that [Classify] gives to well-known bots, sorted.
 func Names() []string { return slices.Sorted(maps.Keys(bots)) }
