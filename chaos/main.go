@@ -22,7 +22,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -34,6 +33,7 @@ import (
 	"github.com/weir-io/weir/chaos/proc"
 	"github.com/weir-io/weir/chaos/report"
 	"github.com/weir-io/weir/chaos/rig"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // Exit codes.
@@ -159,12 +159,10 @@ func runAll(ctx context.Context, chosen []Scenario, o options) int {
 
 // build builds weir with the tag faultinject. A static binary runs in an image without a C library.
 func build(ctx context.Context, binary string, static bool) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", "faultinject", "-o", binary, "github.com/weir-io/weir/cmd/weir")
+	cmd := process.BuildCommand(ctx, binary, "-tags=faultinject")
 	if static {
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build weir: %w\n%s", err, out)
-	}
-	return nil
+	_, err := process.Output(cmd)
+	return err
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/chaos/trace"
+	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -29,8 +30,8 @@ type Node struct {
 
 	cluster  *Cluster
 	conn     *grpc.ClientConn
-	cmd      *exec.Cmd  // nil while no process runs
-	ended    chan error // gets the result of cmd.Wait
+	cmd      *exec.Cmd        // nil while no process runs
+	process  *process.Process // runs cmd
 	starts   int
 	unstarve func() // ends Starve and waits for it; nil if the node is not starved
 }
@@ -53,19 +54,13 @@ func (n *Node) Start() error {
 		return fmt.Errorf("start %s: it runs", n.ID)
 	}
 	cmd := n.cluster.Driver.Command(n.Spec)
-	logs, err := os.OpenFile(n.path(".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	p, err := process.Start(cmd, n.path(".log")) // Close ends it at the latest
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.ID, err)
 	}
-	cmd.Stdout, cmd.Stderr = logs, logs
-	if err := cmd.Start(); err != nil {
-		return errors.Join(fmt.Errorf("start %s: %w", n.ID, err), logs.Close())
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }() // ends with the process, which Close ends at the latest
-	n.cmd, n.ended = cmd, ended
+	n.cmd, n.process = cmd, p
 	n.starts++
-	return logs.Close()
+	return nil
 }
 
 // alive returns an error if the node has no process, or if that has ended by itself.
@@ -73,7 +68,7 @@ func (n *Node) alive() error {
 	if !n.Running() {
 		return fmt.Errorf("%s does not run", n.ID)
 	}
-	if len(n.ended) > 0 {
+	if n.process.Ended() {
 		return fmt.Errorf("%s has ended by itself: see %s", n.ID, n.path(".log"))
 	}
 	return nil
@@ -134,7 +129,7 @@ func (n *Node) Kill() error {
 	if err := n.signal(syscall.SIGKILL); err != nil {
 		return err
 	}
-	if err := <-n.ended; err == nil {
+	if err := n.process.Wait(); err == nil {
 		return errors.Join(fmt.Errorf("%s ended by itself as it was killed", n.ID), n.gone())
 	}
 	return n.gone()
@@ -164,8 +159,8 @@ func (n *Node) Abort(ctx context.Context) error {
 // Wait waits for the process to end. The error wraps an [exec.ExitError] if its exit code is not 0.
 func (n *Node) Wait(ctx context.Context) error {
 	select {
-	case err := <-n.ended:
-		return errors.Join(err, n.gone())
+	case <-n.process.Done():
+		return errors.Join(n.process.Wait(), n.gone())
 	case <-ctx.Done():
 		return fmt.Errorf("wait for %s to end: %w", n.ID, ctx.Err())
 	}
@@ -173,7 +168,7 @@ func (n *Node) Wait(ctx context.Context) error {
 
 // gone forgets a process that has ended, and reads its trace.
 func (n *Node) gone() error {
-	n.cmd, n.ended = nil, nil
+	n.cmd, n.process = nil, nil
 	now, err := Clock()
 	if err != nil {
 		return err
@@ -197,7 +192,7 @@ func (n *Node) gone() error {
 func (n *Node) WaitReady(ctx context.Context) error {
 	defer n.conn.ResetConnectBackoff()
 	err := Until(ctx, n.ID+" to be ready", func() (err error) {
-		if len(n.ended) == 0 {
+		if n.Running() && !n.process.Ended() {
 			_, err = n.get(ctx, "/readyz")
 		}
 		return err

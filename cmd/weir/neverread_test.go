@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/node"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -68,22 +69,18 @@ func besideNeverRead(b *testing.B, keyBytes int) {
 	}
 	dir := b.TempDir()
 	binary := filepath.Join(dir, "weir")
-	if out, err := exec.CommandContext(b.Context(), "go", "build", "-o", binary, ".").CombinedOutput(); err != nil {
-		b.Fatalf("build: %v\n%s", err, out)
+	if _, err := process.Output(process.BuildCommand(b.Context(), binary)); err != nil {
+		b.Fatal(err)
 	}
 	args := append([]string{"serve", "-o", "json", "--bucket-memory", "64MiB", "--policies", file(b, "many.yaml", manyLimits())}, free...)
-	serve := exec.CommandContext(b.Context(), binary, args...)
-	serve.Cancel = func() error { return serve.Process.Signal(os.Interrupt) }
-	serve.WaitDelay = time.Minute
+	serve := exec.Command(binary, args...)
 	stdout, err := serve.StdoutPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
-	if err := serve.Start(); err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { // after the context of b has ended
-		if err := serve.Wait(); err != nil && !errors.Is(err, context.Canceled) {
+	p := process.Launch(b, serve)
+	b.Cleanup(func() {
+		if err := errors.Join(p.Signal(os.Interrupt), p.Wait()); err != nil {
 			b.Errorf("serve: %v", err)
 		}
 	})
@@ -135,11 +132,9 @@ func neverRead(b *testing.B, addr string, keyBytes int) (stop func()) {
 	b.Helper()
 	flood := exec.CommandContext(b.Context(), os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkFlood$", "-test.benchtime=1x")
 	flood.Env = append(os.Environ(), "GOMAXPROCS=1", fmt.Sprintf("FLOOD=%s %d", addr, keyBytes))
-	if err := flood.Start(); err != nil {
-		b.Fatal(err)
-	}
+	p := process.Launch(b, flood)
 	return func() {
-		if err := errors.Join(flood.Process.Kill(), flood.Wait()); flood.ProcessState.Exited() {
+		if err := p.KillAfter(0); flood.ProcessState.Exited() {
 			b.Errorf("the flood ended by itself: %v", err)
 		}
 	}

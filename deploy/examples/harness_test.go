@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -136,35 +135,7 @@ func run(t testing.TB, addr, dir, name string, args ...string) {
 	}
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "LD_LIBRARY_PATH="+strings.Join(libraries, ":"), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
-	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("start %s: %v", name, err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = cmd.Wait() // it is killed, or the poll below says what it printed
-	}()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-ended
-		if t.Failed() {
-			t.Logf("%s said:\n%s", filepath.Base(name), output.String())
-		}
-	})
-	poll.Eventually(t, filepath.Base(name)+" listens at "+addr, func() error {
-		select {
-		case <-ended:
-			t.Fatalf("%s ended by itself", filepath.Base(name))
-		default:
-		}
-		conn, err := net.Dial("tcp", addr)
-		if err == nil {
-			err = conn.Close()
-		}
-		return err
-	})
+	process.Launch(t, cmd).AwaitListener(t, addr)
 }
 
 // An answer is what a client got from the proxy.

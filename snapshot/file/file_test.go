@@ -10,9 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
@@ -52,20 +50,14 @@ func TestKilledWriter(t *testing.T) {
 	for range *kills {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestKilledWriter$")
 		cmd.Env = append(os.Environ(), "WEIR_TEST_WRITE="+dir)
-		cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		poll.Eventually(t, "the process to write", func() error {
+		writer := process.Launch(t, cmd)
+		writer.Await(t, "the process to write", func() error {
 			if len(names(t, store)) > 0 {
 				return nil
 			}
 			return os.ErrNotExist
 		})
-		if err := cmd.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		_ = cmd.Wait() // it was killed
+		writer.Kill()
 		for _, name := range names(t, store) {
 			data, err := store.Get(t.Context(), "c/1", name)
 			if err != nil {

@@ -2,7 +2,6 @@
 package snapshottest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -17,14 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // A Redis is a real redis-server that keeps nothing on disk.
 type Redis struct {
-	Addr string // host:port
-	dir  string
-	cmd  *exec.Cmd
+	Addr   string // host:port
+	dir    string
+	server *process.Process
 }
 
 // StartRedis starts a server with further arguments until the test ends. It skips the test
@@ -35,8 +34,8 @@ func StartRedis(t testing.TB, args ...string) *Redis {
 		t.Skip("redis-server is not installed: apt-get install redis-server")
 	}
 	r := &Redis{Addr: freeaddr.Free(t), dir: t.TempDir()}
-	r.Start(t, args...)
 	t.Cleanup(r.Kill)
+	r.Start(t, args...)
 	return r
 }
 
@@ -53,28 +52,18 @@ func (r *Redis) Start(t testing.TB, args ...string) {
 		t.Fatal(err)
 	}
 	args = append([]string{config, "--bind", host, "--port", port, "--save", "", "--appendonly", "no", "--dir", r.dir}, args...)
-	r.cmd = exec.Command("redis-server", args...)
-	r.cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
-	var out bytes.Buffer
-	r.cmd.Stdout, r.cmd.Stderr = &out, &out
-	if err := r.cmd.Start(); err != nil {
+	// The server may outlive t, which can be a subtest of the test that called StartRedis.
+	r.server, err = process.Start(exec.Command("redis-server", args...), filepath.Join(r.dir, "redis.log"))
+	if err != nil {
 		t.Fatal(err)
 	}
-	poll.Eventually(t, "redis-server to answer", func() error {
-		conn, err := net.DialTimeout("tcp", r.Addr, time.Second)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
+	r.server.AwaitListener(t, r.Addr)
 }
 
 // Kill ends the server at once.
 func (r *Redis) Kill() {
-	if r.cmd != nil {
-		_ = r.cmd.Process.Kill() // it may have ended
-		_ = r.cmd.Wait()
-		r.cmd = nil
+	if r.server != nil {
+		r.server.Kill()
 	}
 }
 
@@ -86,7 +75,7 @@ func (r *Redis) Continue(t testing.TB) { r.signal(t, unix.SIGCONT) }
 
 func (r *Redis) signal(t testing.TB, s os.Signal) {
 	t.Helper()
-	if err := r.cmd.Process.Signal(s); err != nil {
+	if err := r.server.Signal(s); err != nil {
 		t.Fatal(err)
 	}
 }

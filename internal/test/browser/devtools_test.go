@@ -2,16 +2,18 @@ package browser
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 var enabled = flag.Bool("browser", false, "run the tests that need Chromium")
@@ -68,7 +70,7 @@ type message struct {
 // A chromium is a browser process. It reads commands from descriptor 3 and writes messages to descriptor 4, both
 // as JSON that ends in a zero byte. It exits when descriptor 3 is closed, and so does not outlive the tests.
 type chromium struct {
-	cmd      *exec.Cmd
+	process  *process.Process
 	profile  string
 	commands *os.File
 	ended    chan struct{} // closed by read
@@ -92,29 +94,27 @@ func startChromium(program string) (*chromium, error) {
 		"--disable-component-update", "--disable-extensions", "--disable-sync", "--no-first-run", "--no-startup-window",
 		"--disable-gpu", "--disable-dev-shm-usage", "--disable-crash-reporter", "--password-store=basic",
 		"--disable-smooth-scrolling")
-	var log bytes.Buffer
-	cmd.ExtraFiles, cmd.Stderr, cmd.WaitDelay = []*os.File{theirIn, theirOut}, &log, 5*time.Second
-	if err := errors.Join(cmd.Start(), theirIn.Close(), theirOut.Close()); err != nil {
+	cmd.ExtraFiles = []*os.File{theirIn, theirOut}
+	p, err := process.Start(cmd, filepath.Join(profile, "output.log"))
+	if err := errors.Join(err, theirIn.Close(), theirOut.Close()); err != nil {
 		return nil, err
 	}
 	c := &chromium{
-		cmd: cmd, profile: profile, commands: commands, ended: make(chan struct{}),
+		process: p, profile: profile, commands: commands, ended: make(chan struct{}),
 		answers: map[int]chan message{}, listeners: map[string]func(message){},
 	}
 	go c.read(messages)
 	if err := c.call("", "Browser.getVersion", nil, nil); err != nil {
-		c.stop()
-		return nil, fmt.Errorf("%w\n%s", err, &log)
+		defer c.stop()
+		return nil, fmt.Errorf("%w\n%s", err, p.Logged())
 	}
 	return c, nil
 }
 
 func (c *chromium) stop() {
-	_ = c.commands.Close() // the browser is killed if it does not notice
-	kill := time.AfterFunc(10*time.Second, func() { _ = c.cmd.Process.Kill() })
-	defer kill.Stop()
-	_ = c.cmd.Wait()            // its exit code says nothing about weir
-	_ = os.RemoveAll(c.profile) // it is a temporary folder
+	_ = c.commands.Close()                    // the browser is killed if it does not notice
+	_ = c.process.KillAfter(10 * time.Second) // its exit code says nothing about weir
+	_ = os.RemoveAll(c.profile)               // it is a temporary folder
 }
 
 // read hands out messages until the browser has ended.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -21,7 +22,7 @@ func TestCompilerFails(t *testing.T) {
 			t.Parallel()
 			nodes := newCluster(t, 3, "--bootstrap-expect", "3", "--voters", "1") // the first one leads
 			leader, ill := nodes[0], nodes[2]
-			ill.env = []string{"WEIR_FAULT=" + fault + ":boom"}
+			ill.Env = []string{"WEIR_FAULT=" + fault + ":boom"}
 			start(nodes...)
 			leader.applied(document("good"))
 			decidesBy(ill, "good")
@@ -36,7 +37,7 @@ func TestCompilerFails(t *testing.T) {
 				must(t, ill.ready())
 			}
 			quarantined()
-			stop(syscall.SIGKILL, ill)
+			process.Stop(syscall.SIGKILL, ill)
 			start(ill)
 			quarantined()
 			leader.applied(document("better"))
@@ -48,7 +49,7 @@ func TestCompilerFails(t *testing.T) {
 // decidesBy waits until a node answers checks of domain shop by a policy.
 func decidesBy(n *node, policy string) {
 	n.t.Helper()
-	poll.Eventually(n.t, n.id+" to decide by "+policy, func() error {
+	poll.Eventually(n.t, n.ID+" to decide by "+policy, func() error {
 		r, err := n.Check(n.t.Context(), &weirv1.CheckRequest{Domain: "shop"})
 		if err == nil && r.GetPolicy() != policy {
 			err = fmt.Errorf("%v", r)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
@@ -87,13 +88,13 @@ func inTurns(b *testing.B, nodes [2]*node, weight int, batches []*weirv1.CheckBa
 	var times [2][]time.Duration
 	for b.Loop() {
 		for i, n := range nodes {
-			must(b, nodes[1-i].cmd.Process.Signal(syscall.SIGSTOP))
+			must(b, nodes[1-i].Signal(syscall.SIGSTOP))
 			began := time.Now()
 			for range turns[i] {
 				times[i] = append(times[i], saturate(n, batches, turn)...)
 			}
 			took[i] += time.Since(began)
-			must(b, nodes[1-i].cmd.Process.Signal(syscall.SIGCONT))
+			must(b, nodes[1-i].Signal(syscall.SIGCONT))
 		}
 	}
 	p99 := func(all []time.Duration) float64 {
@@ -129,15 +130,15 @@ const costBatch, costWeight = 1000, 3
 // localCopyCost compares a node that keeps its counts on a disk with one that does not, and times its restart.
 func localCopyCost(b *testing.B, keys int) {
 	batches, with := batchesOf(b, keys, costBatch), newCluster(b, 1)[0]
-	with.args[slices.Index(with.args, with.dir)] = b.TempDir()
+	with.Args[slices.Index(with.Args, with.Dir)] = b.TempDir()
 	without := loaded(b, batches)
 	copiedLocally(load(b, batches, with))
 	inTurns(b, [2]*node{with, without}, costWeight, batches)
 	b.ReportMetric(with.metric("weir_local_copy_bytes")/1e6, "MB-on-disk")
 
-	stop(syscall.SIGKILL, without)
+	process.Stop(syscall.SIGKILL, without)
 	began := time.Now()
-	stop(syscall.SIGTERM, with)
+	process.Stop(syscall.SIGTERM, with)
 	b.ReportMetric(time.Since(began).Seconds(), "s-stop")
 	began = time.Now()
 	start(with)
@@ -154,7 +155,7 @@ func snapshotCost(b *testing.B, place string, keys int, measured func()) {
 	b.ReportMetric((with.metric("weir_snapshot_bytes_total")-before)/1e6/b.Elapsed().Seconds(), "MB-written/s")
 	measured()
 
-	stop(syscall.SIGKILL, with, without)
+	process.Stop(syscall.SIGKILL, with, without)
 	start(with)
 	sharing(with)
 	began := time.Now()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -57,7 +58,7 @@ func exact(n *node) error {
 // chargeCustomers lets the customers use their quotas, once every partition is in its place.
 func chargeCustomers(n *node) {
 	n.applied(quotas)
-	_, err := weir(n.t, "cluster", "wait", "--addr", n.grpc)
+	_, err := weir(n.t, "cluster", "wait", "--addr", n.GRPC)
 	must(n.t, err)
 	_, err = askCustomers(n, false)
 	must(n.t, err)
@@ -68,7 +69,7 @@ func chargeCustomers(n *node) {
 func copiedLocally(nodes ...*node) {
 	began := time.Now().Add(time.Second)
 	for _, n := range nodes {
-		poll.Eventually(n.t, "the local copy of "+n.id, poll.True(func() bool {
+		poll.Eventually(n.t, "the local copy of "+n.ID, poll.True(func() bool {
 			return time.Since(began).Seconds() > n.metric("weir_local_copy_lag_seconds")
 		}))
 	}
@@ -82,12 +83,12 @@ func TestTotalStopKeepsCounts(t *testing.T) {
 			start(nodes...)
 			sharing(nodes...)
 			chargeCustomers(nodes[0])
-			stop(syscall.SIGTERM, nodes...)
+			process.Stop(syscall.SIGTERM, nodes...)
 			start(nodes...)
 			must(t, exact(nodes[0]))
 
 			copiedLocally(nodes...)
-			stop(syscall.SIGKILL, nodes...)
+			process.Stop(syscall.SIGKILL, nodes...)
 			start(nodes...)
 			must(t, exact(nodes[0]))
 		})
@@ -100,7 +101,7 @@ func TestTotalStopWithOneNodeLost(t *testing.T) {
 	sharing(nodes...)
 	chargeCustomers(nodes[0])
 	copiedLocally(nodes...)
-	stop(syscall.SIGKILL, nodes...)
+	process.Stop(syscall.SIGKILL, nodes...)
 	start(nodes[1:]...)
 	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[1]) })
 }
@@ -109,7 +110,7 @@ func TestTotalStopWithOneNodeLost(t *testing.T) {
 func TestCountsComeBackAfterAPause(t *testing.T) {
 	nodes := newCluster(t, 5, "--no-local-copy")
 	for _, n := range nodes[:3] {
-		n.args = append(n.args, "--bootstrap-expect", "3")
+		n.Args = append(n.Args, "--bootstrap-expect", "3")
 	}
 	start(nodes[:3]...)
 	start(nodes[3:]...)
@@ -117,14 +118,14 @@ func TestCountsComeBackAfterAPause(t *testing.T) {
 	chargeCustomers(nodes[0])
 	time.Sleep(time.Second) // the replicas need the last hits
 	for _, n := range nodes[3:] {
-		must(t, n.cmd.Process.Signal(syscall.SIGSTOP))
+		must(t, n.Signal(syscall.SIGSTOP))
 	}
 	sharing(nodes[:3]...)
 	if exact(nodes[0]) == nil {
 		t.Fatal("no partition has started cold")
 	}
 	for _, n := range nodes[3:] {
-		must(t, n.cmd.Process.Signal(syscall.SIGCONT))
+		must(t, n.Signal(syscall.SIGCONT))
 	}
 	began := time.Now()
 	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[0]) })
@@ -134,14 +135,14 @@ func TestCountsComeBackAfterAPause(t *testing.T) {
 // A file that is damaged, or a disk that is full or hangs, costs the copy and no check.
 func TestDiskOfTheLocalCopy(t *testing.T) {
 	n := newCluster(t, 1)[0]
-	disk := volume.Mount(t, n.dir)
+	disk := volume.Mount(t, n.Dir)
 	start(n)
 	chargeCustomers(n)
 	warned := func(of string) {
 		t.Helper()
 		poll.Eventually(t, "a warning of "+of, poll.True(func() bool {
-			log, _ := os.ReadFile(n.log)
-			return strings.Contains(string(log), of)
+			log := n.Logged()
+			return strings.Contains(log, of)
 		}))
 	}
 	rounds := 0
@@ -166,12 +167,12 @@ func TestDiskOfTheLocalCopy(t *testing.T) {
 	warned("the disk is full")
 	churn()
 	free()
-	stop(syscall.SIGTERM, n)
+	process.Stop(syscall.SIGTERM, n)
 	start(n)
 	must(t, exact(n))
 
-	stop(syscall.SIGTERM, n)
-	must(t, os.WriteFile(filepath.Join(n.dir, "counts"), []byte("noise"), 0o600))
+	process.Stop(syscall.SIGTERM, n)
+	must(t, os.WriteFile(filepath.Join(n.Dir, "counts"), []byte("noise"), 0o600))
 	start(n)
 	warned("it is damaged")
 	_, err := askCustomers(n, true)
@@ -185,12 +186,12 @@ func TestBackupOfARunningCluster(t *testing.T) {
 	sharing(nodes...)
 	chargeCustomers(nodes[0])
 	backup := "file:" + volume.InMemory(t)
-	_, err := weir(t, "snapshot", "save", "--addr", nodes[1].grpc, "--to", backup)
+	_, err := weir(t, "snapshot", "save", "--addr", nodes[1].GRPC, "--to", backup)
 	must(t, err)
-	stop(syscall.SIGKILL, nodes...)
+	process.Stop(syscall.SIGKILL, nodes...)
 
 	n := newCluster(t, 1)[0]
-	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", n.dir, "--node-id", n.id)
+	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", n.Dir, "--node-id", n.ID)
 	must(t, err)
 	start(n)
 	must(t, exact(n))
@@ -200,17 +201,17 @@ func TestBackupOfARunningCluster(t *testing.T) {
 func TestCountsOutlastASecondLoss(t *testing.T) {
 	nodes := newCluster(t, 5)
 	for _, n := range nodes[:3] {
-		n.args = append(n.args, "--bootstrap-expect", "3")
+		n.Args = append(n.Args, "--bootstrap-expect", "3")
 	}
 	start(nodes[:3]...)
 	start(nodes[3:]...)
 	sharing(nodes...)
 	chargeCustomers(nodes[0])
 	copiedLocally(nodes...)
-	stop(syscall.SIGKILL, nodes[3:]...)
+	process.Stop(syscall.SIGKILL, nodes[3:]...)
 	sharing(nodes[:3]...)
 	copiedLocally(nodes[:3]...)
-	stop(syscall.SIGKILL, nodes[:3]...)
+	process.Stop(syscall.SIGKILL, nodes[:3]...)
 	start(nodes[:3]...)
 	start(nodes[3:]...)
 	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[0]) })

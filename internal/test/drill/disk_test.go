@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -47,8 +48,8 @@ func diskOfAVoter(t *testing.T, state string, answer time.Duration, fault func(*
 	voters, fourth := nodes[:3], nodes[3]
 	var volumes []*volume.Volume
 	for _, n := range voters {
-		n.args = append(n.args, "--bootstrap-expect", "3")
-		volumes = append(volumes, volume.Mount(t, n.dir))
+		n.Args = append(n.Args, "--bootstrap-expect", "3")
+		volumes = append(volumes, volume.Mount(t, n.Dir))
 	}
 	start(voters...)
 	start(fourth)
@@ -72,17 +73,17 @@ func diskOfAVoter(t *testing.T, state string, answer time.Duration, fault func(*
 	others[0].applied(bulky())
 	t.Logf("after %v another node has made a change", time.Since(began))
 	poll.Eventually(t, "/readyz to name the disk", poll.True(func() bool { return strings.Contains(fmt.Sprint(victim.ready()), "disk") }))
-	poll.Eventually(t, victim.id+" not to count as up", func() error {
+	poll.Eventually(t, victim.ID+" not to count as up", func() error {
 		r, err := others[0].ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 		for _, m := range r.GetMembers() {
-			if m.GetNodeId() == victim.id && m.GetState() == weirv1.Member_STATE_UP {
+			if m.GetNodeId() == victim.ID && m.GetState() == weirv1.Member_STATE_UP {
 				return fmt.Errorf("%v", m)
 			}
 		}
 		return err
 	})
 	t.Logf("after %v it does not count as up", time.Since(began))
-	stop(syscall.SIGKILL, fourth)
+	process.Stop(syscall.SIGKILL, fourth)
 	sharing(others...)
 	t.Logf("after %v two nodes own all partitions", time.Since(began))
 

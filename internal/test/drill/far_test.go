@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/chaos/network"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -28,14 +29,14 @@ func newFarCluster(t *testing.T) ([]*node, *network.Network) {
 	var seeds []string
 	for i, n := range nodes {
 		end := network.Node{
-			Name: n.id, TCP: []uint16{peerPort, gossipPort}, UDP: []uint16{gossipPort},
+			Name: n.ID, TCP: []uint16{peerPort, gossipPort}, UDP: []uint16{gossipPort},
 			Bound: netip.AddrFrom4([4]byte{127, block, 3, byte(i + 1)}), Advertised: netip.AddrFrom4([4]byte{127, block, 4, byte(i + 1)}),
 		}
 		ends, seeds = append(ends, end), append(seeds, fmt.Sprint(end.Advertised, ":", gossipPort))
 	}
 	for i, n := range nodes {
-		n.args = []string{
-			"serve", "--data-dir", n.dir, "--grpc-addr", n.grpc, "--http-addr", n.http, "--bootstrap-expect", "3",
+		n.Args = []string{
+			"serve", "--data-dir", n.Dir, "--grpc-addr", n.GRPC, "--http-addr", n.HTTP, "--bootstrap-expect", "3",
 			"--peer-addr", fmt.Sprint(ends[i].Bound, ":", peerPort), "--gossip-addr", fmt.Sprint(ends[i].Bound, ":", gossipPort),
 			"--advertise", ends[i].Advertised.String(), "--join", strings.Join(seeds, ","),
 		}
@@ -116,13 +117,13 @@ func TestDistance(t *testing.T) {
 	chargeCustomers(nodes[0])
 	cluster := func(at *node, args ...string) {
 		t.Helper()
-		_, err := weir(t, append(append([]string{"cluster"}, args...), "--addr", at.grpc)...)
+		_, err := weir(t, append(append([]string{"cluster"}, args...), "--addr", at.GRPC)...)
 		must(t, err)
 	}
 
 	nodes = leaderFirst(nodes)
-	askDuring(nodes[1], "SIGTERM of the leader", func() { stop(syscall.SIGTERM, nodes[0]) })
-	if log, _ := os.ReadFile(nodes[0].log); strings.Contains(string(log), "drain failed") {
+	askDuring(nodes[1], "SIGTERM of the leader", func() { process.Stop(syscall.SIGTERM, nodes[0]) })
+	if log := nodes[0].Logged(); strings.Contains(log, "drain failed") {
 		t.Error("the drain has not ended in its time")
 	}
 	askDuring(nodes[1], "its return", func() {
@@ -134,7 +135,7 @@ func TestDistance(t *testing.T) {
 
 	nodes = leaderFirst(nodes)
 	began := time.Now()
-	stop(syscall.SIGKILL, nodes[0])
+	process.Stop(syscall.SIGKILL, nodes[0])
 	sharing(nodes[1:]...)
 	poll.Eventually(t, "owners to decide again", func() error { return exact(nodes[1]) })
 	t.Logf("owners decide again %v after the leader was killed", time.Since(began))
@@ -143,7 +144,7 @@ func TestDistance(t *testing.T) {
 	cluster(nodes[1], "wait")
 
 	nodes = leaderFirst(nodes)
-	askDuring(nodes[1], "the drain of a follower", func() { cluster(nodes[1], "drain", nodes[2].id) })
+	askDuring(nodes[1], "the drain of a follower", func() { cluster(nodes[1], "drain", nodes[2].ID) })
 	must(t, exact(nodes[1]))
 }
 
@@ -152,7 +153,7 @@ func TestFollowerCatchesUpOverANarrowLink(t *testing.T) {
 	start(nodes...)
 	sharing(nodes...)
 	nodes[0].applied(quotas)
-	stop(syscall.SIGTERM, nodes[2])
+	process.Stop(syscall.SIGTERM, nodes[2])
 
 	const clients = 130_000 // 24 MB
 	var records strings.Builder
@@ -161,14 +162,14 @@ func TestFollowerCatchesUpOverANarrowLink(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "clients.json")
 	must(t, os.WriteFile(file, []byte(records.String()), 0o600))
-	_, err := weir(t, "clients", "apply", "-f", file, "--addr", nodes[0].grpc)
+	_, err := weir(t, "clients", "apply", "-f", file, "--addr", nodes[0].GRPC)
 	must(t, err)
 
 	links.Shape(network.Shape{Rate: 40_000_000 / 8})
 	began := time.Now()
 	start(nodes[2])
 	poll.Eventually(t, "the last record", func() error {
-		_, err := weir(t, "clients", "get", "quota", fmt.Sprintf("client-%06d", clients-1), "--addr", nodes[2].grpc)
+		_, err := weir(t, "clients", "get", "quota", fmt.Sprintf("client-%06d", clients-1), "--addr", nodes[2].GRPC)
 		return err
 	})
 	t.Logf("the follower has %d MB of records after %v", records.Len()/1e6, time.Since(began))

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -31,7 +30,7 @@ func visit(domain, kind string, client int) *weirv1.CheckRequest {
 func (n *node) refusals(requests ...*weirv1.CheckRequest) (refused int) {
 	r, err := n.CheckBatch(n.t.Context(), &weirv1.CheckBatchRequest{Requests: requests})
 	if err != nil {
-		n.t.Errorf("check at %s: %v", n.id, err)
+		n.t.Errorf("check at %s: %v", n.ID, err)
 	}
 	for _, verdict := range r.GetResponses() {
 		if !verdict.GetAllowed() || verdict.GetDegraded() {
@@ -56,7 +55,7 @@ func TestFlood(t *testing.T) {
 			nodes[0].applied(fmt.Sprintf(paced, "bank"))
 			spent := visit("shop", "visitor", -1)
 			for _, n := range nodes {
-				poll.Eventually(t, "the policies at "+n.id, poll.True(func() bool {
+				poll.Eventually(t, "the policies at "+n.ID, poll.True(func() bool {
 					r, err := n.Check(t.Context(), visit("bank", "second", -1))
 					return err == nil && r.GetRemaining() > 0 && !r.GetDegraded()
 				}))
@@ -85,18 +84,17 @@ func TestFlood(t *testing.T) {
 				t.Errorf("a key that was spent says %v, %v", r, err)
 			}
 			for _, n := range nodes {
-				log, err := os.ReadFile(n.log)
-				must(t, err)
-				lines := strings.Count(string(log), "bucket memory is full")
-				if lines < 1 || lines > 2 || !strings.Contains(string(log), "domain="+tt.domain+" domain_bytes") {
-					t.Errorf("%s says %d times that memory is full, want once a minute, with the domain", n.id, lines)
+				log := n.Logged()
+				lines := strings.Count(log, "bucket memory is full")
+				if lines < 1 || lines > 2 || !strings.Contains(log, "domain="+tt.domain+" domain_bytes") {
+					t.Errorf("%s says %d times that memory is full, want once a minute, with the domain", n.ID, lines)
 				}
 				page, err := n.get("/metrics")
 				must(t, err)
 				if _, count, ok := strings.Cut(page, `weir_replication_refused_total{what="memory"} `); ok && count[0] != '0' {
-					t.Errorf("%s had no room for copies", n.id)
+					t.Errorf("%s had no room for copies", n.ID)
 				}
-				t.Logf("%s holds %v buckets in %v bytes", n.id, n.metric("weir_buckets"), n.metric("weir_bucket_bytes"))
+				t.Logf("%s holds %v buckets in %v bytes", n.ID, n.metric("weir_buckets"), n.metric("weir_bucket_bytes"))
 			}
 		})
 	}

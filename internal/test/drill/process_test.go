@@ -1,22 +1,18 @@
 package drill
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -48,48 +44,20 @@ func weir(t testing.TB, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// A node is the settings of `weir serve`, and its process while one runs.
+// A node is `weir serve` with its clients.
 type node struct {
 	weirv1.LimiterClient
 	weirv1.AdminClient
-	t                  testing.TB
-	id, dir, log       string
-	grpc, http, gossip string
-	args, env          []string
-	cmd                *exec.Cmd
+	*process.Node
+	t testing.TB
 }
 
 // newCluster returns nodes that know each other's addresses and do not run yet.
 func newCluster(t testing.TB, size int, args ...string) []*node {
 	needBinary(t)
-	taken := map[string]bool{}
-	free := func() string {
-		for {
-			if addr := freeaddr.Free(t); !taken[addr] {
-				taken[addr] = true
-				return addr
-			}
-		}
-	}
-	nodes, seeds, dir := make([]*node, size), make([]string, size), volume.InMemory(t)
-	for i := range seeds {
-		seeds[i] = free()
-	}
-	for i := range nodes {
-		id := fmt.Sprint("n", i+1)
-		n := &node{t: t, id: id, dir: filepath.Join(dir, id), log: filepath.Join(dir, id+".log"), grpc: free(), http: free(), gossip: seeds[i]}
-		n.args = append([]string{
-			"serve", "--data-dir", n.dir, "--grpc-addr", n.grpc, "--http-addr", n.http, "--peer-addr", free(), "--gossip-addr", n.gossip, "--forward-timeout", "2s",
-		}, args...)
-		if size > 1 {
-			n.args = append(n.args, "--join", strings.Join(seeds, ","))
-		}
-		t.Cleanup(func() {
-			if log, _ := os.ReadFile(n.log); t.Failed() {
-				t.Logf("log of %s:\n%s", n.id, log)
-			}
-		})
-		nodes[i] = n
+	var nodes []*node
+	for _, n := range process.Cluster(t, volume.InMemory(t), size, append([]string{"--forward-timeout", "2s"}, args...)...) {
+		nodes = append(nodes, &node{Node: n, t: t})
 	}
 	return nodes
 }
@@ -98,51 +66,27 @@ func newCluster(t testing.TB, size int, args ...string) []*node {
 func start(nodes ...*node) {
 	launch(nodes...)
 	for _, n := range nodes {
-		poll.Eventually(n.t, n.id+" to be ready", n.ready)
+		n.Await(n.t, n.ID+" to be ready", n.ready)
 		n.connect()
 	}
 }
 
 // connect makes the clients of a node.
 func (n *node) connect() {
-	conn := nodetest.Dial(n.t, n.grpc)
+	conn := nodetest.Dial(n.t, n.GRPC)
 	n.LimiterClient, n.AdminClient = weirv1.NewLimiterClient(conn), weirv1.NewAdminClient(conn)
 }
 
 // launch starts the processes of nodes.
 func launch(nodes ...*node) {
 	for _, n := range nodes {
-		log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-		must(n.t, err)
-		cmd := exec.Command(*binary, append(n.args, "--node-id", n.id)...)
-		cmd.Stderr, cmd.Env = log, append(os.Environ(), n.env...)
-		must(n.t, errors.Join(cmd.Start(), log.Close()))
-		n.cmd = cmd
-		n.t.Cleanup(func() { stop(syscall.SIGKILL, n) })
-	}
-}
-
-// stop signals the nodes that run, all at once, and waits for them. After SIGTERM they must exit with 0.
-func stop(signal syscall.Signal, nodes ...*node) {
-	for _, n := range nodes {
-		if n.cmd != nil {
-			must(n.t, n.cmd.Process.Signal(signal))
-		}
-	}
-	for _, n := range nodes {
-		if n.cmd == nil {
-			continue
-		}
-		if err := n.cmd.Wait(); err != nil && signal == syscall.SIGTERM {
-			n.t.Errorf("%s after SIGTERM: %v", n.id, err)
-		}
-		n.cmd = nil
+		n.Launch(*binary)
 	}
 }
 
 // get returns a page. If the status is not 200 the error has the page.
 func (n *node) get(path string) (string, error) {
-	r, err := (&http.Client{Timeout: poll.Patience}).Get("http://" + n.http + path)
+	r, err := (&http.Client{Timeout: poll.Patience}).Get("http://" + n.HTTP + path)
 	if err != nil {
 		return "", err
 	}
@@ -168,7 +112,7 @@ func (n *node) metric(series string) float64 {
 	text, _, _ := strings.Cut(rest, "\n")
 	value, err := strconv.ParseFloat(text, 64)
 	if err != nil {
-		n.t.Fatalf("%s has no %s", n.id, series)
+		n.t.Fatalf("%s has no %s", n.ID, series)
 	}
 	return value
 }
@@ -181,14 +125,14 @@ func (n *node) apply(document string) error {
 // applied applies a document as soon as there is a leader.
 func (n *node) applied(document string) {
 	n.t.Helper()
-	poll.Eventually(n.t, "a change through "+n.id, func() error { return n.apply(document) })
+	poll.Eventually(n.t, "a change through "+n.ID, func() error { return n.apply(document) })
 }
 
 // copied waits until the snapshot has all that the nodes have admitted so far.
 func copied(nodes ...*node) {
 	began := time.Now()
 	for _, n := range nodes {
-		poll.Eventually(n.t, "the snapshot of "+n.id, poll.True(func() bool {
+		poll.Eventually(n.t, "the snapshot of "+n.ID, poll.True(func() bool {
 			return time.Since(began).Seconds() > n.metric("weir_snapshot_lag_seconds")
 		}))
 	}
@@ -201,7 +145,7 @@ func sharing(nodes ...*node) {
 		for _, n := range nodes {
 			owned := n.metric(`weir_rows{state="owner"}`)
 			if sum += owned; owned == 0 {
-				return fmt.Errorf("%s owns none", n.id)
+				return fmt.Errorf("%s owns none", n.ID)
 			}
 		}
 		if sum != 1024 {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -23,7 +24,7 @@ func onePolicy(domain, policy string) string {
 // says waits until a node is not ready, and gives a reason that has a text.
 func (n *node) says(text string) {
 	n.t.Helper()
-	poll.Eventually(n.t, "/readyz of "+n.id+" to say "+text, func() error {
+	poll.Eventually(n.t, "/readyz of "+n.ID+" to say "+text, func() error {
 		err := n.ready()
 		if err != nil && strings.Contains(err.Error(), text) {
 			return nil
@@ -38,7 +39,7 @@ func TestKillsSwitchNoLimitOff(t *testing.T) {
 	start(n)
 	n.applied(onePolicy("shop", "first"))
 	for range 5 {
-		stop(syscall.SIGKILL, n)
+		process.Stop(syscall.SIGKILL, n)
 		start(n)
 		if r, err := n.Check(t.Context(), &weirv1.CheckRequest{Domain: "shop"}); err != nil || r.GetPolicy() != "first" {
 			t.Fatalf("after a kill: %v, %v", r, err)
@@ -53,13 +54,13 @@ func TestNodeWithoutAGoodVersion(t *testing.T) {
 	n := newCluster(t, 1)[0]
 	start(n)
 	n.applied(onePolicy("other", "fine"))
-	stop(syscall.SIGTERM, n)
+	process.Stop(syscall.SIGTERM, n)
 	start(n)
 	n.applied(onePolicy("shop", "first"))
 	crashTwice := func() {
 		for i := range 2 {
-			stop(syscall.SIGSEGV, n)
-			if report, _ := os.ReadFile(filepath.Join(n.dir, "crash")); len(report) == 0 {
+			process.Stop(syscall.SIGSEGV, n)
+			if report, _ := os.ReadFile(filepath.Join(n.Dir, "crash")); len(report) == 0 {
 				t.Fatal("the crash left no report")
 			}
 			if i == 0 {
@@ -78,7 +79,7 @@ func TestNodeWithoutAGoodVersion(t *testing.T) {
 		}
 	}
 	crashTwice()
-	stop(syscall.SIGTERM, n)
+	process.Stop(syscall.SIGTERM, n)
 	start(n)
 	decidesBy(n, "first")
 	crashTwice()

@@ -32,7 +32,7 @@ func wantAdmitted(t *testing.T, mode string, want int, nodes ...*node) {
 	t.Helper()
 	var ids []string
 	for _, n := range nodes {
-		ids = append(ids, n.id)
+		ids = append(ids, n.ID)
 	}
 	batch := sideKeys(mode, strings.Join(ids, "+"), false)
 	admitted := make([]int, len(batch.Requests))
@@ -57,7 +57,7 @@ func wantAdmitted(t *testing.T, mode string, want int, nodes ...*node) {
 // awaitSide waits until the nodes have no leases, and owners and replicas hold the shares of two of five.
 func awaitSide(nodes ...*node) {
 	for _, n := range nodes {
-		poll.Eventually(n.t, n.id+" to decide on the shares of its side", func() error {
+		poll.Eventually(n.t, n.ID+" to decide on the shares of its side", func() error {
 			r, err := n.CheckBatch(n.t.Context(), sideKeys("balanced", "peek", true))
 			for _, v := range r.GetResponses() {
 				if !v.GetDegraded() || v.GetRemaining() != 8 && v.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_OWN_RIGHT {
@@ -76,7 +76,7 @@ func TestSideActsAsOne(t *testing.T) {
 	nodes[0].applied(sideDocument)
 	sharing(nodes...)
 	for _, n := range nodes {
-		poll.Eventually(t, n.id+" to have the policies", func() error {
+		poll.Eventually(t, n.ID+" to have the policies", func() error {
 			r, err := n.CheckBatch(t.Context(), sideKeys("open", "peek", true))
 			if err == nil && r.GetResponses()[0].GetPolicy() == "" {
 				return fmt.Errorf("%v", r.GetResponses()[0])
@@ -86,7 +86,7 @@ func TestSideActsAsOne(t *testing.T) {
 	}
 	side := nodes[3:]
 	for _, n := range nodes[:3] {
-		must(t, n.cmd.Process.Signal(syscall.SIGSTOP))
+		must(t, n.Signal(syscall.SIGSTOP))
 	}
 	awaitSide(side...)
 	for _, asked := range [][]*node{side[:1], side[1:], side} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/snapshot/snapshottest"
@@ -103,7 +104,7 @@ func TestTotalStop(t *testing.T) {
 		nodes[0].applied(shop())
 		usedReplay.has(nodes[0], 20)
 		use(nodes[0], 12)
-		stop(syscall.SIGKILL, nodes...)
+		process.Stop(syscall.SIGKILL, nodes...)
 		start(nodes...)
 		for _, g := range []group{usedReplay, usedHalf, unusedReplay, unusedHalf} {
 			g.has(nodes[0], 10)
@@ -120,7 +121,7 @@ func totalStop(t *testing.T, place string) {
 	use(nodes[0], 12)
 	copied(nodes...)
 
-	stop(syscall.SIGKILL, nodes...)
+	process.Stop(syscall.SIGKILL, nodes...)
 	began := time.Now()
 	start(nodes...)
 	remembers(nodes[0], 8)
@@ -128,17 +129,17 @@ func totalStop(t *testing.T, place string) {
 
 	sharing(nodes...)
 	use(nodes[0], 1)
-	stop(syscall.SIGTERM, nodes...)
+	process.Stop(syscall.SIGTERM, nodes...)
 	start(nodes...)
 	remembers(nodes[0], 7)
 
 	backup := "file:" + volume.InMemory(t)
 	_, err := weir(t, "snapshot", "save", "--from", place, "--to", backup)
 	must(t, err)
-	stop(syscall.SIGKILL, nodes...)
+	process.Stop(syscall.SIGKILL, nodes...)
 	nodes = newCluster(t, 3, "--no-local-copy", "--snapshot", backup)
-	nodes[0].id, nodes[1].id = "a", "b" // the third has the name of an old one
-	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", nodes[0].dir, "--node-id", "a")
+	nodes[0].ID, nodes[1].ID = "a", "b" // the third has the name of an old one
+	_, err = weir(t, "snapshot", "restore", "--from", backup, "--data-dir", nodes[0].Dir, "--node-id", "a")
 	must(t, err)
 	start(nodes...)
 	sharing(nodes...)
@@ -180,7 +181,7 @@ policies:
 		})
 	}
 	poll.Eventually(t, "hits to be admitted", poll.True(func() bool { return admitted[0].Load() > 100 }))
-	stop(syscall.SIGTERM, nodes...)
+	process.Stop(syscall.SIGTERM, nodes...)
 	clients.Wait()
 
 	start(nodes...)
@@ -206,7 +207,7 @@ func TestRedisIsDown(t *testing.T) {
 	n.applied(shop())
 	usedReplay.has(n, 20)
 	use(n, 12)
-	stop(syscall.SIGTERM, n)
+	process.Stop(syscall.SIGTERM, n)
 
 	start(n)
 	usedReplay.has(n, 10)
@@ -216,10 +217,10 @@ func TestRedisIsDown(t *testing.T) {
 		server.Do(t, "FLUSHALL")
 		poll.Eventually(t, "the snapshot to be whole", func() error { return whole(t, place) })
 	}
-	if out, err := weir(t, "cluster", "members", "--addr", n.grpc); !strings.Contains(out, "snapshot") {
+	if out, err := weir(t, "cluster", "members", "--addr", n.GRPC); !strings.Contains(out, "snapshot") {
 		t.Errorf("the members do not show the lag: %s%v", out, err)
 	}
-	stop(syscall.SIGKILL, n)
+	process.Stop(syscall.SIGKILL, n)
 	start(n)
 	usedReplay.has(n, 9)
 	unusedReplay.has(n, 10)

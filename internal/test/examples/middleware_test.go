@@ -101,7 +101,7 @@ func (s *stage) limits(t *testing.T) {
 	} {
 		service.want(map[string]int{"python": c.python, "node": c.node}[s.name], c.target, c.field)
 	}
-	if log := service.logged(); strings.Contains(log, "no verdict") {
+	if log := service.Logged(); strings.Contains(log, "no verdict") {
 		t.Errorf("a client has made a question fail:\n%s", log)
 	}
 }
@@ -143,7 +143,7 @@ func (s *stage) failures(t *testing.T) {
 			service.want(c.status, "/closed/a")
 		}
 		service.wantLogged(c.logged)
-		if c.status == 0 && service.addr != "" || strings.Contains(service.logged(), s.key) {
+		if c.status == 0 && service.addr != "" || strings.Contains(service.Logged(), s.key) {
 			t.Errorf("%s: the service starts, or logs its key", c.env)
 		}
 	}

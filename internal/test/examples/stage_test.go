@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -97,8 +98,9 @@ func newStage(t *testing.T, l language) *stage {
 
 // A service is a running program of an example.
 type service struct {
-	t         *testing.T
-	addr, log string
+	*process.Process
+	t    *testing.T
+	addr string
 }
 
 // start runs a program. env replaces the settings that lead to the stage's node.
@@ -108,33 +110,25 @@ func (s *stage) start(t *testing.T, program string, env ...string) *service {
 		"PORT=0", "PYTHONPATH=" + s.dir, "WEIR_NODES=" + s.url, "WEIR_TLS_CA=" + s.ca, "WEIR_KEY=" + s.key,
 		"WEIR_DOMAIN=site", "WEIR_NO_ANSWER=open", "WEIR_TIMEOUT_MS=60000",
 	}, env)
-	log := must(os.CreateTemp(t.TempDir(), "log"))
-	defer func() { _ = log.Close() }()
-	cmd.Stderr = log
 	out := must(cmd.StdoutPipe())
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() })            // the test's context has killed it
+	p := process.Launch(t, cmd)
 	url, _ := bufio.NewReader(out).ReadString('\n') // empty if it has refused its settings
-	return &service{t, strings.TrimPrefix(strings.TrimSpace(url), "http://"), log.Name()}
+	return &service{p, t, strings.TrimPrefix(strings.TrimSpace(url), "http://")}
 }
-
-func (s *service) logged() string { return string(must(os.ReadFile(s.log))) }
 
 // get sends a target and lines of fields as they are spelled.
 func (s *service) get(target string, fields ...string) (resp *http.Response, body string) {
 	s.t.Helper()
 	conn, err := net.Dial("tcp", s.addr)
 	if err != nil {
-		s.t.Fatalf("%v; the service logs:\n%s", err, s.logged())
+		s.t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(poll.Patience))
 	head := slices.Concat([]string{"GET " + target + " HTTP/1.1", "Host: shop.example"}, fields, []string{"", ""})
 	_, _ = io.WriteString(conn, strings.Join(head, "\r\n")) // an error shows in the answer
 	if resp, err = http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
-		s.t.Fatalf("%.80s: %v; the service logs:\n%s", target, err, s.logged())
+		s.t.Fatalf("%.80s: %v", target, err)
 	}
 	return resp, string(must(io.ReadAll(resp.Body)))
 }
@@ -150,7 +144,7 @@ func (s *service) want(status int, target string, fields ...string) {
 // wantLogged checks that the log has a text once.
 func (s *service) wantLogged(text string) {
 	s.t.Helper()
-	if log := s.logged(); strings.Count(log, text) != 1 {
+	if log := s.Logged(); strings.Count(log, text) != 1 {
 		s.t.Errorf("want %q once in the log:\n%s", text, log)
 	}
 }

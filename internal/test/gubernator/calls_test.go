@@ -13,6 +13,8 @@ import (
 
 	guber "github.com/gubernator-io/gubernator/v2"
 	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 func TestOddCalls(t *testing.T) {
@@ -112,8 +114,8 @@ func TestCountsSurviveARollingRestart(t *testing.T) {
 	}
 	first := nodes[0].ask(t, requests...)
 	for restarts, s := range nodes {
-		s.stop(syscall.SIGTERM)
-		s.start(t)
+		process.Stop(syscall.SIGTERM, s.node)
+		s.node.Launch(binaries.Of(t, root))
 		settle(t, nodes)
 		for i, got := range s.ask(t, requests...) {
 			moved := time.Duration(got.GetResetTime()-first[i].GetResetTime()) * time.Millisecond

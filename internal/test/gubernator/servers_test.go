@@ -4,35 +4,26 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log"
-	"net"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	guber "github.com/gubernator-io/gubernator/v2"
 	"github.com/sirupsen/logrus"
+
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 const patience = time.Minute
 
-var weirBinary string
+// root is the folder of weir's module. weir is built there, with its own versions of its dependencies.
+const root = "../../.."
+
+var binaries process.Binaries
 
 func TestMain(m *testing.M) {
 	time.Local = time.UTC // of Gubernator's calendar; weir's nodes get TZ
-	dir, err := os.MkdirTemp("", "weir")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	weirBinary = filepath.Join(dir, "weir")
-	if out, err := exec.Command("go", "build", "-C", "../../..", "-o", weirBinary, "./cmd/weir").CombinedOutput(); err != nil {
-		log.Panicf("build weir: %v\n%s", err, out)
-	}
+	defer binaries.Remove()
 	m.Run()
 }
 
@@ -40,8 +31,7 @@ func TestMain(m *testing.M) {
 type server struct {
 	guber.V1Client
 	grpc, http string
-	args       []string
-	process    *exec.Cmd
+	node       *process.Node // is nil for Gubernator
 }
 
 func dial(t *testing.T, grpc, http string) *server {
@@ -52,20 +42,8 @@ func dial(t *testing.T, grpc, http string) *server {
 	return &server{V1Client: client, grpc: grpc, http: http}
 }
 
-func freeAddrs(t *testing.T, n int) (addrs []string) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = l.Close() }()
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs
-}
-
 func startGubernator(t *testing.T) *server {
-	addrs, quiet := freeAddrs(t, 2), logrus.New()
+	addrs, quiet := []string{process.Addr(t), process.Addr(t)}, logrus.New()
 	quiet.SetOutput(io.Discard)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -82,50 +60,26 @@ func startGubernator(t *testing.T) *server {
 
 // startWeir starts a cluster of n processes, and waits until its partitions have settled.
 func startWeir(t *testing.T, n int) (nodes []*server) {
-	addrs := freeAddrs(t, 4*n)
-	for i := range n {
-		s := dial(t, addrs[n+i], addrs[2*n+i])
-		s.args = []string{
-			"serve", "--node-id", fmt.Sprint("n", i), "--data-dir", t.TempDir(), "--log-level", "error",
-			"--gossip-addr", addrs[i], "--grpc-addr", s.grpc, "--http-addr", s.http, "--peer-addr", addrs[3*n+i],
-		}
-		if n > 1 {
-			s.args = append(s.args, "--join", strings.Join(addrs[:n], ","), "--bootstrap-expect", fmt.Sprint(n))
-		}
-		s.start(t)
-		t.Cleanup(func() { s.stop(syscall.SIGKILL) })
+	for _, node := range process.Cluster(t, t.TempDir(), n, "--bootstrap-expect", fmt.Sprint(n)) {
+		s := dial(t, node.GRPC, node.HTTP)
+		s.node, node.Env = node, []string{"TZ=UTC"}
+		node.Launch(binaries.Of(t, root))
 		nodes = append(nodes, s)
 	}
 	settle(t, nodes)
 	return nodes
 }
 
-func (s *server) start(t *testing.T) {
-	s.process = exec.Command(weirBinary, s.args...)
-	s.process.Env, s.process.Stderr = []string{"TZ=UTC"}, os.Stderr
-	if err := s.process.Start(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (s *server) stop(signal os.Signal) {
-	_ = s.process.Process.Signal(signal) // it may have ended
-	_ = s.process.Wait()
-}
-
 func settle(t *testing.T, nodes []*server) {
 	for _, s := range nodes {
-		wait := exec.Command(weirBinary, "cluster", "wait", "--members", fmt.Sprint(len(nodes)), "--addr", s.grpc)
-		if out, err := wait.CombinedOutput(); err != nil {
-			t.Fatalf("weir cluster wait: %v\n%s", err, out)
+		wait := exec.Command(binaries.Of(t, root), "cluster", "wait", "--members", fmt.Sprint(len(nodes)), "--addr", s.grpc)
+		if _, err := process.Output(wait); err != nil {
+			t.Fatal(err)
 		}
-		for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-			if _, err := s.HealthCheck(t.Context(), &guber.HealthCheckReq{}); err == nil {
-				break
-			} else if time.Now().After(deadline) {
-				t.Fatal(err)
-			}
-		}
+		s.node.Await(t, s.node.ID+" to be healthy", func() error {
+			_, err := s.HealthCheck(t.Context(), &guber.HealthCheckReq{})
+			return err
+		})
 	}
 }
 

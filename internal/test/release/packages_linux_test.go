@@ -1,6 +1,7 @@
 package release
 
 import (
+	"errors"
 	"os"
 	"regexp"
 	"slices"
@@ -9,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 const (
@@ -121,18 +122,10 @@ func withNode(t *testing.T, r root, user *syscall.Credential, use func(weir runn
 		"WEIR_PEER_ADDR="+freeaddr.Free(t), "WEIR_GOSSIP_ADDR="+freeaddr.Free(t))
 	_, command, _ := strings.Cut(read(t, r.path(unit)), "\nExecStart=")
 	command, _, _ = strings.Cut(command, "\n")
-	node := run(strings.Fields(command)...)
-	var log strings.Builder
-	node.Stderr = &log
-	if err := node.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		_ = node.Process.Signal(syscall.SIGTERM) // Wait reports a node that has ended before
-		if err := node.Wait(); err != nil || t.Failed() {
-			t.Errorf("%s: %v\n%s", command, err, &log)
-		}
-	}()
-	poll.Eventually(t, "the node is ready", func() error { return explained(run(installed, "healthcheck")) })
+	node := process.Launch(t, run(strings.Fields(command)...))
+	node.Await(t, "the node to be ready", func() error { return explained(run(installed, "healthcheck")) })
 	use(run)
+	if err := errors.Join(node.Signal(syscall.SIGTERM), node.Wait()); err != nil {
+		t.Errorf("%s: %v", command, err)
+	}
 }

@@ -9,11 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // The page of each way to ask begins with commands that do what it says. They run as they are
@@ -49,14 +49,7 @@ func TestFirstCommands(t *testing.T) {
 			processes := exec.Command("bash", "-c", script[:last]+"\nwait")
 			processes.Env = append(os.Environ(), "PATH="+filepath.Dir(build(t))+":"+os.Getenv("PATH"), "WEIR_ADDR="+grpc,
 				"WEIR_GRPC_ADDR="+grpc, "WEIR_HTTP_ADDR="+web, "WEIR_PEER_ADDR="+freeaddr.Free(t), "WEIR_GOSSIP_ADDR="+freeaddr.Free(t))
-			processes.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-			if err := processes.Start(); err != nil {
-				t.Fatal(err)
-			}
-			defer func() {
-				_ = syscall.Kill(-processes.Process.Pid, syscall.SIGKILL)
-				_ = processes.Wait() // it was killed
-			}()
+			process.LaunchShell(t, processes)
 			allowed := 0
 			poll.Eventually(t, "a denial", func() error {
 				out, _ := exec.CommandContext(t.Context(), "bash", "-c", script[last+1:]).Output() // fails until all listen

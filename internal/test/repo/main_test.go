@@ -3,10 +3,9 @@ package repo
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"sync"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 func TestMain(m *testing.M) {
@@ -14,33 +13,14 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	code := m.Run()
-	if built != "" {
-		_ = os.RemoveAll(built) // a temporary folder
-	}
-	os.Exit(code)
+	defer binaries.Remove()
+	m.Run()
 }
 
-// built is the folder of the binary, once a test has built it.
-var built string
+var binaries process.Binaries
 
 // build returns the path of the binary. It is built once for all tests.
 func build(t *testing.T) string {
 	t.Helper()
-	bin, err := buildOnce()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return bin
+	return binaries.Of(t, ".")
 }
-
-var buildOnce = sync.OnceValues(func() (bin string, err error) {
-	if built, err = os.MkdirTemp("", "weir-repo"); err != nil {
-		return "", err
-	}
-	bin = filepath.Join(built, "weir")
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin, "./cmd/weir").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build ./cmd/weir: %w\n%s", err, out)
-	}
-	return bin, nil
-})

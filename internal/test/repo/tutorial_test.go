@@ -1,18 +1,17 @@
 package repo
 
 import (
-	"context"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // The tutorial's commands run as they are written, at other addresses, and print its last block.
@@ -56,20 +55,14 @@ func TestTutorial(t *testing.T) {
 	script = strings.Replace(script, "http.server 8080 --bind 127.0.0.1", "http.server "+port+" --bind "+host, 1)
 
 	bin := build(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	shell := exec.CommandContext(ctx, "bash", "-e", "-c", script)
+	shell := exec.Command("bash", "-e", "-c", script)
 	shell.Dir = t.TempDir()
 	shell.Env = append(os.Environ(), "PATH="+filepath.Dir(bin)+":"+os.Getenv("PATH"),
 		"WEIR_GRPC_ADDR="+move("127.0.0.1:7070"), "WEIR_PEER_ADDR="+move("127.0.0.1:7071"),
 		"WEIR_HTTP_ADDR="+move("127.0.0.1:7072"), "WEIR_GOSSIP_ADDR="+move("127.0.0.1:7946"))
-	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	shell.WaitDelay = time.Second
-	out, err := shell.CombinedOutput()
-	if shell.Process != nil {
-		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the servers that it left running
-	}
-	if got := strings.ReplaceAll(string(out), "\r", ""); err != nil || !strings.HasSuffix(got, want) {
-		t.Errorf("the commands ended with %v and printed\n%s\nwant at the end\n%s", err, got, want)
+	p := process.LaunchShell(t, shell)
+	err = p.KillAfter(3 * time.Minute)
+	if got := strings.ReplaceAll(p.Logged(), "\r", ""); err != nil || !strings.HasSuffix(got, want) {
+		t.Errorf("the commands ended with %v, want at the end of their log\n%s", err, want)
 	}
 }

@@ -1,0 +1,60 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+)
+
+// BuildCommand returns the command that builds weir from the module of its working directory. flags are those of
+// `go build`. It uses `go run` and cp, because Go then caches the linked binary, which `go build` does not.
+func BuildCommand(ctx context.Context, binary string, flags ...string) *exec.Cmd {
+	args := slices.Concat([]string{"run", "-exec=cp -f"}, flags, []string{"github.com/weir-io/weir/cmd/weir", binary})
+	return exec.CommandContext(ctx, "go", args...)
+}
+
+// Binaries builds weir once for each source tree. The zero value is ready, and safe for concurrent use.
+type Binaries struct {
+	mu    sync.Mutex
+	paths map[string]string // by source tree
+}
+
+// Of returns the path of the binary of a source tree. It is named weir, and is alone in its folder.
+func (b *Binaries) Of(t testing.TB, tree string) string {
+	t.Helper()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if path, ok := b.paths[tree]; ok {
+		return path
+	}
+	dir, err := os.MkdirTemp("", "weir-binary") //nolint:usetesting // later tests use it too
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, "weir")
+	cmd := BuildCommand(t.Context(), path)
+	cmd.Dir = tree
+	if _, err := Output(cmd); err != nil {
+		t.Fatal(errors.Join(err, os.RemoveAll(dir)))
+	}
+	if b.paths == nil {
+		b.paths = map[string]string{}
+	}
+	b.paths[tree] = path
+	return path
+}
+
+// Remove deletes the binaries. TestMain calls it after the tests.
+func (b *Binaries) Remove() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, path := range b.paths {
+		_ = os.RemoveAll(filepath.Dir(path)) // a temporary folder
+	}
+	clear(b.paths)
+}
