@@ -201,8 +201,8 @@ compat: ## hold this tree to the releases in internal/test/compat/releases.txt; 
 	$(GO) test ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
 
 .PHONY: record-release
-record-release: ## make the testdata of a new release with its own binary: RELEASE=COMMIT
-	$(GO) test ./internal/test/compat -count=1 -run=TestRecord -parallel=4 -args -slow-builds -record='$(RELEASE)'
+record-release: ## make the testdata of a new release with its own binary: RELEASE=v1.2.3
+	$(GO) test ./internal/test/compat -count=1 -run=TestRecord -args -slow-builds -record='$(RELEASE)'
 
 .PHONY: generate
 generate: ## generate the Go code of proto/

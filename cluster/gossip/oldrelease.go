@@ -22,7 +22,7 @@ func (o *oldRelease) meet(addr net.Addr, log *slog.Logger) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.met = time.Now()
-	o.err = fmt.Errorf("a node on %s runs release 0215ba2 of weir, which cannot run beside this one: "+
+	o.err = fmt.Errorf("a node on %s runs release v0.1.0 of weir, which cannot run beside this one: "+
 		"stop all nodes of that release, then start them with this one on their data directories", host)
 	if o.met.Sub(o.said) >= logRepeat {
 		o.said = o.met

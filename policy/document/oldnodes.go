@@ -17,7 +17,7 @@ func (d *Document) CheckOldNodes() error { return d.unreadable.Err() }
 // message of p is the remedy.
 func (r *reader) notForOldNodes(p Problem) {
 	if len(r.unreadable) <= strictyaml.MaxProblems {
-		p.Message = "a member may be of release 6bfe06e, which would refuse or misread this: " + p.Message
+		p.Message = "a member may be of release v0.2.0, which would refuse or misread this: " + p.Message
 		r.unreadable = append(r.unreadable, p)
 	}
 }

@@ -51,7 +51,7 @@ type Dir struct {
 
 // meta is the identity of a directory, as metaFile holds it.
 type meta struct {
-	Format    uint64 `json:"format,omitzero"` // 0 in directories of 0215ba2 and 6bfe06e
+	Format    uint64 `json:"format,omitzero"` // 0 in directories of v0.1.0 and v0.2.0
 	NodeID    string `json:"node_id"`
 	ClusterID string `json:"cluster_id"`       // see ClusterName
 	Boot      uint64 `json:"boot"`             // of the newest process
@@ -71,7 +71,7 @@ type meta struct {
 
 // current returns m as that of a directory in the format of this release.
 func (m meta) current() meta {
-	m.Format, m.Boots = format.DataDir, "release 0215ba2 cannot read this directory"
+	m.Format, m.Boots = format.DataDir, "release v0.1.0 cannot read this directory"
 	return m
 }
 

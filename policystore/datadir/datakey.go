@@ -77,7 +77,7 @@ func (d *Dir) BeginSealing() error {
 // saveKeys notes which keys the directory needs. d.mu is held.
 func (d *Dir) saveKeys(ids string) error {
 	next := d.meta
-	next.DataKeys, next.Refusal = ids, "release 6bfe06e cannot read this encrypted directory"
+	next.DataKeys, next.Refusal = ids, "release v0.2.0 cannot read this encrypted directory"
 	if err := d.save(next); err != nil {
 		return fmt.Errorf("data dir %s: note its data key: %w", d.path, err)
 	}

@@ -47,7 +47,7 @@ func checkOldTies(doc *document.Document) error {
 		return nil
 	}
 	for i := range ties {
-		ties[i].Message = "a member may be of release 6bfe06e, where a star in the host of a referer crosses slashes, " +
+		ties[i].Message = "a member may be of release v0.2.0, where a star in the host of a referer crosses slashes, " +
 			"so that this " + ties[i].Message
 	}
 	return ties

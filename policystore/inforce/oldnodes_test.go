@@ -32,7 +32,7 @@ func TestTiesAtOldNodes(t *testing.T) {
 			cp := &Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}
 			err := cp.checkOldNodes(doc)
 			problems, _ := errors.AsType[document.Problems](err) // callers show only these
-			if want := tt.refused && protocol == 3; (err != nil) != want || want && !strings.Contains(problems.Error(), "6bfe06e") {
+			if want := tt.refused && protocol == 3; (err != nil) != want || want && !strings.Contains(problems.Error(), "v0.2.0") {
 				t.Errorf("%s and %s at protocol %d: %v", tt.a, tt.b, protocol, err)
 			}
 		}
@@ -52,7 +52,7 @@ func TestListsOfAgentsAtOldNodes(t *testing.T) {
 		change := &state.Change{Records: []*weirv1.RecordChange{{What: &weirv1.RecordChange_List{List: []byte(list)}}}}
 		cp := &Compiler{cfg: Config{Protocol: func() uint32 { return tt.protocol }}}
 		err := cp.DryRun(&Set{}, state.New(), change).Err()
-		if got := err != nil && strings.Contains(err.Error(), "6bfe06e"); got != tt.refused {
+		if got := err != nil && strings.Contains(err.Error(), "v0.2.0"); got != tt.refused {
 			t.Errorf("%+v: %v", tt, err)
 		}
 	}

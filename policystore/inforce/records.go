@@ -49,7 +49,7 @@ func (cp *Compiler) checkOldLists(changes []*weirv1.RecordChange) error {
 	for _, c := range changes {
 		if raw := c.GetList(); raw != nil {
 			if l, err := records.ParseList(raw); err == nil && reserved.OfAgent(l.Attribute) {
-				return fmt.Errorf("list %s: a member may be of release 6bfe06e, which does not derive %s: upgrade all nodes first",
+				return fmt.Errorf("list %s: a member may be of release v0.2.0, which does not derive %s: upgrade all nodes first",
 					l.Name, l.Attribute)
 			}
 		}

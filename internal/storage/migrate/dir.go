@@ -32,9 +32,9 @@ func Dir(dir *datadir.Dir, snapshots raft.SnapshotStore, log *slog.Logger) error
 	}
 	if version == 1 {
 		if err := migrateLog(dir, snapshot); err != nil {
-			return fmt.Errorf("migrate %s from the format of release 0215ba2: %w", dir.RaftLog(), err)
+			return fmt.Errorf("migrate %s from the format of release v0.1.0: %w", dir.RaftLog(), err)
 		}
-		log.Info("raft's log was migrated from the format of release 0215ba2", "file", dir.RaftLog())
+		log.Info("raft's log was migrated from the format of release v0.1.0", "file", dir.RaftLog())
 	}
 	if err := dir.MarkMigrated(); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -28,10 +29,15 @@ var newCall = regexp.MustCompile(`^- \./proto/weir/v1\.\w+Client\.\w+: added$`)
 func TestGoNames(t *testing.T) {
 	apidiff, present := tool(t, "apidiff"), filepath.Join(t.TempDir(), "present")
 	run(t, root, apidiff, "-m", "-w", present, module)
+	exposedNow := exposedBy(thisTree.importable(t)...)
+	version := strings.TrimSpace(run(t, root, "go", "list", "-modfile=tools/go.mod", "-m", "-f={{.Version}}", "golang.org/x/exp"))
 	forReleases(t, "", func(t *testing.T, r release) {
-		old := filepath.Join(t.TempDir(), "old")
-		run(t, r.tree(t), apidiff, "-m", "-w", old, module)
+		tree, exposed := r.tree(t), exposedBy(r.importable(t)...)
+		old := cached(t, filepath.Base(tree)+"-"+runtime.Version()+"-apidiff-"+version, func(path string) {
+			run(t, tree, apidiff, "-m", "-w", path, module)
+		})
 		found, listed := differences(run(t, root, apidiff, "-m", "-incompatible", old, present)), r.differences(t)
+		found = append(slices.DeleteFunc(found, exposed.covers), exposed.brokenIn(exposedNow)...)
 		for _, line := range found {
 			if !slices.Contains(listed, line) {
 				t.Errorf("a program of %s may not compile: %s", r, line)
@@ -77,7 +83,8 @@ func (r release) differences(t *testing.T) (entries []string) {
 
 // Every message, field and call of a release's protocol buffers is still there, under its name and number.
 func TestProtocolBuffers(t *testing.T) {
+	buf := tool(t, "buf")
 	forReleases(t, "protos", func(t *testing.T, r release) {
-		run(t, root, tool(t, "buf"), "breaking", "--against", r.tree(t))
+		run(t, root, buf, "breaking", "--against", r.tree(t))
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -22,76 +23,101 @@ import (
 // The data directories and cold snapshots of every release open whole. The cluster takes a new node and a
 // change, and has all of it after another stop.
 func TestDataOpensWhole(t *testing.T) {
+	binary := thisTree.binary(t)
 	t.Parallel()
 	forReleases(t, "", func(t *testing.T, r release) {
-		t.Parallel()
-		for _, s := range scenes {
-			t.Run(s.name, func(t *testing.T) {
-				t.Parallel() // it waits for elections and leases most of the time
-				dir, rec := s.unpack(t, r)
-				released := contents(t, dir)["n1/last-good"]
-				c := &reopened{t: t, dir: dir, rec: rec}
-				c.start(s.nodes)
-				c.add("new")
-				for _, conn := range c.conns {
-					poll.Eventually(t, "the recorded answers", func() error { return rec.answeredBy(t, conn) })
-					must(t, rec.historyAt(t, conn, s.compacted))
-				}
-				next := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: document("later", "1/1s")}}, Actor: "upgrade"}
-				var made *weirv1.ApplyPoliciesResponse
-				poll.Eventually(t, "a change", func() (err error) {
-					made, err = weirv1.NewAdminClient(c.conns[0]).ApplyPolicies(t.Context(), next)
-					return err
-				})
-				poll.Eventually(t, "all nodes to agree", func() error { return agree(t, c.conns...) })
-				rec.Changes = append(rec.Changes, change{made.GetPolicyVersion(), "later", next.GetDocuments()[0].GetText(), "upgrade", ""})
-
-				c.kill()
-				for i := range s.nodes {
-					bundle, err := state.Decode(contents(t, dir)[fmt.Sprintf("n%d/last-good", i+1)])
-					if must(t, err); !bytes.Contains(released, bundle.Identity.Secret[:]) {
-						t.Errorf("n%d has another secret than the release had", i+1)
-					}
-				}
-				c.start(s.nodes)
-				for _, conn := range c.conns {
-					poll.Eventually(t, "the history after a restart", func() error { return rec.historyAt(t, conn, s.compacted) })
-				}
+		r.forScenes(t, scenes, func(t *testing.T, s scene) {
+			dir, rec := s.unpack(t, r, coldFolder)
+			c := &reopened{t: t, dir: dir, rec: rec}
+			if s.secured {
+				c.key, c.caller.key = filepath.Join(dir, dataKeyFile), rec.Keys.Admin
+			}
+			released := c.bundle("n1")
+			_, audited := auditLog(t, filepath.Join(dir, "n1"))
+			c.start(s.nodes)
+			c.add("new")
+			for _, conn := range c.conns {
+				rec.awaitAnswers(t, conn, rec.Questions)
+				must(t, rec.historyAt(t, conn, s.compacted))
+			}
+			for _, conn := range c.conns[:s.nodes] {
+				rec.awaitAnswers(t, conn, rec.Local)
+			}
+			next := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: document("later", "1/1s")}}, Actor: "admin"}
+			var made *weirv1.ApplyPoliciesResponse
+			poll.Eventually(t, "a change", func() (err error) {
+				made, err = weirv1.NewAdminClient(c.conns[0]).ApplyPolicies(t.Context(), next)
+				return err
 			})
-		}
+			poll.Eventually(t, "all nodes to agree", func() error { return agree(t, c.conns...) })
+			rec.Changes = append(rec.Changes, change{made.GetPolicyVersion(), "later", next.GetDocuments()[0].GetText(), "admin", ""})
+			for _, n := range c.nodes[:s.nodes] {
+				if r.has("secured") {
+					c.caller.awaitAuditChain(t, binary, n.Addresses().GRPC, filepath.Join(dir, n.ID()), audited)
+				}
+				if s.secured {
+					rec.Keys.awaitAt(t, c.caller, n.Addresses().GRPC)
+				}
+			}
+
+			c.kill()
+			for i := range s.nodes {
+				bundle, err := state.Decode(c.bundle(fmt.Sprint("n", i+1)))
+				if must(t, err); !bytes.Contains(released, bundle.Identity.Secret[:]) {
+					t.Errorf("n%d has another secret than the release had", i+1)
+				}
+			}
+			c.start(s.nodes)
+			for _, conn := range c.conns {
+				poll.Eventually(t, "the history after a restart", func() error { return rec.historyAt(t, conn, s.compacted) })
+			}
+		})
 	})
 }
 
 // A cluster begins again from the cold snapshot of a release alone.
-func TestColdSnapshotRestores(t *testing.T) {
+func TestColdSnapshotRestores(t *testing.T) { testRestore(t, "", coldFolder) }
+
+// A cluster begins again from a backup that a release took of its running nodes.
+func TestBackupRestores(t *testing.T) { testRestore(t, "copies", backupFolder) }
+
+func testRestore(t *testing.T, word, folder string) {
 	t.Parallel()
-	forReleases(t, "", func(t *testing.T, r release) {
-		dir, rec := sceneNamed("one").unpack(t, r)
-		cold := filepath.Join(dir, coldFolder)
-		if !exists(cold) {
+	cold := slices.DeleteFunc(slices.Clone(scenes), func(s scene) bool { return !s.cold })
+	forReleases(t, word, func(t *testing.T, r release) {
+		if !slices.Contains(r.surface(t), "setting snapshot") {
 			t.Skipf("release %s wrote no cold snapshots", r)
 		}
-		must(t, os.RemoveAll(filepath.Join(dir, "n1")))
-		run(t, "", thisTree.binary(t), "snapshot", "verify", "--from", "file:"+cold)
-		run(t, "", thisTree.binary(t), "snapshot", "restore", "--from", "file:"+cold, "--data-dir", filepath.Join(dir, "n1"), "--node-id", "n1")
-		c := &reopened{t: t, dir: dir, rec: rec}
-		c.start(1)
-		poll.Eventually(t, "the recorded answers", func() error { return rec.answeredBy(t, c.conns[0]) })
-		must(t, rec.historyAt(t, c.conns[0], false))
+		r.forScenes(t, cold, func(t *testing.T, s scene) {
+			dir, rec := s.unpack(t, r, folder)
+			must(t, os.RemoveAll(filepath.Join(dir, "n1")))
+			from := append(dataKeyFlag(dir), "--from", "file:"+filepath.Join(dir, folder))
+			for _, args := range [][]string{{"verify"}, {"restore", "--data-dir", filepath.Join(dir, "n1"), "--node-id", "n1"}} {
+				run(t, "", thisTree.binary(t), slices.Concat([]string{"snapshot"}, args, from)...)
+			}
+			c := &reopened{t: t, dir: dir, rec: rec}
+			if s.secured {
+				c.key = filepath.Join(dir, dataKeyFile)
+			}
+			c.start(1)
+			rec.awaitAnswers(t, c.conns[0], rec.Questions)
+			must(t, rec.historyAt(t, c.conns[0], false))
+		})
 	})
 }
 
 // A reopened cluster runs in this process on recorded directories. Its clock goes on from the time of the
-// recording, so that windows and emergencies have not ended.
+// recording, so that windows, emergencies, API keys and statistics have not expired, whatever the date is.
 type reopened struct {
-	t     *testing.T
-	dir   string
-	rec   *recording
-	key   string    // file of data keys; empty = none
-	began time.Time // of the first start
-	seeds []string
-	nodes []*node.Node
-	conns []*grpc.ClientConn
+	t      *testing.T
+	dir    string
+	rec    *recording
+	key    string    // file of data keys; empty = none
+	caller caller    // has a key if auth is on
+	began  time.Time // of the first start
+	seeds  []string
+	nodes  []*node.Node
+	conns  []*grpc.ClientConn
 }
 
 // Now implements clock.Clock.
@@ -120,6 +146,9 @@ func (c *reopened) launch(id string) *node.Node {
 	cfg := nodetest.Config(c.t, id)
 	cfg.DataDir, cfg.Clock, cfg.Join = filepath.Join(c.dir, id), c, c.seeds
 	cfg.DataKey = c.key
+	if c.caller.key != "" {
+		cfg.Auth = "on"
+	}
 	if id == "new" {
 		cfg.DataDir = ""
 	}
@@ -129,7 +158,7 @@ func (c *reopened) launch(id string) *node.Node {
 	n, err := node.Start(c.t.Context(), cfg)
 	must(c.t, err)
 	c.nodes, c.seeds = append(c.nodes, n), append(c.seeds, n.Addresses().Gossip)
-	c.conns = append(c.conns, nodetest.Dial(c.t, n.Addresses().GRPC))
+	c.conns = append(c.conns, c.caller.dial(c.t, n.Addresses().GRPC))
 	return n
 }
 
@@ -140,27 +169,35 @@ func (c *reopened) kill() {
 	c.nodes, c.conns, c.seeds = nil, nil, nil
 }
 
+// bundle returns the last-good bundle of a node, decrypted.
+func (c *reopened) bundle(id string) []byte {
+	stored, err := os.ReadFile(filepath.Join(c.dir, id, "last-good"))
+	must(c.t, err)
+	keys, err := seal.Load(c.key)
+	must(c.t, err)
+	plain, err := keys.Open("last-good", stored)
+	must(c.t, err)
+	return plain
+}
+
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
 
-// answeredBy returns an error unless a node is of the recorded cluster, and says all that the release said.
-func (r *recording) answeredBy(t *testing.T, conn *grpc.ClientConn) error {
-	members, err := weirv1.NewAdminClient(conn).ListMembers(t.Context(), &weirv1.ListMembersRequest{})
-	if members.GetClusterId() != r.Cluster {
-		return errors.Join(err, fmt.Errorf("cluster %q, want %q", members.GetClusterId(), r.Cluster))
+// awaitAnswers waits until a node is of the recorded cluster, and has answered each question as the release did.
+func (r *recording) awaitAnswers(t *testing.T, conn *grpc.ClientConn, questions []question) {
+	t.Helper()
+	cluster := question{Call: "ListMembers", Request: `{}`, Answer: map[string]any{"cluster_id": r.Cluster}}
+	for _, q := range append([]question{cluster}, questions...) {
+		poll.Eventually(t, "the recorded answer", func() error {
+			got, err := q.ask(t, conn)
+			if err != nil {
+				return err
+			}
+			return lacks(q.Call+q.Request, got, q.Answer)
+		})
 	}
-	for _, q := range r.Questions {
-		got, err := q.ask(t, conn)
-		if err == nil {
-			err = lacks(q.Call+q.Request, got, q.Answer)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // keptChanges is how many changes the snapshots of every release have at least.

@@ -15,8 +15,7 @@ import (
 func TestReleasedDataIsEncrypted(t *testing.T) {
 	t.Parallel()
 	forReleases(t, "", func(t *testing.T, r release) {
-		t.Parallel()
-		dir, rec := sceneNamed("one-compacted").unpack(t, r)
+		dir, rec := sceneNamed("one-compacted").unpack(t, r, coldFolder)
 		c := &reopened{t: t, dir: dir, rec: rec, key: filepath.Join(t.TempDir(), "data.key")}
 		must(t, os.WriteFile(c.key, keyring.Text(keyring.New()), 0o600))
 		for range 2 {

@@ -2,7 +2,7 @@
 // settings, routes, metrics, Go names and messages are still there, and their nodes run beside new ones.
 //
 // The package has only tests. testdata has, for each release, what its own binary wrote and answered;
-// `make record-release` makes that once, and it is never edited. testdata/differences lists the Go names
-// that cannot be kept. Tests that build a release or a tool run with `make compat`, and skip in a clone
-// without the release's commit.
+// `make record-release` makes that once, and it is never edited. The keys in it protect nothing else.
+// testdata/differences lists the Go names that cannot be kept. Tests that build a release or a tool run with
+// `make compat`, and skip in a clone without the release's commit.
 package compat

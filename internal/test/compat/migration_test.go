@@ -19,6 +19,7 @@ import (
 
 	"github.com/weir-io/weir/internal/storage/migrate"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
@@ -26,7 +27,7 @@ import (
 )
 
 // first is the release whose directories need a migration.
-const first release = "0215ba2"
+const first release = "v0.1.0"
 
 // migrated migrates a directory if that is still to be done, and returns what it holds then: the newest
 // snapshot, the entries, and the policies of the bundle.
@@ -87,30 +88,35 @@ func listing(dir string) string {
 // A node is killed at the first change of its directory that the test sees, the next time at the second, and
 // so on. What the following start makes of the directory is always what an undisturbed migration makes.
 func TestMigrationSurvivesKills(t *testing.T) {
-	t.Parallel()
+	if !*slowBuilds { // `make compat` runs it alone, so that it sees as many changes as it can
+		t.Parallel()
+	}
 	binary := thisTree.binary(t)
 	for _, name := range []string{"three", "three-compacted"} { // n2 has a snapshot in the second
 		t.Run(name, func(t *testing.T) {
 			recorded, _ := sceneNamed(name).unpack(t, first)
 			from := os.DirFS(filepath.Join(recorded, "n2"))
 			p := newCluster(t, volume.InMemory(t), 3)[1] // alone, it elects no leader and appends nothing
-			must(t, os.CopyFS(p.dir, from))
-			want := migrated(t, p.dir)
+			must(t, os.CopyFS(p.Dir, from))
+			want := migrated(t, p.Dir)
 			for changes, done := 1, false; !done; changes++ {
-				must(t, errors.Join(os.RemoveAll(p.dir), os.RemoveAll(p.log), os.CopyFS(p.dir, from)))
-				seen, end := listing(p.dir), time.Now().Add(poll.Patience)
-				p.launch(binary)
+				must(t, errors.Join(os.RemoveAll(p.Dir), os.RemoveAll(p.Log), os.CopyFS(p.Dir, from)))
+				seen, end := listing(p.Dir), time.Now().Add(poll.Patience)
+				p.Launch(binary)
 				for left := changes; left > 0 && !done; {
-					if now := listing(p.dir); now != seen {
+					if now := listing(p.Dir); now != seen {
 						seen, left = now, left-1
 					}
 					if done = strings.Contains(seen, "written-"); time.Now().After(end) { // the mark follows the migration
 						t.Fatal("the node does not open its log")
 					}
 				}
-				stop(syscall.SIGKILL, p)
-				if killedAt := listing(p.dir); migrated(t, p.dir) != want {
+				process.Stop(syscall.SIGKILL, p)
+				if killedAt := listing(p.Dir); migrated(t, p.Dir) != want {
 					t.Fatalf("the migration has another result after a kill at\n%s", killedAt)
+				}
+				if done {
+					t.Logf("%d kills", changes)
 				}
 			}
 		})
@@ -119,57 +125,58 @@ func TestMigrationSurvivesKills(t *testing.T) {
 
 // A log that cannot be migrated is left as it is, with snapshot and bundle.
 func TestFailedMigrationChangesNothing(t *testing.T) {
+	t.Parallel()
 	dir, _ := sceneNamed("one-compacted").unpack(t, first)
 	p := newCluster(t, dir, 1)[0]
-	must(t, os.MkdirAll(filepath.Join(p.dir, "raft/raft.db.new/in-the-way"), 0o700))
-	before := contents(t, p.dir)
-	_, err := command(t, "", thisTree.binary(t), p.args...)
-	if want := "the log is left as it is"; err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("weir serve: %v, want %q", err, want)
-	}
-	unchanged(t, p.dir, before, "node.json", "lock")
+	must(t, os.MkdirAll(filepath.Join(p.Dir, "raft/raft.db.new/in-the-way"), 0o700))
+	before := contents(t, p.Dir)
+	p.Launch(thisTree.binary(t))
+	p.AwaitFailure("the log is left as it is")
+	unchanged(t, p.Dir, before, "node.json", "lock")
 	t.Run("its release opens it", func(t *testing.T) { start(first.binary(t), p) })
 }
 
-// Release 6bfe06e took the directories of 0215ba2 for damaged, rewrote node.json, and advised to move raft's
+// Release v0.2.0 took the directories of v0.1.0 for damaged, rewrote node.json, and advised to move raft's
 // folder away. With that folder back in its place, all is there.
 func TestMigrationAfterAFailedUpgrade(t *testing.T) {
+	t.Parallel()
 	dir, rec := sceneNamed("one").unpack(t, first)
-	p, between := newCluster(t, dir, 1)[0], release("6bfe06e").binary(t)
-	if _, err := command(t, "", between, p.args...); err == nil {
-		t.Fatal("6bfe06e opens a directory of 0215ba2")
-	}
-	folder, away := filepath.Join(p.dir, "raft"), filepath.Join(dir, "away")
+	p, between := newCluster(t, dir, 1)[0], release("v0.2.0").binary(t)
+	p.Launch(between)
+	p.AwaitFailure("damaged")
+	folder, away := filepath.Join(p.Dir, "raft"), filepath.Join(dir, "away")
 	must(t, os.Rename(folder, away))
-	p.launch(between)
-	poll.Eventually(t, "a start without the log", poll.True(func() bool { return strings.Contains(p.logged(), "node started") }))
-	stop(syscall.SIGKILL, p)
+	p.Launch(between)
+	poll.Eventually(t, "a start without the log", poll.True(func() bool { return strings.Contains(p.Logged(), "node started") }))
+	process.Stop(syscall.SIGKILL, p)
 	must(t, errors.Join(os.RemoveAll(folder), os.Rename(away, folder)))
 
 	c := &reopened{t: t, dir: dir, rec: rec}
 	c.start(1)
-	poll.Eventually(t, "the recorded answers", func() error { return rec.answeredBy(t, c.conns[0]) })
+	rec.awaitAnswers(t, c.conns[0], rec.Questions)
 	must(t, rec.historyAt(t, c.conns[0], false))
 }
 
-// Release 0215ba2 would misread a migrated log and run without policies. It refuses the directory.
+// Release v0.1.0 would misread a migrated log and run without policies. It refuses the directory.
 func TestFirstReleaseRefusesAMigratedDirectory(t *testing.T) {
+	t.Parallel()
 	dir, _ := sceneNamed("one").unpack(t, first)
 	p, old := newCluster(t, dir, 1)[0], first.binary(t)
-	migrated(t, p.dir)
-	before := contents(t, p.dir)
-	p.launch(old)
-	poll.Eventually(t, "the refusal", poll.True(func() bool { return strings.Contains(p.logged(), "node.json") }))
-	unchanged(t, p.dir, before, "lock")
+	migrated(t, p.Dir)
+	before := contents(t, p.Dir)
+	p.Launch(old)
+	p.AwaitFailure("node.json")
+	unchanged(t, p.Dir, before, "lock")
 }
 
 func TestNodeOfTheFirstReleaseIsNamed(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, volume.InMemory(t), 3)
-	nodes[0].launch(first.binary(t))
-	nodes[1].launch(thisTree.binary(t))
-	const want = "runs release 0215ba2 of weir, which cannot run beside this one"
+	nodes[0].Launch(first.binary(t))
+	nodes[1].Launch(thisTree.binary(t))
+	const want = "runs release v0.1.0 of weir, which cannot run beside this one"
 	poll.Eventually(t, "/readyz and the log to name the release", func() error {
-		if err := nodes[1].ready(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(nodes[1].logged(), want) {
+		if err := nodes[1].ready(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(nodes[1].Logged(), want) {
 			return fmt.Errorf("/readyz says %w", err)
 		}
 		return nil

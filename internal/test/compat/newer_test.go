@@ -24,6 +24,7 @@ const newerState = "weir state 99\nof another layout"
 
 // A node does not start on data of a newer release. It names the file and both formats, and changes no data.
 func TestNewerDataIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		names   string
 		touched []string // before the file is read
@@ -50,7 +51,7 @@ func TestNewerDataIsRefused(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.names, func(t *testing.T) {
-			dir, _ := sceneNamed("one").unpack(t, "6bfe06e")
+			dir, _ := sceneNamed("one").unpack(t, "v0.2.0")
 			cfg := nodetest.Config(t, "n1")
 			cfg.DataDir = filepath.Join(dir, "n1")
 			tt.write(t, cfg.DataDir)
@@ -70,6 +71,7 @@ func TestNewerDataIsRefused(t *testing.T) {
 
 // The directory and the log of an earlier release name their formats after the first start, as new ones do.
 func TestFormatsAreNamed(t *testing.T) {
+	t.Parallel()
 	named := func(t *testing.T, dir string, rec *recording) {
 		c := &reopened{t: t, dir: dir, rec: rec}
 		c.start(1)
@@ -87,7 +89,10 @@ func TestFormatsAreNamed(t *testing.T) {
 			t.Errorf("the bundle begins with %.16q, want %q", got, want)
 		}
 	}
-	t.Run("new", func(t *testing.T) { named(t, volume.InMemory(t), &recording{Time: time.Now()}) })
+	t.Run("new", func(t *testing.T) {
+		t.Parallel()
+		named(t, volume.InMemory(t), &recording{Time: time.Now()})
+	})
 	forReleases(t, "", func(t *testing.T, r release) {
 		dir, rec := sceneNamed("one").unpack(t, r)
 		named(t, dir, rec)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,81 +22,103 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-var toRecord = flag.String("record", "", "commit of the release whose testdata is to be made")
+var toRecord = flag.String("record", "", "version of the release whose testdata is to be made")
 
 // TestRecord makes the testdata of a release with that release's binary.
 func TestRecord(t *testing.T) {
 	r := release(*toRecord)
 	if r == "" {
-		t.Skip("run `make record-release RELEASE=COMMIT`")
+		t.Skip("run `make record-release RELEASE=VERSION`")
 	}
 	surface := surfaceOf(t, r, nil)
 	must(t, os.Mkdir(r.testdata(""), 0o777)) // what was recorded once stays
 	must(t, os.WriteFile(r.testdata("surface.txt"), []byte(strings.Join(surface, "\n")+"\n"), 0o666))
-	for _, s := range scenes {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			s.record(t, r, slices.Contains(surface, "setting snapshot"))
-		})
-	}
+	r.forScenes(t, scenes, func(t *testing.T, s scene) {
+		// Without a cold snapshot, counts can come back only from the local copies.
+		s.record(t, r, slices.Contains(surface, "setting snapshot") && (s.cold || !r.has("copies")))
+	})
 }
 
 // record runs the scene on a release, and stores its directories with what it answered last.
 func (s scene) record(t *testing.T, r release, cold bool) {
 	dir := volume.InMemory(t)
-	var args []string
+	var args, lags []string
 	if cold {
-		args = []string{"--snapshot", "file:" + filepath.Join(dir, coldFolder)}
+		args, lags = []string{"--snapshot", "file:" + filepath.Join(dir, coldFolder)}, []string{"weir_snapshot_lag_seconds"}
 	}
-	nodes := newCluster(t, dir, s.nodes, args...)
-	start(r.binary(t), nodes...)
-	if cold && s.nodes > 1 {
+	if r.has("copies") {
+		lags = append(lags, "weir_local_copy_lag_seconds")
+	}
+	binary, nodes := r.binary(t), newCluster(t, dir, s.nodes, args...)
+	if s.secured {
+		secure(t, binary, dir, nodes)
+	}
+	start(binary, nodes...)
+	rec := recorder{server: nodes[0]}
+	if r.has("secured") {
+		rec.bootstrap()
+		rec.Keys = rec.issueKeys("shop-web")
+	}
+	if len(lags) > 0 && s.nodes > 1 {
 		settle(t, nodes) // so that the kill loses no counts
 	}
-	rec := recorder{process: nodes[0]}
 	rec.change("shop", "500/month")
 	rec.change("gone", "5/1m")
 	rec.change("gone", "")
 	rec.change("shop", "1000/month")
 	if s.nodes > 1 { // its log stays behind
 		poll.Eventually(t, "n3 to have the changes", func() error { return agree(t, nodes[0].conn, nodes[2].conn) })
-		stop(syscall.SIGKILL, nodes[2])
+		process.Stop(syscall.SIGKILL, nodes[2])
 	}
 	if s.compacted {
-		for i := range 1100 { // raft takes a snapshot within a minute after 1,024 entries
-			rec.change("busy", fmt.Sprint(i+1, "/1s"))
-		}
-		rec.change("late", "5/1m")
-		rec.change("late", "")
-		poll.Within(t, 2*time.Minute, "a snapshot of raft", poll.True(func() bool {
-			taken, _ := filepath.Glob(filepath.Join(dir, "*/raft/snapshots/*[0-9]/meta.json"))
-			return len(taken) > 0
-		}))
+		rec.compact(dir)
+	}
+	if s.recovered {
+		process.Stop(syscall.SIGTERM, nodes...)
+		run(t, "", binary, append([]string{"cluster", "recover", "--data-dir", rec.Dir, "--yes"}, dataKeyFlag(dir)...)...)
+		start(binary, nodes...)
 	}
 	rec.change("search", "10/1s")
 	rec.changeAllElse()
-	if cold {
-		rec.spend(nodes[:min(s.nodes, 2)])
+	if len(lags) > 0 {
+		rec.spend(nodes[:min(s.nodes, 2)], lags)
+	}
+	if r.has("copies") && s.cold {
+		save := append([]string{"snapshot", "save", "--to", "file:" + filepath.Join(dir, backupFolder)}, dataKeyFlag(dir)...)
+		must(t, rec.caller.command(t, binary, rec.GRPC, save...))
+	}
+	if r.has("copies") && s.signal == syscall.SIGTERM { // a killed node loses its newest statistics
+		rec.askStatistics()
+	}
+	if r.has("secured") {
+		rec.askLocal("Auth", "ListPrincipals", `{}`)
+		rec.askLocal("Audit", "List", `{"limit": 10}`)
 	}
 	rec.askAll()
-	stop(s.signal, nodes...)
+	process.Stop(s.signal, nodes...)
+	rec.pack(dir, r.testdata(s.name+".tar.gz"))
+}
 
-	text, err := json.MarshalIndent(rec.recording, "", " ")
+// pack writes an archive of a folder and the recording.
+func (r *recorder) pack(dir, path string) {
+	t := r.t
+	text, err := json.MarshalIndent(r.recording, "", " ")
 	must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, recordingFile), text, 0o600)))
 	var archive bytes.Buffer
 	packed := gzip.NewWriter(&archive)
 	files := tar.NewWriter(packed)
 	must(t, errors.Join(files.AddFS(os.DirFS(dir)), files.Close(), packed.Close()))
-	must(t, os.WriteFile(r.testdata(s.name+".tar.gz"), archive.Bytes(), 0o666))
+	must(t, os.WriteFile(path, archive.Bytes(), 0o666))
 }
 
 // A recorder changes a cluster through one node, and notes what must be there afterwards.
 type recorder struct {
-	*process
+	*server
 	recording
 }
 
@@ -103,10 +126,26 @@ type recorder struct {
 func (r *recorder) change(domain, rate string) {
 	n := len(r.Changes) + 1
 	c := change{Domain: domain, Actor: fmt.Sprint("pipeline-", n), Reason: fmt.Sprint("change № ", n), Text: document(domain, rate)}
+	if r.caller.tls != nil {
+		c.Actor = "admin" // with auth on, the history names the principal
+	}
 	if c.Version = r.apply(c); rate == "" {
 		c.Text = ""
 	}
 	r.Changes = append(r.Changes, c)
+}
+
+// compact makes changes until raft has taken a snapshot in one of the data directories in dir.
+func (r *recorder) compact(dir string) {
+	for i := range 1100 { // raft takes a snapshot within a minute after 1,024 entries
+		r.change("busy", fmt.Sprint(i+1, "/1s"))
+	}
+	r.change("late", "5/1m")
+	r.change("late", "")
+	poll.Within(r.t, 2*time.Minute, "a snapshot of raft", poll.True(func() bool {
+		taken, _ := filepath.Glob(filepath.Join(dir, "*/raft/snapshots/*[0-9]/meta.json"))
+		return len(taken) > 0
+	}))
 }
 
 func document(domain, rate string) string {
@@ -137,8 +176,8 @@ func (r *recorder) changeAllElse() {
 	known(admin.StartEmergency(ctx, &weirv1.StartEmergencyRequest{Name: "flood", Bypass: []string{"gone/users"}, ForNanos: int64(time.Hour), Actor: "on-call", ChangeReason: "a drill"}))
 }
 
-// spend uses a part of some users' quotas, and waits until the cold snapshot has that.
-func (r *recorder) spend(running []*process) {
+// spend uses a part of some users' quotas, and waits until the metrics in lags say that all copies have that.
+func (r *recorder) spend(running []*server, lags []string) {
 	check := func(user string, hits int, peek bool) error {
 		v, err := weirv1.NewLimiterClient(r.conn).Check(r.t.Context(), &weirv1.CheckRequest{
 			Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "user", Value: user}}, Hits: uint32(hits), Peek: peek,
@@ -154,16 +193,46 @@ func (r *recorder) spend(running []*process) {
 	}
 	spent := time.Now()
 	for _, p := range running {
-		poll.Eventually(r.t, "the snapshot of "+p.id, func() error {
-			since := time.Since(spent).Seconds()
-			_, page, err := p.request(http.MethodGet, "/metrics")
-			_, value, _ := strings.Cut(page, "\nweir_snapshot_lag_seconds ")
-			var lag float64
-			if _, unread := fmt.Sscan(value, &lag); unread != nil || lag >= since {
-				return errors.Join(err, unread, fmt.Errorf("it lags by %v s", lag))
-			}
-			return nil
-		})
+		for _, metric := range lags {
+			poll.Eventually(r.t, metric+" of "+p.ID, func() error {
+				since := time.Since(spent).Seconds()
+				_, page, err := p.request(http.MethodGet, "/metrics")
+				_, value, _ := strings.Cut(page, "\n"+metric+" ")
+				var lag float64
+				if _, unread := fmt.Sscan(value, &lag); unread != nil || lag >= since {
+					return errors.Join(err, unread, fmt.Errorf("it lags by %v s", lag))
+				}
+				return nil
+			})
+		}
+	}
+}
+
+// askLocal adds a question to Local. It returns the answer, from which the caller may delete fields.
+func (r *recorder) askLocal(service, call, request string) map[string]any {
+	q := question{Service: service, Call: call, Request: request}
+	var err error
+	q.Answer, err = q.ask(r.t, r.conn)
+	must(r.t, err)
+	r.Local = append(r.Local, q)
+	return q.Answer.(map[string]any)
+}
+
+// askStatistics has one check denied, and records the sums of the statistics once they include it.
+func (r *recorder) askStatistics() {
+	_, err := weirv1.NewLimiterClient(r.conn).Check(r.t.Context(), &weirv1.CheckRequest{
+		Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "user", Value: users[0]}}, Hits: 1000,
+	})
+	must(r.t, err)
+	for _, window := range []string{"1h", "24h", "7d"} {
+		poll.Eventually(r.t, "the denial in the statistics", poll.True(func() bool {
+			stats, _ := weirv1.NewWatchClient(r.conn).GetStats(r.t.Context(), &weirv1.GetStatsRequest{Window: window})
+			return stats.GetTotals().GetDenied() > 0
+		}))
+		answer := r.askLocal("Watch", "GetStats", fmt.Sprintf(`{"window": %q}`, window))
+		// The other fields follow from the time and from the nodes that run.
+		maps.DeleteFunc(answer, func(name string, _ any) bool { return name != "totals" && name != "policies" })
+		delete(answer["totals"].(map[string]any), "time")
 	}
 }
 

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/weir-io/weir/internal/test/volume"
@@ -24,16 +26,34 @@ import (
 // A scene is a cluster whose directories are recorded of each release.
 type scene struct {
 	name      string
+	needs     string         // the word in releases.txt of the releases that have it
 	nodes     int            // of three, the last one is killed early
 	compacted bool           // raft has taken a snapshot on one node at least
+	secured   bool           // it ran with TLS, gossip keys, auth and a data key
+	recovered bool           // `weir cluster recover` has renamed the cluster, and has written a snapshot of raft
+	cold      bool           // it has a cold snapshot and a backup, although its release keeps local copies
 	signal    syscall.Signal // that ended the nodes
 }
 
 var scenes = []scene{
-	{"one", 1, false, syscall.SIGTERM},
-	{"one-compacted", 1, true, syscall.SIGKILL},
-	{"three", 3, false, syscall.SIGTERM},
-	{"three-compacted", 3, true, syscall.SIGKILL},
+	{name: "one", nodes: 1, cold: true, signal: syscall.SIGTERM},
+	{name: "one-compacted", nodes: 1, compacted: true, signal: syscall.SIGKILL},
+	{name: "one-secured", needs: "secured", nodes: 1, secured: true, recovered: true, cold: true, signal: syscall.SIGKILL},
+	{name: "three", nodes: 3, signal: syscall.SIGTERM},
+	{name: "three-compacted", needs: "large", nodes: 3, compacted: true, signal: syscall.SIGKILL},
+	{name: "three-secured", needs: "secured", nodes: 3, secured: true, signal: syscall.SIGTERM},
+}
+
+// forScenes runs a parallel subtest for each of some scenes that the release has.
+func (r release) forScenes(t *testing.T, some []scene, test func(t *testing.T, s scene)) {
+	for _, s := range some {
+		if r.has(s.needs) {
+			t.Run(s.name, func(t *testing.T) {
+				t.Parallel()
+				test(t, s)
+			})
+		}
+	}
 }
 
 func sceneNamed(name string) scene {
@@ -43,7 +63,9 @@ func sceneNamed(name string) scene {
 // What the archive of a scene has beside the data directories n1, n2 and so on.
 const (
 	recordingFile = "recording.json"
-	coldFolder    = "cold" // the cold snapshot, if the release writes any
+	coldFolder    = "cold"   // the cold snapshot, if the release writes any
+	backupFolder  = "backup" // what `weir snapshot save` read from the running cluster
+	dataKeyFile   = "data.key"
 )
 
 // users are the keys of domain shop whose buckets are recorded.
@@ -55,6 +77,9 @@ type recording struct {
 	Cluster   string
 	Changes   []change
 	Questions []question
+	Keys      apiKeys
+	// Local asks for what only data directories hold, and no backup: principals, audit records and statistics.
+	Local []question
 }
 
 // A change is one version of a domain. No text stands for an emptied domain.
@@ -63,14 +88,15 @@ type change struct {
 	Domain, Text, Actor, Reason string
 }
 
-// A question is a call of weir.v1.Admin, and what the release answered.
+// A question is a call, and what the release answered. No service stands for Admin.
 type question struct {
-	Call, Request string
-	Answer        any
+	Service, Call, Request string
+	Answer                 any
 }
 
-// unpack returns a folder with the directories of a scene, and its recording.
-func (s scene) unpack(t *testing.T, r release) (dir string, rec *recording) {
+// unpack returns a folder with the data directories of a scene, and its recording. The cold snapshot and the backup
+// have a thousand files each, so they are unpacked only if with names their folders.
+func (s scene) unpack(t *testing.T, r release, with ...string) (dir string, rec *recording) {
 	t.Helper()
 	f, err := os.Open(r.testdata(s.name + ".tar.gz"))
 	must(t, err)
@@ -78,7 +104,8 @@ func (s scene) unpack(t *testing.T, r release) (dir string, rec *recording) {
 	archive, err := gzip.NewReader(f)
 	must(t, err)
 	dir = volume.InMemory(t)
-	extract(t, archive, dir)
+	without := slices.DeleteFunc([]string{coldFolder, backupFolder}, func(f string) bool { return slices.Contains(with, f) })
+	extract(t, archive, dir, without...)
 	text, err := os.ReadFile(filepath.Join(dir, recordingFile))
 	must(t, err)
 	if r == first { // it hashed keys in another way, and stored nothing by that hash
@@ -90,10 +117,13 @@ func (s scene) unpack(t *testing.T, r release) (dir string, rec *recording) {
 
 // ask returns the answer of a node as JSON values.
 func (q question) ask(t *testing.T, conn *grpc.ClientConn) (answer any, err error) {
-	method := weirv1.File_weir_v1_admin_proto.Services().ByName("Admin").Methods().ByName(protoreflect.Name(q.Call))
+	service := "weir.v1." + cmp.Or(q.Service, "Admin")
+	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service + "." + q.Call))
+	must(t, err)
+	method := found.(protoreflect.MethodDescriptor)
 	in, out := dynamicpb.NewMessage(method.Input()), dynamicpb.NewMessage(method.Output())
 	must(t, protojson.Unmarshal([]byte(q.Request), in))
-	if err := conn.Invoke(t.Context(), "/weir.v1.Admin/"+q.Call, in, out); err != nil {
+	if err := conn.Invoke(t.Context(), "/"+service+"/"+q.Call, in, out); err != nil {
 		return nil, err
 	}
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(out)

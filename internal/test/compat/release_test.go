@@ -2,32 +2,40 @@ package compat
 
 import (
 	"archive/tar"
-	"bytes"
+	"crypto/rand"
+	_ "embed"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"testing"
+
+	"github.com/weir-io/weir/internal/base/timers"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
-// scratch holds the trees and binaries that all tests share.
-var scratch string
+var binaries process.Binaries
+
+// sideBySide is the default of -parallel. The tests mostly wait for leases and elections, so more of them fit than
+// there are processors.
+var sideBySide = 32
 
 func TestMain(m *testing.M) {
-	var err error
-	if scratch, err = os.MkdirTemp("", "weir-compat"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	if err := flag.Set("test.parallel", strconv.Itoa(sideBySide)); err != nil {
+		panic(err)
 	}
-	code := m.Run()
-	_ = os.RemoveAll(scratch) // a temporary folder
-	os.Exit(code)
+	// Dozens of nodes share this process. With few threads on a busy machine, their heartbeats would queue up behind
+	// the work of the other nodes.
+	runtime.GOMAXPROCS(max(8, runtime.GOMAXPROCS(0)))
+	timers.Halve() // nodes in this process never share a cluster with a binary
+	defer binaries.Remove()
+	m.Run()
 }
 
 var slowBuilds = flag.Bool("slow-builds", false, "also run the tests that build tools or releases")
@@ -47,7 +55,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// A release is a commit of releases.txt, or thisTree.
+// A release is a version of releases.txt, or thisTree.
 type release string
 
 const thisTree release = "this-tree"
@@ -55,93 +63,129 @@ const thisTree release = "this-tree"
 // root is the folder of this tree.
 const root = "../../.."
 
-// forReleases runs a subtest for each release whose line has a word; "" stands for all.
-func forReleases(t *testing.T, word string, test func(t *testing.T, r release)) {
-	t.Helper()
-	text, err := os.ReadFile("releases.txt")
-	must(t, err)
-	found := false
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "#")
-		if words := strings.Fields(line); len(words) > 0 && (word == "" || slices.Contains(words, word)) {
-			found = true
-			t.Run(words[0], func(t *testing.T) { test(t, release(words[0])) })
+//go:embed releases.txt
+var releasesText string
+
+// line returns the words of the release's line: its version, its commit, and what is held of it.
+func (r release) line() []string {
+	for line := range strings.Lines(releasesText) {
+		if words := strings.Fields(line); len(words) > 1 && words[0] == string(r) {
+			return words
 		}
 	}
-	if !found {
+	return nil
+}
+
+// has reports whether the release's line has a word. Every release has "".
+func (r release) has(word string) bool { return word == "" || slices.Contains(r.line(), word) }
+
+// releasesWith returns the releases that have a word.
+func releasesWith(t *testing.T, word string) (found []release) {
+	t.Helper()
+	for line := range strings.Lines(releasesText) {
+		line, _, _ = strings.Cut(line, "#")
+		if words := strings.Fields(line); len(words) > 0 && release(words[0]).has(word) {
+			found = append(found, release(words[0]))
+		}
+	}
+	if len(found) == 0 {
 		t.Fatalf("releases.txt has no release with %q", word)
+	}
+	return found
+}
+
+// forReleases runs a parallel subtest for each release that has a word.
+func forReleases(t *testing.T, word string, test func(t *testing.T, r release)) {
+	t.Helper()
+	for _, r := range releasesWith(t, word) {
+		t.Run(string(r), func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
 	}
 }
 
 // testdata returns the path of a file that was recorded of the release.
 func (r release) testdata(name string) string { return filepath.Join("testdata", string(r), name) }
 
-// making is held while a tree or a binary is made.
-var making sync.Mutex
+// cached returns the path of a file or folder in the user's cache directory. If it is not there yet, create makes it
+// at another path first, so that no other test sees a part of it.
+func cached(t *testing.T, name string, create func(path string)) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	path := filepath.Join(cache, "weir-compat", name)
+	if exists(path) {
+		return path
+	}
+	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	unfinished := path + "." + rand.Text()
+	defer func() { must(t, os.RemoveAll(unfinished)) }()
+	create(unfinished)
+	if err := os.Rename(unfinished, path); !exists(path) { // another test may have been quicker
+		t.Fatal(err)
+	}
+	return path
+}
 
 // tree returns the folder with the source of the release. It skips the test if the history lacks that.
+// The folder is the same in every run, because its path is a part of the keys of Go's build cache. -trimpath would
+// avoid that, but then no dependency would be shared with plain builds.
 func (r release) tree(t *testing.T) string {
 	t.Helper()
 	if r == thisTree {
 		return root
 	}
 	slowBuild(t, "release "+string(r))
-	making.Lock()
-	defer making.Unlock()
-	dir := filepath.Join(scratch, string(r))
-	if _, err := os.Stat(dir); err == nil {
-		return dir
+	if r.line() == nil {
+		t.Fatalf("releases.txt has no line with %s and its commit", r)
 	}
-	if _, err := command(t, root, "git", "cat-file", "-e", string(r)+"^{commit}"); err != nil {
-		t.Skipf("release %s is built from the history, which this copy lacks: use a full clone, or git fetch --unshallow (%v)", r, err)
-	}
-	extract(t, strings.NewReader(run(t, root, "git", "archive", string(r))), dir)
-	return dir
+	commit := r.line()[1]
+	return cached(t, commit, func(dir string) {
+		if _, err := command(t, root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+			t.Skipf("this copy lacks the commit of release %s: use a full clone, or git fetch --unshallow (%v)", r, err)
+		}
+		extract(t, strings.NewReader(run(t, root, "git", "archive", commit)), dir)
+	})
 }
 
 // binary returns the path of the release's weir, which is built once.
 func (r release) binary(t *testing.T) string {
 	t.Helper()
-	tree := r.tree(t)
-	making.Lock()
-	defer making.Unlock()
-	path := filepath.Join(scratch, "weir-"+string(r))
-	if _, err := os.Stat(path); err != nil {
-		run(t, tree, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, "./cmd/weir")
-	}
-	return path
+	return binaries.Of(t, r.tree(t))
+}
+
+// Every release still builds. This test is not parallel, so the compiler has finished before clusters need the
+// processors.
+func TestReleasesBuild(t *testing.T) {
+	forReleases(t, "", func(t *testing.T, r release) { r.binary(t) })
 }
 
 // command runs a program in a folder and returns its standard output. The error has its standard error.
 func command(t *testing.T, dir, program string, args ...string) (string, error) {
-	var out, diagnostics bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &diagnostics
-	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%s %s: %w: %s", filepath.Base(program), strings.Join(args, " "), err, &diagnostics)
-	}
-	return out.String(), nil
+	cmd.Dir = dir
+	return process.Output(cmd)
 }
 
 // run is command for a program that must succeed.
 func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	out, err := command(t, dir, program, args...)
-	if err != nil {
-		t.Fatalf("%v%s", err, out)
-	}
+	must(t, err)
 	return out
 }
 
-// extract writes the regular files of a tar archive to a folder.
-func extract(t *testing.T, archive io.Reader, dir string) {
+// extract writes the regular files of a tar archive to a folder, without those in some of its top folders.
+func extract(t *testing.T, archive io.Reader, dir string, without ...string) {
 	t.Helper()
 	for files := tar.NewReader(archive); ; {
 		head, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if must(t, err); head.Typeflag != tar.TypeReg {
+		must(t, err)
+		if top, _, _ := strings.Cut(head.Name, "/"); head.Typeflag != tar.TypeReg || slices.Contains(without, top) {
 			continue
 		}
 		path := filepath.Join(dir, head.Name)

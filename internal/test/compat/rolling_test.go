@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -22,48 +23,105 @@ import (
 // Three nodes of a release are replaced one by one under load, and then replaced by that release again. No
 // check fails, every count is exact, and each node takes a change after each step.
 func TestRollingUpgrade(t *testing.T) {
-	forReleases(t, "rolling", func(t *testing.T, r release) {
-		old, present := r.binary(t), thisTree.binary(t)
-		dir := volume.InMemory(t)
-		nodes := newCluster(t, dir, 3, "--snapshot", "file:"+filepath.Join(dir, coldFolder))
-		start(old, nodes...)
-		nodes[0].apply(change{Domain: "shop", Text: slowQuota})
-		settle(t, nodes)
-		l := startLoad(t, nodes)
-
-		changes := 0
-		for _, binary := range []string{present, old} {
-			for _, p := range nodes {
-				stop(syscall.SIGTERM, p)
-				start(binary, p)
-				for _, through := range nodes {
-					changes++
-					through.apply(change{Domain: "search", Text: document("search", fmt.Sprint(changes, "/1s"))})
-				}
-				settle(t, nodes)
-				l.await(200)
-				if r == "6bfe06e" && binary == present {
-					colonsWaitForAll(t, p, p == nodes[len(nodes)-1])
-					freshWaitsForAll(t, p, p == nodes[len(nodes)-1])
-				}
-			}
-		}
-
-		l.stop()
-		for _, p := range nodes {
-			poll.Eventually(t, "exact counts at "+p.id, func() error { return l.countedBy(p) })
-			got, err := p.admin().GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{Domain: "search"})
-			must(t, err)
-			if want := document("search", fmt.Sprint(changes, "/1s")); got.GetDocuments()[0].GetText() != want {
-				t.Errorf("%s has %v, want the last change", p.id, got)
-			}
-		}
-		t.Logf("%d checks, %d of them degraded", l.checks.Load(), l.degraded.Load())
-	})
+	t.Parallel()
+	forReleases(t, "rolling", func(t *testing.T, r release) { roll(t, r, false) })
 }
 
-// colonsWaitForAll checks that a new node takes a document which 6bfe06e would misread only if all nodes are new.
-func colonsWaitForAll(t *testing.T, p *process, all bool) {
+// The same holds with TLS, gossip keys, auth and a data key. After each step the gossip key is rotated, and all nodes
+// honour new API keys. In the end every node has one audit chain, which both binaries accept.
+func TestSecuredRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	forReleases(t, "secured", func(t *testing.T, r release) { roll(t, r, true) })
+}
+
+func roll(t *testing.T, r release, secured bool) {
+	old, present := r.binary(t), thisTree.binary(t)
+	dir := volume.InMemory(t)
+	nodes := newCluster(t, dir, 3, "--snapshot", "file:"+filepath.Join(dir, coldFolder))
+	if secured {
+		secure(t, old, dir, nodes)
+	}
+	start(old, nodes...)
+	if secured {
+		nodes[0].bootstrap()
+	}
+	nodes[0].apply(change{Domain: "shop", Text: slowQuota})
+	settle(t, nodes)
+	l := startLoad(t, nodes)
+	_, audited := auditLog(t, nodes[0].Dir)
+
+	changes := 0
+	for _, binary := range []string{present, old} {
+		for _, p := range nodes {
+			process.Stop(syscall.SIGTERM, p)
+			start(binary, p)
+			for _, through := range nodes {
+				changes++
+				through.apply(change{Domain: "search", Text: document("search", fmt.Sprint(changes, "/1s"))})
+			}
+			settle(t, nodes)
+			l.await(200)
+			if secured {
+				changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
+			}
+			if r.has("copies") {
+				awaitStatisticsOfAll(t, nodes)
+			}
+			if r == "v0.2.0" && binary == present {
+				colonsWaitForAll(t, p, p == nodes[len(nodes)-1])
+				freshWaitsForAll(t, p, p == nodes[len(nodes)-1])
+			}
+		}
+	}
+
+	l.stop()
+	for _, p := range nodes {
+		poll.Eventually(t, "exact counts at "+p.ID, func() error { return l.countedBy(p) })
+		got, err := p.admin().GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{Domain: "search"})
+		must(t, err)
+		if want := document("search", fmt.Sprint(changes, "/1s")); got.GetDocuments()[0].GetText() != want {
+			t.Errorf("%s has %v, want the last change", p.ID, got)
+		}
+		if r.has("secured") {
+			p.caller.awaitAuditChain(t, old, p.GRPC, p.Dir, audited)
+			p.caller.awaitAuditChain(t, present, p.GRPC, p.Dir, audited)
+		}
+	}
+	t.Logf("%d checks, %d of them degraded", l.checks.Load(), l.degraded.Load())
+}
+
+// changeKeys rotates the gossip key and makes a principal through one node, and checks that all nodes follow.
+func changeKeys(t *testing.T, through *server, nodes []*server, principal string) {
+	poll.Eventually(t, "a new gossip key", func() error {
+		rotated, err := through.admin().RotateGossipKeys(t.Context(), &weirv1.RotateGossipKeysRequest{})
+		if err == nil && len(rotated.GetNodeIds()) != len(nodes) {
+			err = fmt.Errorf("only %v have it", rotated.GetNodeIds())
+		}
+		return err
+	})
+	keys := through.issueKeys(principal)
+	for _, p := range nodes {
+		keys.awaitAt(t, *p.caller, p.GRPC)
+	}
+}
+
+// awaitStatisticsOfAll waits until every node gets the statistics, top keys and violations of all members.
+func awaitStatisticsOfAll(t *testing.T, nodes []*server) {
+	for _, p := range nodes {
+		for _, call := range []string{"GetStats", "GetTopKeys", "ListViolations"} {
+			poll.Eventually(t, call+" at "+p.ID, func() error {
+				got, err := question{Service: "Watch", Call: call, Request: `{"domain": "shop"}`}.ask(t, p.conn)
+				if err != nil {
+					return err
+				}
+				return lacks(call, got, map[string]any{"nodes": []any{"n1", "n2", "n3"}})
+			})
+		}
+	}
+}
+
+// colonsWaitForAll checks that a new node takes a document which v0.2.0 would misread only if all nodes are new.
+func colonsWaitForAll(t *testing.T, p *server, all bool) {
 	const text = "domain: web\npolicies:\n  - {name: a, match: {a:b: c}, key: [], limits: [{algorithm: token_bucket, rate: 1/s}]}\n"
 	poll.Eventually(t, "a document with a colon in a name", func() error {
 		_, err := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
@@ -76,7 +134,7 @@ func colonsWaitForAll(t *testing.T, p *process, all bool) {
 
 // freshWaitsForAll checks that a new node takes cold_start fresh, and ends the cold state, only if all nodes are
 // new. The old release then opens a log that has such an end.
-func freshWaitsForAll(t *testing.T, p *process, all bool) {
+func freshWaitsForAll(t *testing.T, p *server, all bool) {
 	const text = "domain: web\npolicies: [{name: a, key: [], cold_start: fresh, limits: unlimited}]\n"
 	poll.Eventually(t, "cold_start fresh, and the end of the cold state", func() error {
 		_, fresh := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
@@ -102,7 +160,7 @@ policies:
 
 // settle waits until all nodes have the same policies and a share of the partitions, and no partition moves or
 // lacks its replica.
-func settle(t *testing.T, nodes []*process) {
+func settle(t *testing.T, nodes []*server) {
 	t.Helper()
 	poll.Within(t, 2*time.Minute, "the cluster to settle", func() error {
 		table, err := nodes[0].admin().GetTable(t.Context(), &weirv1.GetTableRequest{})
@@ -135,8 +193,12 @@ type load struct {
 
 func userOf(worker, i int) string { return fmt.Sprintf("user-%d-%d", worker, i) }
 
-func startLoad(t *testing.T, nodes []*process) *load {
-	c, err := client.New([]string{nodes[0].grpc, nodes[1].grpc, nodes[2].grpc}, client.WithTimeout(poll.Patience))
+func startLoad(t *testing.T, nodes []*server) *load {
+	options := []client.Option{client.WithTimeout(poll.Patience)}
+	if as := nodes[0].caller; as.tls != nil {
+		options = append(options, client.WithTLS(as.tls), client.WithKey(as.key))
+	}
+	c, err := client.New([]string{nodes[0].GRPC, nodes[1].GRPC, nodes[2].GRPC}, options...)
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -182,7 +244,7 @@ func (l *load) await(n int64) {
 }
 
 // countedBy returns an error unless every user has, at a node, exactly what the load has left. The load has stopped.
-func (l *load) countedBy(p *process) error {
+func (l *load) countedBy(p *server) error {
 	var wrong []string
 	for worker := range l.admitted {
 		for i, admitted := range l.admitted[worker] {

@@ -1,8 +1,14 @@
 package compat
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,23 +17,35 @@ import (
 
 	reflection "google.golang.org/grpc/reflection/grpc_reflection_v1"
 
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 )
 
 // Every command, flag, variable, setting, route, service, metric and label of a release is still there.
 func TestSurface(t *testing.T) {
 	t.Parallel()
+	var known []string
+	for _, r := range releasesWith(t, "") {
+		known = append(known, r.surface(t)...)
+	}
+	present := surfaceOf(t, thisTree, known)
 	forReleases(t, "", func(t *testing.T, r release) {
-		text, err := os.ReadFile(r.testdata("surface.txt"))
-		must(t, err)
-		released := strings.Split(strings.TrimSpace(string(text)), "\n")
-		present := surfaceOf(t, thisTree, released)
-		for _, line := range released {
+		for _, line := range r.surface(t) {
 			if !slices.Contains(present, line) && !isHiddenFlag(t, line) {
 				t.Errorf("release %s has %q, and this tree does not", r, line)
 			}
 		}
 	})
+}
+
+// surface returns the recorded result of surfaceOf.
+func (r release) surface(t *testing.T) []string {
+	text, err := os.ReadFile(r.testdata("surface.txt"))
+	must(t, err)
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
 // isHiddenFlag reports whether a line names a flag that the binary takes although its help does not show it.
@@ -46,10 +64,13 @@ func isHiddenFlag(t *testing.T, line string) bool {
 	return false
 }
 
-// surfaceOf returns what programs can name of a release, as sorted lines. known are such lines of another
-// release, whose routes are looked for too.
+// surfaceOf returns what programs can name of a release, as sorted lines. known are such lines of other
+// releases, whose routes are looked for too.
 func surfaceOf(t *testing.T, r release, known []string) []string {
 	lines := slices.Concat(commandsOf(t, r.binary(t), nil), servedBy(t, r.binary(t), known), describe(t, r))
+	if slices.Contains(lines, "flag proxy --status-listen") {
+		lines = append(lines, proxyMetrics(t, r.binary(t))...)
+	}
 	slices.Sort(lines)
 	return slices.Compact(lines)
 }
@@ -124,10 +145,94 @@ func servedBy(t *testing.T, binary string, known []string) (lines []string) {
 	return lines
 }
 
+var (
+	proxySeries = regexp.MustCompile(`(?m)^(weir_proxy_\w+)(.*)`)
+	labelName   = regexp.MustCompile(`(\w+)="`)
+)
+
+// proxyMetrics returns the metrics and labels of `weir proxy` after a request that neither a node nor the service
+// has answered.
+func proxyMetrics(t *testing.T, binary string) (lines []string) {
+	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer broken.Close()
+	ca, front, metrics := certstest.New(t), process.Addr(t), process.Addr(t)
+	own := ca.Node("proxy")
+	p := process.Launch(t, exec.Command(binary, "proxy", "--domain", "shop", "--listen", front, "--status-listen", metrics,
+		"--upstream", broken.URL, "--addr", broken.Listener.Addr().String(), "--access-log", "-",
+		"--public-cert", own.Cert, "--public-key", own.Key))
+	defer p.Kill()
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Dialler(certs.Files{})}, Timeout: poll.Patience}
+	var page []byte
+	for _, url := range []string{"https://" + front, "http://" + metrics + "/metrics"} {
+		p.Await(t, url, func() error {
+			r, err := web.Get(url)
+			if err != nil {
+				return err
+			}
+			page, err = io.ReadAll(r.Body)
+			return errors.Join(err, r.Body.Close())
+		})
+	}
+	for _, series := range proxySeries.FindAllStringSubmatch(string(page), -1) {
+		lines = append(lines, "metric "+series[1])
+		for _, label := range labelName.FindAllStringSubmatch(series[2], -1) {
+			lines = append(lines, "label "+series[1]+" "+label[1])
+		}
+	}
+	return lines
+}
+
 // describe returns the settings, metrics and labels of a release. /metrics would lack those that nothing has
 // counted yet.
 func describe(t *testing.T, r release) []string {
-	program, err := filepath.Abs("testdata/describe/main.go")
+	settings := allFeatures(t)
+	if r == thisTree {
+		lines, err := describeNode(t.Context(), settings)
+		must(t, err)
+		return lines
+	}
+	source, err := os.ReadFile("describe_test.go")
 	must(t, err)
-	return strings.Split(strings.TrimSpace(run(t, r.tree(t), "go", "run", program, volume.InMemory(t))), "\n")
+	source = bytes.Replace(source, []byte("package compat"), []byte(`package main; import "fmt"`), 1)
+	program := filepath.Join(t.TempDir(), "main.go")
+	must(t, os.WriteFile(program, fmt.Appendf(source, describeMain, settings), 0o600))
+	return strings.Split(run(t, r.tree(t), "go", "run", program), "\n")
+}
+
+const describeMain = `
+func main() {
+	lines, err := describeNode(context.Background(), %#v)
+	if err != nil {
+		panic(err)
+	}
+	fmt.Print(strings.Join(lines, "\n"))
+}`
+
+// allFeatures returns settings that turn on every part of a node that has metrics of its own.
+func allFeatures(t *testing.T) map[string]any {
+	dir, ca, receiver := volume.InMemory(t), certstest.New(t), httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(receiver.Close)
+	file := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		must(t, os.WriteFile(path, []byte(text), 0o600))
+		return path
+	}
+	own := ca.Node("n1")
+	file("drop.txt", "198.51.100.0/24\n")
+	return map[string]any{
+		"node_id":         "n1",
+		"data_dir":        filepath.Join(dir, "n1"),
+		"snapshot":        "file:" + filepath.Join(dir, coldFolder),
+		"tls_ca":          ca.Files.Cert,
+		"tls_cert":        own.Cert,
+		"tls_key":         own.Key,
+		"auth":            "on",
+		"policies":        file("shop.yaml", slowQuota),
+		"policies_follow": true,
+		"decision_log":    filepath.Join(dir, "decisions.jsonl"),
+		"prices":          []string{"cpu_hour=1", "gib_hour=1"},
+		"otlp_endpoint":   receiver.URL,
+		"notify":          file("notify.yaml", fmt.Sprintf("receivers: [{name: a, type: slack, url: %q}]", receiver.URL)),
+		"feeds":           file("feeds.yaml", "feeds: [{domain: shop, list: drop, file: drop.txt}]"),
+	}
 }

@@ -1,12 +1,9 @@
-// Command describe prints the settings of a node, and its metrics with their labels, a line each. It is
-// built in the tree of each release, so it uses only what all of them have.
-package main
+package compat
+
+// This file is also compiled in the tree of each release, so it uses only what all of them have.
 
 import (
 	"context"
-	"fmt"
-	"log"
-	"os"
 	"reflect"
 	"regexp"
 	"strings"
@@ -18,23 +15,26 @@ import (
 
 var described = regexp.MustCompile(`fqName: "(weir_\w+)".*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
 
-func main() {
+// describeNode returns the settings of a node, and its metrics with their labels, a line each. The node is started
+// with those of the given settings that it knows.
+func describeNode(ctx context.Context, given map[string]any) (lines []string, err error) {
 	cfg := node.Default()
 	for field, value := range reflect.ValueOf(&cfg).Elem().Fields() {
-		switch name := field.Tag.Get("yaml"); {
+		name := field.Tag.Get("yaml")
+		switch {
 		case name == "-":
 			continue
-		case name == "snapshot":
-			value.SetString("file:" + os.Args[1])
+		case given[name] != nil:
+			value.Set(reflect.ValueOf(given[name]))
 		case strings.HasSuffix(name, "_addr"):
 			value.SetString("127.0.0.1:0")
 		}
-		fmt.Println("setting", field.Tag.Get("yaml"))
+		lines = append(lines, "setting "+name)
 	}
 	cfg.Registry = prometheus.NewRegistry()
-	n, err := node.Start(context.Background(), cfg)
+	n, err := node.Start(ctx, cfg)
 	if err != nil {
-		log.Fatal(err)
+		return nil, err
 	}
 	defer n.Kill()
 	descs := make(chan *prometheus.Desc, 1<<16)
@@ -42,11 +42,12 @@ func main() {
 	close(descs)
 	for d := range descs {
 		if m := described.FindStringSubmatch(d.String()); m != nil {
-			fmt.Println("metric", m[1])
+			lines = append(lines, "metric "+m[1])
 			for label := range strings.FieldsFuncSeq(m[2]+","+m[3], func(r rune) bool { return r == ',' }) {
 				label, _, _ = strings.Cut(label, "=")
-				fmt.Println("label", m[1], label)
+				lines = append(lines, "label "+m[1]+" "+label)
 			}
 		}
 	}
+	return lines, nil
 }
