@@ -10,7 +10,7 @@ IMAGE   ?= weir:dev
 FUZZTIME ?= 10s
 
 # Modules of tests, which keep large dependencies out of weir's.
-TEST_MODULES := deploy/helm internal/test/gubernator
+TEST_MODULES := deploy/helm internal/test/gubernator internal/test/schemas
 PKG     ?= ./...
 
 # The race detector needs cgo, and cgo a C compiler.
@@ -44,31 +44,27 @@ test: ## all tests, with the race detector where a C compiler is found
 ifeq ($(CC_FOUND),)
 	@echo 'no C compiler found, which the race detector needs (cgo): testing without it'
 endif
-	$(GO) test $(RACE) $(PKG)
+	$(GO) test $(RACE) $(if $(RACE),-parallel 2) $(PKG)
 
 # Packages whose tests run clusters, processes or proxies. With the race detector each of them
 # needs the machine to itself: side by side their nodes take each other for dead.
-RACE_CLUSTERS := ./api/openapi ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples ./examples/... \
-	./internal/watch/alert ./internal/test/compat ./internal/test/drill ./internal/test/examples ./internal/frontend/ui ./internal/watch/accuracy \
-	./internal/frontend/watchapi ./node/... ./policystore ./proxy ./rollout ./snapshot/...
+RACE_CLUSTERS := ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples ./examples/... ./node/... \
+	./internal/test/compat ./internal/test/examples ./internal/test/integration ./internal/watch/accuracy \
+	./policystore ./proxy ./snapshot/...
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
 # not see into. Plain go test runs and vets them.
-RACE_NONE := /internal/test/(repo|monitoring|browser)$$
+RACE_NONE := /internal/test/(repo|monitoring|browser|drill|release)$$
 RACE_SKIP := TestSurface|TestHelp
 
-# QUICK=1 leaves out the packages that drive nodes through commands, old data and other programs. They take a third
-# of the time, and the packages beneath them have tests of their own.
-RACE_LATER := $(if $(QUICK),|/(cmd/weir|deploy/examples|internal/test/compat|internal/test/examples)$$)
-
 .PHONY: race
-race: ## tests with the race detector of all packages that start goroutines, or QUICK=1; needs a C compiler
+race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
 	@set -e; export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0; \
 	pure=$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket'); \
 	clusters=$$($(GO) list $(RACE_CLUSTERS) | grep -vE "$$pure"); \
 	others=$$($(GO) list ./... | grep -vE "$$pure" | grep -vxF "$$clusters" | grep -vE '$(RACE_NONE)'); \
 	$(GO) test -race -vet=off $$others; \
-	$(GO) test -race -vet=off -timeout=20m -p 1 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -vE '/node$$$(RACE_LATER)'); \
+	$(GO) test -race -vet=off -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -vE '/node$$'); \
 	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node
 
 .PHONY: ahead
@@ -128,6 +124,10 @@ frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module
 .PHONY: gubernator
 gubernator: ## Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
 	cd internal/test/gubernator && $(GO) test -count=1 -v -run='$(RUN)' . -args $(FLAGS)
+
+.PHONY: schemas
+schemas: ## check the examples for Envoy and Istio against Envoy's types, and a node against the OpenAPI description
+	cd internal/test/schemas && $(GO) test -count=1 .
 
 .PHONY: helm-test
 helm-test: ## lint and render the Helm chart, and decode it and its examples strictly
@@ -243,7 +243,7 @@ tidy: ## tidy all module files
 	cd tools/release && $(GO) mod tidy
 
 .PHONY: check
-check: ## what CI runs: build, vet, format, lint, race tests, generated files, tidy
+check: ## what CI runs: tests, format, lint, race tests, generated files, tidy
 	.ci/run
 
 TRIMPATH ?= -trimpath
