@@ -304,3 +304,29 @@ func TestFlagsBetweenArguments(t *testing.T) {
 	good := file(t, "good.yaml", "domain: shop\npolicies: []\n")
 	weir(t, "policy", "validate", "--strict", "--", good).want(t, exitOK)
 }
+
+func TestParserHasTheCommandsThatALineNeeds(t *testing.T) {
+	commands := func(args ...string) (names []string) {
+		parser, err := newParser(t.Context(), &cli{}, &console.Streams{}, &settings.File{}, &environment{}, withoutOtherCommands(args))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range parser.Model.Children {
+			names = append(names, n.Name)
+		}
+		return names
+	}
+	all := commands()
+	for _, name := range all {
+		if got := commands(name, "--help"); !slices.Contains(got, name) || !slices.Contains(got, "serve") {
+			t.Errorf("the parser for %s has %v, want that command and serve", name, got)
+		}
+	}
+	for _, first := range []string{"chek", "help", "--output", "output"} {
+		if got := commands(first, "check"); !slices.Equal(got, all) {
+			t.Errorf("the parser for %s has %v, want all commands", first, got)
+		}
+	}
+	t.Setenv("WEIR_ADR", "x")
+	weir(t, "version").want(t, exitOK, "did you mean WEIR_ADDR")
+}
