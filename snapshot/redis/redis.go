@@ -12,6 +12,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"time"
@@ -71,9 +72,13 @@ const connections = 16
 
 // A Store keeps values in Redis.
 type Store struct {
-	client redis.UniversalClient
-	prefix string
+	// universal is a redis.UniversalClient. With that type in a field, Go would compile wrappers of its hundreds of
+	// methods in every package that imports this one.
+	universal io.Closer
+	prefix    string
 }
+
+func clientOf(s *Store) redis.UniversalClient { return s.universal.(redis.UniversalClient) }
 
 var _ snapshot.Store = (*Store)(nil)
 
@@ -101,13 +106,13 @@ func Open(cfg Config) *Store {
 			o.TLSConfig.GetClientCertificate = cfg.certificate
 		}
 	}
-	return &Store{client: redis.NewUniversalClient(o), prefix: cfg.Prefix + ":"}
+	return &Store{universal: redis.NewUniversalClient(o), prefix: cfg.Prefix + ":"}
 }
 
 // failed returns the error of a call. It has the client of a cluster ask for the slots again: a primary
 // that is gone sends no redirect, and the library would go on asking it for a minute.
 func (s *Store) failed(ctx context.Context, call string, err error) error {
-	if cluster, ok := s.client.(*redis.ClusterClient); ok {
+	if cluster, ok := clientOf(s).(*redis.ClusterClient); ok {
 		cluster.ReloadState(ctx)
 	}
 	return fmt.Errorf("%s Redis: %w", call, err)
@@ -119,7 +124,7 @@ func wrongType(err error) bool { return redis.HasErrorPrefix(err, "WRONGTYPE") }
 // Put stores all values in one round trip. If a group's key holds no hash, Put fails and removes
 // the key.
 func (s *Store) Put(ctx context.Context, values []snapshot.Value) error {
-	commands, err := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
+	commands, err := clientOf(s).Pipelined(ctx, func(p redis.Pipeliner) error {
 		for i := range values {
 			v := &values[i]
 			p.HSet(ctx, s.prefix+v.Group, v.Name, v.Data)
@@ -131,7 +136,7 @@ func (s *Store) Put(ctx context.Context, values []snapshot.Value) error {
 	})
 	for _, c := range commands {
 		if wrongType(c.Err()) {
-			err = errors.Join(c.Err(), s.client.Do(ctx, "pexpire", c.Args()[1], 0).Err())
+			err = errors.Join(c.Err(), clientOf(s).Do(ctx, "pexpire", c.Args()[1], 0).Err())
 		}
 	}
 	if err != nil {
@@ -142,7 +147,7 @@ func (s *Store) Put(ctx context.Context, values []snapshot.Value) error {
 
 // List returns the fields of a group's hash.
 func (s *Store) List(ctx context.Context, group string) ([]string, error) {
-	names, err := s.client.HKeys(ctx, s.prefix+group).Result()
+	names, err := clientOf(s).HKeys(ctx, s.prefix+group).Result()
 	if err != nil && !wrongType(err) {
 		return nil, s.failed(ctx, "list from", err)
 	}
@@ -152,7 +157,7 @@ func (s *Store) List(ctx context.Context, group string) ([]string, error) {
 // Get returns a field. The error wraps [chunk.ErrDamaged] if it is larger than any that weir writes.
 func (s *Store) Get(ctx context.Context, group, name string) ([]byte, error) {
 	v := value{name: name}
-	switch err := s.client.Process(ctx, redis.NewRawWriteToCmd(ctx, &v, "hget", s.prefix+group, name)); {
+	switch err := clientOf(s).Process(ctx, redis.NewRawWriteToCmd(ctx, &v, "hget", s.prefix+group, name)); {
 	case wrongType(err):
 		return nil, nil
 	case errors.Is(err, chunk.ErrDamaged):
@@ -168,11 +173,11 @@ func (s *Store) Delete(ctx context.Context, group string, names []string) error 
 	if len(names) == 0 {
 		return nil
 	}
-	if err := s.client.HDel(ctx, s.prefix+group, names...).Err(); err != nil {
+	if err := clientOf(s).HDel(ctx, s.prefix+group, names...).Err(); err != nil {
 		return s.failed(ctx, "delete from", err)
 	}
 	return nil
 }
 
 // Close closes the connections.
-func (s *Store) Close() error { return s.client.Close() }
+func (s *Store) Close() error { return s.universal.Close() }

@@ -3,6 +3,7 @@ package reputation
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -18,16 +19,23 @@ import (
 type holding struct {
 	own      map[string]records.Entry // entries with the feed's note, by value, even if they have ended
 	others   map[string]records.Entry // the operator's entries and exceptions in force
-	excepted bart.Lite
+	excepted prefixSet
 	inForce  int       // of own
 	renewed  time.Time // when the oldest of own was written; zero if there is none
+}
+
+// A prefixSet is a set of networks. It is an interface so that Go does not compile bart's generic code again in every
+// package that imports this one.
+type prefixSet interface {
+	Insert(netip.Prefix)
+	LookupPrefix(netip.Prefix) bool
 }
 
 // owns reports whether the feed wrote an entry.
 func (f *Feed) owns(e records.Entry) bool { return e.Note == f.mark() && !e.Except && e.Until != nil }
 
 func (f *Feed) holdingOf(list *records.List, now time.Time) *holding {
-	h := &holding{own: map[string]records.Entry{}, others: map[string]records.Entry{}}
+	h := &holding{own: map[string]records.Entry{}, others: map[string]records.Entry{}, excepted: new(bart.Lite)}
 	for _, e := range list.Entries {
 		inForce := e.Until == nil || e.Until.After(now)
 		switch {
