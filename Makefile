@@ -49,7 +49,7 @@ endif
 # Packages whose tests run clusters, processes or proxies. With the race detector each of them
 # needs the machine to itself: side by side their nodes take each other for dead.
 RACE_CLUSTERS := ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples ./examples/... ./node/... \
-	./internal/test/compat ./internal/test/examples ./internal/test/integration ./internal/watch/accuracy \
+	./internal/test/compat ./internal/test/examples ./internal/test/integration \
 	./policystore ./proxy ./snapshot/...
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
@@ -188,7 +188,7 @@ fuzz-corpus: ## replay the seeds and saved inputs of every fuzz target, and noth
 
 .PHONY: watch-accuracy
 watch-accuracy: ## hold top keys and distinct counts to plain counts of millions of checks through three nodes
-	$(GO) test ./internal/watch/usage -count=1 -v -run='Accuracy|ManyPolicies' -args -full-size
+	$(GO) test -p 1 ./internal/test/integration ./internal/watch/usage -count=1 -v -run='Accuracy|ManyPolicies' -args -full-size
 
 LOGS ?= 1-20
 

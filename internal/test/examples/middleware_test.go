@@ -13,8 +13,14 @@ import (
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/node/nodetest"
 )
+
+func TestMain(m *testing.M) {
+	suite.Overlap()
+	m.Run()
+}
 
 func TestMiddleware(t *testing.T) {
 	for _, l := range languages {
@@ -22,10 +28,14 @@ func TestMiddleware(t *testing.T) {
 			t.Parallel()
 			s := newStage(t, l)
 			t.Run("limits", s.limits)
-			t.Run("mounted", s.underAMount)
-			t.Run("failures", s.failures)
-			t.Run("fail-over", s.failOver)
-			t.Run("timeout", s.timeout)
+			for name, test := range map[string]func(*testing.T){
+				"mounted": s.underAMount, "failures": s.failures, "fail-over": s.failOver, "timeout": s.timeout,
+			} {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					test(t)
+				})
+			}
 		})
 	}
 }

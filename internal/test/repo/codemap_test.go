@@ -39,12 +39,14 @@ func codeMap(t *testing.T) (groupOf map[string]string, imports map[string][]stri
 
 // The code map names every package once, and no other.
 func TestCodeMapIsWhole(t *testing.T) {
+	t.Parallel()
 	groupOf, _ := codeMap(t)
 	compare(t, "the code map of ARCHITECTURE.md", slices.Collect(maps.Keys(groupOf)), slices.Collect(maps.Keys(rows(t))))
 }
 
 // Each group of the code map imports exactly the groups that it names.
 func TestCodeMapImports(t *testing.T) {
+	t.Parallel()
 	groupOf, said := codeMap(t)
 	found := map[string]map[string]string{} // group → imported group → one such import
 	for group := range said {

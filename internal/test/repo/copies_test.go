@@ -9,6 +9,7 @@ import (
 
 // TestSharedCodeIsNotCopied looks for the expressions with which a second copy of a shared package would begin.
 func TestSharedCodeIsNotCopied(t *testing.T) {
+	t.Parallel()
 	shared := []struct {
 		code   *regexp.Regexp
 		home   string

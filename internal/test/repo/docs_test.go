@@ -107,6 +107,7 @@ func programs(t *testing.T) map[string]string {
 // Every block of Go is the body of an example of package client, or a program under examples.
 // docs/client.md has a program, which can be pasted.
 func TestQuotedGoIsTheExamples(t *testing.T) {
+	t.Parallel()
 	const file = "client/example_test.go"
 	source := read(t, file)
 	set := token.NewFileSet()
@@ -142,6 +143,7 @@ func TestQuotedGoIsTheExamples(t *testing.T) {
 
 // Every policy document of the documentation can be applied.
 func TestQuotedPoliciesAreValid(t *testing.T) {
+	t.Parallel()
 	documents := 0
 	for _, b := range blocks(t, "yaml") {
 		if !strings.HasPrefix(b.text, "domain:") {
@@ -220,6 +222,7 @@ func words(line string) []string {
 // Every flag, variable and key that the table of settings names is one of `weir serve`,
 // and the other way round.
 func TestSettingsTable(t *testing.T) {
+	t.Parallel()
 	out, err := exec.CommandContext(t.Context(), build(t), "serve", "--help").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -247,6 +250,7 @@ func TestSettingsTable(t *testing.T) {
 
 // Every link to a file of this repository leads there, and to a heading of it if it names one.
 func TestLinksLead(t *testing.T) {
+	t.Parallel()
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	for _, page := range pages(t) {
 		for _, m := range link.FindAllStringSubmatch(read(t, page), -1) {
@@ -279,6 +283,7 @@ func headings(text string) (all []string) {
 // Every test, benchmark and fuzz target that a page names exists, and so does every Go
 // file.
 func TestWhatIsNamedExists(t *testing.T) {
+	t.Parallel()
 	functions := map[string]bool{}
 	err := filepath.WalkDir(".", func(path string, _ os.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {

@@ -19,6 +19,7 @@ import (
 // The page of each way to ask begins with commands that do what it says. They run as they are
 // written, at other addresses: the last one again and again, until it is denied.
 func TestFirstCommands(t *testing.T) {
+	t.Parallel()
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "served") }))
 	defer service.Close()
 	for _, c := range []struct {

@@ -8,6 +8,7 @@ import (
 
 // ARCHITECTURE.md lists the folders of internal, and each imports only those that stand below it.
 func TestInternalFoldersImportOneWay(t *testing.T) {
+	t.Parallel()
 	order := quoted(section(t, "ARCHITECTURE.md", "The folders of internal"), 0)
 	folderOf := func(importPath string) (folder string, internal bool) {
 		rest, internal := strings.CutPrefix(importPath, module+"/internal/")

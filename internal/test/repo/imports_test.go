@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -65,8 +66,24 @@ func (p pkg) files() []string {
 	return paths
 }
 
+// listed keeps the result of packages, which many tests need.
+var listed struct {
+	sync.Mutex
+	all []pkg
+}
+
 // packages returns all packages of the module, those that do not compile too.
 func packages(t *testing.T) []pkg {
+	t.Helper()
+	listed.Lock()
+	defer listed.Unlock()
+	if listed.all == nil {
+		listed.all = listPackages(t)
+	}
+	return slices.Clone(listed.all)
+}
+
+func listPackages(t *testing.T) []pkg {
 	t.Helper()
 	// go test keeps a result while no file and folder that the test itself read has
 	// changed, and knows nothing of what go list reads.
@@ -198,6 +215,7 @@ func (r row) foreign(imported string) string {
 }
 
 func TestImportsPointDown(t *testing.T) {
+	t.Parallel()
 	all := rows(t)
 	found := map[string]bool{}
 	for _, p := range packages(t) {
@@ -223,6 +241,7 @@ func TestImportsPointDown(t *testing.T) {
 // TestImportRules lists imports that the table and the rules above must allow or refuse,
 // so that no package has to break a rule to test it.
 func TestImportRules(t *testing.T) {
+	t.Parallel()
 	all := rows(t)
 	for _, c := range []struct {
 		from, imports string

@@ -7,6 +7,7 @@ import (
 
 // The linter forbids clocks in just the packages that packages.txt calls pure.
 func TestLintKnowsThePurePackages(t *testing.T) {
+	t.Parallel()
 	m := regexp.MustCompile(`(?m)path-except: (\S+)$`).FindStringSubmatch(read(t, ".golangci.yml"))
 	if m == nil {
 		t.Fatal(".golangci.yml: no path-except for forbidigo")

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/process"
+	"github.com/weir-io/weir/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {
+	suite.Overlap()
 	if err := os.Chdir("../../.."); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -13,6 +13,7 @@ import (
 // with its name. One that is generated whole is spared: its words are in the .proto
 // files.
 func TestPackageDocs(t *testing.T) {
+	t.Parallel()
 	for _, p := range packages(t) {
 		var in []string // files with a package doc
 		written := 0    // files by hand

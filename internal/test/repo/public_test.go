@@ -11,6 +11,7 @@ const public = "internal/test/repo/public.txt"
 
 // No package becomes importable by accident, and none that is moves.
 func TestNewPackagesAreInternal(t *testing.T) {
+	t.Parallel()
 	released := captures(`(?m)^([^#\s]\S*)$`, read(t, public))
 	var found []string
 	for _, p := range packages(t) {

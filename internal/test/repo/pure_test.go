@@ -27,6 +27,7 @@ var randTypes = []string{"Rand", "Source", "Source64", "PCG", "ChaCha8", "Zipf",
 // goroutine, read no clock and draw no randomness that they were not handed, and
 // bucket counts in whole numbers.
 func TestPure(t *testing.T) {
+	t.Parallel()
 	all := rows(t)
 	for _, p := range packages(t) {
 		if !all[p.folder()].pure() {
@@ -107,6 +108,7 @@ func impure(f *ast.File, whole bool, report func(token.Pos, string)) {
 
 // TestPureSeen holds that TestPure would see what it looks for.
 func TestPureSeen(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		imports, code string
 		whole         bool
@@ -142,6 +144,7 @@ func TestPureSeen(t *testing.T) {
 // TestMachinesDoNotDependOnMapOrder holds that a machine gives the same effects for the same
 // events in every process: it ranges over no map. slices.Sorted(maps.Keys(m)) has an order.
 func TestMachinesDoNotDependOnMapOrder(t *testing.T) {
+	t.Parallel()
 	var folders []string
 	for _, r := range rows(t) {
 		if r.kind == "machine" {
@@ -205,6 +208,7 @@ func unordered(t *testing.T, fset *token.FileSet, path string, files []*ast.File
 // The search that TestMachinesDoNotDependOnMapOrder uses finds loops over maps, and no
 // others.
 func TestMapOrderIsSeen(t *testing.T) {
+	t.Parallel()
 	const code = `package p
 
 import (

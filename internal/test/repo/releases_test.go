@@ -21,6 +21,7 @@ var (
 const upgradingPage = "docs/upgrading.md"
 
 func TestReleasesAreDocumented(t *testing.T) {
+	t.Parallel()
 	releases := releaseLine.FindAllStringSubmatch(read(t, "internal/test/compat/releases.txt"), -1)
 	rows := releaseRow.FindAllStringSubmatch(read(t, upgradingPage), -1)
 	if len(rows) != len(releases) || len(rows) == 0 {
@@ -38,6 +39,7 @@ func TestReleasesAreDocumented(t *testing.T) {
 }
 
 func TestOnlyTheTableOfReleasesNamesCommits(t *testing.T) {
+	t.Parallel()
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules"}, d.Name()) {
 			return fs.SkipDir

@@ -70,6 +70,7 @@ func definitions(t *testing.T) map[string]*schema {
 
 // The parser answers an unknown field or word with those that it knows.
 func TestSchemaHasTheFieldsOfTheParser(t *testing.T) {
+	t.Parallel()
 	defs, offer := definitions(t), regexp.MustCompile(`"zzzzzz": (?:the fields here are|take one of) (.*)`)
 	for _, o := range objects {
 		compare := func(field string, inSchema []string) {
@@ -89,6 +90,7 @@ func TestSchemaHasTheFieldsOfTheParser(t *testing.T) {
 }
 
 func TestSchemaAcceptsQuotedPolicies(t *testing.T) {
+	t.Parallel()
 	compiled, err := jsonschema.NewCompiler().Compile(schemaFile)
 	if err != nil {
 		t.Fatal(err)
@@ -140,6 +142,7 @@ and check documents. [policies.md](policies.md) explains them, and the rules tha
 `
 
 func TestReferenceIsTheSchema(t *testing.T) {
+	t.Parallel()
 	defs, want := definitions(t), []byte(referenceHead)
 	for _, o := range objects {
 		s := defs[o.name]

@@ -58,6 +58,7 @@ func compare(t *testing.T, table string, listed, actual []string) {
 
 // The metrics are read from the source, because a node shows some only after their first event.
 func TestMetricsTable(t *testing.T) {
+	t.Parallel()
 	var listed, defined []string
 	for _, metric := range quoted(read(t, "docs/metrics.md"), 0) {
 		name, _, _ := strings.Cut(metric, "{")
@@ -76,6 +77,7 @@ func TestMetricsTable(t *testing.T) {
 
 // The routes are read from the OpenAPI description, which package openapi compares with a node.
 func TestRoutesTable(t *testing.T) {
+	t.Parallel()
 	var listed, described []string
 	for _, route := range quoted(section(t, "docs/api.md", "HTTP"), 0) {
 		methods, path, _ := strings.Cut(route, " ")
@@ -95,6 +97,7 @@ func TestRoutesTable(t *testing.T) {
 }
 
 func TestCallsTable(t *testing.T) {
+	t.Parallel()
 	for _, service := range []string{"Limiter", "Admin", "Auth", "Audit", "Watch", "Security"} {
 		rows := captures(`(?m)^(\| `+service+` \|.*)$`, section(t, "docs/api.md", "gRPC"))
 		calls := captures(`(?m)^ +rpc (\w+)\(`, read(t, "proto/weir/v1/"+strings.ToLower(service)+".proto"))
@@ -104,6 +107,7 @@ func TestCallsTable(t *testing.T) {
 
 // The README repeats figures of docs/performance.md, and has none of its own.
 func TestHeadlineFigures(t *testing.T) {
+	t.Parallel()
 	figures := captures(`(\d[\d,.]*\d(?: million| MiB)?)`, section(t, "README.md", "Speed"))
 	if len(figures) == 0 {
 		t.Error("README.md has no figure")

@@ -24,6 +24,7 @@ var legacyTopics = strings.Fields(`
 	watch.accuracy.notes watch.accuracy.totals watch.cost watch.forget watch.stats.1`)
 
 func TestNewTopicsAreProtobuf(t *testing.T) {
+	t.Parallel()
 	exports := map[string]string{} // import path → compiled form
 	for _, p := range list(t, "-export", "-deps", "./node") {
 		exports[p.ImportPath] = p.Export

@@ -19,8 +19,8 @@ import (
 	"github.com/weir-io/weir/internal/watch"
 )
 
-// round is the time between two rounds. Tests shorten it.
-var round = 2 * time.Second
+// Round is the time between two rounds. A test may shorten it while no Meter runs.
+var Round = 2 * time.Second
 
 // Bounds of memory.
 const (
@@ -69,7 +69,7 @@ func (m *Meter) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-clock.Beat(round):
+		case <-clock.Beat(Round):
 			m.hold(ctx)
 		}
 	}
@@ -84,4 +84,4 @@ func (m *Meter) Bytes() int64 {
 func nameOf(key, limit bucket.Hash) uint64 { return key.Hi ^ limit.Hi }
 
 // rounds returns the length of n rounds in nanoseconds.
-func rounds(n int64) int64 { return n * int64(round) }
+func rounds(n int64) int64 { return n * int64(Round) }

@@ -2,7 +2,9 @@ package usage_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -20,6 +22,8 @@ import (
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
+
+var fullSize = flag.Bool("full-size", false, "run the test of memory at its full size")
 
 type (
 	keys   = weirv1.GetTopKeysRequest
@@ -349,4 +353,19 @@ func FuzzMember(f *testing.F) {
 			t.Errorf("ByAttribute = %v, %v, %v", users, err, bad)
 		}
 	})
+}
+
+// Distinct counts see all checks, also if few are looked at.
+func TestDistinctValuesBeyondTheRate(t *testing.T) {
+	w := newWorld(t, 2, ample, 100, shop)
+	zipf, users := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.1, 1, 100_000-1), map[string]bool{}
+	for i := range 10_000 {
+		user := strconv.FormatUint(zipf.Uint64(), 10)
+		users[user] = true
+		w.check(i%2, 1, request("shop", "user", user))
+	}
+	got, err := w.counters[0].ByAttribute(t.Context(), &values{By: "user"})
+	if err != nil || math.Abs(float64(got.GetDistinct())/float64(len(users))-1) > 0.05 || got.GetLookedAt() > 0.2 {
+		t.Errorf("%d distinct after looking at %v, %v; want %d", got.GetDistinct(), got.GetLookedAt(), err, len(users))
+	}
 }

@@ -1,4 +1,4 @@
-package accuracy_test
+package integration
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-const policies = `
+const everyAlgorithm = `
 domain: shop
 policies:
   - {name: token, key: [token_bucket], limits: [{algorithm: token_bucket, rate: 50/s, burst: 5}]}
@@ -26,8 +26,8 @@ policies:
   - {name: permits, key: [concurrency], limits: [{algorithm: concurrency, permits: 5, ttl: 200ms}]}
 `
 
-// load asks a node about two keys of each algorithm until ctx ends.
-func load(ctx context.Context, n *nodetest.Node) {
+// askEveryAlgorithm asks a node about two keys of each algorithm until ctx ends.
+func askEveryAlgorithm(ctx context.Context, n *nodetest.Node) {
 	batch := &weirv1.CheckBatchRequest{}
 	for _, name := range []string{"token_bucket", "leaky_bucket", "fixed_window", "sliding_window", "sliding_log", "concurrency"} {
 		for _, value := range []string{"a", "b"} {
@@ -43,16 +43,19 @@ func load(ctx context.Context, n *nodetest.Node) {
 	}
 }
 
-func TestJoinsAndADrainRaiseNothing(t *testing.T) {
-	accuracy.SetRound(t, 50*time.Millisecond)
+// It changes accuracy.Round, so it runs alone.
+func TestDecisionsStayExactThroughJoinsAndADrain(t *testing.T) {
+	usual := accuracy.Round
+	accuracy.Round = 50 * time.Millisecond
+	t.Cleanup(func() { accuracy.Round = usual })
 	c := nodetest.Start(t, 3)
-	c.Apply(c.Nodes[0], policies)
+	c.Apply(c.Nodes[0], everyAlgorithm)
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
 	for _, n := range c.Nodes {
-		clients.Go(func() { load(ctx, n) })
+		clients.Go(func() { askEveryAlgorithm(ctx, n) })
 	}
 	watch := weirv1.NewWatchClient(c.Nodes[1].Conn)
 	judgeMore := func(when string) {
@@ -86,7 +89,7 @@ func TestJoinsAndADrainRaiseNothing(t *testing.T) {
 	judgeMore("after resets")
 	for _, id := range []string{"n4", "a5"} { // the second takes over as the judge
 		n := c.Join(id)
-		clients.Go(func() { load(ctx, n) })
+		clients.Go(func() { askEveryAlgorithm(ctx, n) })
 	}
 	judgeMore("after the joins")
 	c.Leave(c.Nodes[2])

@@ -1,4 +1,4 @@
-package usage_test
+package integration
 
 import (
 	"cmp"
@@ -19,23 +19,23 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-var fullSize = flag.Bool("full-size", false, "run the tests of accuracy and memory at their full sizes")
+var fullSize = flag.Bool("full-size", false, "run the tests of accuracy at their full sizes")
 
-const site = `
+const usageSite = `
 domain: site
 policies:
   - {name: users, key: [user], limits: [{algorithm: token_bucket, rate: 100/s}]}
   - {name: clients, key: [client_ip], limits: [{algorithm: token_bucket, rate: 100/s}]}
 `
 
-func startSite(t *testing.T, rate int) *nodetest.Cluster {
+func startUsageSite(t *testing.T, rate int) *nodetest.Cluster {
 	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.WatchRate = rate })
-	c.Apply(c.Nodes[0], site)
+	c.Apply(c.Nodes[0], usageSite)
 	return c
 }
 
-// send has each node decide a third of n checks, as fast as it can.
-func send(t *testing.T, c *nodetest.Cluster, n int, attributes func(i int) []*weirv1.Attribute) {
+// sendChecks has each node decide a third of n checks, as fast as it can.
+func sendChecks(t *testing.T, c *nodetest.Cluster, n int, attributes func(i int) []*weirv1.Attribute) {
 	const size = 500
 	var wg sync.WaitGroup
 	for first, at := range c.Nodes {
@@ -62,11 +62,11 @@ func send(t *testing.T, c *nodetest.Cluster, n int, attributes func(i int) []*we
 	wg.Wait()
 }
 
-// ask returns the top 20 of an attribute, once as keys of a policy and once as values.
-func ask(t *testing.T, c *nodetest.Cluster, policy, attribute string) (byKey map[string]uint64, byValue *weirv1.GetUsageResponse) {
+// askTop returns the top 20 of an attribute, once as keys of a policy and once as values.
+func askTop(t *testing.T, c *nodetest.Cluster, policy, attribute string) (byKey map[string]uint64, byValue *weirv1.GetUsageResponse) {
 	client := weirv1.NewWatchClient(c.Nodes[1].Conn)
 	nodetest.Eventually(t, "all members answer", func() error {
-		top, err := client.GetTopKeys(t.Context(), &keys{Policy: policy})
+		top, err := client.GetTopKeys(t.Context(), &weirv1.GetTopKeysRequest{Policy: policy})
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func ask(t *testing.T, c *nodetest.Cluster, policy, attribute string) (byKey map
 		for _, k := range top.GetKeys() {
 			byKey[k.GetKey()[attribute]] = k.GetChecks()
 		}
-		if byValue, err = client.GetUsage(t.Context(), &values{By: attribute}); err == nil && len(top.GetNodes())+len(byValue.GetNodes()) != 6 {
+		if byValue, err = client.GetUsage(t.Context(), &weirv1.GetUsageRequest{By: attribute}); err == nil && len(top.GetNodes())+len(byValue.GetNodes()) != 6 {
 			err = fmt.Errorf("%v and %v are missing", top.GetMissing(), byValue.GetMissing())
 		}
 		return err
@@ -82,7 +82,7 @@ func ask(t *testing.T, c *nodetest.Cluster, policy, attribute string) (byKey map
 	return byKey, byValue
 }
 
-func off(got, want uint64) float64 { return math.Abs(float64(got)/float64(want) - 1) }
+func relativeError(got, want uint64) float64 { return math.Abs(float64(got)/float64(want) - 1) }
 
 // wantTop wants some of the true top 20 with counts that are off by at most a share.
 func wantTop(t *testing.T, what string, got, truth map[string]uint64, some int, share float64) {
@@ -91,7 +91,7 @@ func wantTop(t *testing.T, what string, got, truth map[string]uint64, some int, 
 	good, worst := 0, 0.0
 	for _, key := range top[:20] {
 		if n, ok := got[key]; ok {
-			if worst = max(worst, off(n, truth[key])); off(n, truth[key]) <= share {
+			if worst = max(worst, relativeError(n, truth[key])); relativeError(n, truth[key]) <= share {
 				good++
 			}
 		}
@@ -110,7 +110,7 @@ func wantValues(t *testing.T, what string, got *weirv1.GetUsageResponse, truth m
 	}
 	wantTop(t, what, counts, truth, some, share)
 	t.Logf("%s: %d distinct of %d; looked at %.2f", what, got.GetDistinct(), len(truth), got.GetLookedAt())
-	if off(got.GetDistinct(), uint64(len(truth))) > 0.05 {
+	if relativeError(got.GetDistinct(), uint64(len(truth))) > 0.05 {
 		t.Errorf("%s: want the distinct count within 5 %%", what)
 	}
 }
@@ -127,15 +127,15 @@ func zipfUsers(n int) (users []string, truth map[string]uint64) {
 
 func wantZipf(t *testing.T, c *nodetest.Cluster, checks, some int, share float64) (lookedAt float64) {
 	users, truth := zipfUsers(checks)
-	send(t, c, checks, func(i int) []*weirv1.Attribute { return []*weirv1.Attribute{{Key: "user", Value: users[i]}} })
-	byKey, byValue := ask(t, c, "users", "user")
+	sendChecks(t, c, checks, func(i int) []*weirv1.Attribute { return []*weirv1.Attribute{{Key: "user", Value: users[i]}} })
+	byKey, byValue := askTop(t, c, "users", "user")
 	wantTop(t, "keys", byKey, truth, some, share)
 	wantValues(t, "values", byValue, truth, some, share)
 	return byValue.GetLookedAt()
 }
 
 func TestAccuracyBelowTheRate(t *testing.T) {
-	c := startSite(t, all)
+	c := startUsageSite(t, 1<<30) // a rate that no test reaches
 	t.Run("zipf", func(t *testing.T) {
 		checks := 30_000
 		if *fullSize {
@@ -145,7 +145,7 @@ func TestAccuracyBelowTheRate(t *testing.T) {
 			t.Errorf("looked at %v, want 1", got)
 		}
 	})
-	t.Run("access log", func(t *testing.T) { replay(t, c) })
+	t.Run("access log", func(t *testing.T) { replayRealLog(t, c) })
 }
 
 func TestAccuracyOfASample(t *testing.T) {
@@ -153,25 +153,12 @@ func TestAccuracyOfASample(t *testing.T) {
 		t.Skip("a sample needs millions of checks: run make watch-accuracy")
 	}
 	// A fifth of the usual rate makes the nodes of a small machine sample as those of a large one do.
-	if got := wantZipf(t, startSite(t, 10_000), 3_000_000, 18, 0.1); got >= 1 {
+	if got := wantZipf(t, startUsageSite(t, 10_000), 3_000_000, 18, 0.1); got >= 1 {
 		t.Error("no sample was taken")
 	}
 }
 
-// Distinct counts see all checks, also if few are looked at.
-func TestDistinctValuesBeyondTheRate(t *testing.T) {
-	w := newWorld(t, 2, ample, 100, shop)
-	users, truth := zipfUsers(10_000)
-	for i, user := range users {
-		w.check(i%2, 1, request("shop", "user", user))
-	}
-	got, err := w.counters[0].ByAttribute(t.Context(), &values{By: "user"})
-	if err != nil || off(got.GetDistinct(), uint64(len(truth))) > 0.05 || got.GetLookedAt() > 0.2 {
-		t.Errorf("%d distinct after looking at %v, %v; want %d", got.GetDistinct(), got.GetLookedAt(), err, len(truth))
-	}
-}
-
-func replay(t *testing.T, c *nodetest.Cluster) {
+func replayRealLog(t *testing.T, c *nodetest.Cluster) {
 	records, err := accesslog.All(accesslog.NewReader(reallog.Open(t), accesslog.Format{}))
 	if err != nil {
 		t.Fatal(err)
@@ -186,9 +173,9 @@ func replay(t *testing.T, c *nodetest.Cluster) {
 			}
 		}
 	}
-	send(t, c, len(requests), func(i int) []*weirv1.Attribute { return requests[i] })
-	byKey, clients := ask(t, c, "clients", "client_ip")
-	_, paths := ask(t, c, "clients", "path")
+	sendChecks(t, c, len(requests), func(i int) []*weirv1.Attribute { return requests[i] })
+	byKey, clients := askTop(t, c, "clients", "client_ip")
+	_, paths := askTop(t, c, "clients", "path")
 	wantTop(t, "keys", byKey, truth["client_ip"], 20, 0)
 	wantValues(t, "clients", clients, truth["client_ip"], 20, 0)
 	wantValues(t, "paths", paths, truth["path"], 20, 0)
