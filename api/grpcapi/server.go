@@ -28,7 +28,6 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/grpccodec"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/watch/tracing"
@@ -59,7 +58,9 @@ type Server struct {
 	ready   func() error // nil = always
 	server  *grpc.Server
 	health  *health.Server
-	files   protoFiles // complete before Serve
+
+	reporting sync.Mutex // keeps an older state of health from replacing a newer one
+	files     protoFiles // complete before Serve
 
 	services []string       // names that health knows; complete before Serve
 	draining chan struct{}  // closed by Shutdown: streams end
@@ -106,7 +107,7 @@ func New(cfg Config) *Server {
 		grpc.WaitForHandlers(true),
 	)
 	s.server.RegisterService(protected(s.guard, s.tracer.Service(limiterService())), s)
-	healthv1.RegisterHealthServer(guarded{s.server, s.guard}, s.health)
+	healthv1.RegisterHealthServer(guarded{s.server, s.guard}, currentHealth{s.health, s.reportHealth})
 	s.files.serve(guarded{s.server, s.guard})
 	s.reportHealth()
 	return s
@@ -173,29 +174,4 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.wg.Wait()
 	return err
-}
-
-// healthPeriod is how long health may lag behind readiness.
-const healthPeriod = 200 * time.Millisecond
-
-// watchHealth keeps the health service in step with readiness until Shutdown.
-func (s *Server) watchHealth() {
-	for {
-		select {
-		case <-s.draining:
-			return
-		case <-clock.Beat(healthPeriod):
-			s.reportHealth()
-		}
-	}
-}
-
-func (s *Server) reportHealth() {
-	serving := healthv1.HealthCheckResponse_SERVING
-	if s.ready != nil && s.ready() != nil {
-		serving = healthv1.HealthCheckResponse_NOT_SERVING
-	}
-	for _, service := range s.services {
-		s.health.SetServingStatus(service, serving)
-	}
 }

@@ -464,3 +464,15 @@ func TestShutdownIsBounded(t *testing.T) {
 		t.Error("a batch that was cut short has an answer")
 	}
 }
+
+func TestHealthCheckFollowsReadinessAtOnce(t *testing.T) {
+	d := apitest.Open(t, apitest.Shop)
+	starting := errors.New("starting")
+	for _, missing := range []*error{&starting, nil, &starting, nil} {
+		d.Missing.Store(missing)
+		got, err := healthv1.NewHealthClient(d.Conn).Check(t.Context(), &healthv1.HealthCheckRequest{})
+		if serving := got.GetStatus() == healthv1.HealthCheckResponse_SERVING; err != nil || serving != (missing == nil) {
+			t.Errorf("ready is %v, and Check = %v, %v", missing == nil, got, err)
+		}
+	}
+}
