@@ -12,6 +12,7 @@ import (
 // An item that no frame has room for is refused by name, and breaks no stream that others
 // use.
 func TestItemLargerThanAFrame(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	members[0].routing.Hop = aWhile // many charges take long under the race detector
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))

@@ -71,6 +71,7 @@ func TestOneCountForEveryKey(t *testing.T) {
 
 // An item is marked as forwarded if another node owns the bucket of any of its charges.
 func TestForwardedItemsAreMarked(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
 	rule := window(10, 1, bucket.FailLocal)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestIsMember(t *testing.T) {
+	t.Parallel()
 	m, loopback := startMembers(t, 1)[0], netip.MustParseAddr("127.0.0.1")
 	if new(Node).IsMember(loopback) {
 		t.Error("a node that is not started has a member")

@@ -29,6 +29,7 @@ func (c waitContext) Done() <-chan struct{} {
 }
 
 func TestDrainOfASilentMember(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	next := tableOf(2, members, func(int) int { return 0 })
@@ -46,6 +47,7 @@ func TestDrainOfASilentMember(t *testing.T) {
 
 // A node whose drain runs out of time says how many rows are left.
 func TestLeaveSaysWhatIsLeft(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	table := tableOf(1, members, func(p int) int { return min(p/7, 1) })
 	table.Members[0].State = ring.Leaving
@@ -58,6 +60,7 @@ func TestLeaveSaysWhatIsLeft(t *testing.T) {
 }
 
 func TestDrainedLeaderHandsItsLeadOn(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

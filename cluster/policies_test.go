@@ -62,6 +62,7 @@ func TestPoliciesThatDiffer(t *testing.T) {
 }
 
 func TestMembersTellKindsAndQuarantine(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	held := []string{"shop@4", "web@5"}
 	members[1].policies.Store(&Policies{Kinds: 6, Quarantined: held})

@@ -150,6 +150,7 @@ func TestHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
 
 // A member passes an item on to the owner, and the cancel of it too.
 func TestPassOnAndCancel(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	s, c := connectSender(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
@@ -189,6 +190,7 @@ func TestLeaseIsReadAgain(t *testing.T) {
 }
 
 func TestCancelsWithoutEffectAreCounted(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	s, c := connectSender(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))

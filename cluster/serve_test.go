@@ -109,6 +109,7 @@ func (s *frameSender) header(number wire.Number) wire.Header {
 // A frame that comes twice, on the same stream or another, is decided once and answered
 // twice.
 func TestFramesAreDecidedOnce(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	s := connectSender(t, members[0])
@@ -147,6 +148,7 @@ func remaining(m *member, c bucket.Charge) int64 {
 
 // An item that was long on its way was decided elsewhere by now: it is dropped.
 func TestLateItemsAreDropped(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	s := connectSender(t, members[0])
@@ -164,6 +166,7 @@ func TestLateItemsAreDropped(t *testing.T) {
 
 // An item that must wait does not hold back its neighbours.
 func TestAnswersComeInParts(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
 	s := connectSender(t, members[0])
@@ -196,6 +199,7 @@ func TestAnswersComeInParts(t *testing.T) {
 // A frame of which every item waits makes way for the next one at once; an item whose own
 // time is over when the table comes is not decided any more.
 func TestFrameOfItemsThatWait(t *testing.T) {
+	t.Parallel()
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return int(ring.None) }))
 	s := connectSender(t, members[0])
@@ -296,6 +300,7 @@ func TestNodesAreRefused(t *testing.T) {
 
 // A message that reads as no protobuf is the sender's mistake, not the receiver's.
 func TestMalformedCall(t *testing.T) {
+	t.Parallel()
 	m := startMembers(t, 1)[0]
 	s := newFrameSender(t, m, 1)
 	conn, err := s.self.Dial(m.cfg.Identity.Process, m.cfg.Self.PeerAddr)

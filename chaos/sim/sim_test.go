@@ -200,6 +200,9 @@ func TestRunsComeToEveryPoint(t *testing.T) {
 // Every rule is needed: a run that breaks it fails, and the same run passes with the rule. Each mutant
 // names the trial that notices it soonest.
 func TestMutantsAreCaught(t *testing.T) {
+	if *seeds == 1 {
+		t.Skip("this tests the simulator itself, and takes long: run make sim")
+	}
 	noticedBy := map[mutant]string{
 		leaseReadOnce: "pauses", answerWithoutEpoch: "pauses", noQuorum: "split", noWait: "split", noCompareAndSet: "hangs",
 		newBootIsTheOld: "kills", rightLentTwice: "cuts", minMerge: "split", lastWriterMerge: "split", chunkCountedTwice: "clogs",

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/clustercmd"
 	"github.com/weir-io/weir/cmd/weir/internal/demo"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -91,12 +92,17 @@ func (s *servedNode) end(t *testing.T) int {
 // ready waits until the node says so, over the command a container would use.
 func (s *servedNode) ready(t *testing.T) {
 	t.Helper()
-	nodetest.Eventually(t, "healthcheck is content", func() error {
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
+	defer cancel()
+	err := poll.Every(ctx, 40*time.Millisecond, "the healthcheck to pass", func() error {
 		if r := weir(t, "healthcheck", "--http-addr", s.http); r.code != exitOK {
 			return fmt.Errorf("%s", r.err)
 		}
 		return nil
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // A plain serve is a cluster of one with sample policies, which all commands talk to.

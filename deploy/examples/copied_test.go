@@ -75,6 +75,7 @@ func ask(t *testing.T, addr, target, fields, body string) answer {
 
 // Each example, with the policy that is printed beside it, changes nothing but what the limit needs.
 func TestExamplesAsCopied(t *testing.T) {
+	t.Parallel()
 	const shut = `  - name: shut
     match: {path: /shut}
     key: []
@@ -83,6 +84,7 @@ func TestExamplesAsCopied(t *testing.T) {
 `
 	for name, start := range map[string]proxy{"nginx": nginx, "caddy": caddy, "haproxy": haproxy} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			program(t, name)
 			s := newSiteOf(t, 3, blockOfThePage(t, "yaml")+shut, mirror)
 			addr := start(t, s, true)

@@ -117,6 +117,7 @@ func TestFirstOfThePage(t *testing.T) {
 
 // tryProxy takes an example through what its users will see.
 func tryProxy(t *testing.T, start proxy) {
+	t.Parallel()
 	s := newSite(t, 3, policies)
 	addr, closed := start(t, s, true), start(t, s, false)
 	for i, target := range []string{"/v1/orders/7?x=1", "/v1//orders/8", "/x/../v1/%6frders/9"} {

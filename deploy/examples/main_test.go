@@ -1,0 +1,12 @@
+package examples
+
+import (
+	"testing"
+
+	"github.com/weir-io/weir/internal/test/suite"
+)
+
+func TestMain(m *testing.M) {
+	suite.Overlap()
+	m.Run()
+}
