@@ -10,7 +10,6 @@ import (
 	"time"
 )
 
-
 func TestACookieOpensOnlyInItsClusterAndItsLife(t *testing.T) {
 	jar := func(secret byte) (*cookieJar, error) {
 		return jarOf(func(string) []byte { return bytes.Repeat([]byte{secret}, 32) })
