@@ -12,9 +12,13 @@ import (
 )
 
 // BuildCommand returns the command that builds weir from the module of its working directory. flags are those of
-// `go build`. It uses `go run` and cp, because Go then caches the linked binary, which `go build` does not.
+// `go build`. If cp is installed it uses `go run`, which caches the linked binary, and copies that.
 func BuildCommand(ctx context.Context, binary string, flags ...string) *exec.Cmd {
-	args := slices.Concat([]string{"run", "-exec=cp -f"}, flags, []string{"github.com/weir-io/weir/cmd/weir", binary})
+	const weir = "github.com/weir-io/weir/cmd/weir"
+	args := slices.Concat([]string{"build", "-o", binary}, flags, []string{weir})
+	if _, err := exec.LookPath("cp"); err == nil {
+		args = slices.Concat([]string{"run", "-exec=cp -f"}, flags, []string{weir, binary})
+	}
 	return exec.CommandContext(ctx, "go", args...)
 }
 
