@@ -18,6 +18,7 @@ import (
 )
 
 func TestLogAndExitCode(t *testing.T) {
+	needShell(t)
 	p := Launch(t, exec.Command("sh", "-c", "echo out; echo err >&2; exit 3"))
 	if got, want := fmt.Sprint(p.Wait(), ": ", p.Logged()), "exit status 3: out\nerr\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -32,6 +33,7 @@ func TestMissingProgram(t *testing.T) {
 }
 
 func TestLateProcessIsKilled(t *testing.T) {
+	needShell(t)
 	p := Launch(t, exec.Command("sleep", "600"))
 	if err := p.KillAfter(0); err == nil || !p.Ended() {
 		t.Errorf("KillAfter: %v, and ended = %t; want an error and true", err, p.Ended())
@@ -39,6 +41,7 @@ func TestLateProcessIsKilled(t *testing.T) {
 }
 
 func TestChildrenOfAShellEndWithTheTest(t *testing.T) {
+	needShell(t)
 	out, in, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -63,10 +66,21 @@ type panicking struct{ *testing.T }
 func (panicking) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
 func TestAwaitNoticesTheEnd(t *testing.T) {
+	needShell(t)
 	defer func() {
 		if got, want := fmt.Sprint(recover()), "ended (exit status 3)"; !strings.Contains(got, want) {
 			t.Errorf("Await failed with %q, want %q in it", got, want)
 		}
 	}()
 	Launch(t, exec.Command("sh", "-c", "exit 3")).Await(panicking{t}, "nothing", func() error { return io.EOF })
+}
+
+// needShell skips a test if the programs that it starts are not installed.
+func needShell(t *testing.T) {
+	t.Helper()
+	for _, program := range []string{"sh", "sleep"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
+		}
+	}
 }
