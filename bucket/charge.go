@@ -148,7 +148,7 @@ func (s *Store) limitAt(p *partition, sl *slot, i int, rule *Rule, at int64) *Li
 	if current == rule.known.Load() {
 		return &rule.Limit
 	}
-	if current.rule.Version > rule.Version || rule.Yields || current.same(rule) {
+	if current.rule.Version > rule.Version || rule.Yields || current.same(rule) || !p.admitsRule(current, rule) {
 		return &current.rule.Limit
 	}
 	return s.convert(p, sl, i, rule, at)

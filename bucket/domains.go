@@ -11,10 +11,28 @@ import (
 // DomainID returns the [Rule.Domain] of the rules of a domain. It is never 0.
 func DomainID(name string) uint64 { return max(xxh3.HashString(name), 1) }
 
+// SharedDomain is the [Rule.Domain] of all domains without a document. Clients can invent any number of those, so
+// they share one account. No name has this id, barring a collision of hashes.
+const SharedDomain uint64 = 2
+
+// ruleWeight is the bytes of a rule with its entries in the store's tables.
+const ruleWeight = 700
+
+// weight returns the bytes that a rule counts in its domain's account. Only the rules that requests bring along count,
+// which have no version: clients can make one for every key.
+func (r *Rule) weight() int64 {
+	if r.Version == 0 && r.Domain != 0 {
+		return ruleWeight
+	}
+	return 0
+}
+
 // An account is the bytes that the buckets of one domain weigh. It exists while a slot uses one of its rules.
 type account struct {
-	bytes [pools]atomic.Int64
-	rules int // that are numbered; guarded by the lock of the store's rules
+	bytes     [pools]atomic.Int64
+	ruleBytes atomic.Int64
+	shared    bool // it is that of SharedDomain
+	rules     int  // that are numbered; guarded by the lock of the store's rules
 }
 
 // A pool is the part of an account that a partition's buckets count in.
@@ -102,7 +120,7 @@ func (s *Store) Weights() map[uint64]int64 {
 	defer s.rules.mu.Unlock()
 	weights := make(map[uint64]int64, len(s.rules.accounts))
 	for domain, a := range s.rules.accounts {
-		weights[domain] = a.bytes[poolOwn].Load() + a.bytes[poolCopies].Load()
+		weights[domain] = a.bytes[poolOwn].Load() + a.bytes[poolCopies].Load() + a.ruleBytes.Load()
 	}
 	return weights
 }
@@ -117,11 +135,16 @@ func (p *partition) standing(a *account) (weighs, free, ratio int64) {
 	}
 	own := a.bytes[poolOwn].Load()
 	weighs, ratio = own+a.bytes[poolCopies].Load(), aloneRatio
+	if rules := a.ruleBytes.Load(); rules > 0 { // own keys and copies share them
+		own += rules * (1024 * own / max(weighs, 1)) / 1024
+		weighs += rules
+	}
+	free -= p.rules.bytes.Load()
 	with := p.commons.sharing.Load()
 	if with == nil {
 		return weighs, free, ratio
 	}
-	if with.Domains > 1 {
+	if with.Domains > 1 || with.Domains == 1 && a.shared {
 		ratio = sharedRatio
 	}
 	if p.pool == poolOwn && with.Owned > 0 {
@@ -155,6 +178,14 @@ func (p *partition) admit(rule *Rule, now int64) bool {
 		}
 	}
 	return p.room(now) || p.commons.refuse()
+}
+
+// admitsRule reports whether a known key may change from its rule to another one.
+func (p *partition) admitsRule(from *numbered, to *Rule) bool {
+	if to.weight() == 0 || from.refs.Load() == 1 || p.pool == poolReserve {
+		return true
+	}
+	return p.affords(p.rules.account(to), claimGrowth, ruleWeight) || p.rules.find(to.key()) != nil || p.commons.refuse()
 }
 
 // admitsCopy reports whether an entry may take the i-th slot, or a new one if i is -1. Only a node that has lost

@@ -237,6 +237,9 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 // more come only from a sender that makes them up.
 const maxKnownRules = 1 << 16
 
+// maxInlineRules bounds those among them that requests have brought along.
+const maxInlineRules = 1 << 12
+
 // A RuleReader reads rules and remembers them by their bytes, so that one that comes again
 // costs a look into a map. It belongs to one goroutine at a time. The zero RuleReader is
 // ready.
@@ -244,7 +247,8 @@ type RuleReader struct {
 	// Intern returns the rule to use for one that was read; nil = itself.
 	Intern func(*Rule) *Rule
 
-	known map[string]*Rule
+	known  map[string]*Rule
+	inline int // is how many of the known rules are those of inline limits
 }
 
 // Read is ReadRule.
@@ -259,8 +263,11 @@ func (r *RuleReader) Read(b []byte) (*Rule, error) {
 	if r.Intern != nil {
 		rule = r.Intern(rule)
 	}
-	if r.known == nil || len(r.known) >= maxKnownRules {
-		r.known = map[string]*Rule{}
+	if r.known == nil || len(r.known) >= maxKnownRules || r.inline >= maxInlineRules {
+		r.known, r.inline = map[string]*Rule{}, 0
+	}
+	if rule.weight() > 0 {
+		r.inline++
 	}
 	r.known[string(b)] = rule
 	return rule, nil

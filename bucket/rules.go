@@ -15,7 +15,8 @@ type rules struct {
 	next     uint32                                     // guarded by mu: the first number never used
 	list     atomic.Pointer[[]atomic.Pointer[numbered]] // by number; elements and slice are stored under mu
 
-	oldPeers atomic.Bool // see Store.SetOldPeers
+	bytes    atomic.Int64 // is the weight of all rules
+	oldPeers atomic.Bool  // see Store.SetOldPeers
 }
 
 // numbered is a rule under its number. A Rule remembers the one it was last known by,
@@ -97,10 +98,11 @@ func (r *rules) acquire(rule *Rule) uint32 {
 func (r *rules) add(rule *Rule, key ruleKey) *numbered {
 	n := &numbered{rule: rule, owner: r, account: r.accounts[rule.Domain]}
 	if n.account == nil {
-		n.account = new(account)
+		n.account = &account{shared: rule.Domain == SharedDomain}
 		r.accounts[rule.Domain] = n.account
 	}
 	n.account.rules++
+	r.bill(n, rule.weight())
 	if last := len(r.free) - 1; last >= 0 {
 		n.number, r.free = r.free[last], r.free[:last]
 	} else {
@@ -122,6 +124,11 @@ func (r *rules) add(rule *Rule, key ruleKey) *numbered {
 	return n
 }
 
+func (r *rules) bill(n *numbered, bytes int64) {
+	n.account.ruleBytes.Add(bytes)
+	r.bytes.Add(bytes)
+}
+
 // release says that one slot less uses a number.
 func (r *rules) release(number uint32) {
 	n := r.get(number)
@@ -134,6 +141,7 @@ func (r *rules) release(number uint32) {
 	if r.byValue[key] == n {
 		delete(r.byValue, key)
 	}
+	r.bill(n, -n.rule.weight())
 	if n.account.rules--; n.account.rules == 0 {
 		delete(r.accounts, n.rule.Domain)
 	}

@@ -84,13 +84,13 @@ func (s *Store) Live(partition int) int {
 // Usage is how much a Store holds.
 type Usage struct {
 	Buckets int64 // slots in use, but for those of the reserve
-	Bytes   int64 // of slots, logs and permits, used or not
+	Bytes   int64 // of slots, logs and permits, used or not, and of the rules of inline limits
 	Rules   int64 // distinct rules in use
 }
 
 // Usage returns how much the store holds now.
 func (s *Store) Usage() Usage {
-	u := Usage{Bytes: s.budget.Used() + s.reserveBudget.Used(), Rules: s.rules.count()}
+	u := Usage{Bytes: s.budget.Used() + s.reserveBudget.Used() + s.rules.bytes.Load(), Rules: s.rules.count()}
 	for i := range s.partitions {
 		p := &s.partitions[i]
 		p.mu.Lock()

@@ -6,7 +6,15 @@
 // clock and starts no goroutine. A Batch belongs to one goroutine at a time.
 package charge
 
-import "github.com/weir-io/weir/bucket"
+import (
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+)
+
+// RepeatTime is the longest time for which a node repeats a denial of another node, counted from when it asked. Hits
+// that are given back through a third node can go unseen for that long.
+const RepeatTime = 100 * time.Millisecond
 
 // An Item is the charges of one request. Either all of them are taken or none is,
 // whichever nodes own their buckets.
@@ -18,6 +26,7 @@ type Item struct {
 
 	Allowed   bool  // every enforcing charge fits
 	Forwarded bool  // another node owns the bucket of at least one charge
+	Repeated  bool  // the statuses are those of a denial that the owners gave at most RepeatTime ago
 	Err       error // why nothing was decided: an error of this package or of the context
 }
 

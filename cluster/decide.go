@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
@@ -17,6 +18,10 @@ import (
 // decided on rights or by their limits' fail modes, and the statuses say so.
 func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	v, tenure := n.view.Load(), n.control.Tenure()
+	frees := len(v.Table.Members) > 1 && givesBack(b.Charges)
+	if frees {
+		defer n.voidDenials(b.Charges)
+	}
 	b.Scratch = slices.Grow(b.Scratch[:0], len(b.Items))
 	rest := n.stores.TakeOwn(&v.View, tenure != 0, n.clock.Now(), b, b.Scratch)
 	withheld := 0
@@ -26,13 +31,32 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	if len(rest) == 0 {
 		return
 	}
+	asked := reading{mono: time.Since(n.began), now: n.clock.Now(), epoch: v.Table.Epoch}
+	if !frees && withheld == 0 {
+		if rest = n.denials.repeat(asked, b, rest); len(rest) == 0 {
+			return
+		}
+	}
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)
 	n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, rest))
+	n.denials.record(asked, n.clock.Now(), b, rest)
 	if unsure := withheld + r.Unsure(); unsure > 0 {
 		n.metrics.refundsUnsure.Add(float64(unsure))
 	}
 }
+
+// givesBack reports whether one of the charges returns hits.
+func givesBack(charges []bucket.Charge) bool {
+	for i := range charges {
+		if charges[i].Intent == bucket.Return {
+			return true
+		}
+	}
+	return false
+}
+
+func (n *Node) voidDenials(charges []bucket.Charge) { n.denials.void(time.Since(n.began), charges) }
 
 // batches keeps the memory of batches that were forwarded.
 var batches = sync.Pool{New: func() any { return new(route.Batch) }}
@@ -61,11 +85,17 @@ func (n *Node) carryOut(ctx context.Context, r *route.Batch, todo route.Todo) {
 func (n *Node) do(ctx context.Context, todo route.Todo, news <-chan struct{}) <-chan struct{} {
 	spans := n.traceCalls(ctx, todo.Calls)
 	for _, c := range todo.Calls {
-		c.To.(*peer.Peer).Send(&c.Call)
+		if p := c.To.(*peer.Peer); todo.MayShed && p.Backlogged(&c.Call) && c.OnlyAsks() {
+			c.End = route.Abandoned // it was never queued, so its items are refused for overload
+		} else {
+			p.Send(&c.Call)
+		}
 	}
 	awaited := time.Duration(0)
 	for i, c := range todo.Calls {
-		n.await(ctx, c, awaited)
+		if c.End != route.Abandoned {
+			n.await(ctx, c, awaited)
+		}
 		if spans != nil {
 			spans[i].awaited(c)
 		}
@@ -105,6 +135,11 @@ func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) 
 		p.Abandon(&c.Call)
 	}
 	answered, missed := c.Score(&n.routing, ctx.Err() != nil)
+	// A peer that keeps answering has not failed. Its replica and the fail modes would give wrong verdicts.
+	c.Overloaded = n.cfg.Overloaded != nil && n.cfg.Overloaded() && p.Answering() && c.OnlyAsks()
+	if c.Overloaded {
+		missed = 0
+	}
 	if missed > 0 {
 		n.log.Debug("peer did not answer in time", "peer", p.Process().ID, "missed", missed, "of", len(c.Items), "waited", c.Hop+n.sinceBegan(time.Now())-c.Patience)
 	}

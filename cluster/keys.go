@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -10,9 +11,15 @@ import (
 )
 
 // Reset resets buckets at their owners. It is an error if one of them does not
-// answer; others may have been reset then.
+// answer; others may have been reset then. It returns only when no node repeats an earlier denial any more.
 func (n *Node) Reset(ctx context.Context, charges []bucket.Charge) error {
 	_, err := n.forEach(ctx, wire.Reset, charges, nil)
+	if err == nil && len(n.Table().Members) > 1 {
+		select {
+		case <-time.After(charge.RepeatTime):
+		case <-ctx.Done():
+		}
+	}
 	return err
 }
 
@@ -56,6 +63,9 @@ func (n *Node) forEach(ctx context.Context, kind wire.Kind, charges []bucket.Cha
 	v := n.view.Load()
 	if len(v.Table.Members) == 0 {
 		return 0, charge.ErrStarting
+	}
+	if kind != wire.Release { // denials of permits are never repeated
+		defer n.voidDenials(charges)
 	}
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)

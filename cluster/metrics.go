@@ -16,7 +16,7 @@ type metrics struct {
 	queueItems, breakerState               *prometheus.Desc
 	epoch, members, buckets, bytes, rights *prometheus.Desc
 	policyConflicts, skew, cancelsIgnored  *prometheus.Desc
-	protocol                               *prometheus.Desc
+	protocol, repeated                     *prometheus.Desc
 }
 
 var _ prometheus.Collector = (*metrics)(nil)
@@ -41,6 +41,7 @@ func newMetrics(n *Node) *metrics {
 		skew:            desc("weir_clock_skew_seconds", "By how much the clock of this node is ahead of the median of the members that answer it; negative if it is behind."),
 		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancels of other nodes that were repeated, or came after the answer to their take was forgotten."),
 		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all members speak."),
+		repeated:        desc("weir_denials_repeated_total", "Checks that this node denied without asking their owner, which had just denied the same check."),
 		epoch:           desc("weir_table_epoch", "Epoch of the newest applied table."),
 		members:         desc("weir_members", "Members in the table's list, by state.", "state"),
 		buckets:         desc("weir_buckets", "Buckets of the rows this node owns."),
@@ -57,7 +58,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.node.control.Describe(ch)
 	m.batchItems.Describe(ch)
 	m.refundsUnsure.Describe(ch)
-	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored, m.protocol} {
+	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored, m.protocol, m.repeated} {
 		ch <- d
 	}
 }
@@ -72,6 +73,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	n := m.node
 	ch <- prometheus.MustNewConstMetric(m.cancelsIgnored, prometheus.CounterValue, float64(n.inboxes.cancelsIgnored()))
+	ch <- prometheus.MustNewConstMetric(m.repeated, prometheus.CounterValue, float64(n.denials.repeated.Load()))
 	n.mu.Lock()
 	peers := n.peers
 	n.mu.Unlock()

@@ -66,6 +66,8 @@ type Config struct {
 	Metrics     prometheus.Registerer // nil = none
 	Logger      *slog.Logger
 	Tracer      Tracer // nil = no spans
+	// Overloaded reports whether the calls of this node's clients have to wait for their turn; nil = never.
+	Overloaded func() bool
 }
 
 // A Node is one member of a cluster.
@@ -78,6 +80,7 @@ type Node struct {
 	began   time.Time // what frames count their time from
 	metrics *metrics
 	inboxes inboxes
+	denials denials
 	topics  sync.Map     // topic → Handler
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
 

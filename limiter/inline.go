@@ -16,8 +16,8 @@ import (
 	"github.com/weir-io/weir/policy/document"
 )
 
-// maxInline is how many different inline limits a node knows at a time.
-const maxInline = 100_000
+// maxInline is how many different inline limits a node knows at a time. Each takes about 1 KiB.
+const maxInline = 16_384
 
 // InlinePolicy is the policy's name in verdicts and metrics of inline limits.
 const InlinePolicy = "_inline"
@@ -72,6 +72,7 @@ type inlineID struct {
 	domain, name string
 	limit        bucket.Limit
 	warm         int64 // WarmSince of its rule
+	documented   bool  // the domain has a document, and so an account of its own
 }
 
 // An inlineLimit stands in for the policy of an inline limit.
@@ -94,7 +95,7 @@ type inlineLimits struct {
 
 // of returns the limit of a request.
 func (t *inlineLimits) of(domain string, in *Inline, snapshot *policy.Snapshot) *inlineLimit {
-	id := inlineID{domain, in.Name, in.Limit, snapshot.WarmSince(domain)}
+	id := inlineID{domain, in.Name, in.Limit, snapshot.WarmSince(domain), snapshot.Has(domain)}
 	t.mu.RLock()
 	l := t.known[id]
 	t.mu.RUnlock()
@@ -122,7 +123,10 @@ func (t *inlineLimits) add(id inlineID, own bucket.Hash) *inlineLimit {
 	id.domain, id.name = strings.Clone(id.domain), strings.Clone(id.name) // a front end may reuse them
 	rule := &bucket.Rule{
 		Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, ColdStart: bucket.ColdFresh,
-		Domain: bucket.DomainID(id.domain), WarmSince: id.warm,
+		Domain: bucket.SharedDomain, WarmSince: id.warm,
+	}
+	if id.documented {
+		rule.Domain = bucket.DomainID(id.domain)
 	}
 	l := &inlineLimit{policy: policy.CompiledPolicy{
 		Domain: id.domain, Name: InlinePolicy, Mode: document.Enforce, Ordinal: -1,
@@ -143,16 +147,23 @@ func (t *inlineLimits) sweep() {
 }
 
 // InlineDomain returns the name of the domain whose rules have an id, if a request of it has lately brought a limit
-// along to this node.
+// along to this node. For [bucket.SharedDomain] it lists some of the names if there are several.
 func (l *Limiter) InlineDomain(id uint64) (name string, ok bool) {
 	l.inline.mu.RLock()
 	defer l.inline.mu.RUnlock()
-	for _, known := range l.inline.known {
-		if known.policy.Limits[0].Rule.Domain == id {
-			return known.policy.Domain, true
+	const most = 4
+	var names []string
+	for known := range l.inline.known {
+		shares := id == bucket.SharedDomain && !known.documented
+		if !shares && bucket.DomainID(known.domain) != id || slices.Contains(names, known.domain) {
+			continue
 		}
+		if len(names) == most {
+			return strings.Join(names, ", ") + " and more without a document", true
+		}
+		names = append(names, known.domain)
 	}
-	return "", false
+	return strings.Join(names, ", "), len(names) > 0
 }
 
 // inline makes the limit that a request brings along the only one of b.choice, but for what an override leaves.

@@ -59,14 +59,15 @@ type series struct {
 
 // metrics are the limiter's metrics.
 type metrics struct {
-	checks    *prometheus.CounterVec
-	near      *prometheus.CounterVec
-	shadow    *prometheus.CounterVec
-	local     prometheus.Observer
-	forwarded prometheus.Observer
-	degraded  [len(degradedNames)]prometheus.Counter
-	when      *prometheus.CounterVec
-	shed      *shed.Counts
+	checks      *prometheus.CounterVec
+	near        *prometheus.CounterVec
+	shadow      *prometheus.CounterVec
+	local       prometheus.Observer
+	forwarded   prometheus.Observer
+	degraded    [len(degradedNames)]prometheus.Counter
+	when        *prometheus.CounterVec
+	unavailable prometheus.Counter
+	shed        *shed.Counts
 
 	current atomic.Pointer[series] // stored under mu
 	mu      sync.Mutex
@@ -99,13 +100,16 @@ func newMetrics(r prometheus.Registerer, policies func() *policy.Snapshot) *metr
 		Name: "weir_when_errors_total",
 		Help: "Conditions of policies (when) that could not be evaluated for a request, by domain; their policies did not match.",
 	}, []string{"domain"})
+	m.unavailable = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "weir_unavailable_total", Help: "Checks that were denied because no node could count them. They are no violations.",
+	})
 	for i, name := range degradedNames {
 		if name != "" {
 			m.degraded[i] = degradedTotal.WithLabelValues(name)
 		}
 	}
 	if r != nil {
-		r.MustRegister(policyCounters{m, policies}, durations, degradedTotal, m.when, limitGauges(policies))
+		r.MustRegister(policyCounters{m, policies}, durations, degradedTotal, m.when, m.unavailable, limitGauges(policies))
 	}
 	return m
 }
@@ -138,6 +142,9 @@ func (m *metrics) add(snapshot *policy.Snapshot, b *Batch) {
 		v := &b.Verdicts[i]
 		if v.Degraded != 0 {
 			m.degraded[v.Degraded].Inc()
+			if v.Reason == Unavailable {
+				m.unavailable.Inc()
+			}
 		}
 		switch {
 		case v.Err != nil:

@@ -35,3 +35,8 @@ func (b *Batch) Asked(v *Verdict) []LimitStatus {
 	}
 	return b.limits[v.first:v.end]
 }
+
+// Repeated reports whether one of the verdicts repeats a recent denial, so that its remaining hits may be out of date.
+func (b *Batch) Repeated(v *Verdict) bool {
+	return v.end > v.first && b.decision.Items[v.item].Repeated
+}

@@ -48,7 +48,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		if spec := deciding.Policy.Spec(); spec != nil {
 			v.By = spec.By
 		}
-		if deciding.unavailable() {
+		if deciding.Unavailable() {
 			v.Reason = Unavailable
 		}
 	}
@@ -79,8 +79,8 @@ func (s *LimitStatus) outranks(before *LimitStatus, allowed bool) bool {
 	return s.RetryAfter == bucket.Never || s.RetryAfter > before.RetryAfter
 }
 
-// unavailable reports whether the fail_mode refused, rather than a count.
-func (s *LimitStatus) unavailable() bool {
+// Unavailable reports whether the fail_mode refused, rather than a count.
+func (s *LimitStatus) Unavailable() bool {
 	return s.Degraded == bucket.Closed || s.Degraded == bucket.Memory && s.Limit.Rule.FailMode == bucket.FailClosed
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/admission"
@@ -13,6 +14,7 @@ import (
 	"github.com/weir-io/weir/api/httpapi"
 	"github.com/weir-io/weir/api/openapi"
 	"github.com/weir-io/weir/api/resp"
+	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/internal/frontend/authapi"
 	"github.com/weir-io/weir/internal/frontend/gubernator"
 	"github.com/weir-io/weir/internal/frontend/settle"
@@ -43,8 +45,7 @@ func (n *Node) makeServers(bound *listeners) error {
 	n.makeLimiter()
 	n.makeAdmin()
 	c, m, guard, tracer := &n.cfg, n.member, n.security.Guard, n.watching.Tracer
-	gate, budget := admission.New(n.answers), admission.NewBudget(c.RequestMemory)
-	budget.Shed = &n.shed
+	gate, budget := admission.New(n.answers), n.makeBudget()
 	grpc := grpcapi.New(grpcapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
 	})
@@ -66,6 +67,17 @@ func (n *Node) makeServers(bound *listeners) error {
 	n.mountOperations(grpc, http, gate)
 	n.mountFrontEnds(grpc, http, gate)
 	return errors.Join(guard.Complete(), n.register())
+}
+
+// makeBudget returns what bounds the memory and the processor time that clients take.
+func (n *Node) makeBudget() *admission.Budget {
+	budget := admission.NewBudget(n.cfg.RequestMemory)
+	budget.Shed, budget.Domains = &n.shed, n.member
+	budget.Queue = fairqueue.New(fairqueue.Config{
+		Processors: runtime.GOMAXPROCS(0), Memory: n.cfg.RequestMemory / 4, Timeout: n.cfg.CheckTimeout,
+		RoundTrip: n.member.Cluster.RoundTrip, Shed: &n.shed,
+	})
+	return budget
 }
 
 func (n *Node) makeLimiter() {

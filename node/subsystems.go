@@ -80,7 +80,7 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 		Cluster: cluster.Config{
 			Self: self, Identity: bound.identity, Listener: bound.peers,
 			GossipAddr: c.GossipAddr, Advertise: c.Advertise, Join: c.Join, GossipKeys: n.security.GossipKeys(),
-			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout,
+			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout, Overloaded: n.shed.Overloaded,
 			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(),
 		},
 	}
@@ -91,6 +91,9 @@ func (n *Node) inlineDomain(id uint64) string {
 	if id == bucket.DomainID(n.cfg.RESPDomain) {
 		return n.cfg.RESPDomain
 	}
-	name, _ := n.limiter.InlineDomain(id)
+	name, ok := n.limiter.InlineDomain(id)
+	if !ok && id == bucket.SharedDomain {
+		return "those without a document"
+	}
 	return name
 }

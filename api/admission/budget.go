@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/limiter"
 )
@@ -31,6 +32,10 @@ func BatchCost(size int64) int64 { return min(80*size, 2*size+bounds.MaxItems*20
 type Budget struct {
 	// Shed counts the refusals; nil = nothing does. It is set before the Budget is used.
 	Shed *shed.Counts
+	// Queue gives calls their turns; nil = every call runs at once. It is set before the Budget is used.
+	Queue *fairqueue.Queue
+	// Domains tells the queue which domains get a part of the capacity for themselves; nil = none does.
+	Domains Domains
 
 	limit  int64
 	trial  *semaphore.Weighted // see [Hold.AwaitTrial]
@@ -63,6 +68,7 @@ type Client struct {
 	taken   atomic.Int64        // bytes of answers that have left
 	waiting atomic.Int32        // streams that wait for memory
 
+	host        string            // the client's address without its port
 	encrypted   bool              // the connection has TLS
 	certificate *x509.Certificate // see Certificate
 
@@ -89,7 +95,7 @@ func (c *Client) Close() {
 // Hold returns a Hold of no bytes, which can grow.
 func (c *Client) Hold() Hold { return Hold{client: c} }
 
-var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "the node has no memory for this request now: too many batches are in flight, or their answers are not read; retry, or send smaller batches"}
+var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "overloaded: the node has no memory for this request now: too many batches are in flight, or their answers are not read; retry in 100 ms, or send smaller batches"}
 
 // Reserve takes n bytes of the budget, or says that there are none. The Hold is released by its owner.
 func (c *Client) Reserve(n int64) (Hold, *limiter.Error) {
@@ -288,6 +294,15 @@ func (h *Hold) Require(n int64) bool {
 		h.CountRefusal()
 	}
 	return ok
+}
+
+// Extend takes as much more as makes the Hold n bytes, or says that there are none.
+func (h *Hold) Extend(n int64) *limiter.Error {
+	if !h.Cover(n) {
+		h.CountRefusal()
+		return errNoMemory
+	}
+	return nil
 }
 
 // CountRefusal counts that work was refused because the Hold could not grow.

@@ -44,6 +44,10 @@ func (l listener) Accept() (net.Conn, error) {
 // ClientOf returns the account of a new connection, which is closed if its client stalls. TLS must lie beneath it.
 func (b *Budget) ClientOf(c net.Conn) *Client {
 	client := b.Client(func() { _ = c.Close() }) // its server notices
+	client.host = "localhost"                    // a Unix socket has no address
+	if from, ok := c.RemoteAddr().(*net.TCPAddr); ok {
+		client.host = from.IP.String()
+	}
 	if secure, ok := c.(*certs.Conn); ok {
 		client.encrypted, client.certificate = true, secure.Certificate()
 	}

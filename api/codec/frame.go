@@ -21,6 +21,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -51,6 +52,7 @@ type Frame struct {
 	id         uint64            // of a stream's batch
 	client     *admission.Client // takes the memory
 	hold       admission.Hold
+	turn       fairqueue.Turn
 }
 
 var _ grpccodec.Reader = (*Frame)(nil)
@@ -107,6 +109,9 @@ func (f *Frame) Bound() {
 	}
 }
 
+// Leave lets the next call run before the frame is released.
+func (f *Frame) Leave() { f.turn.Leave() }
+
 // CountShed counts the refusal of a batch that was shed for memory, and is not decided again.
 func (f *Frame) CountShed() {
 	if f.Batch.Shed != nil {
@@ -155,6 +160,7 @@ func (f *Frame) fitted() *Frame {
 // Release returns the frame to the pool and its memory to the budget. Nothing of the frame may
 // be used any more.
 func (f *Frame) Release() {
+	f.turn.Leave()
 	f.hold.Release()
 	cost, refused := f.cost, f.Err != nil
 	f.Batch.Reset()
@@ -173,6 +179,9 @@ func (f *Frame) Release() {
 // f.Err says how; a message that is too large, or for which there is no memory, is not copied.
 func (f *Frame) ReadMessage(data mem.BufferSlice) error {
 	if f.admit(context.Background(), data.Len()); f.Err == nil {
+		f.Err = f.hold.Extend(f.cost)
+	}
+	if f.Err == nil {
 		f.read(data)
 	} else if f.kind == Stream {
 		f.id = firstID(data)

@@ -10,9 +10,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/fairqueue"
+	"github.com/weir-io/weir/limiter"
 )
 
 // A transport is gRPC's own stream below a call. RecvMsg buffers a whole message before anybody learns
@@ -34,7 +37,8 @@ const (
 )
 
 // Receive reads the next message of the call that ctx belongs to, and takes the memory for it before
-// it arrives. A batch of a stream waits for memory as [admission.Client.Await] says. If the message
+// it arrives. A batch of a stream waits for memory as [admission.Client.Await] says. Every message then waits
+// for its turn, which lasts until the frame is released. If the message
 // is refused or malformed, f.Err says why. An error ends the call; it is io.EOF after the last batch of
 // a stream. recv is the call's RecvMsg, which is used if gRPC offers no transport.
 // The caller releases the frame, also after an error.
@@ -66,9 +70,30 @@ func Receive(ctx context.Context, kind Kind, client *admission.Client, recv func
 			return f, status.FromContextError(err).Err()
 		}
 	}
-	f = f.fitted() // only now, so that batches on trial use one frame in turn
+	turn, refused := f.enter(ctx, data)
+	if refused != nil {
+		f.Err, f.cost, f.id = refused, 0, firstID(data)
+		return f, nil
+	}
+	f = f.fitted() // only now, so that waiting batches hold no large frames
+	f.turn = turn
 	f.read(data)
 	return f, nil
+}
+
+// domainPaths has the field numbers that lead to the domain of a message's first request.
+var domainPaths = [...][]protowire.Number{Check: {1}, Batch: {1, 1}, Stream: {2, 1}}
+
+// enter waits for the turn of a message that has arrived, and takes the memory to decide it.
+func (f *Frame) enter(ctx context.Context, data mem.BufferSlice) (fairqueue.Turn, *limiter.Error) {
+	turn, err := f.client.Enter(ctx, data.Len(), func() string { return admission.ProtoDomain(data, domainPaths[f.kind]...) })
+	if err == nil {
+		err = f.hold.Extend(f.cost)
+	}
+	if err != nil {
+		turn.Leave()
+	}
+	return turn, err
 }
 
 // nextSize reads the header of the next message, and returns the bytes of its body.
@@ -104,7 +129,7 @@ func (f *Frame) admit(ctx context.Context, n int) {
 		f.hold, f.Err = f.client.Await(ctx, f.cost)
 	case f.kind == Batch || n > smallCheck:
 		f.cost = admission.BatchCost(int64(n))
-		f.hold, f.Err = f.client.Reserve(f.cost)
+		f.hold, f.Err = f.client.Reserve(int64(n)) // the rest is taken when it is decoded
 	}
 }
 

@@ -85,6 +85,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, err)
 		return
 	}
+	turn, err := admission.OfHTTP(r).Enter(r.Context(), 0, func() string { return q.domain })
+	if err != nil {
+		problem.Write(w, err)
+		return
+	}
+	defer turn.Leave() // the answer is sent after the handler has returned
 	x := exchanges.Get().(*exchange)
 	defer x.release()
 	if odd := h.describe(x, q, r); odd != "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 )
@@ -47,6 +48,11 @@ func (s *Service) callJSON(w http.ResponseWriter, r *http.Request, c *call) ([]b
 	if bad != nil {
 		return nil, bad
 	}
+	turn, bad := admission.OfHTTP(r).Enter(r.Context(), len(body), func() string { return envoyattr.Name(admission.JSONDomain(body)) })
+	if bad != nil {
+		return nil, bad
+	}
+	defer turn.Leave()
 	if len(body) > smallMessage {
 		hold, bad := admission.OfHTTP(r).Reserve(admission.BatchCost(int64(len(body))))
 		if bad != nil {

@@ -21,9 +21,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 
 	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
@@ -76,6 +79,15 @@ type call struct {
 
 var calls = sync.Pool{New: func() any { return new(call) }}
 
+func newCall(client *admission.Client) *call {
+	c := calls.Get().(*call)
+	c.client = client
+	return c
+}
+
+// domainOf returns the domain of a RateLimitRequest that is not decoded.
+func domainOf(data mem.BufferSlice) string { return envoyattr.Name(admission.ProtoDomain(data, 1)) }
+
 func (c *call) release() {
 	c.reset()
 	c.batch.Reset()
@@ -87,13 +99,13 @@ func (c *call) release() {
 //nolint:revive // the order of parameters is gRPC's
 func handle(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 	s := srv.(*Service)
-	c := calls.Get().(*call)
-	defer c.release()
-	c.client = admission.Of(ctx)
-	if err := decode(&c.message); err != nil {
+	q := codec.Queued[*call]{Context: ctx, Domain: domainOf, New: newCall}
+	if err := q.Receive(decode); err != nil {
 		return nil, err
 	}
-	a, err := s.respond(ctx, c)
+	defer q.Turn.Leave()
+	defer q.Message.release()
+	a, err := s.respond(ctx, q.Message)
 	if err != nil {
 		return nil, problem.Status(err)
 	}

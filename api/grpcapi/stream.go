@@ -144,6 +144,7 @@ func (s *checkStream) answer(ctx context.Context, f *codec.Frame) {
 	defer func() { <-s.slots; s.inFlight.Done() }()
 	ctx, end := s.server.tracer.GRPC(ctx, "weir.v1.Limiter/CheckStream")
 	f.Err = s.server.decide(ctx, f)
+	f.Leave()
 	s.turn <- struct{}{} // free within AnswerTimeout: then the stream ends, and sending fails
 	defer func() { <-s.turn }()
 	if f.Batch.Shed != nil && s.ctx.Err() == nil { // batches with too many limits for the budget pass one at a time

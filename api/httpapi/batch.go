@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync"
 	"unicode/utf8"
+
+	"google.golang.org/grpc/mem"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -18,12 +22,42 @@ const leastLimit = 150
 // checkBatch answers POST /v1/check/batch, which is CheckBatch in JSON. An error of one
 // request stands in its own response.
 func (s *Server) checkBatch(w http.ResponseWriter, r *http.Request) {
-	x := exchanges.Get().(*exchange)
-	defer x.release()
-	body, bad := problem.ReadBody(w, r, bounds.MaxMessage, x.body[:0])
-	if x.body = body; bad == nil {
-		bad = readBatch(body, &x.batch)
+	buffer := bodies.Get(int(min(max(r.ContentLength, 0), bounds.MaxMessage)) + 1)
+	defer bodies.Put(buffer)
+	body, bad := problem.ReadBody(w, r, bounds.MaxMessage, (*buffer)[:0])
+	if bad != nil {
+		problem.Write(w, bad)
+		return
 	}
+	turn, bad := enter(r, body)
+	defer turn.Leave()
+	if bad != nil {
+		problem.Write(w, bad)
+		return
+	}
+	s.answerBatch(w, r, body, &turn)
+}
+
+// bodies keeps the memory of batches by size, so that a batch that waits holds at most twice its bytes.
+var bodies = mem.NewTieredBufferPool(4<<10, 8<<10, 16<<10, 32<<10, 64<<10, 128<<10, 256<<10, 512<<10, 1<<20)
+
+// batchExchanges are kept apart from those of single checks, which wait with their memory.
+var batchExchanges = sync.Pool{New: func() any { return new(exchange) }}
+
+// answerBatch decides a batch whose turn has come.
+func (s *Server) answerBatch(w http.ResponseWriter, r *http.Request, body []byte, turn *fairqueue.Turn) {
+	if size := int64(len(body)); size > smallBody {
+		decoded, full := admission.OfHTTP(r).Reserve(admission.BatchCost(size) - bodyCost(size))
+		if full != nil {
+			problem.Write(w, full)
+			return
+		}
+		defer decoded.Release()
+	}
+	x := batchExchanges.Get().(*exchange)
+	defer batchExchanges.Put(x)
+	defer x.batch.Reset()
+	bad := readBatch(body, &x.batch)
 	if bad == nil {
 		bad = s.cfg.Gate.Check()
 	}
@@ -59,6 +93,7 @@ func (s *Server) checkBatch(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, &limiter.Error{Code: problem.TooLarge, Message: "the checks were decided, but their answer is larger than 8 MiB: send smaller batches"})
 		return
 	}
+	turn.Leave()
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(x.out) // an error means that the client has disconnected
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -32,19 +33,19 @@ func (x *exchange) release() {
 // smallBody is the size in bytes up to which a body is not counted in the budget.
 const smallBody = 4 << 10
 
-// bodyCost returns how many bytes to take for a body that is no batch: its own, and as many for
-// what is decoded.
+// bodyCost returns how many bytes to take for a body: its own, and as many for what is decoded. A batch takes
+// more when its turn comes.
 func bodyCost(size int64) int64 { return 2 * size }
 
 // budgeted returns a handler that takes memory for a body of at most so many bytes before next reads it.
-func budgeted(next http.HandlerFunc, most int64, cost func(size int64) int64) http.HandlerFunc {
+func budgeted(next http.HandlerFunc, most int64) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		n := r.ContentLength
 		if n < 0 || n > most { // unknown, or refused once so much is read
 			n = most
 		}
 		if n > smallBody {
-			hold, full := admission.OfHTTP(r).Reserve(cost(n))
+			hold, full := admission.OfHTTP(r).Reserve(bodyCost(n))
 			if full != nil {
 				problem.Write(w, full)
 				return
@@ -55,12 +56,23 @@ func budgeted(next http.HandlerFunc, most int64, cost func(size int64) int64) ht
 	}
 }
 
+// enter waits for the turn of a request whose body was read.
+func enter(r *http.Request, body []byte) (fairqueue.Turn, *limiter.Error) {
+	return admission.OfHTTP(r).Enter(r.Context(), len(body), func() string { return admission.JSONDomain(body) })
+}
+
 // check answers POST /v1/check.
 func (s *Server) check(w http.ResponseWriter, r *http.Request) {
 	x := exchanges.Get().(*exchange)
 	defer x.release()
 	body, bad := problem.ReadBody(w, r, bounds.MaxMessage, x.body[:0])
 	x.body = body
+	if bad != nil {
+		problem.Write(w, bad)
+		return
+	}
+	turn, bad := enter(r, body)
+	defer turn.Leave()
 	if bad != nil {
 		problem.Write(w, bad)
 		return
@@ -78,6 +90,7 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request) {
 	}
 	x.batch.Requests = append(x.batch.Requests, request)
 	s.cfg.Limiter.Check(r.Context(), &x.batch)
+	turn.Leave()
 	v := &x.batch.Verdicts[0]
 	if v.Err != nil {
 		problem.Write(w, inJSON(v.Err, request.Attributes))

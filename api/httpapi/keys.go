@@ -15,8 +15,8 @@ import (
 
 // routeKeys adds the paths that change buckets without a check.
 func (s *Server) routeKeys() {
-	s.route("/v1/release", map[string]http.HandlerFunc{http.MethodPost: s.release}, bounds.MaxMessage, bodyCost)
-	s.route("/v1/keys/reset", map[string]http.HandlerFunc{http.MethodPost: s.reset}, body.MaxKey, bodyCost)
+	s.route("/v1/release", map[string]http.HandlerFunc{http.MethodPost: s.release}, bounds.MaxMessage)
+	s.route("/v1/keys/reset", map[string]http.HandlerFunc{http.MethodPost: s.reset}, body.MaxKey)
 }
 
 // receive reads a request that says everything in its body, if the node answers yet. It refuses a query,

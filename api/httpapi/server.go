@@ -93,10 +93,10 @@ func New(cfg Config) *Server {
 		MaxHeaderBytes: maxHeaderBytes, ConnContext: admission.ConnContext,
 		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
-	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage, bodyCost)
-	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage, admission.BatchCost)
-	s.route("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle}, maxSettle, bodyCost)
-	s.route("/v1/report", map[string]http.HandlerFunc{http.MethodPost: s.report}, maxReport, bodyCost)
+	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage)
+	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage)
+	s.route("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle}, maxSettle)
+	s.route("/v1/report", map[string]http.HandlerFunc{http.MethodPost: s.report}, maxReport)
 	s.routeKeys()
 	s.HandleBodiless("/healthz", map[string]http.HandlerFunc{http.MethodGet: s.healthz})
 	s.HandleBodiless("/readyz", map[string]http.HandlerFunc{http.MethodGet: s.readyz})
@@ -118,12 +118,12 @@ func New(cfg Config) *Server {
 // Handle adds a path, in the syntax of [http.ServeMux], with a handler for each method, before
 // Serve. Other methods are answered with 405. Large bodies take memory of the budget, or are answered with 503.
 func (s *Server) Handle(path string, methods map[string]http.HandlerFunc) {
-	s.route(path, methods, bounds.MaxDocument, bodyCost)
+	s.route(path, methods, bounds.MaxDocument)
 }
 
 // HandleBodiless is Handle for handlers that read no body, and so take no memory.
 func (s *Server) HandleBodiless(path string, methods map[string]http.HandlerFunc) {
-	s.route(path, methods, 0, bodyCost)
+	s.route(path, methods, 0)
 }
 
 // HandlePrivate is Handle for paths whose answers show who uses the cluster. Browsers do not keep those, and a
@@ -134,20 +134,20 @@ func (s *Server) HandlePrivate(path string, methods map[string]http.HandlerFunc)
 }
 
 // HandlePages gives all paths below a prefix to a handler, as private ones. The handler has its requests admitted
-// itself, and bounds their bodies. A browser that asks for / is sent to the prefix.
+// itself, and then takes memory for their bodies. A browser that asks for / is sent to the prefix.
 func (s *Server) HandlePages(prefix string, h http.Handler) {
 	s.pages = prefix
-	s.mux.HandleFunc(prefix, s.privately(budgeted(h.ServeHTTP, bounds.MaxDocument, bodyCost)))
+	s.mux.HandleFunc(prefix, s.privately(h.ServeHTTP))
 }
 
 // untraced are the paths of probes, and those that may need no credentials.
 var untraced = []string{"/healthz", "/readyz", "/healthcheck", "/v1/HealthCheck", "/v1/LiveCheck", "/metrics", "/v1/openapi.json"}
 
-// route is Handle for bodies of at most so many bytes, and of a cost.
-func (s *Server) route(path string, methods map[string]http.HandlerFunc, most int64, cost func(size int64) int64) {
+// route is Handle for bodies of at most so many bytes.
+func (s *Server) route(path string, methods map[string]http.HandlerFunc, most int64) {
 	var allowed []string
 	for method, handler := range methods {
-		if handler = budgeted(handler, most, cost); !slices.Contains(untraced, path) {
+		if handler = budgeted(handler, most); !slices.Contains(untraced, path) {
 			handler = s.cfg.Tracer.Route(method, path, handler)
 		}
 		handler = protected(s.cfg.Guard.Call(method+" "+path), handler)

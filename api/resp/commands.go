@@ -71,6 +71,8 @@ func (c *connection) run(p *pipeline, args [][]byte) {
 		p.fail("wrong number of arguments for '" + strings.ToLower(name) + "' command")
 	case c.transaction.open && name != "MULTI" && name != "EXEC" && name != "DISCARD" && name != "QUIT":
 		c.transaction.queue(p, args)
+	case c.overloaded && (name == "CL.THROTTLE" || name == "WEIR.CHECK"):
+		p.say("-ERR overloaded: retry in 100 ms\r\n")
 	default:
 		cmd.run(c, p, args)
 	}

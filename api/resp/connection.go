@@ -5,10 +5,13 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -33,6 +36,10 @@ type connection struct {
 	writer writer
 	name   string // by CLIENT SETNAME
 	quit   bool   // after the answers to what was read
+
+	domain     string // is that of the client's last check, under which its next commands wait
+	turn       fairqueue.Turn
+	overloaded bool // the checks that were read are refused
 
 	transaction transaction
 	login       login
@@ -156,6 +163,9 @@ func (p *pipeline) reset() {
 
 // answer answers all commands that have come.
 func (c *connection) answer() error {
+	turn, refused := c.client.Enter(c.server.ctx, c.reader.end, func() string { return c.domain })
+	c.turn, c.overloaded = turn, refused != nil
+	defer c.turn.Leave()
 	p := pipelines.Get().(*pipeline)
 	defer p.release()
 	p.hold = c.client.Hold()
@@ -208,6 +218,10 @@ func (c *connection) send(p *pipeline) error {
 			p.out = appendVerdict(p.out, &p.batch.Verdicts[r.request-first])
 		}
 	}
+	if requests := p.batch.Requests; len(requests) > 0 && requests[0].Domain != c.domain {
+		c.domain = strings.Clone(requests[0].Domain[:min(len(requests[0].Domain), bounds.MaxName)])
+	}
+	c.turn.Leave() // the write may wait for the client
 	return c.writer.write(p.out)
 }
 

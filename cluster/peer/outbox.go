@@ -3,6 +3,7 @@ package peer
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-io/weir/broadcast"
@@ -27,6 +28,10 @@ type outbox struct {
 	gathering bool             // guarded by mu; a goroutine has yielded and will look for a frame to send
 	sending   bool             // guarded by mu; a goroutine sends a frame
 	watched   bool             // guarded by mu; the sender looks again by itself, within lookEvery
+
+	sentAt     time.Duration // guarded by mu; when the newest frame left, 0 once an answer has come
+	frameTime  time.Duration // guarded by mu; the moving average of the time from a frame to its answer
+	answeredAt atomic.Int64  // when the newest answer came
 }
 
 // lookEvery is the longest time between two looks of the sender while frames are sent.
@@ -65,7 +70,8 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 		}
 		return lookEvery, nil
 	}
-	frame, items, wait := o.box.Next(o.now())
+	now := o.now()
+	frame, items, wait := o.box.Next(now)
 	if frame == nil {
 		return wait, nil
 	}
@@ -73,7 +79,7 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 		o.notifyLocked()
 	}
 	stream := o.stream
-	o.sending = true
+	o.sending, o.sentAt = true, now
 	o.mu.Unlock()
 	o.sent(items)
 	err = stream.Send(frame)
@@ -183,6 +189,7 @@ func (o *outbox) mark() []byte {
 
 func (o *outbox) answer(b []byte) error {
 	o.mu.Lock()
+	o.timeAnswerLocked()
 	finished, err := o.box.Answer(b)
 	wakeCallers(finished)
 	waits := !o.box.Idle() && !o.box.Busy()

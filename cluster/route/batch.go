@@ -106,7 +106,7 @@ func (b *Batch) next() Todo {
 			return Todo{Again: true}
 		}
 		if b.gather(); len(b.calls.open) > 0 {
-			return Todo{Calls: b.calls.open}
+			return Todo{Calls: b.calls.open, MayShed: true}
 		}
 		if b.unconfirmed {
 			return Todo{Again: true}

@@ -195,6 +195,11 @@ func (b *Batch) collect() {
 			case it.Outcome == 0 && b.m.Ended != nil:
 				p.fail(b.m.Ended)
 				b.doubt(p)
+			case c.Overloaded && it.Outcome == 0:
+				p.fail(charge.ErrShed)
+				b.doubt(p)
+			case c.Overloaded && it.Outcome == wire.Late:
+				p.fail(charge.ErrShed)
 			default:
 				b.recordOutcome(int(it.Ref), c, it)
 			}

@@ -62,6 +62,9 @@ type Todo struct {
 	Again bool          // step again at once, with how things are now
 	Calls []*Call       // send all, then wait for each
 	Wait  time.Duration // wait for a newer table or a lease, until this time at most
+
+	// MayShed allows the user to end a call that [Call.OnlyAsks] as Abandoned without sending it.
+	MayShed bool
 }
 
 // An End says how the waiting for a [Call] ended. The user of a machine sets it.
@@ -83,6 +86,9 @@ type Call struct {
 	Patience time.Duration
 	Goes     bool
 	End      End
+	// Overloaded is set by the user of a machine if overload explains why answers are late. A [Batch] then refuses
+	// those items with an error, and does not have others decide them.
+	Overloaded bool
 
 	roundTrip time.Duration // when the call began
 }
@@ -95,6 +101,17 @@ func (c *Call) start(m *Moment, hop time.Duration) {
 	if c.Goes {
 		c.Until = now + max(hop, exchange.UndoTime)
 	}
+}
+
+// OnlyAsks reports whether the call can be given up without an effect: it has only peeks, and takes that can be
+// cancelled.
+func (c *Call) OnlyAsks() bool {
+	for i := range c.Items {
+		if kind := c.Items[i].Kind; kind != wire.Take && kind != wire.Peek {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(c.Charges, func(c bucket.Charge) bool { return c.Intent != bucket.Ask })
 }
 
 // Extend moves Patience to the time at which the outbox expects the answers, and reports whether that is later.
@@ -151,7 +168,7 @@ func (cs *calls) to(peer Peer, goes bool) *Call {
 	} else {
 		c = new(Call)
 	}
-	c.To, c.Goes, c.End = peer, goes, Answered
+	c.To, c.Goes, c.End, c.Overloaded = peer, goes, Answered, false
 	cs.open = append(cs.open, c)
 	return c
 }

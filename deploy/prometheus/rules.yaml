@@ -167,6 +167,15 @@ groups:
           description: "Checks of its keys go through other members or to replicas, and may be degraded."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirpeerunreachable
 
+      - alert: WeirOverloaded
+        expr: sum by (job, instance, domain, caller) (rate(weir_overload_refused_total{job="weir"}[1m])) > 1
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded by {{ $labels.caller }} in domain {{ $labels.domain }}"
+          description: "This caller sends more than the node can decide. Its refused calls get no verdict, so their requests may pass without a limit. Other callers are still served."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weiroverloaded
+
       - alert: WeirShedding
         expr: sum by (job, instance, where) (rate(weir_shed_total{job="weir"}[2m])) > 0
         for: 2m

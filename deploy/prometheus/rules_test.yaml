@@ -255,6 +255,17 @@ tests:
         expr: count by (peer) (ALERTS{alertname="WeirPeerUnreachable", alertstate="firing"})
         exp_samples: [{labels: '{peer="n3"}', value: 1}]
 
+  - name: one caller overloads a node, and another loses a few calls
+    interval: 15s
+    input_series:
+      - {series: 'weir_overload_refused_total{job="weir", instance="n1", domain="shop", caller="10.0.0.7"}', values: 0x4 900+900x8}
+      - {series: 'weir_overload_refused_total{job="weir", instance="n1", domain="bank", caller="10.0.0.8"}', values: 0x4 3+3x8}
+    promql_expr_test:
+      - {eval_time: 1m, expr: 'count by (instance, domain, caller) (ALERTS{alertname="WeirOverloaded", alertstate="firing"})'}
+      - eval_time: 2m
+        expr: count by (instance, domain, caller) (ALERTS{alertname="WeirOverloaded", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n1", domain="shop", caller="10.0.0.7"}', value: 1}]
+
   - name: one node sheds in one burst, and another goes on
     interval: 15s
     input_series:

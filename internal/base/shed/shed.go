@@ -18,17 +18,23 @@ const (
 	PeerQueue                  // checks that found the queue to their owner full
 	Connections                // connections beyond those that a listener keeps open
 	Streams                    // streams of violations, live pages and exports beyond their number
+	Queue                      // calls that could not start in time
 )
 
 var labels = [...]string{
 	RequestMemory: "request_memory", PeerQueue: "peer_queue", Connections: "connections", Streams: "streams",
+	Queue: "queue",
 }
 
 var desc = prometheus.NewDesc("weir_shed_total", "Work that the node refused for overload, by the bound that it met.",
 	[]string{"where"}, nil)
 
 // Counts are the refusals at each place. The zero Counts is ready, and the nil Counts counts nothing.
-type Counts struct{ refused [len(labels)]atomic.Int64 }
+type Counts struct {
+	refused         [len(labels)]atomic.Int64
+	callers         callers
+	overloadedUntil atomic.Int64
+}
 
 var _ prometheus.Collector = (*Counts)(nil)
 
@@ -43,11 +49,15 @@ func (c *Counts) Add(at Place) {
 func (c *Counts) At(at Place) int64 { return c.refused[at].Load() }
 
 // Describe implements [prometheus.Collector].
-func (c *Counts) Describe(ch chan<- *prometheus.Desc) { ch <- desc }
+func (c *Counts) Describe(ch chan<- *prometheus.Desc) {
+	ch <- desc
+	ch <- callersDesc
+}
 
 // Collect implements [prometheus.Collector]. Every place has a series from the start, so that a rate shows the
 // first refusal.
 func (c *Counts) Collect(ch chan<- prometheus.Metric) {
+	c.callers.collect(ch)
 	for at, label := range labels {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(c.refused[at].Load()), label)
 	}

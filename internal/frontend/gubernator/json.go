@@ -49,6 +49,11 @@ func (s *Service) decideJSON(w http.ResponseWriter, r *http.Request) (answer, *l
 	if err != nil {
 		return nil, err
 	}
+	turn, err := admission.OfHTTP(r).Enter(r.Context(), len(body), func() string { return Domain })
+	if err != nil {
+		return nil, err
+	}
+	defer turn.Leave()
 	c := newCall(admission.OfHTTP(r))
 	defer c.release()
 	if c.err = c.admit(len(body)); c.err == nil {
@@ -58,14 +63,8 @@ func (s *Service) decideJSON(w http.ResponseWriter, r *http.Request) (answer, *l
 }
 
 func (m *message) readJSON(body []byte) *limiter.Error {
-	if len(body) > smallMessage { // count first: an empty request takes a hundred times its bytes once it is decoded
-		var counted struct {
-			Requests []struct{} `json:"requests"`
-		}
-		_ = json.Unmarshal(body, &counted) // protojson reports what is wrong
-		if len(counted.Requests) > maxItems {
-			return errTooMany
-		}
+	if len(body) > smallMessage && tooManyItems(body) { // an empty request takes a hundred times its bytes once it is decoded
+		return errTooMany
 	}
 	in := newMessage(getRateLimits + "Req")
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, in); err != nil {
@@ -76,6 +75,32 @@ func (m *message) readJSON(body []byte) *limiter.Error {
 		return problem.Of(err)
 	}
 	return m.read(wire)
+}
+
+// tooManyItems reports whether a list in the outermost object has more than maxItems objects. It does not depend on
+// the body being valid JSON, because the decoder notices a fault only when it gets there.
+func tooManyItems(body []byte) bool {
+	depth, items, quoted := 0, 0, false
+	for i := 0; i < len(body) && items <= maxItems; i++ {
+		switch c := body[i]; {
+		case c == '"':
+			quoted = !quoted
+		case c == '\\':
+			i++
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+			switch depth {
+			case 2:
+				items = 0
+			case 3:
+				items++
+			}
+		case c == '}' || c == ']':
+			depth--
+		}
+	}
+	return items > maxItems
 }
 
 func newMessage(name string) *dynamicpb.Message {

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/security/auth"
@@ -97,12 +99,13 @@ func (c *call) release() {
 
 //nolint:revive // the order of parameters is gRPC's
 func (s *Service) handle(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-	c := newCall(admission.Of(ctx))
-	defer c.release()
-	if err := decode(&c.message); err != nil {
+	q := codec.Queued[*call]{Context: ctx, Domain: func(mem.BufferSlice) string { return Domain }, New: newCall}
+	if err := q.Receive(decode); err != nil {
 		return nil, err
 	}
-	return overGRPC(s.decide(ctx, c))
+	defer q.Turn.Leave()
+	defer q.Message.release()
+	return overGRPC(s.decide(ctx, q.Message))
 }
 
 func handleProbe(probe func() (answer, *limiter.Error)) grpc.MethodHandler {

@@ -181,3 +181,6 @@ func (m *Member) Close() error {
 	m.marking.Wait()
 	return err
 }
+
+// HasDocument reports whether a document of a domain is in force.
+func (m *Member) HasDocument(domain string) bool { return m.Store.Policies().Has(domain) }

@@ -41,7 +41,7 @@ func (m *Member) tendMemory(ctx context.Context) {
 		if !short {
 			continue
 		}
-		if most.Domain != domain || name == "" {
+		if most.Domain != domain || name == "" || domain == bucket.SharedDomain {
 			domain, name = most.Domain, m.domainName(policies, most.Domain)
 		}
 		log.Warn("bucket memory is full: new keys of the domain that fills it follow their fail_mode; stop the flood or raise bucket_memory",

@@ -164,6 +164,15 @@ var rules = []rule{
 		description: "Checks of its keys go through other members or to replicas, and may be degraded.",
 	},
 	{
+		name: "WeirOverloaded", severity: warning, hold: 15 * time.Second, ofDomains: true,
+		when:      metric("weir_overload_refused_total").in(minute).rate(instance, domain, "caller").above(1),
+		promQL:    `sum by (job, instance, domain, caller) (rate(weir_overload_refused_total{job="weir"}[1m])) > 1`,
+		condition: "a node refuses more than one call a second of one caller for 15 s",
+		summary:   "{{ $labels.instance }} is overloaded by {{ $labels.caller }} in domain {{ $labels.domain }}",
+		description: "This caller sends more than the node can decide. Its refused calls get no verdict, so their " +
+			"requests may pass without a limit. Other callers are still served.",
+	},
+	{
 		name: "WeirShedding", severity: warning, hold: 2 * minute,
 		when: metric("weir_shed_total").in(2*minute).rate(instance, "where").above(0),
 		// One burst leaves the window before the two minutes are over.

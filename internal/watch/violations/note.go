@@ -50,12 +50,16 @@ func (t *Tracker) mayBeExact(now int64) bool {
 // denies reports whether a request was denied, or would have been by a shadow.
 func denies(v *limiter.Verdict) bool {
 	for i := range v.Limits {
-		if !v.Limits[i].Allowed {
+		if exceeded(&v.Limits[i]) {
 			return v.Err == nil
 		}
 	}
 	return v.Reason == limiter.Blocked && v.Err == nil
 }
+
+// exceeded reports whether a limit has denied by its count. A denial by a fail mode is no violation: the client has done
+// nothing wrong.
+func exceeded(s *limiter.LimitStatus) bool { return !s.Allowed && !s.Unavailable() }
 
 // A denial is one refusal of a key, which stands for weight of them.
 type denial struct {
@@ -81,7 +85,7 @@ func (t *Tracker) note(v *tap.View, c *tap.Check, weight uint64) {
 	for limits := c.Verdict.Limits; len(limits) > 0; limits = limits[1:] {
 		s := &limits[0]
 		// The conversions make Never the longest wait.
-		if !s.Allowed && (worst == nil || uint64(s.RetryAfter) > uint64(worst.RetryAfter)) {
+		if exceeded(s) && (worst == nil || uint64(s.RetryAfter) > uint64(worst.RetryAfter)) {
 			worst = s
 		}
 		if worst != nil && (len(limits) == 1 || limits[1].Hash != s.Hash || limits[1].Shadow != s.Shadow) {
@@ -96,9 +100,6 @@ func (t *Tracker) note(v *tap.View, c *tap.Check, weight uint64) {
 func (d *denial) refuse(s *limiter.LimitStatus) {
 	d.status, d.ident, d.hits = s, ident{s.Hash, s.Shadow}, uint64(s.Hits)
 	d.limitName, d.limit, d.retryAfter, d.reason = s.Limit.Name, uint64(s.Limit.Rule.Limit.Count), s.RetryAfter, limiter.Limited
-	if s.Degraded == bucket.Closed || s.Degraded == bucket.Memory && s.Limit.Rule.FailMode == bucket.FailClosed {
-		d.reason = limiter.Unavailable
-	}
 }
 
 // values lets lists read a check.

@@ -1,0 +1,186 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/ring"
+)
+
+const (
+	denialSlots = 4096
+	// hotDenials is how often an item must be denied within charge.RepeatTime before its denial is repeated.
+	hotDenials = 8
+	// maxRepeated is the most charges of an item whose denial is repeated.
+	maxRepeated = 16
+)
+
+// denials answers items that their owners have just denied many times, so that a flood on one key does not reach
+// its owner. It never allows an item. Other hits can only make a bucket fuller, so a denial stays true until its
+// retry time, unless hits are given back. The zero value is ready, and is safe for concurrent use.
+type denials struct {
+	slots [denialSlots]denialSlot
+	// freed has, for each partition, the monotonic time at which hits were last given back through this node.
+	freed    [bucket.Partitions]atomic.Int64
+	lastKept atomic.Int64 // is when the owners were asked for the newest denial
+	repeated atomic.Int64
+}
+
+// A denialSlot belongs to the item that was denied last among those that hash to it.
+type denialSlot struct {
+	denial atomic.Pointer[denial]
+
+	mu    sync.Mutex // guards the rest
+	item  uint64     // is the item's fingerprint
+	since time.Duration
+	count int // is how often it was denied since then
+}
+
+// A reading is the state of the node at one moment of a check.
+type reading struct {
+	mono  time.Duration // since the process began
+	now   int64         // by the clock of limits, which may jump ahead
+	epoch ring.Epoch
+}
+
+// A denial is an answer of owners. Only renewing changes once it is stored.
+type denial struct {
+	charges  []bucket.Charge
+	statuses []bucket.Status
+	asked    reading
+	answered int64         // is the time from which the statuses count, by the clock of limits
+	holds    time.Duration // counts from asked
+	renewing atomic.Bool   // is set once an item was sent to the owners to renew it
+}
+
+func fingerprint(charges []bucket.Charge) (sum uint64) {
+	for i := range charges {
+		sum = 31*sum + charges[i].Bucket().Lo + uint64(charges[i].Hits)
+	}
+	return sum
+}
+
+// void ends the denials of the partitions in which charges may have made room.
+func (d *denials) void(now time.Duration, charges []bucket.Charge) {
+	for i := range charges {
+		freed := &d.freed[charges[i].Hash.Partition()]
+		for old := freed.Load(); old < int64(now) && !freed.CompareAndSwap(old, int64(now)); {
+			old = freed.Load()
+		}
+	}
+}
+
+// repeat denies those items at some places of a batch for which it has a denial, and returns the other places.
+func (d *denials) repeat(at reading, b *charge.Batch, places []int32) []int32 {
+	if at.mono-time.Duration(d.lastKept.Load()) >= charge.RepeatTime {
+		return places
+	}
+	rest := places[:0]
+	for _, i := range places {
+		it := &b.Items[i]
+		charges := b.Charges[it.First:it.End]
+		known := d.slots[fingerprint(charges)%denialSlots].denial.Load()
+		if known == nil || it.Peek || !d.answers(known, at, charges) {
+			rest = append(rest, i)
+			continue
+		}
+		it.Allowed, it.Forwarded, it.Repeated = false, false, true
+		passed := time.Duration(max(at.now-known.answered, 0)).Truncate(time.Microsecond)
+		for j, s := range known.statuses {
+			b.Statuses[int(it.First)+j] = countDown(s, passed)
+		}
+	}
+	d.repeated.Add(int64(len(places) - len(rest)))
+	return rest
+}
+
+func countDown(s bucket.Status, passed time.Duration) bucket.Status {
+	for _, left := range [...]*time.Duration{&s.Reset, &s.RetryAfter} {
+		if *left > 0 { // Never is negative
+			*left = max(*left-passed, 0)
+		}
+	}
+	return s
+}
+
+// answers reports whether a denial is the answer to charges now. Rules are compared by address, so a change of policy
+// ends it. One item goes to the owners after half of charge.RepeatTime; otherwise all would go there when the denial ends.
+func (d *denials) answers(known *denial, at reading, charges []bucket.Charge) bool {
+	age := max(at.mono-known.asked.mono, time.Duration(at.now-known.asked.now))
+	if age >= known.holds || at.epoch != known.asked.epoch || !slices.Equal(charges, known.charges) {
+		return false
+	}
+	for i := range charges {
+		if d.freed[charges[i].Hash.Partition()].Load() >= int64(known.asked.mono) {
+			return false
+		}
+	}
+	return age < charge.RepeatTime/2 || known.renewing.Load() || known.renewing.Swap(true)
+}
+
+// record counts the denials among the decided items at some places of a batch, and keeps those that are hot.
+func (d *denials) record(asked reading, answered int64, b *charge.Batch, places []int32) {
+	for _, i := range places {
+		it := &b.Items[i]
+		if it.Allowed || it.Peek || it.Err != nil || !it.Forwarded || it.End-it.First > maxRepeated {
+			continue
+		}
+		charges, statuses := b.Charges[it.First:it.End], b.Statuses[it.First:it.End]
+		item := fingerprint(charges)
+		slot := &d.slots[item%denialSlots]
+		old := slot.denial.Load()
+		if old != nil && old.asked.mono >= asked.mono {
+			continue
+		}
+		renews := old != nil && old.renewing.Load() && asked.mono-old.asked.mono < charge.RepeatTime && slices.Equal(charges, old.charges)
+		if !renews && !slot.countDenial(item, asked.mono) {
+			continue
+		}
+		if holds := denialHolds(answered, charges, statuses); holds > 0 {
+			slot.denial.Store(&denial{
+				charges: slices.Clone(charges), statuses: slices.Clone(statuses), asked: asked, answered: answered, holds: holds,
+			})
+			d.lastKept.Store(int64(asked.mono))
+		}
+	}
+}
+
+// countDenial counts a denial of an item, and reports whether the item is hot.
+func (s *denialSlot) countDenial(item uint64, now time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.item != item || now-s.since >= charge.RepeatTime {
+		s.item, s.since, s.count = item, now, 0
+	}
+	s.count++
+	return s.count >= hotDenials
+}
+
+// denialHolds returns for how long the owners would deny charges in the same way without changing a bucket. It
+// returns 0 or less if that is not certain.
+func denialHolds(now int64, charges []bucket.Charge, statuses []bucket.Status) time.Duration {
+	holds, denied := charge.RepeatTime, false
+	for i := range charges {
+		c, s, l := &charges[i], &statuses[i], &charges[i].Rule.Limit
+		if c.Intent != bucket.Ask || s.Degraded != 0 || s.Cold || l.Drain || l.Algorithm == bucket.Concurrency {
+			return 0
+		}
+		// A denial starts a block unless one is running. Only a block that outlasts the window shows in the retry time.
+		blocked := s.RetryAfter > 0 && s.RetryAfter <= l.Block && l.Block >= 2*l.Window(now)
+		if l.Block > 0 && !blocked {
+			return 0
+		}
+		if !s.Allowed && s.RetryAfter != bucket.Never {
+			holds = min(holds, s.RetryAfter-time.Microsecond) // it was rounded up
+		}
+		denied = denied || !s.Allowed && !c.Shadow
+	}
+	if !denied {
+		return 0
+	}
+	return holds
+}
