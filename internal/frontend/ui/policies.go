@@ -29,11 +29,11 @@ func policyPages() []*page {
 		{pattern: "GET" + domain, call: readPolicies, template: "policy_domain", windows: upToAWeek, load: loadDomain},
 		{pattern: "GET" + domain + "/{policy}", call: readPolicies, template: "policy", windows: upToADay, load: loadPolicy},
 		{pattern: "GET" + domain + "/~text", call: readPolicies, load: serveDocument},
-		{pattern: "GET" + domain + "/~diff", call: readPolicies, template: "policy_diff", load: loadPolicyDiff},
+		{pattern: "GET" + domain + "/~diff", call: readPolicies, template: "policy_diff", load: comparing(loadPolicyDiff)},
 		{pattern: "GET" + domain + "/~edit", call: applyPolicies, template: "policy_edit", load: loadEditor},
-		{pattern: "POST" + domain + "/~edit", call: applyPolicies, template: "policy_edit", load: postEditor},
-		{pattern: "GET" + domain + "/~rollback", call: rollBackPolicies, template: "policy_rollback", load: loadRollback},
-		{pattern: "POST" + domain + "/~rollback", call: rollBackPolicies, template: "policy_rollback", load: postRollback},
+		{pattern: "POST" + domain + "/~edit", call: applyPolicies, template: "policy_edit", load: comparing(postEditor)},
+		{pattern: "GET" + domain + "/~rollback", call: rollBackPolicies, template: "policy_rollback", load: comparing(loadRollback)},
+		{pattern: "POST" + domain + "/~rollback", call: rollBackPolicies, template: "policy_rollback", load: comparing(postRollback)},
 	}
 	for _, p := range pages {
 		p.section = "Policies"

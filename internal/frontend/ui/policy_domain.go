@@ -131,7 +131,8 @@ func (q *request) documentAt(ctx context.Context, version uint64) (*weirv1.Docum
 	}
 	found, err := q.cfg.Admin.GetPolicies(ctx, &weirv1.GetPoliciesRequest{Domain: q.PathDomain(), Version: version})
 	if err == nil {
-		return found.GetDocuments()[0], nil
+		doc := found.GetDocuments()[0]
+		return doc, q.reserve(int64(len(doc.GetText())))
 	}
 	// A version that is unknown or not kept is NotFound too, but names no field.
 	if e := errorOf(err); e.Code == limiter.NotFound && strings.HasPrefix(e.Message, "domain: ") {

@@ -103,13 +103,20 @@ func (q *request) readChangeForm() (*changeForm, error) {
 	if err := checkDomain(q.PathDomain()); err != nil {
 		return nil, err
 	}
+	size := q.r.ContentLength
+	if size < 0 || size > maxPolicyForm { // unknown, or refused once so much is read
+		size = maxPolicyForm
+	}
+	if err := q.reserve(size); err != nil {
+		return nil, err
+	}
 	q.r.Body = http.MaxBytesReader(q.w, q.r.Body, maxPolicyForm)
 	err := q.r.ParseForm()
 	if err == nil {
 		err = q.r.ParseMultipartForm(maxPolicyForm) // all of it stays in memory
 	}
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return nil, &limiter.Error{Code: problem.TooLarge, Message: "a document has at most 4 MiB: go back, and shorten the text"}
+		return nil, errLongText
 	}
 	if err != nil && !errors.Is(err, http.ErrNotMultipart) {
 		return nil, watch.Invalid("form", "cannot be read: %v", err)
@@ -123,6 +130,8 @@ func (q *request) readChangeForm() (*changeForm, error) {
 	return form, err
 }
 
+var errLongText = &limiter.Error{Code: problem.TooLarge, Message: "a document has at most 4 MiB: go back, and shorten the text"}
+
 var errNoReason = watch.Invalid("reason", "is missing: say why you make the change, for the history")
 
 // postEditor plans the text. It applies the text if it is asked to, and if the user has seen the plan of that text.
@@ -133,6 +142,9 @@ func postEditor(ctx context.Context, q *request) (any, error) {
 	}
 	q.Title = "Edit " + q.PathDomain()
 	form.Text = lineFeeds(q.r.PostFormValue("text"))
+	if len(form.Text) > bounds.MaxDocument {
+		return nil, errLongText
+	}
 	form.Planned = fmt.Sprintf("%x", sha256.Sum256([]byte(form.Text)))
 	change := func(dryRun bool) (*weirv1.ApplyPoliciesResponse, error) {
 		return q.cfg.Admin.ApplyPolicies(ctx, &weirv1.ApplyPoliciesRequest{

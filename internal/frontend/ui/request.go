@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
@@ -25,6 +26,7 @@ type request struct {
 	r    *http.Request
 	page *page
 	pass access.Pass
+	hold admission.Hold // see reserve
 
 	Visitor *visitor // nil without a credential that works
 	Title   string

@@ -13,9 +13,6 @@ import (
 	"github.com/weir-io/weir/internal/frontend/sse"
 )
 
-// maxStreams is how many tabs a node keeps live.
-const maxStreams = 64
-
 // A stream renders its page every second. If that takes long it waits longer, restFactor times as long but at most
 // longestPause, so that tabs cannot use up a busy node.
 const (
@@ -27,8 +24,11 @@ const (
 // stream sends the live regions of a page until the tab, the caller's rights or the node end. Its events are
 // region, with the HTML of one that has changed, and beat, after each round.
 func (d *Dashboard) stream(q *request) {
-	defer d.streams.Add(-1)
-	if d.streams.Add(1) > maxStreams {
+	ctx, cancel := d.cfg.Watch.Lasting(q.r.Context())
+	defer cancel()
+	tab := d.tabs.add(cancel)
+	defer d.tabs.remove(tab)
+	if tab == nil {
 		d.cfg.Shed.Add(shed.Streams)
 		problem.WriteStatus(q.w, http.StatusServiceUnavailable, "this node keeps too many tabs live: close some, or open another node", "")
 		return
@@ -37,8 +37,6 @@ func (d *Dashboard) stream(q *request) {
 		q.w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	ctx, cancel := d.cfg.Watch.Lasting(q.r.Context())
-	defer cancel()
 	out := sse.Open(ctx, q.w)
 	defer out.Close()
 	q.Live = true
@@ -66,6 +64,7 @@ var regionSeed = maphash.MakeSeed()
 func (d *Dashboard) addRegions(ctx context.Context, q *request, out *sse.Writer, sent map[string]uint64) bool {
 	load, cancel := context.WithTimeout(q.context(ctx), loadTime)
 	defer cancel()
+	defer q.hold.Resize(0)
 	t, regions := templatesOf(q.page.template), []string{noticesRegion}
 	q.Notices = nil
 	data, err := q.page.load(load, q)

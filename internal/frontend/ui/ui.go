@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
-	"sync/atomic"
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/admission"
@@ -58,16 +57,18 @@ type Config struct {
 
 // A Dashboard is the handler of all paths below [Path].
 type Dashboard struct {
-	cfg     Config
-	mux     *http.ServeMux
-	pages   []*page
-	streams atomic.Int32 // that are open
-	blocks  sync.Mutex   // held while a key is being blocked
+	cfg    Config
+	mux    *http.ServeMux
+	pages  []*page
+	tabs   tabs
+	blocks sync.Mutex // held while a key is being blocked
+
+	comparisons chan struct{} // has a token for each page that compares documents
 }
 
 // New returns a Dashboard.
 func New(cfg Config) *Dashboard {
-	d := &Dashboard{cfg: cfg, mux: http.NewServeMux(), pages: allPages()}
+	d := &Dashboard{cfg: cfg, mux: http.NewServeMux(), pages: allPages(), comparisons: make(chan struct{}, maxComparisons)}
 	for _, p := range d.pages {
 		call := cfg.Guard.Call(p.call)
 		d.mux.HandleFunc(p.pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, p, call) })
@@ -106,6 +107,8 @@ func (d *Dashboard) serve(w http.ResponseWriter, r *http.Request, p *page, call 
 		d.fail(q, err)
 		return
 	}
+	q.hold = admission.OfHTTP(r).Hold()
+	defer q.hold.Release()
 	if q.wantsStream() {
 		d.stream(q)
 		return
