@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,10 +21,10 @@ func (a *Async) run(ctx context.Context) {
 	for {
 		select {
 		case <-a.wake:
-			a.report()
+			a.report(false)
 			_ = pause(ctx, a.interval()) // its error is ctx's
 		case <-ctx.Done():
-			a.report()
+			a.report(true)
 			return
 		}
 	}
@@ -39,8 +40,8 @@ func (a *Async) interval() time.Duration {
 	return reportEvery
 }
 
-// report tells the nodes what passed, and learns what they say now.
-func (a *Async) report() {
+// report tells the nodes what passed, and learns what they say now. last says that no report follows.
+func (a *Async) report(last bool) {
 	a.mu.Lock()
 	due, uncounted := a.due, a.uncounted
 	a.due, a.uncounted = nil, 0
@@ -60,13 +61,13 @@ func (a *Async) report() {
 			size += len(due[n].text)
 			n++
 		}
-		a.send(due[:n])
+		a.send(due[:n], last)
 		due = due[n:]
 	}
 }
 
 // send reports the hits of some keys, and asks whether one hit more would fit.
-func (a *Async) send(keys []*asyncKey) {
+func (a *Async) send(keys []*asyncKey, last bool) {
 	requests := make([]Request, 0, 2*len(keys))
 	total := 0
 	a.mu.Lock()
@@ -84,6 +85,10 @@ func (a *Async) send(keys []*asyncKey) {
 	}
 	a.mu.Unlock()
 	verdicts, err := a.client.CheckBatch(context.Background(), requests) // within the client's timeout
+	if onlyOverloaded(err) && !last {
+		a.keep(keys, requests)
+		return
+	}
 	if err != nil && total > 0 {
 		a.onError(fmt.Errorf("%d hits were not counted: %w", total, err))
 	}
@@ -111,5 +116,24 @@ func (a *Async) send(keys []*asyncKey) {
 			a.refused[k.request.Domain] = err
 		}
 		requests, verdicts = requests[1:], verdicts[1:]
+	}
+}
+
+// keep has the next report take the hits of one that was refused for overload. The last verdicts stay in use meanwhile.
+func (a *Async) keep(keys []*asyncKey, requests []Request) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, k := range keys {
+		var hits uint32
+		if requests[0].intent == report {
+			hits, requests = requests[0].Hits, requests[1:]
+		}
+		requests = requests[1:]
+		if k = a.keys[k.text]; k == nil { // it was evicted meanwhile
+			a.uncounted += int(hits)
+			continue
+		}
+		k.hits = uint32(min(uint64(k.hits)+uint64(hits), math.MaxUint32))
+		a.enqueue(k)
 	}
 }

@@ -74,7 +74,8 @@ func NodeErrors(err error) []*NodeError {
 }
 
 // do has one node answer call. Nodes are tried in their order, beginning with the one whose
-// turn it is or its detour, each once; those that keep silent are passed over.
+// turn it is or its detour, each once; those that keep silent are passed over. Of the calls that a node refuses for
+// overload, only the one that starts its pause goes on to another node.
 func (c *Client) do(ctx context.Context, op string, call func(ctx context.Context, n *node, last bool) error) error {
 	if _, ok := ctx.Deadline(); !ok {
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
@@ -85,12 +86,16 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrNoNode, op, err)
 	}
-	first := around(nodes, c.pool.turn(nodes))
+	first := unpaused(nodes, around(nodes, c.pool.turn(nodes)))
 	failed := &noAnswer{op: op}
 	for i := range nodes {
 		n := nodes[(first+i)%len(nodes)]
 		if n.silent.Load() {
 			failed.attempts = append(failed.attempts, &NodeError{n.addr, errSilent})
+			continue
+		}
+		if !n.awaitPause(ctx) {
+			failed.attempts = append(failed.attempts, &NodeError{n.addr, errPaused})
 			continue
 		}
 		err := call(ctx, n, i == len(nodes)-1)
@@ -109,6 +114,11 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, err})
 		case errors.Is(ctx.Err(), context.Canceled):
 			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, ctx.Err()})
+		case overloaded(err):
+			failed.attempts = append(failed.attempts, &NodeError{n.addr, err})
+			if !n.backOff() {
+				return failed
+			}
 		case code == codes.Unavailable || code == codes.DeadlineExceeded:
 			failed.attempts = append(failed.attempts, &NodeError{n.addr, err})
 			if code == codes.DeadlineExceeded {
@@ -160,6 +170,9 @@ func (c *Client) once(ctx context.Context, op string, call func(context.Context,
 // unrepeated adds ErrUnknownOutcome to the error of a call that was sent, unless the error says
 // that the call had no effect. do asks no other node then.
 func unrepeated(err error) error {
+	if overloaded(err) {
+		return err
+	}
 	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled {
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}

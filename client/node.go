@@ -39,6 +39,8 @@ type node struct {
 	// probe, so that a frozen node costs the calls of one moment some time, and no more.
 	silent atomic.Bool
 
+	pausedUntil atomic.Pointer[time.Time] // see backOff
+
 	// While the node may be cut off from the cluster: the latest request whose verdict said so, and the node that
 	// takes its calls, if one does. See compare.
 	degraded atomic.Pointer[weirv1.CheckRequest]

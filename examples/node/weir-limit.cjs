@@ -12,6 +12,7 @@ const MAX_QUESTION = 32 << 10; // bytes of all attributes; a node reads 64 KiB o
 const MAX_ANSWER = 64 << 10; // bytes of a denial's body
 const MAX_SILENCES = 3; // timeouts in a row, after which a node is asked only once in REST
 const REST = 1000; // milliseconds
+const PAUSE = 100; // mean milliseconds for which a node is not asked after it has said that it is overloaded
 const FIRST_REQUESTS = 20; // if no limit applies to any of them, that is reported
 
 const CONTROL = /[^\t\x20-\x7e\x80-\xff]/;
@@ -70,6 +71,7 @@ class Node {
     this.agent = secure ? new https.Agent({ keepAlive: true, ...tls }) : new http.Agent({ keepAlive: true });
     this.get = secure ? https.get : http.get;
     this.failedAt = 0; // by performance.now
+    this.pausedUntil = 0;
     this.silences = 0;
   }
 
@@ -196,6 +198,11 @@ class Cluster {
     const deadline = performance.now() + this.timeout;
     const nodes = [...this.nodes].sort((a, b) => a.failedAt - b.failedAt);
     for (const node of nodes) {
+      const pause = node.pausedUntil - performance.now();
+      if (pause > 0) {
+        if (pause > (deadline - performance.now()) / 2) continue;
+        await new Promise((resolve) => setTimeout(resolve, pause));
+      }
       const left = deadline - performance.now();
       if (left <= 0 || !node.mayAsk()) continue;
       const spared = node === nodes[nodes.length - 1] ? 0 : left / 2; // for the other nodes
@@ -218,6 +225,10 @@ class Cluster {
       // A client may have caused these, so they never fail open.
       if ([400, 414, 431].includes(answer.status)) return MALFORMED;
       node.failedAt = performance.now();
+      if (answer.status === 503 && said.includes("overloaded: ")) { // another attempt would add to the load
+        node.pausedUntil = node.failedAt + PAUSE * (0.5 + Math.random());
+        break;
+      }
       if ([401, 403].includes(answer.status)) break; // all nodes know the same keys
     }
     this.report(`no verdict: requests ${this.failOpen ? "pass without a limit" : "are answered 503"}`);

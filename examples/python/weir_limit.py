@@ -11,6 +11,7 @@ import http.client
 import json
 import logging
 import queue
+import random
 import re
 import socket
 import ssl
@@ -25,6 +26,7 @@ MAX_QUESTION = 32 << 10  # bytes of all attributes; a node reads 64 KiB of field
 MAX_ANSWER = 64 << 10  # bytes of a denial's body
 MAX_SILENCES = 3  # timeouts in a row, after which a node is asked only once in REST
 REST = 1.0  # seconds
+PAUSE = 0.1  # mean seconds for which a node is not asked after it has said that it is overloaded
 FIRST_REQUESTS = 20  # if no limit applies to any of them, that is reported
 
 CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
@@ -69,6 +71,7 @@ class Node:
         self.port = parts.port or (443 if self.tls else 80)
         self.idle: collections.deque[http.client.HTTPConnection] = collections.deque(maxlen=64)
         self.failed_at = 0.0  # by time.monotonic
+        self.paused_until = 0.0
         self.silences = 0
 
     def may_ask(self) -> bool:
@@ -208,6 +211,11 @@ class Limit:
         deadline = time.monotonic() + self.timeout
         nodes = sorted(self.nodes, key=lambda node: node.failed_at)
         for node in nodes:
+            pause = node.paused_until - time.monotonic()
+            if pause > 0:
+                if pause > (deadline - time.monotonic()) / 2:
+                    continue
+                time.sleep(pause)
             left = deadline - time.monotonic()
             if left <= 0 or not node.may_ask():
                 continue
@@ -226,6 +234,9 @@ class Limit:
             if answer.status in (400, 414, 431):  # a client may have caused it, so it never fails open
                 return MALFORMED
             node.failed_at = time.monotonic()
+            if answer.status == 503 and b"overloaded: " in answer.body:  # another attempt would add to the load
+                node.paused_until = node.failed_at + PAUSE * random.uniform(0.5, 1.5)
+                break
             if answer.status in (401, 403):  # all nodes know the same keys
                 break
         self.report("no verdict: requests " + ("pass without a limit" if self.fail_open else "are answered 503"))

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -30,6 +32,7 @@ func TestMiddleware(t *testing.T) {
 			t.Run("limits", s.limits)
 			for name, test := range map[string]func(*testing.T){
 				"mounted": s.underAMount, "failures": s.failures, "fail-over": s.failOver, "timeout": s.timeout,
+				"overload": s.overload,
 			} {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
@@ -186,6 +189,18 @@ func (s *stage) failOver(t *testing.T) {
 	}
 	if askedStarting.Load() != 1 || askedSilent.Load() != 1 {
 		t.Errorf("the starting node was asked %d times, the silent one %d; want 1", askedStarting.Load(), askedSilent.Load())
+	}
+}
+
+// A request that a node refuses for overload goes to no other node. The next ones do.
+func (s *stage) overload(t *testing.T) {
+	busy, asked := standIn(t, func(w http.ResponseWriter, _ *http.Request) { problem.Write(w, admission.ErrOverloaded) })
+	service := s.serve(t, "WEIR_NODES="+busy.URL+","+s.url, "WEIR_TIMEOUT_MS=10000")
+	service.want(200, "/closed/a")
+	service.wantLogged("overloaded")
+	service.want(429, "/closed/a")
+	if asked.Load() != 1 {
+		t.Errorf("the overloaded node was asked %d times, want 1", asked.Load())
 	}
 }
 
