@@ -156,6 +156,14 @@ bench-proxies: ## what limits cost before a service, beside nginx (see deploy/ex
 bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
 	deploy/bench/run.sh cluster bin/weir $(OTHER)
 
+.PHONY: bench-overload
+bench-overload: build ## verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
+	$(GO) test ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
+
+.PHONY: soak-domains
+soak-domains: build ## 200,000 invented domains, and 200 more a second for 20 minutes
+	$(GO) test ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m
+
 .PHONY: bench-security
 bench-security: build ## what credentials and TLS cost, on one node and on three
 	deploy/bench/run.sh security bin/weir

@@ -215,6 +215,11 @@ var scenarios = []Scenario{
 		Steps:  []Step{{Do: CutOff, To: Minority}, {Wait: 20 * second, Do: Mend}, {Do: Count}, {Do: Settle}},
 		Bounds: Bounds{ModestAsked: 2000, ModestDenied: 0, QuotasWrong: 0, QuotasLate: 0, QuotasBack: 10},
 	},
+	{
+		Number: 50, Title: "batches of another domain arrive at twice the peak rate for 20 s", Nodes: 3,
+		Steps:  []Step{{Do: Overload, To: Each, By: 20 * second}, {Do: Settle}},
+		Bounds: Bounds{Excess: 0, IdleExcess: 0, FalseDenials: 0.1, Degraded: 0, Forced: 0, Moved: 0},
+	},
 }
 
 // silence returns steps that pause a node or cut it off for longer than its lease, and then count the quotas.

@@ -26,7 +26,7 @@ type Step struct {
 	Do    Action
 	To    Role
 	And   Role          // the other end of the links that are cut
-	By    time.Duration // how wrong a clock is, or the period in which a starved process runs once
+	By    time.Duration // how wrong a clock is, how long an overload lasts, or the period in which a starved process runs once
 }
 
 // An Action is what a step does.
@@ -55,16 +55,17 @@ const (
 
 // The actions on the network and on the whole cluster.
 const (
-	CutTo   Action = "cut the links from" // one direction
-	CutOff  Action = "cut off"            // from all other nodes
-	Lossy   Action = "lose packets"
-	Mend    Action = "mend the network"
-	Settle  Action = "wait until no partition moves"
-	Halt    Action = "stop all nodes at once" // by SIGTERM
-	Ready   Action = "wait until all nodes are ready"
-	Count   Action = "count the quotas"
-	Write   Action = "change a policy"
-	NoWrite Action = "try to change a policy" // which must fail
+	CutTo    Action = "cut the links from" // one direction
+	CutOff   Action = "cut off"            // from all other nodes
+	Lossy    Action = "lose packets"
+	Mend     Action = "mend the network"
+	Settle   Action = "wait until no partition moves"
+	Halt     Action = "stop all nodes at once" // by SIGTERM
+	Ready    Action = "wait until all nodes are ready"
+	Count    Action = "count the quotas"
+	Write    Action = "change a policy"
+	NoWrite  Action = "try to change a policy" // which must fail
+	Overload Action = "overload"               // with checks of another domain
 )
 
 // repairs reports whether an action ends a fault.
@@ -107,6 +108,8 @@ func (r *run) do(ctx context.Context, step Step) error {
 	case Settle:
 		defer r.took(Settled, time.Now())
 		return r.cluster.WaitSettled(ctx)
+	case Overload:
+		return r.overload(ctx, nodes, step.By)
 	case Halt:
 		return r.cluster.Stop(ctx)
 	case Ready:

@@ -41,8 +41,8 @@ func TestANodeCountsWhatItRefuses(t *testing.T) {
 	open(64+2, "GET /ui/ HTTP/1.1\r\nAccept: text/event-stream")
 	shows(`weir_shed_total{where="streams"} 2`)
 
-	// Each batch takes 22 MB before its body is read, so three fit.
-	open(4, fmt.Sprintf("POST /v1/check/batch HTTP/1.1\r\nContent-Type: application/json\r\nContent-Length: %d", bounds.MaxMessage))
+	// Each batch takes 2 MiB before its body is read, so 32 fit.
+	open(32+1, fmt.Sprintf("POST /v1/check/batch HTTP/1.1\r\nContent-Type: application/json\r\nContent-Length: %d", bounds.MaxMessage))
 	shows(`weir_shed_total{where="request_memory"} 1`)
 }
 
