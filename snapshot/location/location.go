@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"
@@ -177,7 +178,7 @@ func setParameters(cfg *redis.Config, query url.Values) (err error) {
 	case (cfg.CertFile == "") != (cfg.KeyFile == ""):
 		return errors.New("a client certificate needs both cert and key")
 	case cfg.CertFile != "":
-		if _, err := smallfile.KeyPair(cfg.CertFile, cfg.KeyFile); err != nil {
+		if _, err := pemfile.LoadPair(cfg.CertFile, cfg.KeyFile); err != nil {
 			return fmt.Errorf("cert and key: %w", err)
 		}
 	}
@@ -186,15 +187,8 @@ func setParameters(cfg *redis.Config, query url.Values) (err error) {
 
 // readCertificates reads a PEM file.
 func readCertificates(path string) (*x509.CertPool, error) {
-	text, err := smallfile.Read(path)
-	if err != nil {
-		return nil, err
-	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no PEM certificate", path)
-	}
-	return pool, nil
+	return pool, pemfile.LoadRoots(pool, path)
 }
 
 // String returns the location without its password.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
@@ -48,7 +49,7 @@ type Config struct {
 
 // certificate returns the present client certificate.
 func (c *Config) certificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	pair, err := smallfile.KeyPair(c.CertFile, c.KeyFile)
+	pair, err := pemfile.LoadPair(c.CertFile, c.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the client certificate: %w", err)
 	}

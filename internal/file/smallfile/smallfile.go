@@ -5,7 +5,6 @@
 package smallfile
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"os"
@@ -29,17 +28,4 @@ func Read(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s has more than %d MiB, so it is damaged or the wrong file", path, maxBytes>>20)
 	}
 	return text, nil
-}
-
-// KeyPair is [tls.LoadX509KeyPair] with the bound of [Read].
-func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := Read(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := Read(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
 }

@@ -4,18 +4,19 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/certs"
 )
@@ -30,7 +31,7 @@ const (
 // secretLike matches an API key, a token or PEM that was given in place of a file's name.
 var secretLike = regexp.MustCompile(`weir_[a-z0-9]{12}_[\w-]{20}|^eyJ[\w-]+\.|-----BEGIN`)
 
-// readFile returns the text of the file of a flag.
+// readFile returns the content of the file of a flag.
 func readFile(flag, path string) ([]byte, error) {
 	text, err := smallfile.Read(path)
 	if _, unopened := errors.AsType[*fs.PathError](err); unopened && secretLike.MatchString(path) {
@@ -38,7 +39,7 @@ func readFile(flag, path string) ([]byte, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
-	return filetext.Decode(text), nil
+	return text, nil
 }
 
 // readKey returns the key of --key-file or else of WEIR_KEY, "" if there is none.
@@ -54,7 +55,7 @@ func (s *Security) readKey() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return parseKey("--key-file: "+s.KeyFile, string(text))
+	return parseKey("--key-file: "+s.KeyFile, string(filetext.Decode(text)))
 }
 
 // parseKey returns the key in a text: the key alone, or the JSON that weir auth prints. Its errors quote nothing
@@ -101,7 +102,7 @@ func (s *Security) readTLS() (*tls.Config, error) {
 		}
 		return config, nil
 	}
-	text, leaf, err := readCertificate("--tls-cert", s.TLSCert)
+	list, leaf, err := readCertificate("--tls-cert", s.TLSCert)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (s *Security) readTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.X509KeyPair(text, key)
+	pair, err := pemfile.Pair(list, key)
 	if err != nil {
 		return nil, fmt.Errorf("--tls-key: %s is not the key of %s: %w", s.TLSKey, s.TLSCert, err)
 	}
@@ -130,7 +131,7 @@ func (s *Security) readRoots() (*x509.CertPool, error) {
 	if s.TLSCA == "" {
 		return nil, nil
 	}
-	text, _, err := readCertificate("--tls-ca", s.TLSCA)
+	text, err := readFile("--tls-ca", s.TLSCA)
 	if err != nil {
 		return nil, err
 	}
@@ -140,26 +141,23 @@ func (s *Security) readRoots() (*x509.CertPool, error) {
 			return nil, fmt.Errorf("--tls: %w", err)
 		}
 	}
-	roots.AppendCertsFromPEM(text)
+	if err := pemfile.AddRoots(roots, text); err != nil {
+		return nil, fmt.Errorf("--tls-ca: %s: %w", s.TLSCA, err)
+	}
 	return roots, nil
 }
 
-// readCertificate returns the text of a file of certificates, and the first of them.
-func readCertificate(flag, path string) ([]byte, *x509.Certificate, error) {
+// readCertificate returns the certificates of a file, and the first that is no authority, or else the first.
+func readCertificate(flag, path string) ([]*x509.Certificate, *x509.Certificate, error) {
 	text, err := readFile(flag, path)
 	if err != nil {
 		return nil, nil, err
 	}
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			first, err := x509.ParseCertificate(block.Bytes)
-			if err != nil {
-				return nil, nil, fmt.Errorf("%s: %s: %w", flag, path, err)
-			}
-			return text, first, nil
-		}
+	list, err := pemfile.Certificates(text)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %s: %w", flag, path, err)
 	}
-	return nil, nil, fmt.Errorf("%s: %s has no certificate in PEM: give a .crt file, as weir cert writes them", flag, path)
+	return list, list[max(0, slices.IndexFunc(list, func(c *x509.Certificate) bool { return !c.IsCA }))], nil
 }
 
 // verify does with a server's chain what a handshake does.
