@@ -95,7 +95,10 @@ groups:
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattack
 
       - alert: WeirCertificateExpires
-        expr: weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400
+        expr: |
+          weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400
+            unless (weir_certificate_not_after_seconds{job="weir"} - time())
+              / weir_certificate_lifetime_seconds{job="weir"} > 0.2
         labels: {severity: warning}
         annotations:
           summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 7 days left"
@@ -103,7 +106,10 @@ groups:
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weircertificateexpires
 
       - alert: WeirCertificateExpires
-        expr: weir_certificate_not_after_seconds{job="weir"} - time() < 86400
+        expr: |
+          weir_certificate_not_after_seconds{job="weir"} - time() < 86400
+            unless (weir_certificate_not_after_seconds{job="weir"} - time())
+              / weir_certificate_lifetime_seconds{job="weir"} > 0.1
         labels: {severity: critical}
         annotations:
           summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 24 hours left"

@@ -156,6 +156,23 @@ tests:
           - {labels: '{severity="critical", instance="n2", use="node"}', value: 1}
       - {eval_time: 7m, expr: 'count by (severity, instance, use) (ALERTS{alertname="WeirCertificateExpires", alertstate="firing"})'}
 
+  - name: certificates of 24 hours have 8, 4 and 2 hours left
+    interval: 1m
+    input_series:
+      - {series: 'weir_certificate_not_after_seconds{job="weir", instance="n1", use="node"}', values: 28800x3}
+      - {series: 'weir_certificate_lifetime_seconds{job="weir", instance="n1", use="node"}', values: 86400x3}
+      - {series: 'weir_certificate_not_after_seconds{job="weir", instance="n2", use="node"}', values: 14400x3}
+      - {series: 'weir_certificate_lifetime_seconds{job="weir", instance="n2", use="node"}', values: 86400x3}
+      - {series: 'weir_certificate_not_after_seconds{job="weir", instance="n3", use="node"}', values: 7200x3}
+      - {series: 'weir_certificate_lifetime_seconds{job="weir", instance="n3", use="node"}', values: 86400x3}
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count by (severity, instance) (ALERTS{alertname="WeirCertificateExpires", alertstate="firing"})
+        exp_samples:
+          - {labels: '{severity="warning", instance="n2"}', value: 1}
+          - {labels: '{severity="warning", instance="n3"}', value: 1}
+          - {labels: '{severity="critical", instance="n3"}', value: 1}
+
   - name: half of the checks are cold and 0.7 % degraded; after 3 minutes a second reason adds 0.7 %
     interval: 15s
     input_series:

@@ -77,6 +77,14 @@ func (e expr) and(other expr) expr {
 	})
 }
 
+// unless drops the series that other has.
+func (e expr) unless(other expr) expr {
+	return e.with(other, func(a, b vector) vector {
+		maps.DeleteFunc(a, func(l labels, _ float64) bool { _, ok := b[l]; return ok })
+		return a
+	})
+}
+
 // or adds the series that only other has.
 func (e expr) or(other expr) expr {
 	return e.with(other, func(a, b vector) vector { maps.Copy(b, a); return b })

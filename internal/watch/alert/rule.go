@@ -54,6 +54,8 @@ var (
 	policyVersion   = metric("weir_policy_version")
 	membersUp       = metric("weir_members", "state=up")
 	certificateLeft = metric("weir_certificate_not_after_seconds").min(instance, "use").fromNow()
+	// Nodes of v0.3.0 report no lifetime, and so have no share.
+	certificateShare = certificateLeft.per(metric("weir_certificate_lifetime_seconds").min(instance, "use"))
 )
 
 func checks(where ...string) query { return metric("weir_checks_total", where...) }

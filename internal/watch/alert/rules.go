@@ -93,18 +93,22 @@ var rules = []rule{
 	},
 	{
 		name: "WeirCertificateExpires", severity: warning,
-		when: certificateLeft.below(7 * day.Seconds()),
+		when: certificateLeft.below(7 * day.Seconds()).unless(certificateShare.above(0.2)),
 		// It goes on beside the critical one, so that no "resolved" is sent on the last day.
-		promQL:      `weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400`,
-		condition:   "a certificate has less than 7 days left",
+		promQL: `weir_certificate_not_after_seconds{job="weir"} - time() < 7 * 86400
+			  unless (weir_certificate_not_after_seconds{job="weir"} - time())
+			    / weir_certificate_lifetime_seconds{job="weir"} > 0.2`,
+		condition:   "a certificate in use has less than 7 days and a fifth of its life left",
 		summary:     "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 7 days left",
 		description: "Replace its file. The node reads it again without a restart.",
 	},
 	{
 		name: "WeirCertificateExpires", severity: critical,
-		when:        certificateLeft.below(day.Seconds()),
-		promQL:      `weir_certificate_not_after_seconds{job="weir"} - time() < 86400`,
-		condition:   "a certificate has less than 24 h left",
+		when: certificateLeft.below(day.Seconds()).unless(certificateShare.above(0.1)),
+		promQL: `weir_certificate_not_after_seconds{job="weir"} - time() < 86400
+			  unless (weir_certificate_not_after_seconds{job="weir"} - time())
+			    / weir_certificate_lifetime_seconds{job="weir"} > 0.1`,
+		condition:   "a certificate in use has less than 24 h and a tenth of its life left",
 		summary:     "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 24 hours left",
 		description: "Replace its file now. Peers and clients refuse a certificate that has expired.",
 	},
