@@ -79,6 +79,28 @@ func TestCommandsReachASecureNode(t *testing.T) {
 
 	service := httptest.NewServer(http.NotFoundHandler())
 	defer service.Close()
+	for _, tt := range []struct {
+		flags, path string
+		code        int
+		want        string
+	}{
+		{"", "/readyz?nodes", 200, "ok\n"},
+		{"", "/metrics", 200, "\nweir_proxy_cluster_up 1"},
+		{"--tls-ca " + filepath.Join(other, "ca.crt"), "/readyz", 200, "unknown authority"},
+		{"--tls-ca " + filepath.Join(other, "ca.crt"), "/readyz?nodes", 503, "unknown authority"},
+		{"--no-answer closed --key-file " + foreign, "/readyz", 503, "does not allow"},
+	} {
+		ctx, stop := context.WithCancel(t.Context())
+		status, done := in("s"), make(chan result, 1)
+		go func() {
+			done <- weirIn(ctx, "", append(strings.Fields("proxy --listen 127.0.0.1:0 --domain demo "+tt.flags),
+				"--status-listen", "unix:"+status, "--upstream", service.URL, "--config", config)...)
+		}()
+		poll.Eventually(t, tt.flags+tt.path, func() error { return socketAnswers(status, tt.path, tt.code, tt.want) })
+		stop()
+		(<-done).want(t, exitOK)
+	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	addr, done := freeaddr.Free(t), make(chan result, 1)

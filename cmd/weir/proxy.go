@@ -118,12 +118,11 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		cfg.Checker = async
 	}
 	cfg.Checker = explaining{cfg.Checker}
-	return c.serve(ctx, cfg)
+	return c.serve(ctx, cfg, newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer == "closed"))
 }
 
 // serve opens the access log and the listeners, and serves until ctx ends.
-func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config) error {
-	status := newProxyStatus()
+func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxyStatus) error {
 	if c.StatusListen != "" {
 		cfg.Metrics = status.metrics
 	}
@@ -152,7 +151,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config) error {
 		if err != nil {
 			return errors.Join(fmt.Errorf("--status-listen: %w", err), listener.Close())
 		}
-		stop := status.serve(l, ctx.Done(), cfg.Logger)
+		stop := status.serve(ctx, l, cfg.Logger)
 		defer stop()
 		started = append(started, "status", listen.Addr(l))
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/listen"
 )
@@ -27,20 +29,31 @@ const (
 // A proxyStatus is what weir proxy tells of itself. It has a listener of its own, because every path of the
 // proxy's listener belongs to the service.
 type proxyStatus struct {
-	metrics *prometheus.Registry
-	refused prometheus.Counter // connections beyond --max-connections
+	metrics     *prometheus.Registry
+	refused     prometheus.Counter // connections beyond --max-connections
+	reach       nodeReach
+	failsClosed bool // the proxy refuses all requests while no node answers
 }
 
-func newProxyStatus() *proxyStatus {
+func newProxyStatus(nodes grpc.ClientConnInterface, domain string, failsClosed bool) *proxyStatus {
 	s := &proxyStatus{metrics: prometheus.NewRegistry(), refused: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "weir_proxy_connections_refused_total", Help: "Connections that were closed because of --max-connections.",
 	})}
+	s.reach.conn, s.reach.domain, s.failsClosed = nodes, domain, failsClosed
+	s.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "weir_proxy_cluster_up", Help: "1 while a node can be reached and verified, and accepts the proxy's credential.",
+	}, func() float64 {
+		if s.reach.err() != nil {
+			return 0
+		}
+		return 1
+	}))
 	s.metrics.MustRegister(s.refused, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
 }
 
-// serve answers at l until stop is called. /readyz fails once stopping is closed.
-func (s *proxyStatus) serve(l net.Listener, stopping <-chan struct{}, log *slog.Logger) (stop func()) {
+// serve answers at l until stop is called. /readyz fails once ctx has ended.
+func (s *proxyStatus) serve(ctx context.Context, l net.Listener, log *slog.Logger) (stop func()) {
 	ok := func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "ok\n") // an error means that the client has disconnected
 	}
@@ -48,11 +61,15 @@ func (s *proxyStatus) serve(l net.Listener, stopping <-chan struct{}, log *slog.
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", ok)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case <-stopping:
+		switch err := s.reach.err(); {
+		case ctx.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
-		default:
+		case err == nil:
 			ok(w, r)
+		case s.failsClosed || r.URL.Query().Has("nodes"):
+			http.Error(w, "no node answers: "+err.Error(), http.StatusServiceUnavailable)
+		default: // failing here would take all proxies, and so the service, out of the load balancer
+			http.Error(w, "ok, but requests pass unlimited, because no node answers: "+err.Error(), http.StatusOK)
 		}
 	})
 	server := &http.Server{
@@ -60,6 +77,8 @@ func (s *proxyStatus) serve(l net.Listener, stopping <-chan struct{}, log *slog.
 		MaxHeaderBytes: statusHeaderBytes, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	var wg sync.WaitGroup
+	probing, cancel := context.WithCancel(ctx)
+	wg.Go(func() { s.reach.run(probing) })
 	wg.Go(func() {
 		if err := server.Serve(listen.Limit(l, statusConnections)); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("the listener of --status-listen has failed", "error", err)
@@ -67,6 +86,7 @@ func (s *proxyStatus) serve(l net.Listener, stopping <-chan struct{}, log *slog.
 	})
 	return func() {
 		_ = server.Close() // the proxy ends anyway
+		cancel()
 		wg.Wait()
 	}
 }
