@@ -72,6 +72,7 @@ ahead: ## fill the caches that race, the modules of tests, release-test, generat
 	CGO_ENABLED=1 $(GO) list -race -export -test -deps ./... >/dev/null
 	$(GO) tool -modfile=tools/release/go.mod -n nfpm
 	for dir in $(TEST_MODULES); do (cd $$dir && $(GO) list -export -test -deps . >/dev/null); done
+	cd deploy/helm && $(GO) tool -n helm
 	$(BUF) --version
 	$(MAKE) lint-go
 
@@ -130,8 +131,8 @@ schemas: ## check the examples for Envoy and Istio against Envoy's types, and a 
 	cd internal/test/schemas && $(GO) test -count=1 .
 
 .PHONY: helm-test
-helm-test: ## lint and render the Helm chart, and decode it and its examples strictly
-	cd deploy/helm && $(GO) test -count=1 .
+helm-test: ## lint, render and package the chart with helm, and decode it and its examples strictly
+	cd deploy/helm && $(GO) tool helm version --short && $(GO) test -count=1 .
 
 .PHONY: helm-docker
 helm-docker: image ## the chart's containers under Docker, as root: updates, scaling, all pods killed; RUN=Sidecar for some

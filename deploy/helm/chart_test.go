@@ -10,8 +10,6 @@ import (
 
 	certmanagerv1 "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
-	"helm.sh/helm/v4/pkg/chart/v2/lint"
-	"helm.sh/helm/v4/pkg/chart/v2/lint/support"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -26,12 +24,8 @@ func TestValuesRender(t *testing.T) {
 		name := strings.TrimSuffix(filepath.Base(file), ".yaml")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for _, m := range lint.RunAll(chartDir, valuesOf(name), namespace).Messages {
-				if m.Severity > support.InfoSev {
-					t.Errorf("lint: %v", m)
-				}
-			}
-			list := rendered(t, valuesOf(name))
+			helm(t, "lint", "--strict", chartDir, "--values", file)
+			list := templated(t, chartDir, "--values", file)
 			set := only[*appsv1.StatefulSet](t, list).Spec
 			checkPod(t, list, set.Template, set.VolumeClaimTemplates)
 			checkSet(t, list, set)
@@ -292,6 +286,8 @@ func TestBadValuesAreRefused(t *testing.T) {
 		{"fullnameOverride: 1st.weir", "set fullnameOverride"},
 		{"terminationGracePeriodSeconds: 30", "at least 45"},
 		{"tls: {authoritySecret: a}", "only one of"},
+		{"tls: {trustBundle: {configMap: a, secret: b}}", "only one of configMap and secret"},
+		{"tls: {nodesSecret: '', trustBundle: {secret: b}}", "has yet to make"},
 		{"tls: {extraHosts: [a.example]}", "weir cert node --host"},
 		{"insecure: true", "remove one or the other"},
 		{"insecure: 'false'", "/insecure"},

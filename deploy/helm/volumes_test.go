@@ -26,6 +26,10 @@ func sourcesOf(v corev1.Volume) (sources []source) {
 		return []source{{v.Secret.SecretName, true, v.Secret.Items, v.Secret.DefaultMode}}
 	case v.Projected != nil:
 		for _, s := range v.Projected.Sources {
+			if s.ConfigMap != nil {
+				sources = append(sources, source{s.ConfigMap.Name, false, s.ConfigMap.Items, v.Projected.DefaultMode})
+				continue
+			}
 			sources = append(sources, source{s.Secret.Name, true, s.Secret.Items, v.Projected.DefaultMode})
 		}
 	}

@@ -41,6 +41,9 @@ tls:
     issuerRef: {} # name, kind and group of an issuer that only weir's admins may use
     certificates: 7 # pods that get one; scaling within this number restarts no pod
     duration: 2160h
+  # The authorities that nodes and Prometheus trust, in a ConfigMap or a Secret such as trust-manager writes. Set it with
+  # cert-manager: without it, the cluster splits when the issuer's own certificate gets a new key.
+  trustBundle: {configMap: "", secret: "", key: ca.crt}
   extraHosts: [] # DNS names besides those of the services
 
 gossipKeysSecret: "" # has gossip.keys; without it, the first install makes a key

@@ -25,6 +25,13 @@
 {{- if gt (len $sources) 1 -}}
   {{- fail "tls: set only one of authoritySecret, nodesSecret and certManager.issuerRef" -}}
 {{- end -}}
+{{- with $v.tls.trustBundle -}}
+  {{- if and .configMap .secret -}}
+    {{- fail "tls.trustBundle: set only one of configMap and secret" -}}
+  {{- else if and (or .configMap .secret) (not $sources) -}}
+    {{- fail "tls.trustBundle: it cannot hold an authority that the chart has yet to make: set authoritySecret, nodesSecret or certManager.issuerRef too" -}}
+  {{- end -}}
+{{- end -}}
 {{- if and $v.insecure (or $sources $v.gossipKeysSecret $v.tls.extraHosts) -}}
   {{- fail "insecure: it turns off TLS and gossip keys, but tls or gossipKeysSecret is set: remove one or the other" -}}
 {{- end -}}

@@ -48,6 +48,16 @@ helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
+{{/* Where the trusted authorities are, as JSON with kind (configMap or secret), name and key. */}}
+{{- define "weir.trust" -}}
+{{- $bundle := .Values.tls.trustBundle | default dict -}}
+{{- with $bundle.configMap | default $bundle.secret -}}
+  {{- dict "kind" (ternary "secret" "configMap" (empty $bundle.configMap)) "name" . "key" ($bundle.key | default "ca.crt") | toJson -}}
+{{- else -}}
+  {{- dict "kind" "secret" "name" (include "weir.caSecret" .) "key" "ca.crt" | toJson -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The ConfigMap that has the policies; empty if there is none. */}}
 {{- define "weir.policiesConfigMap" -}}
 {{- if .Values.policies.files }}{{ include "weir.name" . }}-policies{{ else }}{{ .Values.policies.existingConfigMap | default "" }}{{ end -}}

@@ -1,6 +1,7 @@
 {{/* The pod's volumes. Secrets and ConfigMaps are mounted whole, so that their changes reach a running node. */}}
 {{- define "weir.volumes" -}}
 {{- $name := include "weir.name" . -}}
+{{- $trust := include "weir.trust" . | fromJson -}}
 {{- $source := include "weir.tlsSource" . -}}
 - name: settings
   configMap: {name: {{ $name }}-settings}
@@ -33,7 +34,7 @@
     defaultMode: 288
     sources:
       {{- if not .Values.insecure }}
-      - secret: {name: {{ include "weir.caSecret" . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
+      - {{ $trust.kind }}: {name: {{ quote $trust.name }}, items: [{key: {{ quote $trust.key }}, path: ca.crt}]}
       - secret:
           name: {{ .Values.gossipKeysSecret | default (print $name "-gossip") | quote }}
           items: [{key: gossip.keys, path: gossip.keys}]

@@ -1,4 +1,5 @@
 {{- $name := include "weir.name" . -}}
+{{- $trust := include "weir.trust" . | fromJson -}}
 {{- $m := .Values.monitoring -}}
 {{- $labels := merge (include "weir.labels" . | fromYaml) ($m.labels | default dict) -}}
 {{- $unlinked := "monitoring: the links in the chart's folder files/ lead nowhere: install from a checkout with symbolic links, or from `helm package`" -}}
@@ -27,7 +28,7 @@ spec:
       tlsConfig:
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
         ca:
-          secret: {name: {{ include "weir.caSecret" . | quote }}, key: ca.crt}
+          {{ $trust.kind }}: {name: {{ quote $trust.name }}, key: {{ quote $trust.key }}}
       {{- with $m.serviceMonitor.keySecret }}
       authorization:
         credentials: {name: {{ quote . }}, key: key}
