@@ -75,3 +75,18 @@ func (b *Batch) dropGlobal(caller *auth.Caller, policyName string) *Error {
 	b.limits = slices.DeleteFunc(b.limits, global)
 	return nil
 }
+
+// ConfineSignal is [Confine] for a report. A report that would feed a signal of domain * needs the scope *, because
+// it changes the limits of all domains.
+func (l *Limiter) ConfineSignal(caller *auth.Caller, domain, signal string) (string, *Error) {
+	domain, refused := Confine(caller, domain)
+	if refused != nil || domain == "" || !caller.Limited() {
+		return domain, refused
+	}
+	if s, ok := policy.FindSignal(l.policies().Signals(), domain, signal); ok && s.Domain == auth.AllDomains {
+		caller.Confine(auth.AllDomains) // for the access log
+		return "", &Error{Code: PermissionDenied, Field: "signal",
+			Message: "belongs to domain *, and changes the limits of all domains: report it with a credential of the scope *"}
+	}
+	return domain, nil
+}

@@ -27,10 +27,19 @@ type Audit struct {
 // NewAudit returns an Audit: register it with the gRPC server and mount it on the HTTP server.
 func NewAudit(log *audit.Log, head func() chain.Head) *Audit { return &Audit{log: log, head: head} }
 
+// privatePaths are [Paths] that can keep answers from caches and from foreign host names.
+type privatePaths interface {
+	HandlePrivate(path string, methods map[string]http.HandlerFunc)
+}
+
 // Mount adds the paths of the audit log to an HTTP server.
 func (a *Audit) Mount(paths Paths) {
-	paths.Handle("/v1/audit", map[string]http.HandlerFunc{http.MethodGet: a.listHTTP})
-	paths.Handle("/v1/audit/head", map[string]http.HandlerFunc{http.MethodGet: a.headHTTP})
+	handle := paths.Handle
+	if server, ok := paths.(privatePaths); ok {
+		handle = server.HandlePrivate
+	}
+	handle("/v1/audit", map[string]http.HandlerFunc{http.MethodGet: a.listHTTP})
+	handle("/v1/audit/head", map[string]http.HandlerFunc{http.MethodGet: a.headHTTP})
 }
 
 // List returns one page of records.

@@ -147,6 +147,7 @@ func (a *Admin) explain(ctx context.Context, q *question) (*policy.Explanation, 
 		f.Now = q.at.UnixNano()
 	}
 	e := snapshot.ExplainRequest(f, q.domain, q.attributes, q.hits)
+	a.hideGlobal(ctx, q.domain, e)
 	if q.version != 0 {
 		e.PolicyVersion = q.version
 	}

@@ -42,6 +42,9 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if refused := confineRecords(ctx, in.GetChanges(), true); refused != nil { // as the log will read them
 		return nil, refused
 	}
+	if refused := a.confineExemptions(ctx, in.GetChanges()); refused != nil {
+		return nil, refused
+	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	change := policystore.Change{Origin: policystore.Origin{Actor: in.GetActor(), Reason: in.GetChangeReason()}, Records: in.GetChanges()}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/internal/attack/respond"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
@@ -149,6 +150,10 @@ func (a *Admin) confineEmergency(ctx context.Context, change *weirv1.ChangeEmerg
 		// The leader is not asked: if this node lags, it may have one of that name in any domain.
 		return &limiter.Error{Code: limiter.NotFound,
 			Message: fmt.Sprintf("emergency %.64q does not run: `weir policy emergency list` shows those that do", change.GetName())}
+	}
+	if respond.IsResponse(change.GetName()) { // it could take the name that another domain's response needs
+		return &limiter.Error{Code: limiter.InvalidArgument, Field: "name",
+			Message: "is reserved for the response to an incident: choose another, or use `weir security apply`"}
 	}
 	var domains []string
 	for _, d := range change.GetDocuments() {

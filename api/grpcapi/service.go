@@ -167,7 +167,7 @@ func handleReportSignal(srv any, ctx context.Context, decode func(any) error, _ 
 	if err := s.receive(&in, decode); err != nil {
 		return nil, err
 	}
-	domain, refused := limiter.Confine(auth.CallerOf(ctx), in.GetDomain())
+	domain, refused := s.limiter.ConfineSignal(auth.CallerOf(ctx), in.GetDomain(), in.GetSignal())
 	if refused != nil {
 		return nil, problem.Status(refused)
 	}

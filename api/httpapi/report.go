@@ -6,7 +6,6 @@ import (
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/security/auth"
-	"github.com/weir-io/weir/limiter"
 )
 
 // maxReport is the most bytes of a report: two names and four numbers.
@@ -24,7 +23,7 @@ func (s *Server) report(w http.ResponseWriter, r *http.Request) {
 	}
 	bad := problem.ReadJSON(w, r, maxReport, &in)
 	if bad == nil {
-		in.Domain, bad = limiter.Confine(auth.CallerOf(r.Context()), in.Domain)
+		in.Domain, bad = s.cfg.Limiter.ConfineSignal(auth.CallerOf(r.Context()), in.Domain, in.Signal)
 	}
 	if bad == nil {
 		bad = s.cfg.Gate.Check()

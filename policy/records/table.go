@@ -122,6 +122,15 @@ func (t *Table) HasList(domain, list string) bool {
 	return t != nil && (t.lists.get(name{domain, list}) != nil || t.lists.get(name{document.Global, list}) != nil)
 }
 
+// OwnList reports whether a domain has a list of its own by that name, and returns its action. Unlike
+// [Table.GetList] it does not copy the entries.
+func (t *Table) OwnList(domain, list string) (action string, ok bool) {
+	if s := t.seen(domain, list); s != nil && s.list.Domain == domain {
+		return s.list.Action, true
+	}
+	return "", false
+}
+
 // GetClient returns a client's record as it was written, nil for none. One that has expired is
 // still there.
 func (t *Table) GetClient(domain, id string) *Client {

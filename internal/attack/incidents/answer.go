@@ -92,7 +92,7 @@ func (t *Tracker) Undo(ctx context.Context, in *weirv1.AnswerIncidentRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	own, _, _ := t.running(o.ID)
+	own, _, _ := t.running(o.ID, t.current().find(o.ID).GetDomain())
 	m := &weirv1.Incident{Id: o.ID, State: Ended}
 	for _, e := range own {
 		for _, m.Domain = range e.GetDomains() {
@@ -175,7 +175,7 @@ func (j *judge) obey(ctx context.Context, o *order) (*incident, *limiter.Error) 
 }
 
 func (j *judge) apply(ctx context.Context, c *incident, o *order) *limiter.Error {
-	own, _, _ := j.running(o.ID)
+	own, _, _ := j.running(o.ID, c.GetDomain())
 	switch {
 	case c.GetState() != Open:
 		return refusal("incident %s is over, so there is nothing to answer", o.ID)
@@ -199,7 +199,7 @@ func (j *judge) apply(ctx context.Context, c *incident, o *order) *limiter.Error
 }
 
 func (j *judge) undo(ctx context.Context, c *incident, o *order) *limiter.Error {
-	own, _, _ := j.running(o.ID)
+	own, _, _ := j.running(o.ID, c.GetDomain())
 	if was := c.GetProposal().GetState(); len(own) == 0 && was != applied && was != undone {
 		return refusal("no response to incident %s is in force: `weir security list` shows its state", o.ID)
 	}
@@ -216,7 +216,7 @@ func (j *judge) dismiss(ctx context.Context, c *incident, o *order) *limiter.Err
 		Reason: o.Reason,
 	}
 	return failure(j.cfg.Recorder.Do(ctx, record, func() error {
-		own, _, _ := j.running(o.ID)
+		own, _, _ := j.running(o.ID, c.GetDomain())
 		if _, err := j.end(ctx, own, o.origin()); err != nil {
 			return err
 		}

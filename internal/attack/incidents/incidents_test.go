@@ -223,7 +223,7 @@ func TestResponsesLeaveRoomForOperators(t *testing.T) {
 		prefix  string
 		running int
 		applied bool
-	}{{"own-", 11, true}, {"own-", 12, false}, {"incident-", 7, true}, {"incident-", 8, false}} {
+	}{{"own-", 11, true}, {"own-", 12, false}, {"incident-", 8, true}, {"incident-fffffffffff", 7, true}, {"incident-fffffffffff", 8, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			r.rounds(t, 3)
@@ -239,6 +239,19 @@ func TestResponsesLeaveRoomForOperators(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnEmergencyOfAnotherDomainIsNoResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigIn(t, "")
+		r.rounds(t, 3)
+		r.state.Emergencies = append(r.state.Emergencies, &weirv1.StoredEmergency{Emergency: &weirv1.Emergency{
+			Name: "incident-" + id, Domains: []string{"blog"}, UntilNanos: r.Now() + int64(time.Hour),
+		}})
+		r.attack(attacker)
+		r.rounds(t, 2)
+		r.want(t, "open proposed")
+	})
 }
 
 func TestOperatorsAnswer(t *testing.T) {

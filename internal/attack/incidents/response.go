@@ -36,14 +36,16 @@ var errNoRoom = fmt.Errorf("%d responses or %d emergencies run already, and the 
 	maxResponses, maxRunning)
 
 // running returns the emergencies that answer an incident, and how many other responses and emergencies run.
-func (t *Tracker) running(id string) (own []*weirv1.Emergency, responses, others int) {
+// domain is that of the incident, or empty if this node does not know it.
+func (t *Tracker) running(id, domain string) (own []*weirv1.Emergency, responses, others int) {
 	now := t.cfg.Clock.Now()
 	for _, stored := range t.cfg.Store.State().Emergencies {
 		switch e := stored.GetEmergency(); {
 		case e.GetUntilNanos() <= now:
-		case strings.TrimSuffix(e.GetName(), otherName) == respond.EmergencyPrefix+id:
+		case strings.TrimSuffix(e.GetName(), otherName) == respond.EmergencyPrefix+id &&
+			(domain == "" || slices.Contains(e.GetDomains(), domain)):
 			own = append(own, e)
-		case strings.HasPrefix(e.GetName(), respond.EmergencyPrefix):
+		case respond.IsResponse(e.GetName()):
 			responses, others = responses+1, others+1
 		default:
 			others++
@@ -92,7 +94,7 @@ func (j *judge) mark(c *incident, to string) {
 // settle makes a proposal agree with the emergencies that run, and ends those that must not. It reports whether
 // the incident may get a new proposal.
 func (j *judge) settle(ctx context.Context, c *incident, mode document.Respond) bool {
-	own, _, _ := j.running(c.GetId())
+	own, _, _ := j.running(c.GetId(), c.GetDomain())
 	switch p := c.GetProposal(); {
 	case len(own) == 0 && p.GetState() == applied && p.GetUntil().AsTime().UnixNano() > j.cfg.Clock.Now():
 		j.mark(c, undone) // by an operator
@@ -187,7 +189,7 @@ func (j *judge) simulate(ctx context.Context, c *incident) *weirv1.Proposal {
 
 // start puts a proposal in force in place of the response that runs, without a gap if there is room for both.
 func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, lasts time.Duration, by state.Origin) error {
-	old, responses, others := j.running(c.GetId())
+	old, responses, others := j.running(c.GetId(), c.GetDomain())
 	if responses >= maxResponses || others >= maxRunning {
 		return errNoRoom
 	}
@@ -210,7 +212,7 @@ func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, last
 		return err
 	}
 	started := &weirv1.Emergency{Name: name, UntilNanos: j.now.Add(lasts).UnixNano()}
-	if own, _, _ := j.running(c.GetId()); len(own) > 0 {
+	if own, _, _ := j.running(c.GetId(), c.GetDomain()); len(own) > 0 {
 		started = own[0]
 	}
 	if before.GetState() != applied || lasts == respond.Lasts {

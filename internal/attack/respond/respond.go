@@ -6,6 +6,7 @@ package respond
 
 import (
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/weir-io/weir/internal/attack/detect"
@@ -17,6 +18,11 @@ const Lasts = time.Hour
 
 // EmergencyPrefix begins the name of a response's emergency. The incident's id follows.
 const EmergencyPrefix = "incident-"
+
+var responseName = regexp.MustCompile("^" + EmergencyPrefix + "[0-9a-f]{12}(-b)?$")
+
+// IsResponse reports whether the name of an emergency has the form that responses use.
+func IsResponse(name string) bool { return responseName.MatchString(name) }
 
 // The actions of a proposal, and the states that [Recent.Propose] gives it.
 const (

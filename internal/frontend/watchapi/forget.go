@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
@@ -39,7 +40,7 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 	if err := validNames(in.GetDomain(), ""); err != nil {
 		return nil, err
 	}
-	record := chain.Record{Action: "keys.forget", Object: cmp.Or(in.GetDomain(), "*") + "/" + in.GetAttribute()}
+	record := chain.Record{Action: "keys.forget", Object: cmp.Or(strings.Join(domains, ","), "*") + "/" + in.GetAttribute()}
 	err = s.cfg.Recorder.Do(ctx, record, func() error {
 		erased, err := watch.Ask(ctx, s.asker, forgetTopic, forgetting{domains, in.GetAttribute(), in.GetValue()})
 		if err != nil {
