@@ -23,7 +23,8 @@ func (s *Server) foreignPage(r *http.Request) string {
 		return ""
 	}
 	if !sameOrigin(r, origin) {
-		return "the request comes from a page of another origin: send it from a program, without the field Origin"
+		return "the request comes from a page of another origin: send it from a program, without the field Origin. " +
+			"A reverse proxy must pass on the browser's host and port, in nginx with proxy_set_header Host $http_host"
 	}
 	if s.foreignHost(r) {
 		return "a page has reached a loopback address under another name: " + otherHost
@@ -67,5 +68,7 @@ func sameOrigin(r *http.Request, origin string) bool {
 	if admission.OfHTTP(r).Encrypted() && scheme != "https" {
 		return false // at the default ports, Host is the same for both schemes
 	}
-	return ok && strings.EqualFold(host, r.Host)
+	// A page of another origin cannot set X-Forwarded-Host without a preflight request, which is refused.
+	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
+	return ok && host != "" && (strings.EqualFold(host, r.Host) || strings.EqualFold(host, forwarded))
 }

@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
@@ -107,7 +109,7 @@ func New(cfg Config) *Server {
 	}
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if s.pages != "" && r.URL.Path == "/" && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") {
-			http.Redirect(w, r, s.pages, http.StatusSeeOther)
+			http.Redirect(w, r, httpsource.Prefix(r)+s.pages, http.StatusSeeOther) //nolint:gosec // the prefix is a plain path
 			return
 		}
 		problem.WriteStatus(w, http.StatusNotFound, "there is nothing at "+r.URL.Path+": the paths are "+strings.Join(s.paths, ", "), "")
@@ -136,8 +138,17 @@ func (s *Server) HandlePrivate(path string, methods map[string]http.HandlerFunc)
 // HandlePages gives all paths below a prefix to a handler, as private ones. The handler has its requests admitted
 // itself, and then takes memory for their bodies. A browser that asks for / is sent to the prefix.
 func (s *Server) HandlePages(prefix string, h http.Handler) {
+	if bare := strings.TrimSuffix(prefix, "/"); bare != "" && bare != prefix {
+		s.mux.HandleFunc(bare, s.addSlash)
+	}
 	s.pages = prefix
 	s.mux.HandleFunc(prefix, s.privately(h.ServeHTTP))
+}
+
+// addSlash redirects to the first page. The redirect of [http.ServeMux] would leave a reverse proxy's path.
+func (s *Server) addSlash(w http.ResponseWriter, r *http.Request) {
+	to := url.URL{Path: httpsource.Prefix(r) + s.pages, RawQuery: r.URL.RawQuery}
+	http.Redirect(w, r, to.String(), http.StatusTemporaryRedirect) //nolint:gosec // the prefix is a plain path
 }
 
 // untraced are the paths of probes, and those that may need no credentials.
