@@ -115,6 +115,12 @@ type Config struct {
 	// PublicCert and PublicKey are what the front ends show to clients. Default: TLSCert and TLSKey.
 	PublicCert string `yaml:"public_cert"`
 	PublicKey  string `yaml:"public_key"`
+	// SPIFFENodes and SPIFFEClients are the SPIFFE ids below which certificates name nodes and clients.
+	// Default: only weir:// URIs name them.
+	SPIFFENodes   string `yaml:"spiffe_nodes"`
+	SPIFFEClients string `yaml:"spiffe_clients"`
+	// ExtraCA has authorities that are trusted beside the system's, for the OpenID provider, receivers and feeds.
+	ExtraCA string `yaml:"extra_ca"`
 	// GossipKeys is a file of keys in base64: the first encrypts gossip, and all decrypt it.
 	GossipKeys string `yaml:"gossip_keys"`
 	// Auth is on or off: whether callers need credentials. Default: on beyond loopback, unless the node
@@ -125,6 +131,15 @@ type Config struct {
 	OIDCIssuer     string `yaml:"oidc_issuer"`
 	OIDCAudience   string `yaml:"oidc_audience"`
 	OIDCRolesClaim string `yaml:"oidc_roles_claim"`
+	// OIDCGrants is a table in YAML that maps claims to roles and domains, in place of OIDCRolesClaim:
+	// [{match: {groups: shop-team}, roles: [operator], domains: [shop]}].
+	OIDCGrants string `yaml:"oidc_grants"`
+	// OIDCTokenFile has a bearer token for reading the provider's keys, which Kubernetes asks for.
+	OIDCTokenFile string `yaml:"oidc_token_file"`
+	// OIDCClientID lets people log in to the dashboard through the provider. OIDCClientSecretFile has that
+	// client's secret, if it has one.
+	OIDCClientID         string `yaml:"oidc_client_id"`
+	OIDCClientSecretFile string `yaml:"oidc_client_secret_file"`
 	// MetricsOpen serves /metrics without credentials.
 	MetricsOpen bool `yaml:"metrics_open"`
 	// AuditFile is where the audit log is written. Default: audit.jsonl in DataDir; without one, nowhere.
@@ -144,7 +159,7 @@ type Config struct {
 	// method, user_agent, geo.country and geo.asn.
 	WatchAttributes []string `yaml:"watch_attributes"`
 	// WatchSecrets are parts of the names of attributes whose values are kept as a hash. Default: api_key,
-	// token, session, password and authorization.
+	// token, session, password, authorization, cookie and secret.
 	WatchSecrets []string `yaml:"watch_secrets"`
 	// KeyNames keeps the text of keys and attributes. Without it, all values are kept as hashes.
 	KeyNames bool `yaml:"key_names"`

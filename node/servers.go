@@ -51,7 +51,7 @@ func (n *Node) makeServers(bound *listeners) error {
 	})
 	http := httpapi.New(httpapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
-		Warning: m.Cluster.Warning, Insecure: c.plaintext(), Unguarded: c.unguarded(), Hosts: c.HTTPHosts,
+		Warning: n.warning, Insecure: c.plaintext(), Unguarded: c.unguarded(), Hosts: c.HTTPHosts,
 		Metrics: c.Registry, Logger: n.log,
 		InService: settle.Probe(settle.Node{
 			ID: n.ID(), Members: m.Cluster, Admin: n.admin, Draining: m.Draining, Answers: n.answers, Ready: n.Ready,
@@ -119,7 +119,7 @@ func (n *Node) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate 
 	n.watching.API.Mount(http)
 	http.HandleBodiless(openapi.Path, openapi.Methods())
 	http.HandlePages(ui.Path, ui.New(ui.Config{
-		NodeID: n.ID(), Version: c.Version, Guard: n.security.Guard, Gate: gate,
+		NodeID: n.ID(), Version: c.Version, Guard: n.security.Guard, Provider: n.security.CodeFlow, Gate: gate,
 		Watch: n.watching.API, Admin: n.admin, Limiter: n.limiter, Members: m.Cluster,
 		Policies: m.Store.Policies, Records: m.Store.Records, Quarantined: m.Store.Quarantined,
 		Auth: principals, Principals: m.Store.Principals, DeriveKey: m.Store.DeriveKey,

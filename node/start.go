@@ -54,10 +54,10 @@ func (n *Node) start(ctx context.Context, system *clock.System) (err error) {
 // openFiles opens the subsystems that only need files, and returns who the node is. Certificates come before the data
 // directory, which keeps the first id that it is opened with.
 func (n *Node) openFiles() (self ring.Member, err error) {
-	if n.sources, err = sources.Open(n.sourcesConfig()); err != nil {
+	if n.security, err = security.Open(n.securityConfig()); err != nil {
 		return self, err
 	}
-	if n.security, err = security.Open(n.securityConfig()); err != nil {
+	if n.sources, err = sources.Open(n.sourcesConfig()); err != nil {
 		return self, err
 	}
 	if n.storage, err = storage.Open(n.storageConfig()); err != nil {

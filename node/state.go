@@ -37,6 +37,9 @@ func (n *Node) Ready() error {
 	if err := n.member.Store.Status().Disk; err != nil {
 		return err
 	}
+	if err := n.security.Certs.Unusable(); err != nil {
+		return err
+	}
 	if err := n.member.Cluster.Ready(); err != nil {
 		return err
 	}
@@ -50,6 +53,11 @@ func (n *Node) Ready() error {
 		return lacking[slices.Min(slices.Collect(maps.Keys(lacking)))]
 	}
 	return nil
+}
+
+// warning returns what an operator should know of a node that is ready.
+func (n *Node) warning() error {
+	return errors.Join(n.security.Certs.Expired(), n.member.Cluster.Warning())
 }
 
 // Seeded returns nil once the cluster has taken or refused the documents that were to

@@ -28,7 +28,7 @@ func (n *Node) sourcesConfig() sources.Config {
 	c := &n.cfg
 	return sources.Config{
 		Env: n.env(), SeedDocument: c.SeedDocument, Policies: c.Policies, PoliciesFollow: c.PoliciesFollow,
-		Feeds: c.Feeds, GeoDB: c.GeoDB, Isolated: c.DataDir == "" && len(c.Join) == 0,
+		Feeds: c.Feeds, GeoDB: c.GeoDB, Isolated: c.DataDir == "" && len(c.Join) == 0, RootCAs: n.security.RootCAs,
 	}
 }
 
@@ -40,9 +40,14 @@ func (n *Node) securityConfig() security.Config {
 		TLS: certs.Config{
 			CA: c.TLSCA, Own: certs.Files{Cert: c.TLSCert, Key: c.TLSKey},
 			ClientCA: c.TLSClientCA, Public: certs.Files{Cert: c.PublicCert, Key: c.PublicKey},
+			SPIFFE: certs.SPIFFE{Nodes: c.SPIFFENodes, Clients: c.SPIFFEClients},
 		},
 		Auth: c.authOn(), MetricsOpen: c.MetricsOpen,
-		OIDC:      login.OIDC{Issuer: c.OIDCIssuer, Audience: c.OIDCAudience, RolesClaim: c.OIDCRolesClaim},
+		OIDC: login.OIDC{
+			Issuer: c.OIDCIssuer, Audience: c.OIDCAudience, RolesClaim: c.OIDCRolesClaim, TokenFile: c.OIDCTokenFile,
+			ClientID: c.OIDCClientID, ClientSecretFile: c.OIDCClientSecretFile,
+		},
+		OIDCGrants: c.OIDCGrants, ExtraCA: c.ExtraCA,
 		AuditFile: auditFile, AccessFile: accessFile, AuditRetention: c.AuditRetention,
 	}
 }
@@ -64,7 +69,7 @@ func (n *Node) watchingConfig(id string) watching.Config {
 		Names:   label.Config{Attributes: c.WatchAttributes, Secrets: c.WatchSecrets, NoText: !c.KeyNames},
 		DataDir: c.DataDir, DataKeys: n.storage.Keys,
 		DecisionLog: c.DecisionLog, DecisionLogAllowed: c.DecisionLogAllowed,
-		Notify: c.Notify, OTLPEndpoint: c.OTLPEndpoint, TraceShare: c.TraceShare,
+		Notify: c.Notify, OTLPEndpoint: c.OTLPEndpoint, TraceShare: c.TraceShare, RootCAs: n.security.RootCAs,
 	}
 }
 
@@ -74,7 +79,7 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 		Env: n.env(), BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
 		Store: policystore.Config{
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
-			Audit: n.security.Audit, TerseAudit: c.DataKey != "",
+			Audit: n.security.Audit, TerseAudit: c.DataKey != "", ClientLabel: n.watching.ClientLabel,
 			OnEvent: n.watching.RecordEvent, Followed: n.sources.Followed,
 		},
 		Cluster: cluster.Config{

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/cluster/gossip"
 	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/internal/watch/tracing"
@@ -79,7 +80,7 @@ func (c *Config) Validate() error {
 	if !bounds.IsName(c.RESPDomain) {
 		bad("resp-domain", "%q is not a name: use %s", c.RESPDomain, bounds.NameRule)
 	}
-	errs = append(errs, c.checkOIDC())
+	errs = append(errs, c.checkOIDC(), c.checkSPIFFE())
 	if c.BucketMemory < MinBucketMemory {
 		bad("bucket-memory", "%d bytes are too few: give at least 1MiB", c.BucketMemory)
 	}
@@ -150,8 +151,8 @@ func (c *Config) validateTLS() error {
 // checkOIDC reports the settings of OIDC that cannot work.
 func (c *Config) checkOIDC() error {
 	if c.OIDCIssuer == "" {
-		if c.OIDCAudience != "" || c.OIDCRolesClaim != "" {
-			return errors.New("--oidc-issuer: it is missing, and --oidc-audience and --oidc-roles-claim need it: give the URL of the OpenID provider")
+		if c.OIDCAudience+c.OIDCRolesClaim+c.OIDCGrants+c.OIDCTokenFile+c.OIDCClientID+c.OIDCClientSecretFile != "" {
+			return errors.New("--oidc-issuer: it is missing, and the other --oidc settings need it: give the URL of the OpenID provider")
 		}
 		return nil
 	}
@@ -162,7 +163,24 @@ func (c *Config) checkOIDC() error {
 	if c.OIDCAudience == "" {
 		errs = append(errs, errors.New("--oidc-audience: it is missing, so tokens for other services would be taken: give the aud of those for weir"))
 	}
+	if _, err := login.ParseGrants(c.OIDCGrants); err != nil {
+		errs = append(errs, fmt.Errorf("--oidc-grants: %w", err))
+	}
+	if c.OIDCGrants != "" && c.OIDCRolesClaim != "" {
+		errs = append(errs, errors.New("--oidc-roles-claim: it has no effect beside --oidc-grants: name the claim in the table's rows"))
+	}
+	if c.OIDCClientSecretFile != "" && c.OIDCClientID == "" {
+		errs = append(errs, errors.New("--oidc-client-id: it is missing, and --oidc-client-secret-file needs it"))
+	}
 	return errors.Join(errs...)
+}
+
+// checkSPIFFE reports the settings of SPIFFE ids that cannot work.
+func (c *Config) checkSPIFFE() error {
+	if c.SPIFFENodes+c.SPIFFEClients != "" && c.TLSCert == "" {
+		return errors.New("--tls-cert: it is missing, and --spiffe-nodes and --spiffe-clients need it")
+	}
+	return certs.SPIFFE{Nodes: c.SPIFFENodes, Clients: c.SPIFFEClients}.Check()
 }
 
 // validateAudit reports the settings of the audit log that cannot work.

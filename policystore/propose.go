@@ -88,9 +88,12 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if refused := s.checkFollowed(ctx, &change); refused.Err() != nil { // the dry run has named the domains
 		return refused, nil
 	}
+	s.labelClients(&change)
 	entry, err := change.Entry()
 	if err == nil {
-		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords { return changeWords(st, &change, s.cfg.TerseAudit) })
+		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords {
+			return changeWords(st, &change, summary{terse: s.cfg.TerseAudit, label: s.clientLabel})
+		})
 	}
 	if err != nil {
 		return Result{}, err

@@ -110,6 +110,9 @@ type Config struct {
 	// TerseAudit keeps the content of documents and records out of the audit records that this node words as the
 	// leader: the log is encrypted, and the audit files are not.
 	TerseAudit bool
+	// ClientLabel returns what the history and the audit log say in place of a client's id, which may be an API key.
+	// nil = the id.
+	ClientLabel func(s *policy.Snapshot, domain, id string) string
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool

@@ -21,7 +21,8 @@ const maxDescribed = 16
 
 // A summary collects what an audit record says of the objects of a change.
 type summary struct {
-	terse                  bool // see Config.TerseAudit
+	terse                  bool                           // see Config.TerseAudit
+	label                  func(domain, id string) string // see Config.ClientLabel
 	objects, before, after []string
 }
 
@@ -45,8 +46,7 @@ func (s *summary) words(action string) *weirv1.AuditWords {
 
 // changeWords returns the audit record of a change that the leader has tried on st. The words may differ between
 // releases, since the entry carries them.
-func changeWords(st *state.State, c *Change, terse bool) *weirv1.AuditWords {
-	s := summary{terse: terse}
+func changeWords(st *state.State, c *Change, s summary) *weirv1.AuditWords {
 	var action string
 	switch {
 	case c.Principals != nil:
@@ -64,7 +64,7 @@ func changeWords(st *state.State, c *Change, terse bool) *weirv1.AuditWords {
 	default:
 		_, action = c.Kind()
 	}
-	if !terse {
+	if !s.terse {
 		s.after = append(s.after, c.Plan...)
 	}
 	w := s.words(action)
@@ -167,6 +167,8 @@ func (s *summary) records(was *records.Table, changes []*weirv1.RecordChange) (a
 func (s *summary) client(domain, id string, before, after *records.Client) {
 	if s.terse {
 		id = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(id)))
+	} else {
+		id = s.label(domain, id)
 	}
 	s.add(domain+"/"+id, s.clientWords(before), s.clientWords(after))
 }
@@ -177,7 +179,8 @@ func (s *summary) clientWords(c *records.Client) string {
 		return "none"
 	}
 	text, err := json.Marshal(&records.Client{
-		Domain: c.Domain, ID: c.ID, Tier: c.Tier, Access: c.Access, AccessUntil: c.AccessUntil, Limits: c.Limits, Expires: c.Expires,
+		Domain: c.Domain, ID: s.label(c.Domain, c.ID), Tier: c.Tier,
+		Access: c.Access, AccessUntil: c.AccessUntil, Limits: c.Limits, Expires: c.Expires,
 	})
 	if err != nil || s.terse {
 		return "a record"

@@ -85,7 +85,7 @@ func TestProxyEdgeUsage(t *testing.T) {
 		{[]string{"--public-cert", a.Cert}, exitUsage, "give both"},
 		{[]string{"--stall-timeout=-1s"}, exitUsage, "--stall-timeout"},
 		{[]string{"--public-cert", a.Cert, "--public-key", b.Key}, exitError, "is not the key of " + a.Cert},
-		{[]string{"--public-cert", a.Key, "--public-key", a.Cert}, exitError, "there is no certificate"},
+		{[]string{"--public-cert", a.Key, "--public-key", a.Cert}, exitError, "has no certificate"},
 		{[]string{"--public-cert", "nowhere.pem", "--public-key", a.Key}, exitError, "--public-cert"},
 	} {
 		base := []string{"proxy", "--domain", "site", "--upstream", "http://127.0.0.1:1", "--addr", "127.0.0.1:1", "--listen", "127.0.0.1:0"}

@@ -18,11 +18,20 @@ type securitySettings struct {
 	GossipKeys  string `group:"encryption" env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env})."`
 	DataKey     string `group:"encryption" env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Keys in base64: the first encrypts what the node stores, all decrypt it (${env})."`
 
+	SPIFFENodes   string `group:"encryption" name:"spiffe-nodes" env:"WEIR_SPIFFE_NODES" placeholder:"ID" help:"SPIFFE id below which a certificate names a node, as spiffe://example.org/weir (${env})."`
+	SPIFFEClients string `group:"encryption" name:"spiffe-clients" env:"WEIR_SPIFFE_CLIENTS" placeholder:"ID" help:"SPIFFE id below which a certificate names a client, as spiffe://example.org (${env})."`
+	ExtraCA       string `group:"encryption" name:"extra-ca" env:"WEIR_EXTRA_CA" placeholder:"FILE" help:"CA certificates trusted beside the system's, for the OpenID provider, receivers and feeds (${env})."`
+
 	Auth           string `group:"auth" env:"WEIR_AUTH" word:"" placeholder:"on|off" help:"Whether callers need credentials; default: on beyond loopback, but off with --insecure and no TLS (${env})."`
 	OIDCIssuer     string `group:"auth" name:"oidc-issuer" env:"WEIR_OIDC_ISSUER" placeholder:"URL" help:"OpenID provider whose tokens are credentials (${env})."`
 	OIDCAudience   string `group:"auth" name:"oidc-audience" env:"WEIR_OIDC_AUDIENCE" placeholder:"NAME" help:"Audience that those tokens must name (${env})."`
 	OIDCRolesClaim string `group:"auth" name:"oidc-roles-claim" env:"WEIR_OIDC_ROLES_CLAIM" placeholder:"NAME" help:"Token claim that lists the caller's roles; default: roles (${env})."`
 	MetricsOpen    bool   `group:"auth" env:"WEIR_METRICS_OPEN" help:"Serve /metrics without credentials (${env})."`
+
+	OIDCGrants           string `group:"auth" name:"oidc-grants" env:"WEIR_OIDC_GRANTS" placeholder:"YAML" help:"Table that maps claims of tokens to roles and domains, in place of --oidc-roles-claim (${env})."`
+	OIDCTokenFile        string `group:"auth" name:"oidc-token-file" env:"WEIR_OIDC_TOKEN_FILE" placeholder:"FILE" help:"Bearer token for reading the provider's keys, which Kubernetes asks for (${env})."`
+	OIDCClientID         string `group:"auth" name:"oidc-client-id" env:"WEIR_OIDC_CLIENT_ID" placeholder:"NAME" help:"Client id under which people log in to the dashboard through the provider (${env})."`
+	OIDCClientSecretFile string `group:"auth" name:"oidc-client-secret-file" env:"WEIR_OIDC_CLIENT_SECRET_FILE" placeholder:"FILE" help:"Secret of that client, if it has one (${env})."`
 
 	AuditFile      string        `group:"logs" env:"WEIR_AUDIT_FILE" placeholder:"FILE" help:"Where the audit log is written; default: audit.jsonl in the data dir (${env})."`
 	AuditRetention time.Duration `group:"logs" env:"WEIR_AUDIT_RETENTION" placeholder:"TIME" help:"How long rotated audit files are kept; default: 400d (${env})."`
@@ -35,5 +44,8 @@ func (s *securitySettings) fillSecurity(cfg *node.Config) {
 	cfg.TLSClientCA, cfg.PublicCert, cfg.PublicKey = s.TLSClientCA, s.PublicCert, s.PublicKey
 	cfg.Auth, cfg.MetricsOpen = s.Auth, s.MetricsOpen
 	cfg.OIDCIssuer, cfg.OIDCAudience, cfg.OIDCRolesClaim = s.OIDCIssuer, s.OIDCAudience, s.OIDCRolesClaim
+	cfg.OIDCGrants, cfg.OIDCTokenFile = s.OIDCGrants, s.OIDCTokenFile
+	cfg.OIDCClientID, cfg.OIDCClientSecretFile = s.OIDCClientID, s.OIDCClientSecretFile
+	cfg.SPIFFENodes, cfg.SPIFFEClients, cfg.ExtraCA = s.SPIFFENodes, s.SPIFFEClients, s.ExtraCA
 	cfg.AuditFile, cfg.AuditRetention = s.AuditFile, s.AuditRetention
 }

@@ -166,3 +166,16 @@ func TestEmptyConfigFile(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTableOfGrantsKeepsItsText(t *testing.T) {
+	got, err := served(t, "--config", file(t, "weir.yaml", `oidc_grants:
+  - match: {sub: 107691503500061507151, urn:a:roles: [acme:shop, "cn=a,dc=b"]} # a comment
+    roles: [admin]
+    domains:
+      - '*'
+`))
+	const want = `[{"domains":["*"],"match":{"sub":"107691503500061507151","urn:a:roles":["acme:shop","cn=a,dc=b"]},"roles":["admin"]}]`
+	if err != nil || got.OIDCGrants != want {
+		t.Errorf("got %s, %v; want %s", got.OIDCGrants, err, want)
+	}
+}

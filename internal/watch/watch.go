@@ -79,6 +79,9 @@ func AskRaw[A any](ctx context.Context, by *ask.Asker, name string, question []b
 // It is an error if the caller may not see the one that it names.
 func Domains(ctx context.Context, named string) ([]string, error) {
 	caller := auth.CallerOf(ctx)
+	if named == "" {
+		caller.Read("")
+	}
 	switch {
 	case named != "":
 		if _, refused := limiter.Confine(caller, named); refused != nil {

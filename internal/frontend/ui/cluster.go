@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -183,6 +182,6 @@ func postDrain(ctx context.Context, q *request) (any, error) {
 		form.Problem = q.refusal(err)
 		return form, nil
 	}
-	http.Redirect(q.w, q.r, q.Link(clusterPath, "changed", form.GetNodeId()), http.StatusSeeOther)
+	q.redirect(q.Link(clusterPath, "changed", form.GetNodeId()))
 	return nil, nil
 }

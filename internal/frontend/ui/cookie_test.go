@@ -19,8 +19,8 @@ func TestACookieOpensOnlyInItsClusterAndItsLife(t *testing.T) {
 	}
 	ours, _ := jar(1)
 	theirs, _ := jar(2)
-	w, now, key := httptest.NewRecorder(), time.Unix(1e9, 0), strings.Repeat("k", maxLoginKey)
-	ours.put(w, key, now)
+	w, now, key := httptest.NewRecorder(), time.Unix(1e9, 0), strings.Repeat("k", 2800)
+	ours.put(w, httptest.NewRequest(http.MethodGet, Path, nil), key, now)
 	field := w.Header().Get("Set-Cookie")
 	c, _ := http.ParseSetCookie(field)
 	if raw, _ := base64.RawURLEncoding.DecodeString(c.Value); len(field) > 4096 || strings.Contains(string(raw), key[:16]) {
@@ -34,11 +34,36 @@ func TestACookieOpensOnlyInItsClusterAndItsLife(t *testing.T) {
 	}{
 		"in its life": {ours, c.Value, loginLife - time.Second, key}, "after it": {ours, c.Value, loginLife, ""},
 		"cut": {ours, c.Value[:len(c.Value)-2], 0, ""}, "short": {ours, "AA", 0, ""}, "in another cluster": {theirs, c.Value, 0, ""},
+		"as another kind": {ours.forAttempts(), c.Value, 0, ""},
 	} {
 		r := httptest.NewRequest(http.MethodGet, Path, nil)
 		r.Header.Set("Cookie", test.jar.name+"="+test.value)
 		if got, _ := test.jar.get(r, now.Add(test.after)); got != test.want {
 			t.Errorf("%s: a key of %d bytes, want %d", name, len(got), len(test.want))
+		}
+	}
+}
+
+func TestALongTokenIsDividedAmongCookies(t *testing.T) {
+	jar, _ := jarOf(func(string) []byte { return make([]byte, 32) })
+	now, kept := time.Unix(1e9, 0), map[string]*http.Cookie{}                          // parts of longer logins stay in the browser
+	for _, size := range []int{len(sessionMark) + maxLoginKey, 5664, 2815, 2814, 70} { // 5,664 and 2,814 fill their last part
+		w, r, key := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, Path, nil), strings.Repeat("k", size)
+		jar.put(w, r, key, now)
+		for _, field := range w.Header().Values("Set-Cookie") {
+			c, _ := http.ParseSetCookie(field)
+			if len(field) > 4096 {
+				t.Fatalf("a cookie has %d bytes", len(field))
+			}
+			kept[c.Name] = c
+		}
+		for _, c := range kept {
+			if c.MaxAge > 0 {
+				r.AddCookie(c)
+			}
+		}
+		if got, _ := jar.get(r, now); got != key {
+			t.Fatalf("a token of %d bytes comes back with %d", size, len(got))
 		}
 	}
 }

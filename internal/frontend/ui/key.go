@@ -3,7 +3,6 @@ package ui
 import (
 	"context"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -132,6 +131,6 @@ func addAttribute(_ context.Context, q *request) (any, error) {
 		return nil, watch.Invalid("of", "it is not the query of a key's page: open the key again")
 	}
 	query.Set(addedPrefix+strings.TrimSpace(q.Query.Get("name")), q.Query.Get("value"))
-	http.Redirect(q.w, q.r, keyPath+"?"+query.Encode(), http.StatusSeeOther)
+	q.redirect(keyPath + "?" + query.Encode())
 	return nil, nil
 }

@@ -46,7 +46,7 @@ func changeKey(name string, change func(context.Context, *request, *subject) err
 		}
 		failure := change(ctx, q, s)
 		if failure == nil {
-			http.Redirect(q.w, q.r, s.Address("")+"&done="+name, http.StatusSeeOther)
+			q.redirect(s.Address("") + "&done=" + name)
 			return nil, nil
 		}
 		v, err := viewKey(ctx, q)

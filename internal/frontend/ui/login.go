@@ -44,8 +44,9 @@ var (
 	errNoStream    = &limiter.Error{Code: limiter.PermissionDenied, Message: "you may not see this page: load it again to learn why"}
 )
 
-// identify finds the visitor by a header field, else by the cookie, else by a certificate. A request that has none of
-// them is no failed login, and a cookie whose key has ended fails once, since it is dropped.
+// identify finds the visitor by an API key in a header field, else by the cookie, else by a token, else by a certificate.
+// The cookie goes before a token because a reverse proxy may send an Authorization field of its own. A request that
+// has no credential is no failed login, and a cookie whose key has ended fails once, since it is dropped.
 func (q *request) identify() error {
 	v := &visitor{credentials: httpapi.Credentials(q.r), Caller: auth.Caller{Roles: auth.Admin, Scope: auth.Scope{auth.AllDomains}}}
 	if !q.cfg.Guard.On() {
@@ -56,8 +57,12 @@ func (q *request) identify() error {
 	if err != nil {
 		return err
 	}
-	if v.credentials.Bearer == "" {
-		v.credentials.Bearer, v.ends = jar.get(q.r, q.Now())
+	c := &v.credentials
+	if key, ends := jar.get(q.r, q.Now()); key != "" && !strings.HasPrefix(c.Bearer, auth.KeyPrefix) {
+		c.Bearer, c.Session = strings.CutPrefix(key, sessionMark)
+		v.ends = ends
+	} else if strings.Contains(c.Bearer, " ") { // another scheme, such as Basic
+		c.Bearer = ""
 	}
 	if _, named := certs.ClientName(v.credentials.Certificate); v.credentials.Bearer == "" && !named {
 		return errNotLoggedIn
@@ -69,7 +74,7 @@ func (q *request) identify() error {
 		q.Visitor = v
 		return nil
 	case refused.Code == limiter.Unauthenticated && v.ByCookie():
-		jar.drop(q.w)
+		jar.drop(q.w, q.r)
 		return errNotLoggedIn
 	}
 	return refused
@@ -81,13 +86,13 @@ func (d *Dashboard) enter(q *request) bool {
 	err := q.identify()
 	switch {
 	case errors.Is(err, errNotLoggedIn) && q.r.Method != http.MethodPost && !q.wantsStream():
-		http.Redirect(q.w, q.r, address(loginPath, url.Values{}, []string{"next", q.r.URL.RequestURI()}), http.StatusSeeOther)
+		q.redirect(address(loginPath, url.Values{}, []string{"next", q.r.URL.RequestURI()}))
 	case err != nil:
 		d.fail(q, err)
 	case q.wantsStream() && !q.mayStream():
 		d.fail(q, errNoStream)
 	case q.r.URL.Path == Path && !q.May(q.page.call) && q.home() != "":
-		http.Redirect(q.w, q.r, q.home(), http.StatusSeeOther) //nolint:gosec // it is the path of a page
+		q.redirect(q.home())
 	default:
 		return true
 	}
@@ -102,7 +107,7 @@ func (q *request) wantsStream() bool {
 // asks every two seconds, which must not count as failed logins.
 func (q *request) mayStream() bool {
 	domain := cmp.Or(q.r.PathValue("domain"), q.Query.Get("domain"))
-	return q.May(q.page.call) && (domain == "" || domain == auth.AllDomains || q.Visitor.Scope.Covers(domain))
+	return q.May(q.page.call) && (domain == "" || domain == auth.AllDomains || q.MayIn(q.page.call, domain))
 }
 
 // stillAdmitted reports whether the key, the cookie and the rights of a stream's first caller still hold.
@@ -126,8 +131,9 @@ func (q *request) ShowsNode() bool {
 // A loginForm is the data of the login page.
 type loginForm struct {
 	Next, Problem string
-	Plain         bool // the browser will not keep a Secure cookie
-	FromElsewhere bool // the browser has held back its cookie, if it has one
+	Provider      string // the host of the OpenID provider, if people can log in through it
+	Plain         bool   // the browser will not keep a Secure cookie
+	FromElsewhere bool   // the browser has held back its cookie, if it has one
 }
 
 var loginPage = &page{title: "Log in"}
@@ -136,29 +142,43 @@ func (d *Dashboard) serveLoginPage(w http.ResponseWriter, r *http.Request) {
 	q := d.newRequest(w, r, loginPage)
 	next := belowPath(q.Query.Get("next"))
 	if !d.cfg.Guard.On() {
-		http.Redirect(w, r, next, http.StatusSeeOther) //nolint:gosec // belowPath has checked it
+		q.redirect(next)
 		return
 	}
-	d.render(q, "login", &loginForm{Next: next, Plain: plainBeyondLoopback(r), FromElsewhere: r.Header.Get("Sec-Fetch-Site") == "cross-site"})
+	q.showLogin(next, nil)
+}
+
+// showLogin answers with the login page. failed is why the last attempt has failed, or nil.
+func (q *request) showLogin(next string, failed error) {
+	form := &loginForm{Next: next, Plain: plainBeyondLoopback(q.r)}
+	if q.cfg.Provider != nil {
+		form.Provider = q.cfg.Provider.Host()
+	}
+	if failed != nil {
+		q.Visitor, form.Problem = nil, q.refusal(failed)
+	} else {
+		form.FromElsewhere = q.r.Header.Get("Sec-Fetch-Site") == "cross-site"
+	}
+	q.render(q, "login", form)
 }
 
 func (d *Dashboard) serveLogin(w http.ResponseWriter, r *http.Request) {
 	q := d.newRequest(w, r, loginPage)
 	form, err := q.smallForm()
 	if err == nil && d.cfg.Guard.On() {
-		err = q.logIn(strings.TrimSpace(form.Get("key")))
+		err = q.logIn(strings.TrimSpace(form.Get("key")), false)
 	}
 	next := belowPath(form.Get("next"))
 	if err != nil {
-		q.Visitor = nil
-		d.render(q, "login", &loginForm{Next: next, Problem: q.refusal(err), Plain: plainBeyondLoopback(r)})
+		q.showLogin(next, err)
 		return
 	}
-	http.Redirect(w, r, next, http.StatusSeeOther) //nolint:gosec // belowPath has checked it
+	q.redirect(next)
 }
 
-// logIn sets the cookie if the guard takes the key, and its owner may see a page.
-func (q *request) logIn(key string) error {
+// logIn sets the cookie if the guard takes the key, and its owner may see a page. session says that the key is
+// an ID token which the provider has just issued.
+func (q *request) logIn(key string, session bool) error {
 	if key == "" || len(key) > maxLoginKey {
 		return &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("give an API key, weir_ID_SECRET, or a token of at most %d bytes", maxLoginKey)}
 	}
@@ -166,28 +186,35 @@ func (q *request) logIn(key string) error {
 	if err != nil {
 		return err
 	}
-	caller, refused := q.cfg.Guard.Login(q.r.Context(), "POST "+loginPath, access.Request{Bearer: key, Address: q.r.RemoteAddr})
+	caller, refused := q.cfg.Guard.Login(q.r.Context(), "POST "+loginPath, access.Request{Bearer: key, Session: session, Address: q.r.RemoteAddr})
 	if refused != nil {
 		return refused
 	}
 	if q.Visitor = (&visitor{Caller: caller}); q.home() == "" {
-		_ = q.cfg.Guard.Call("GET /v1/stats").Allow(&caller) // it records the refusal
+		refused := q.cfg.Guard.Call("GET /v1/stats").Allow(&caller) // it records the refusal
+		if caller.NoRole != "" {
+			return refused
+		}
 		return &limiter.Error{Code: limiter.PermissionDenied, Message: fmt.Sprintf(
 			"the dashboard needs the role reader, operator or admin, or auditor of all domains, and this key has %s: ask an admin for another",
 			cmp.Or(strings.Join(caller.Roles.Names(), " and "), "none"))}
 	}
-	jar.put(q.w, key, q.Now())
+	if session {
+		key = sessionMark + key
+	}
+	jar.put(q.w, q.r, key, q.Now())
 	return nil
 }
 
 func (d *Dashboard) serveLogout(w http.ResponseWriter, r *http.Request) {
+	q := d.newRequest(w, r, loginPage)
 	jar, err := jarOf(d.cfg.DeriveKey)
 	if err != nil {
-		d.fail(d.newRequest(w, r, loginPage), err)
+		d.fail(q, err)
 		return
 	}
-	jar.drop(w)
-	http.Redirect(w, r, loginPath, http.StatusSeeOther)
+	jar.drop(w, r)
+	q.redirect(loginPath)
 }
 
 // belowPath returns an address if it is one of the dashboard, else that of the first page.
@@ -196,7 +223,7 @@ func belowPath(next string) string {
 	if err != nil || len(next) > maxNext || !strings.HasPrefix(next, Path) || strings.Contains(u.Path, `\`) {
 		return Path
 	}
-	if clean := path.Clean(u.Path); !strings.HasPrefix(clean+"/", Path) || clean == loginPath || clean == logoutPath {
+	if clean := path.Clean(u.Path); !strings.HasPrefix(clean+"/", Path) || strings.HasPrefix(clean, loginPath) || clean == logoutPath {
 		return Path
 	}
 	return u.RequestURI()

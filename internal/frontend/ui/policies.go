@@ -27,7 +27,7 @@ func policyPages() []*page {
 		{pattern: "GET /ui/policies", title: "Policies", call: readPolicies, template: "policies", windows: upToAWeek, load: loadPolicies},
 		{pattern: "GET /ui/policies/~new", title: "New domain", call: applyPolicies, template: "policy_new", load: loadNewDomain},
 		{pattern: "GET" + domain, call: readPolicies, template: "policy_domain", windows: upToAWeek, load: loadDomain},
-		{pattern: "GET" + domain + "/{policy}", call: readPolicies, template: "policy", windows: upToADay, load: loadPolicy},
+		{pattern: "GET" + domain + "/{policy}", call: "GET /v1/keys/top", template: "policy", windows: upToADay, load: loadPolicy},
 		{pattern: "GET" + domain + "/~text", call: readPolicies, load: serveDocument},
 		{pattern: "GET" + domain + "/~diff", call: readPolicies, template: "policy_diff", load: comparing(loadPolicyDiff)},
 		{pattern: "GET" + domain + "/~edit", call: applyPolicies, template: "policy_edit", load: loadEditor},
@@ -180,4 +180,4 @@ func (q *request) pathName(wildcard string) string {
 func (q *request) PathDomain() string { return q.pathName("domain") }
 
 // MayEdit reports whether the caller may change policies.
-func (q *request) MayEdit() bool { return q.May(applyPolicies) }
+func (q *request) MayEdit() bool { return q.MayIn(applyPolicies, q.PathDomain()) }

@@ -85,7 +85,7 @@ func (d *domainPage) addVersions(ctx context.Context, q *request) error {
 	candidate := q.candidateVersion(ctx)
 	for _, r := range history.GetChanges() {
 		row := versionRow{Revision: r, Current: r.GetVersion() == d.Document.GetVersion()}
-		row.MayRollBack = r.GetTextKept() && !row.Current && r.GetVersion() != candidate && q.May(rollBackPolicies)
+		row.MayRollBack = r.GetTextKept() && !row.Current && r.GetVersion() != candidate && q.MayIn(rollBackPolicies, q.PathDomain())
 		d.Versions = append(d.Versions, row)
 		if q.Query.Get("done") == strconv.FormatUint(r.GetVersion(), 10) {
 			d.Done = r

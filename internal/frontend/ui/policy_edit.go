@@ -84,7 +84,7 @@ func loadNewDomain(ctx context.Context, q *request) (any, error) {
 		form.refuse(ctx, q, err)
 		return form, nil
 	}
-	http.Redirect(q.w, q.r, policyPath(name)+"/~edit", http.StatusSeeOther)
+	q.redirect(policyPath(name) + "/~edit")
 	return nil, nil
 }
 
@@ -236,7 +236,7 @@ func (f *changeForm) apply(ctx context.Context, q *request, change changeCall) a
 		f.refuse(ctx, q, err)
 		return f
 	}
-	http.Redirect(q.w, q.r, policyPath(q.PathDomain())+"?done="+strconv.FormatUint(made.GetPolicyVersion(), 10), http.StatusSeeOther)
+	q.redirect(policyPath(q.PathDomain()) + "?done=" + strconv.FormatUint(made.GetPolicyVersion(), 10))
 	return nil
 }
 

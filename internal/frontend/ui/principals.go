@@ -2,7 +2,6 @@ package ui
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -132,6 +131,6 @@ func postRevoke(ctx context.Context, q *request) (any, error) {
 		form.Problem = q.refusal(err)
 		return form, nil
 	}
-	http.Redirect(q.w, q.r, q.Link(accessPath, "revoked", form.ID), http.StatusSeeOther) //nolint:gosec // the path is a constant
+	q.redirect(q.Link(accessPath, "revoked", form.ID))
 	return nil, nil
 }

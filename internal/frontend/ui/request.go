@@ -66,8 +66,11 @@ func (q *request) context(ctx context.Context) context.Context { return q.pass.C
 func (q *request) Caller() *auth.Caller { return q.pass.Caller() }
 
 // May reports whether the caller may make an API call besides that of the page.
-func (q *request) May(call string) bool {
-	return q.Visitor != nil && access.Permits(&q.Visitor.Caller, call)
+func (q *request) May(call string) bool { return q.MayIn(call, "") }
+
+// MayIn is May for a call in one domain.
+func (q *request) MayIn(call, domain string) bool {
+	return q.Visitor != nil && access.PermitsIn(&q.Visitor.Caller, call, domain)
 }
 
 // Unwatched reports whether the node counts nothing, so that an empty table says nothing about the traffic.

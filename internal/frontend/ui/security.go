@@ -2,7 +2,6 @@ package ui
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strings"
 
@@ -174,6 +173,6 @@ func (a incidentAnswer) post(ctx context.Context, q *request) (any, error) {
 		form.Problem = q.refusal(err)
 		return form, nil
 	}
-	http.Redirect(q.w, q.r, securityPath+"/"+url.PathEscape(id), http.StatusSeeOther)
+	q.redirect(securityPath + "/" + url.PathEscape(id))
 	return nil, nil
 }

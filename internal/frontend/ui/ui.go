@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -38,6 +39,7 @@ type Config struct {
 	Gate     *admission.Gate
 	Records  func() *records.Table // clients and lists
 	Guard    *access.Guard
+	Provider *login.CodeFlow // nil unless people log in through an OpenID provider
 	Watch    *watchapi.Service
 	Admin    *admin.Admin
 	Policies func() *policy.Snapshot // those in force
@@ -77,6 +79,10 @@ func New(cfg Config) *Dashboard {
 	d.mux.HandleFunc("GET "+loginPath, d.serveLoginPage)
 	d.mux.HandleFunc("POST "+loginPath, d.serveLogin)
 	d.mux.HandleFunc("POST "+logoutPath, d.serveLogout)
+	if cfg.Provider != nil {
+		d.mux.HandleFunc("POST "+providerPath, d.serveProviderLogin)
+		d.mux.HandleFunc("GET "+callbackPath, d.serveCallback)
+	}
 	d.mux.HandleFunc(Path, func(w http.ResponseWriter, r *http.Request) {
 		if q := d.newRequest(w, r, &page{}); d.enter(q) {
 			d.fail(q, errNoPage)

@@ -1,12 +1,14 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
@@ -30,6 +32,7 @@ type Request struct {
 	Bearer      string            // the key or token; see [Bearer]
 	Certificate *x509.Certificate // the verified one of the connection; nil = none
 	Address     string            // of the connection's other end: IP:PORT, or anything else for a Unix socket
+	Session     bool              // see [auth.Credentials]
 }
 
 // Bearer returns the key or token of an authorization field. A field of another scheme is returned whole,
@@ -77,7 +80,7 @@ func (p *Pass) Renew(ctx context.Context) *limiter.Error {
 			return refused
 		}
 	}
-	if old := p.caller; old != nil && old.Roles == caller.Roles && slices.Equal(old.Scope, caller.Scope) {
+	if old := p.caller; old != nil && old.Roles == caller.Roles && sameScope(old, &caller) {
 		return nil
 	}
 	admitted := new(caller)
@@ -85,8 +88,35 @@ func (p *Pass) Renew(ctx context.Context) *limiter.Error {
 	if refused := c.Allow(admitted); refused != nil {
 		return refused
 	}
+	if c.rule.Reveals {
+		c.logReads(ctx, admitted)
+	}
 	p.caller = admitted
 	return nil
+}
+
+// sameScope reports whether a caller that has logged in again has the domains that it was admitted with.
+func sameScope(admitted, now *auth.Caller) bool {
+	return slices.Equal(admitted.Grants, now.Grants) && (len(now.Grants) > 0 || slices.Equal(admitted.Scope, now.Scope))
+}
+
+// logReads has the access log record each domain that a call reads, once. The request has not been decoded yet, so
+// its handler names them. If it names none before ctx ends, the caller's whole scope is recorded.
+func (c *Call) logReads(ctx context.Context, caller *auth.Caller) {
+	scope := strings.Join(caller.Scope, ",")
+	if c.rule.Scope == Cluster {
+		c.record(caller, scope, "allowed", "")
+		return
+	}
+	var logged sync.Map
+	stop := context.AfterFunc(ctx, func() { c.record(caller, scope, "allowed", "") })
+	caller.Reading = func(domain string) {
+		stop()
+		domain = cmp.Or(domain, scope)
+		if _, again := logged.LoadOrStore(domain, nil); !again {
+			c.record(caller, domain, "allowed", "")
+		}
+	}
 }
 
 // everything is the scope of callers while auth is off.
@@ -103,7 +133,7 @@ func (c *Call) opensFor(r *Request) bool {
 
 // Login returns the caller behind credentials. method is for the access log.
 func (g *Guard) Login(ctx context.Context, method string, r Request) (auth.Caller, *limiter.Error) {
-	credentials := auth.Credentials{Bearer: r.Bearer, Certificate: r.Certificate}
+	credentials := auth.Credentials{Bearer: r.Bearer, Certificate: r.Certificate, Session: r.Session}
 	if r.Bearer != "" && !strings.HasPrefix(r.Bearer, "weir_") { // only tokens are costly to verify
 		credentials.Throttled = g.throttle.exhausted(r.Address)
 	}
@@ -128,17 +158,16 @@ func (g *Guard) Login(ctx context.Context, method string, r Request) (auth.Calle
 // Allow checks the roles of a caller, and its scope if the call is about the cluster. Domains that are refused
 // to the caller afterwards count as refusals of this call.
 func (c *Call) Allow(caller *auth.Caller) *limiter.Error {
-	caller.Refusing = c.refusing
+	caller.Refusing, caller.Scope = c.refusing, caller.ScopeOf(c.rule.Roles)
 	var why string
 	switch {
+	case caller.NoRole != "":
+		why = caller.NoRole
 	case caller.Roles&c.rule.Roles == 0:
 		why = fmt.Sprintf("the call needs the role %s", strings.Join(c.rule.Roles.Names(), " or "))
 	case c.rule.Scope == Cluster && !caller.Scope.All():
 		why = "the call is about the whole cluster, and needs the scope *"
 	default:
-		if c.rule.Reveals {
-			c.record(caller, "", "allowed", "")
-		}
 		return nil
 	}
 	c.deny(caller, "", why)

@@ -147,9 +147,18 @@ func rules(r Rule, methods ...string) []Rule {
 
 // Permits reports whether a caller has the role for a call, and the scope if that is about the cluster. Unlike
 // [Call.Allow] it records nothing.
-func Permits(caller *auth.Caller, method string) bool {
+func Permits(caller *auth.Caller, method string) bool { return PermitsIn(caller, method, "") }
+
+// PermitsIn is [Permits] for a call in one domain. The empty domain stands for any of the caller's.
+func PermitsIn(caller *auth.Caller, method, domain string) bool {
 	at := slices.IndexFunc(table, func(r Rule) bool { return r.Method == method })
-	return caller != nil && at >= 0 && caller.Roles&table[at].Roles != 0 && (table[at].Scope != Cluster || caller.Scope.All())
+	if caller == nil || at < 0 || caller.Roles&table[at].Roles == 0 {
+		return false
+	}
+	if table[at].Scope == Cluster {
+		domain = auth.AllDomains
+	}
+	return domain == "" || caller.ScopeOf(table[at].Roles).Covers(domain)
 }
 
 // Table returns the rules of all calls.

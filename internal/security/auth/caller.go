@@ -25,8 +25,39 @@ type Caller struct {
 	Address    string // where the call came from
 	Roles      Roles
 	Scope      Scope // shared with others: do not change it
+	// Grants, if there are any, say which roles hold in which domains. Scope is then empty until the guard sets
+	// it to the domains in which the caller may make the call.
+	Grants []*Grant
+	NoRole string // why a valid token has no role
+	// Reading, if set, is told of each domain that the caller is allowed to use; "" stands for its whole scope.
+	Reading func(domain string)
 	// Refusing, if set, is told of each domain that is refused to the caller.
 	Refusing func(c *Caller, domain string)
+}
+
+// A Grant is roles in some domains. It is immutable.
+type Grant struct {
+	Roles Roles
+	Scope Scope // sorted
+}
+
+// ScopeOf returns the domains in which the caller has one of some roles. It assumes that it has one somewhere.
+func (c *Caller) ScopeOf(roles Roles) (scope Scope) {
+	if len(c.Grants) == 0 {
+		return c.Scope
+	}
+	for _, g := range c.Grants {
+		switch {
+		case g.Roles&roles == 0 || scope.All():
+		case scope == nil || g.Scope.All():
+			scope = g.Scope
+		default:
+			scope = slices.Concat(scope, g.Scope)
+			slices.Sort(scope)
+			scope = slices.Compact(scope)
+		}
+	}
+	return scope
 }
 
 // Limited reports whether the caller has only some domains. The nil Caller has all.
@@ -38,12 +69,20 @@ func (c *Caller) Confine(domain string) (string, bool) {
 	switch {
 	case !c.Limited():
 	case domain == "" && len(c.Scope) == 1:
-		return c.Scope[0], true
+		domain = c.Scope[0]
 	case domain != "" && !c.Scope.Covers(domain):
 		c.refuse(domain)
 		return "", false
 	}
+	c.Read(domain)
 	return domain, true
+}
+
+// Read tells the access log that the call uses a domain, or with "" all of the caller's. c may be nil.
+func (c *Caller) Read(domain string) {
+	if c != nil && c.Reading != nil {
+		c.Reading(domain)
+	}
 }
 
 // Owns reports whether something that hides its domain is the caller's. of reports whether it is of a domain.
@@ -81,6 +120,8 @@ type Credentials struct {
 	// Throttled forbids costly work, such as verifying a token that was not seen before: too many
 	// logins from the caller's address have failed.
 	Throttled bool
+	// Session says that Bearer is the ID token of a login to the dashboard, taken from its cookie.
+	Session bool
 }
 
 // A Reason says why credentials were refused. It is the label of weir_auth_failures_total.

@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/file/atomicfile"
+	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
@@ -31,6 +31,9 @@ const authorityName = "ca"
 
 // A Validity is the time in which a certificate is valid.
 type Validity struct{ NotBefore, NotAfter time.Time }
+
+// Lifetime returns the length of the validity.
+func (v Validity) Lifetime() time.Duration { return v.NotAfter.Sub(v.NotBefore) }
 
 // ValidFor returns a validity that ends d after now. It begins an hour ago, for machines whose clocks are behind.
 func ValidFor(now time.Time, d time.Duration) Validity {
@@ -49,8 +52,9 @@ type Authority struct {
 	Files       Files // ca.crt and ca.key
 	Certificate *x509.Certificate
 
-	dir string
-	key crypto.PrivateKey
+	dir   string
+	key   crypto.PrivateKey
+	chain []byte // the intermediate authorities in PEM, which follow each certificate that is issued
 }
 
 // NewAuthority makes an authority in dir, and dir if it is missing. It never replaces one: the error then
@@ -93,17 +97,15 @@ func OpenAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range list {
-		var pair tls.Certificate
-		if pair, err = tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: c.Raw}), key); err != nil {
-			continue
-		}
-		if !c.IsCA {
-			return nil, fmt.Errorf("%s is not the certificate of an authority", files.Cert)
-		}
-		return &Authority{Files: files, Certificate: c, dir: dir, key: pair.PrivateKey}, nil
+	pair, err := pemfile.Pair(list, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not the key of %s: %w", files.Key, files.Cert, err)
 	}
-	return nil, fmt.Errorf("%s is not the key of %s: %w", files.Key, files.Cert, err)
+	if !pair.Leaf.IsCA {
+		return nil, fmt.Errorf("%s is not the certificate of an authority", files.Cert)
+	}
+	chain := slices.DeleteFunc(pemfile.Chain(pair.Leaf, list), selfIssued)
+	return &Authority{Files: files, Certificate: pair.Leaf, dir: dir, key: pair.PrivateKey, chain: pemfile.Encode(chain...)}, nil
 }
 
 // IssueNode writes ID.crt and ID.key for a node, valid as a server and as a client. hosts are the names and
@@ -177,7 +179,7 @@ func (a *Authority) issue(id Identity, c *x509.Certificate, valid Validity) (Fil
 	if err != nil {
 		return Files{}, err
 	}
-	return files, replace(files, cert, key)
+	return files, replace(files, append(cert, a.chain...), key)
 }
 
 // sign returns a certificate for a new key, and that key, in PEM. Without an authority it signs itself.

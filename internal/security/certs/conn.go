@@ -33,7 +33,7 @@ const closeTime = 20 * time.Millisecond
 func (c *Conn) Close() error {
 	if c.leaf != nil {
 		c.store.mu.Lock()
-		delete(c.store.conns, c)
+		c.store.forgetLocked(c)
 		c.store.mu.Unlock()
 	}
 	defer time.AfterFunc(closeTime, c.cut).Stop()
@@ -47,7 +47,7 @@ func (c *Conn) cut() { _ = c.NetConn().Close() }
 func (c *Conn) accept(chain []*x509.Certificate, by *atomic.Pointer[anchors], usage x509.ExtKeyUsage) error {
 	roots, err := c.store.verify(chain, by, usage)
 	if err == nil {
-		c.leaf, c.roots, c.by = chain[0], roots, by
+		c.leaf, c.roots, c.by = c.store.cfg.SPIFFE.named(chain[0]), roots, by
 	}
 	return err
 }
@@ -76,7 +76,15 @@ func (c *Conn) handshake() (*Conn, error) {
 		return nil, errors.New("the authority of the certificate was taken out during the handshake")
 	}
 	c.store.conns[c] = struct{}{}
+	c.store.countLocked(c, 1)
 	return c, nil
+}
+
+func (s *Store) forgetLocked(c *Conn) {
+	if _, open := s.conns[c]; open {
+		delete(s.conns, c)
+		s.countLocked(c, -1)
+	}
 }
 
 // endUntrusted cuts the connections whose authority was taken out.
@@ -85,7 +93,7 @@ func (s *Store) endUntrusted() {
 	s.mu.Lock()
 	for c := range s.conns {
 		if !c.trusted() {
-			delete(s.conns, c)
+			s.forgetLocked(c)
 			c.cut()
 			ended++
 		}

@@ -180,7 +180,7 @@ func (s *Store) serve(raw net.Conn, alpn []string) (*Conn, error) {
 			if len(state.PeerCertificates) == 0 {
 				return nil
 			}
-			if id, _ := IdentityOf(state.PeerCertificates[0]); id.Kind == Node {
+			if id, _ := IdentityOf(s.cfg.SPIFFE.named(state.PeerCertificates[0])); id.Kind == Node {
 				return nil
 			}
 			return c.accept(state.PeerCertificates, s.clientCAs, x509.ExtKeyUsageClientAuth)

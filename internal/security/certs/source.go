@@ -22,19 +22,21 @@ func (f file) wrap(err error) error { return fmt.Errorf("%s: %s: %w", f.flag, f.
 type source struct {
 	use   string
 	files []file
-	// apply puts the texts of the files in force and returns their certificates, or changes nothing.
-	apply func(texts [][]byte) ([]*x509.Certificate, error)
+	// apply puts the texts of the files in force, or changes nothing.
+	apply func(texts [][]byte) error
+	// expiring returns the certificate in use that expires first.
+	expiring func() *x509.Certificate
 
-	expires atomic.Int64 // Unix seconds
-	stale   atomic.Bool  // the files cannot be used, and earlier ones are in force
+	stale atomic.Bool // the files cannot be used, and earlier ones are in force
 
 	once     bool             // one of the files is a pipe or the like, which cannot be read again
 	inForce  filepoll.Sum     // what was applied last
 	seen     filepoll.Content // the last reading
 	reported bool             // an error was returned for seen
+	expired  bool             // the expiry of a certificate in use has been logged
 }
 
-func (s *source) notAfter() time.Time { return time.Unix(s.expires.Load(), 0).UTC() }
+func (s *source) notAfter() time.Time { return s.expiring().NotAfter }
 
 // open puts the files in force for the first time.
 func (s *source) open() error {
@@ -76,12 +78,9 @@ func (s *source) look() (changed bool, err error) {
 
 // put applies the texts of the last reading.
 func (s *source) put(texts [][]byte) error {
-	list, err := s.apply(texts)
-	if err != nil {
+	if err := s.apply(texts); err != nil {
 		return err
 	}
-	first := slices.MinFunc(list, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	s.expires.Store(first.NotAfter.Unix())
 	s.inForce = s.seen.Sum
 	return nil
 }

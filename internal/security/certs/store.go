@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/file/filepoll"
+	"github.com/weir-io/weir/internal/file/pemfile"
 )
 
 // A Config names the PEM files of a node.
@@ -23,6 +24,7 @@ type Config struct {
 	Own      Files  // this node's certificate
 	ClientCA string // the authorities of clients; "" = CA
 	Public   Files  // the certificate that clients see; zero = Own
+	SPIFFE   SPIFFE
 
 	Clock  clock.Clock  // the date by which certificates are judged
 	Logger *slog.Logger // nil = discard
@@ -32,13 +34,17 @@ type Config struct {
 type Store struct {
 	cfg     Config
 	nodeID  string
-	sources []*source // authorities first, since a certificate is judged by them; used by Follow alone
+	sources []*source // authorities first, since a certificate is judged by them
 
 	nodeCAs, clientCAs *atomic.Pointer[anchors]         // the same if there is no ClientCA
 	own, public        *atomic.Pointer[tls.Certificate] // the same if there is no Public
 
 	mu    sync.Mutex
 	conns map[*Conn]struct{} // guarded by mu: open connections whose other end has shown a certificate
+	// ownRoot is the authority that vouches for the node's certificate. Guarded by mu.
+	ownRoot *x509.Certificate
+	// clientRoots has the use of each authority that has vouched for a client. Guarded by mu.
+	clientRoots map[authorityID]rootUse
 }
 
 // anchors are the authorities of one file.
@@ -53,6 +59,7 @@ func Open(cfg Config) (*Store, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{cfg: cfg, nodeCAs: new(atomic.Pointer[anchors]), own: new(atomic.Pointer[tls.Certificate]), conns: map[*Conn]struct{}{}}
+	s.clientRoots = map[authorityID]rootUse{}
 	s.clientCAs, s.public = s.nodeCAs, s.own
 	s.sources = []*source{s.authorities("ca", file{"--tls-ca", cfg.CA}, s.nodeCAs)}
 	if cfg.ClientCA != "" {
@@ -75,16 +82,6 @@ func Open(cfg Config) (*Store, error) {
 // NodeID returns the id in the node's certificate. It never changes.
 func (s *Store) NodeID() string { return s.nodeID }
 
-// Uses returns, for each file in use, a function that tells when the first of its certificates expires. The keys are
-// node and ca, and public and client_ca if those files are given.
-func (s *Store) Uses() map[string]func() time.Time {
-	uses := map[string]func() time.Time{}
-	for _, source := range s.sources {
-		uses[source.use] = source.notAfter
-	}
-	return uses
-}
-
 func (s *Store) now() time.Time { return time.Unix(0, s.cfg.Clock.Now()) }
 
 // lookEvery lies between two readings of the files. A change is in force after two readings.
@@ -104,6 +101,7 @@ func (s *Store) look() {
 			s.cfg.Logger.Info("TLS file loaded", "use", source.use, "file", source.files[0].path, "not_after", source.notAfter())
 			s.endUntrusted()
 		}
+		s.logExpiry(source)
 	}
 	if s.nodeCAs.Load() == before {
 		return
@@ -118,19 +116,20 @@ func (s *Store) look() {
 
 // authorities returns the source of a file of authorities.
 func (s *Store) authorities(use string, f file, to *atomic.Pointer[anchors]) *source {
-	return &source{use: use, files: []file{f}, apply: func(texts [][]byte) ([]*x509.Certificate, error) {
-		list, err := parse(texts[0])
+	expiring := func() *x509.Certificate { return s.expiringAuthority(to) }
+	return &source{use: use, files: []file{f}, expiring: expiring, apply: func(texts [][]byte) error {
+		list, err := pemfile.Certificates(texts[0])
 		if err != nil {
-			return nil, f.wrap(err)
+			return f.wrap(err)
 		}
 		if !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return s.checkDates(c) == nil }) {
-			return nil, f.wrap(s.checkDates(list[0]))
+			return f.wrap(s.checkDates(list[0]))
 		}
 		if !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return c.IsCA || !c.BasicConstraintsValid || selfIssued(c) }) {
-			return nil, f.wrap(errors.New("it has no certificate of an authority: give the ca.crt of weir cert ca"))
+			return f.wrap(errors.New("it has no certificate of an authority: give the ca.crt of weir cert ca"))
 		}
 		to.Store(&anchors{list, Pool(list...)})
-		return list, nil
+		return nil
 	}}
 }
 
@@ -138,23 +137,28 @@ func selfIssued(c *x509.Certificate) bool { return slices.Equal(c.RawSubject, c.
 
 // pair returns the source of a certificate and its key. check, unless it is nil, may refuse the certificate.
 func (s *Store) pair(use string, cert, key file, to *atomic.Pointer[tls.Certificate], check func([]*x509.Certificate) error) *source {
-	return &source{use: use, files: []file{cert, key}, apply: func(texts [][]byte) ([]*x509.Certificate, error) {
-		chain, err := parse(texts[0])
-		if err == nil {
-			err = s.checkDates(chain[0])
+	var expiring atomic.Pointer[x509.Certificate]
+	return &source{use: use, files: []file{cert, key}, expiring: expiring.Load, apply: func(texts [][]byte) error {
+		list, err := pemfile.Certificates(texts[0])
+		if err != nil {
+			return cert.wrap(err)
 		}
+		pair, err := pemfile.Pair(list, texts[1])
+		if err != nil {
+			return key.wrap(fmt.Errorf("it is not the key of %s: %w", cert.path, err))
+		}
+		err = s.checkDates(pair.Leaf)
 		if err == nil && check != nil {
-			err = check(chain)
+			err = check(append([]*x509.Certificate{pair.Leaf}, list...))
 		}
 		if err != nil {
-			return nil, cert.wrap(err)
+			return cert.wrap(err)
 		}
-		pair, err := tls.X509KeyPair(withoutBOM(texts[0]), withoutBOM(texts[1]))
-		if err != nil {
-			return nil, key.wrap(fmt.Errorf("it is not the key of %s, in PEM and without a password: %w", cert.path, err))
-		}
+		// The other end uses its own copy of the root.
+		chain := pemfile.Chain(pair.Leaf, slices.DeleteFunc(list, selfIssued))
+		expiring.Store(slices.MinFunc(chain, byExpiry))
 		to.Store(&pair)
-		return chain, nil
+		return nil
 	}}
 }
 
@@ -180,8 +184,10 @@ func (s *Store) checkDates(c *x509.Certificate) error {
 
 // checkOwn returns why other nodes would refuse a certificate from this one. The first call, by Open, settles the node's id.
 func (s *Store) checkOwn(chain []*x509.Certificate) error {
-	id, err := NodeID(chain[0])
+	id, err := NodeID(s.cfg.SPIFFE.named(chain[0]))
 	switch {
+	case err != nil && SPIFFEID(chain[0]) != "":
+		return fmt.Errorf("its SPIFFE id %s names no node: set --spiffe-nodes to the part before the node's id", SPIFFEID(chain[0]))
 	case err != nil:
 		return fmt.Errorf("%w: make one with weir cert node", err)
 	case s.nodeID == "":
@@ -189,11 +195,19 @@ func (s *Store) checkOwn(chain []*x509.Certificate) error {
 	case id != s.nodeID:
 		return fmt.Errorf("it is the certificate of node %s, and this is node %s", id, s.nodeID)
 	}
+	var roots []*x509.Certificate
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if _, err := s.verify(chain, s.nodeCAs, usage); err != nil {
+		roots, err = s.verify(chain, s.nodeCAs, usage)
+		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+			return fmt.Errorf("it is not signed by --tls-ca %s: add the certificate of its issuer %q there, "+
+				"or to this file if that is an intermediate: %w", s.cfg.CA, chain[0].Issuer, err)
+		} else if err != nil {
 			return fmt.Errorf("it must be valid for servers and clients, and signed by --tls-ca %s: %w", s.cfg.CA, err)
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ownRoot = slices.MaxFunc(roots, byExpiry)
 	return nil
 }
 

@@ -16,7 +16,9 @@ func (a *Authenticator) byCertificate(c *x509.Certificate) (auth.Caller, *auth.F
 	name, ok := certs.ClientName(c)
 	if !ok {
 		message := "the call has no credential: send an API key or a token as authorization: Bearer, or show a client certificate"
-		if c != nil {
+		if c != nil && certs.SPIFFEID(c) != "" {
+			message = "the certificate's SPIFFE id is not below spiffe_clients, or gives a name of more than 64 characters"
+		} else if c != nil {
 			message = "the certificate does not name weir://client/NAME: show one that does, or send an API key as authorization: Bearer"
 		}
 		return auth.Caller{}, &auth.Failure{Reason: auth.Missing, Message: message}

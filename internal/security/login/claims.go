@@ -1,78 +1,75 @@
 package login
 
 import (
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/coreos/go-oidc/v3/oidc"
-
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/security/auth"
 )
 
-// maxSubject is the longest subject, in bytes, that leaves a caller's name short enough for the history.
-const maxSubject = 250
+// claims are the payload of a verified token. Numbers are of type json.Number.
+type claims map[string]any
 
-// callerOf returns whom a verified token stands for. The claim holds names of roles, and entries domain:NAME.
-func callerOf(token *oidc.IDToken, claim string) (auth.Caller, error) {
-	unprintable := func(r rune) bool { return !strconv.IsPrint(r) }
-	if s := token.Subject; s == "" || len(s) > maxSubject || strings.ContainsFunc(s, unprintable) {
-		return auth.Caller{}, fmt.Errorf("the token's sub is not 1 to %d bytes of printable text", maxSubject)
-	}
-	var claims map[string]any
-	if token.Claims(&claims) != nil {
-		return auth.Caller{}, errors.New("the token's claims cannot be read")
-	}
-	c := auth.Caller{Name: auth.TokenPrefix + token.Subject}
-	c.Credential = c.Name
-	for _, entry := range entriesOf(claimAt(claims, claim)) {
-		kind, domain, _ := strings.Cut(entry, ":")
-		if role, err := auth.ParseRoles(entry); err == nil {
-			c.Roles |= role
-		} else if kind != entry && strings.EqualFold(kind, "domain") {
-			// An entry that was passed over could leave the caller with all domains.
-			if domain != auth.AllDomains && !bounds.IsName(domain) {
-				return auth.Caller{}, fmt.Errorf("claim %s has an entry domain:NAME whose name is neither * nor %s", claim, bounds.NameRule)
-			}
-			c.Scope = append(c.Scope, strings.Clone(domain))
-		}
-	}
-	slices.Sort(c.Scope)
-	if c.Scope = slices.Compact(c.Scope); len(c.Scope) > auth.MaxDomains {
-		return auth.Caller{}, fmt.Errorf("claim %s names more than %d domains", claim, auth.MaxDomains)
-	}
-	if len(c.Scope) == 0 {
-		c.Scope = auth.Scope{auth.AllDomains}
-	}
-	return c, nil
-}
-
-// claimAt returns the claim of a name, else the one that its dots lead to, else nil.
-func claimAt(claims map[string]any, name string) any {
-	if v, there := claims[name]; there {
+// at returns the claim of a name, else the one that its dots lead to, else nil. The names along such a path may
+// have dots themselves.
+func (c claims) at(name string) any {
+	if v, there := c[name]; there {
 		return v
 	}
-	first, rest, dotted := strings.Cut(name, ".")
-	if inner, ok := claims[first].(map[string]any); ok && dotted {
-		return claimAt(inner, rest)
+	for i := range len(name) {
+		if inner, ok := c[name[:i]].(map[string]any); ok && name[i] == '.' {
+			if v := claims(inner).at(name[i+1:]); v != nil {
+				return v
+			}
+		}
 	}
 	return nil
 }
 
-// entriesOf returns the texts in a list, or the words of a text.
-func entriesOf(claim any) (entries []string) {
-	switch v := claim.(type) {
-	case string:
-		return strings.Fields(v)
+// entries returns the values of a claim. A string is one value, except in scope and scp, which OAuth separates
+// with spaces. The values of an object are its keys that hold objects, which is how Zitadel lists roles.
+func (c claims) entries(name string) (entries []string) {
+	switch v := c.at(name).(type) {
+	case nil:
 	case []any:
 		for _, item := range v {
-			if text, ok := item.(string); ok {
-				entries = append(entries, text)
+			entries = append(entries, fmt.Sprint(item))
+		}
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			if inner, _ := v[key].(map[string]any); len(inner) > 0 {
+				entries = append(entries, key)
 			}
 		}
+	default:
+		if name == "scope" || name == "scp" {
+			return strings.Fields(fmt.Sprint(v))
+		}
+		return []string{fmt.Sprint(v)}
 	}
 	return entries
+}
+
+// unverified reports whether a claim is a mail address that the provider has not verified. Users can often type
+// any address into their profile.
+func (c claims) unverified(name string) bool {
+	return name == "email" && fmt.Sprint(c["email_verified"]) != "true"
+}
+
+// describe says what a token has in a claim, for a refusal.
+func (c claims) describe(name string) string {
+	switch {
+	case c.at("_claim_names."+name) != nil:
+		return fmt.Sprintf("the provider left out claim %s because it has too many values", name)
+	case c.at(name) == nil:
+		return fmt.Sprintf("claim %s is missing", name)
+	case c.unverified(name):
+		return "claim email does not count because email_verified is not true"
+	}
+	const shown = 8
+	entries := c.entries(name)
+	if len(entries) > shown {
+		return fmt.Sprintf("claim %s has %.100q and %d more", name, entries[:shown], len(entries)-shown)
+	}
+	return fmt.Sprintf("claim %s has %.100q", name, entries)
 }

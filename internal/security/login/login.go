@@ -52,7 +52,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, c auth.Credentials) (a
 	case strings.HasPrefix(c.Bearer, auth.KeyPrefix):
 		return a.byKey(c.Bearer)
 	case a.tokens != nil:
-		return a.tokens.caller(ctx, c.Bearer, c.Throttled)
+		return a.tokens.caller(ctx, c)
 	}
 	return auth.Caller{}, &auth.Failure{Reason: auth.Malformed, Message: "the credential is not an API key, weir_ID_SECRET, and this node takes no OIDC tokens"}
 }

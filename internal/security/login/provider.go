@@ -32,6 +32,7 @@ var (
 // fetches for every bad token, and trusts a key that was withdrawn until it does.
 type provider struct {
 	issuer     string
+	tokenFile  string
 	client     *http.Client
 	clock      clock.Clock
 	log        *slog.Logger
@@ -45,12 +46,16 @@ type provider struct {
 // A keySet is the outcome of a read. It is immutable.
 type keySet struct {
 	keys   []jose.JSONWebKey // of the last read that succeeded
+	found  *discovery        // of the same read; nil before it
 	due    int64             // when they are to be read again, nanoseconds since the Unix epoch
 	failed bool              // the last read did
 }
 
 func newProvider(cfg Config) *provider {
-	p := &provider{issuer: cfg.OIDC.Issuer, client: newClient(cfg.OIDC.Issuer), clock: cfg.Clock, log: cfg.Logger, turn: make(chan struct{}, 1)}
+	p := &provider{
+		issuer: cfg.OIDC.Issuer, tokenFile: cfg.OIDC.TokenFile, client: newClient(cfg.OIDC.Issuer, cfg.OIDC.RootCAs),
+		clock: cfg.Clock, log: cfg.Logger, turn: make(chan struct{}, 1),
+	}
 	for _, name := range algorithms {
 		p.algorithms = append(p.algorithms, jose.SignatureAlgorithm(name))
 	}
@@ -91,6 +96,21 @@ func (p *provider) verify(ctx context.Context, token string) ([]byte, error) {
 	return payload, err
 }
 
+// discover returns the provider's discovery document, or nil if it has never been read and cannot be read now.
+func (p *provider) discover(ctx context.Context) *discovery {
+	if had := p.keys.Load(); had.found == nil || p.clock.Now() >= had.due {
+		select {
+		case p.turn <- struct{}{}:
+			if p.keys.Load() == had {
+				p.refresh(ctx, had)
+			}
+			<-p.turn
+		case <-ctx.Done():
+		}
+	}
+	return p.keys.Load().found
+}
+
 // refresh reads the keys, if the rate allows it. The caller holds the turn.
 func (p *provider) refresh(ctx context.Context, had *keySet) {
 	now := p.clock.Now()
@@ -101,11 +121,11 @@ func (p *provider) refresh(ctx context.Context, had *keySet) {
 	// Others wait for this read too, so it does not end with its caller's deadline.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
 	defer cancel()
-	keys, err := fetchKeys(ctx, p.client, p.issuer)
-	next := &keySet{keys: keys, due: now + int64(keysAge), failed: err != nil}
+	keys, found, err := p.fetch(ctx)
+	next := &keySet{keys: keys, found: found, due: now + int64(keysAge), failed: err != nil}
 	switch {
 	case err != nil:
-		next.keys = had.keys
+		next.keys, next.found = had.keys, had.found
 		if !had.failed {
 			p.log.Warn("the keys of the OpenID provider cannot be read: tokens of unknown keys are refused",
 				"issuer", p.issuer, "err", fmt.Sprintf("%.300s", err.Error()))

@@ -21,8 +21,6 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 )
 
-type claims = map[string]any
-
 // An issuer is a small OpenID provider, and a node's Authenticator that trusts it.
 type issuer struct {
 	*Authenticator
@@ -137,6 +135,21 @@ func TestRolesAndDomainsOfTokens(t *testing.T) {
 		{"https://a.example/roles", claims{"https://a.example/roles": []any{"auditor"}}, "[auditor] [*]"},
 		{"", claims{"roles": []any{"admin", "domain:my shop"}}, "malformed"},
 		{"", claims{"roles": "admin domain: shop"}, "malformed"},
+		{"", claims{"roles": "Billing Admin"}, "[] [*]"},
+		{"", claims{"roles": "billing admin"}, "[] [*]"},
+		{"", claims{"roles": "reader Limiter offline_access"}, "[limiter reader] [*]"},
+		{"", claims{"roles": "reader other domain:shop"}, "[reader] [shop]"},
+		{"scp", claims{"scp": "User.Read reader"}, "[reader] [*]"},
+		{"", claims{"roles": []any{"reader", "Domain Users"}}, "[reader] [*]"},
+		{"", claims{"roles": []any{"reader", "/domain:shop"}}, "malformed"},
+		{"", claims{"roles": []any{"reader", " domain:shop"}}, "malformed"},
+		{"", claims{"roles": []any{"reader", "domains:shop"}}, "malformed"},
+		{"", claims{"roles": []any{"reader", "Domain = shop"}}, "malformed"},
+		{"", claims{"roles": []any{"reader", "/domain/shop"}}, "malformed"},
+		{"", claims{"roles": []any{"reader", claims{"domain": "shop"}}}, "malformed"},
+		{"", claims{"roles": []any{"reader", "domain:blog", "/domain:shop"}}, "[reader] [blog]"},
+		{"", claims{"roles": claims{"reader": claims{"4711": "shop.example"}, "admin": false}}, "[reader] [*]"},
+		{"access.weir.example.roles", claims{"access": claims{"weir.example": claims{"roles": []any{"reader"}}}}, "[reader] [*]"},
 	} {
 		i := newIssuer(t, tt.claim)
 		c, bad := i.Authenticate(t.Context(), auth.Credentials{Bearer: i.token(tt.has)})
@@ -201,7 +214,7 @@ func TestTheProviderFails(t *testing.T) {
 
 func TestKeysAreNotReadInTheClear(t *testing.T) {
 	i := newIssuer(t, "")
-	if err := getJSON(t.Context(), newClient("https://127.0.0.1"), i.url+"/keys", &claims{}); err == nil || i.fetches.Load() != 0 {
+	if err := getJSON(t.Context(), newClient("https://127.0.0.1", nil), i.url+"/keys", "", &claims{}); err == nil || i.fetches.Load() != 0 {
 		t.Errorf("an https issuer's keys were read by http: %v", err)
 	}
 	for issuer, ok := range map[string]bool{

@@ -3,6 +3,8 @@ package reputation
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,13 +30,15 @@ type Store interface {
 	Apply(context.Context, policystore.Change) (policystore.Result, error)
 }
 
-// Config configures a [Follower]. All fields are required.
+// Config configures a [Follower]. All fields but RootCAs are required.
 type Config struct {
 	Feeds []Feed
 	// Seeded reports whether the cluster has taken or refused its seed. An earlier write would make it refuse.
 	Seeded func() bool
 	Clock  clock.Clock
 	Logger *slog.Logger
+
+	RootCAs *x509.CertPool // verify the servers of feeds; nil = those of the system
 }
 
 // A Follower keeps the lists of feeds up to date while its node leads.
@@ -57,7 +61,9 @@ type state struct {
 
 // New returns a Follower, which does nothing before [Follower.Run].
 func New(cfg Config) *Follower {
-	return &Follower{cfg: cfg, client: newClient(), states: make([]state, len(cfg.Feeds))}
+	client := newClient()
+	client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: cfg.RootCAs, MinVersion: tls.VersionTLS12}
+	return &Follower{cfg: cfg, client: client, states: make([]state, len(cfg.Feeds))}
 }
 
 // Run follows the feeds until ctx ends. It reads one at a time, which bounds the memory.

@@ -4,7 +4,9 @@ package security
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -27,8 +29,9 @@ type Config struct {
 	TLS                 certs.Config // TLS is off if it names no certificate
 	GossipKeys, DataKey string
 
-	Auth, MetricsOpen bool
-	OIDC              login.OIDC
+	Auth, MetricsOpen   bool
+	OIDC                login.OIDC // Open fills in its Grants and RootCAs
+	OIDCGrants, ExtraCA string
 
 	AuditFile, AccessFile string // "" if that log is not written
 	AuditRetention        time.Duration
@@ -36,11 +39,13 @@ type Config struct {
 
 // A Security is the security of one node.
 type Security struct {
-	Certs *certs.Store // nil without TLS
-	Audit *audit.Log
+	Certs   *certs.Store // nil without TLS
+	Audit   *audit.Log
+	RootCAs *x509.CertPool // verify the servers that the node calls; nil = those of the system
 
 	// Attach sets these.
 	Guard    *access.Guard   // admits the calls of all front ends
+	CodeFlow *login.CodeFlow // nil unless people log in through the OpenID provider
 	Recorder *audit.Recorder // records the changes that are not entries of the replicated log
 
 	cfg        Config
@@ -58,12 +63,34 @@ func Open(cfg Config) (*Security, error) {
 	if err := s.openGossipKeys(); err != nil {
 		return nil, err
 	}
+	if err := s.openRoots(); err != nil {
+		return nil, fmt.Errorf("--extra-ca: %w", err)
+	}
+	if err := s.openOIDC(); err != nil {
+		return nil, err
+	}
 	chain := audit.Config{Path: cfg.AuditFile, Retention: cfg.AuditRetention, Ask: s.askAudit, Clock: cfg.Clock, Logger: cfg.Log}
 	if cfg.DataDir != "" {
 		chain.Mark = filepath.Join(cfg.DataDir, "audit.mark")
 	}
 	s.Audit = audit.New(chain)
 	return s, nil
+}
+
+// openOIDC completes the settings of OIDC, and checks that their files can be read.
+func (s *Security) openOIDC() (err error) {
+	o := &s.cfg.OIDC
+	o.RootCAs = s.RootCAs
+	if o.Grants, err = login.ParseGrants(s.cfg.OIDCGrants); err != nil {
+		return fmt.Errorf("--oidc-grants: %w", err)
+	}
+	if _, err := login.ReadSecret(o.TokenFile); err != nil {
+		return fmt.Errorf("--oidc-token-file: %w", err)
+	}
+	if _, err := login.ReadSecret(o.ClientSecretFile); err != nil {
+		return fmt.Errorf("--oidc-client-secret-file: %w", err)
+	}
+	return nil
 }
 
 // Attach builds the guard on the member's principals, and answers the other members' questions.
@@ -75,9 +102,10 @@ func (s *Security) Attach(m *member.Member) error {
 	s.Recorder = &audit.Recorder{Store: m.Store, Access: s.accessLog}
 	guard := access.Config{MetricsOpen: s.cfg.MetricsOpen, Record: s.accessLog.Record}
 	if s.cfg.Auth {
-		guard.Authenticator = login.New(login.Config{
+		logins := login.New(login.Config{
 			Principals: m.Store.Principals, OIDC: s.cfg.OIDC, Clock: s.cfg.Clock, Logger: s.cfg.Log,
 		})
+		guard.Authenticator, s.CodeFlow = logins, login.NewCodeFlow(logins)
 	}
 	s.Guard = access.New(guard)
 	m.Cluster.Handle(audit.Topic, s.Audit.Answer)

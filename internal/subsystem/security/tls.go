@@ -1,11 +1,14 @@
 package security
 
 import (
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/security/certs"
 )
 
@@ -23,15 +26,32 @@ func (s *Security) openCerts() (err error) {
 	if _, err := s.CertifiedID(s.cfg.NodeID); err != nil {
 		return err
 	}
-	for use, notAfter := range s.Certs.Uses() {
-		if err := s.cfg.Metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "weir_certificate_not_after_seconds", Help: "When the first certificate of a file in use expires, in Unix time.",
-			ConstLabels: prometheus.Labels{"use": use},
-		}, func() float64 { return float64(notAfter().Unix()) })); err != nil { //nolint:forbidigo // a date of the certificate
+	for use, validity := range s.Certs.Uses() {
+		labels := prometheus.Labels{"use": use}
+		end := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "weir_certificate_not_after_seconds", ConstLabels: labels,
+			Help: "When the first certificate in use of a file expires, in Unix time.",
+		}, func() float64 { return float64(validity().NotAfter.Unix()) }) //nolint:forbidigo // a date of the certificate
+		lifetime := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "weir_certificate_lifetime_seconds", ConstLabels: labels,
+			Help: "The whole validity period of the certificate in use that expires first.",
+		}, func() float64 { return validity().Lifetime().Seconds() })
+		if err := errors.Join(s.cfg.Metrics.Register(end), s.cfg.Metrics.Register(lifetime)); err != nil {
 			return fmt.Errorf("register metrics of certificates: %w", err)
 		}
 	}
 	return nil
+}
+
+// openRoots adds the authorities of ExtraCA to those of the system.
+func (s *Security) openRoots() (err error) {
+	if s.cfg.ExtraCA == "" {
+		return nil
+	}
+	if s.RootCAs, err = x509.SystemCertPool(); err != nil {
+		return err
+	}
+	return pemfile.LoadRoots(s.RootCAs, s.cfg.ExtraCA)
 }
 
 // CertifiedID returns the id of the node's certificate, or an error if the node has another. id is empty if it has none

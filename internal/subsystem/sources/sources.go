@@ -4,6 +4,7 @@ package sources
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"sync"
@@ -26,6 +27,7 @@ type Config struct {
 	GeoDB                  []string
 	// Isolated says that the node has neither a data directory nor a cluster to get policies from.
 	Isolated bool
+	RootCAs  *x509.CertPool // verify the servers of feeds; nil = those of the system
 }
 
 // A Sources is the sources of one node.
@@ -69,7 +71,9 @@ func (s *Sources) readFeeds() error {
 	if err != nil {
 		return fmt.Errorf("--feeds: %w", err)
 	}
-	s.feeds = reputation.New(reputation.Config{Feeds: feeds, Seeded: s.seeded.Load, Clock: s.cfg.Clock, Logger: s.cfg.Log})
+	s.feeds = reputation.New(reputation.Config{
+		Feeds: feeds, Seeded: s.seeded.Load, Clock: s.cfg.Clock, Logger: s.cfg.Log, RootCAs: s.cfg.RootCAs,
+	})
 	return s.cfg.Metrics.Register(s.feeds)
 }
 

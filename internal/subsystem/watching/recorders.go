@@ -36,7 +36,7 @@ const (
 
 var (
 	defaultAttributes = []string{"client_ip", "user", "client", "path", "method", "user_agent", reserved.Country, reserved.ASN}
-	defaultSecrets    = []string{"api_key", "token", "session", "password", "authorization"}
+	defaultSecrets    = []string{"api_key", "token", "session", "password", "authorization", "cookie", "secret"}
 )
 
 // A recorder records one aspect of the checks that a node decides.

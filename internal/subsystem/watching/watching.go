@@ -4,7 +4,10 @@ package watching
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"net/http"
 	"sync"
 
 	"github.com/weir-io/weir/internal/base/shed"
@@ -19,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/notify"
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -39,6 +43,7 @@ type Config struct {
 	DecisionLog        string
 	DecisionLogAllowed float64
 	Notify             string
+	RootCAs            *x509.CertPool // verify the servers of receivers; nil = those of the system
 	OTLPEndpoint       string
 	TraceShare         float64
 
@@ -85,7 +90,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		return err
 	}
 	w.alerts = alert.New(alert.Config{
-		NodeID: w.cfg.NodeID, Members: m.Cluster, Table: w.alertMembers, Cluster: m.Store.ClusterName, Receivers: w.receivers,
+		NodeID: w.cfg.NodeID, Members: m.Cluster, Table: w.alertMembers, Cluster: m.Store.ClusterName, Receivers: w.receivers, Transport: w.transport(),
 		Leader:   func() string { id, _ := m.Store.Leader(); return id },
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
@@ -143,4 +148,21 @@ func (w *Watching) Close() {
 			w.cfg.Log.Warn("the latest statistics of checks were not saved", "err", err)
 		}
 	}
+}
+
+// transport returns the transport to receivers, or nil for the notifier's own.
+func (w *Watching) transport() http.RoundTripper {
+	if w.cfg.RootCAs == nil {
+		return nil
+	}
+	trust := &tls.Config{RootCAs: w.cfg.RootCAs, MinVersion: tls.VersionTLS12}
+	return &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: trust}
+}
+
+// ClientLabel returns a client's id, or the hash that top keys show if the domain names its clients by a secret.
+func (w *Watching) ClientLabel(s *policy.Snapshot, domain, id string) string {
+	if attribute := s.ClientAttribute(domain); w.names.Hidden(attribute) {
+		return w.names.Value(s, attribute, id)
+	}
+	return id
 }

@@ -88,9 +88,9 @@ func startChromium(program string) (*chromium, error) {
 	if err := errors.Join(err, errIn, errOut); err != nil {
 		return nil, err
 	}
-	// The sandbox does not start as root, and the browser gets only the pages of the tests: no name resolves.
+	// The sandbox does not start as root, and the browser gets only the pages of the tests: only localhost resolves.
 	cmd := exec.Command(program, "--headless=new", "--remote-debugging-pipe", "--user-data-dir="+profile, "--no-sandbox",
-		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server", "--disable-background-networking",
+		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", "--no-proxy-server", "--disable-background-networking",
 		"--disable-component-update", "--disable-extensions", "--disable-sync", "--no-first-run", "--no-startup-window",
 		"--disable-gpu", "--disable-dev-shm-usage", "--disable-crash-reporter", "--password-store=basic",
 		"--disable-smooth-scrolling")

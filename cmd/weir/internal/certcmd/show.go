@@ -107,6 +107,8 @@ func describe(file string, c *x509.Certificate) description {
 	}
 	if id, err := certs.IdentityOf(c); err == nil {
 		d.Identity = id.String()
+	} else if id := certs.SPIFFEID(c); id != "" {
+		d.Identity = id
 	} else if !c.IsCA {
 		d.Problem = err.Error()
 	}

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -159,6 +160,9 @@ func (f *File) parse(path string, text []byte, flags []string) error {
 	return errors.Join(wrong...)
 }
 
+// tableFlag is the one setting with nested values. The flag takes them as YAML text.
+const tableFlag = "oidc-grants"
+
 func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 	at := node.Key.GetToken().Position
 	s := setting{key: node.Key.GetToken().Value, line: at.Line, column: at.Column}
@@ -179,6 +183,16 @@ func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 	}
 	if before, ok := f.settings[flag]; ok {
 		return bad("stands in line %d too: keep one of them", before.line)
+	}
+	if flag == tableFlag {
+		table, err := yamlfile.Strings(node.Value)
+		if err != nil {
+			return bad("%v", err)
+		}
+		text, _ := json.Marshal(table) // it has only maps, lists and strings
+		s.value = string(text)
+		f.settings[flag] = s
+		return nil
 	}
 	switch v := node.Value.(type) {
 	case *ast.SequenceNode:

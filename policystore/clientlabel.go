@@ -1,0 +1,27 @@
+package policystore
+
+import (
+	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/policystore/history"
+)
+
+// clientLabel is [Config.ClientLabel] under the policies in force.
+func (s *Store) clientLabel(domain, id string) string {
+	if s.cfg.ClientLabel == nil {
+		return id
+	}
+	return s.cfg.ClientLabel(s.Policies(), domain, id)
+}
+
+// labelClients replaces secret ids of clients in the plan of a change, which has one line for each of its first records.
+func (s *Store) labelClients(c *Change) {
+	for i, change := range c.Records[:min(len(c.Records), len(c.Plan), history.PlanLines)] {
+		sign, domain, id := "-", change.GetRemoveClient().GetDomain(), change.GetRemoveClient().GetName()
+		if put, err := records.ParseClient(change.GetClient()); err == nil {
+			sign, domain, id = "~", put.Domain, put.ID
+		}
+		if label := s.clientLabel(domain, id); id != "" && label != id {
+			c.Plan[i] = sign + " client " + domain + "/" + label
+		}
+	}
+}
