@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/statefile"
 )
 
 // sealedFiles are the files beside raft's folder that a data key encrypts. The others hold only names and numbers.
@@ -92,6 +93,9 @@ func (d *Dir) FinishSealing() error {
 		if err := os.Remove(filepath.Join(d.path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+	}
+	if err := (statefile.Dir{Path: d.path, Keys: d.keys}).Reseal(); err != nil {
+		return err
 	}
 	if err := errors.Join(d.resealBundle(), d.resealStream(countsFile, seal.Counts), d.resealStream(statsFile, seal.Stats)); err != nil {
 		return err

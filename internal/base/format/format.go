@@ -26,6 +26,10 @@ const (
 	Counts = 1
 	// Stats is the version of the statistics of checks in a data directory.
 	Stats = 1
+	// Alerts is the version of the state of alerts and silences in a data directory.
+	Alerts = 1
+	// Feeds is the version of the record of feeds' downloads in a data directory.
+	Feeds = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.
 	Envelope = 1
 )
