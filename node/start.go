@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/security"
 	"github.com/weir-io/weir/internal/subsystem/sources"
@@ -76,7 +77,8 @@ func (n *Node) openFiles() (self ring.Member, err error) {
 
 // attach connects the other subsystems to the member.
 func (n *Node) attach() error {
-	if err := errors.Join(n.storage.Attach(n.member), n.security.Attach(n.member), n.sources.Attach(n.member)); err != nil {
+	dir := statefile.Dir{Path: n.cfg.DataDir, Keys: n.storage.Keys, Logger: n.log}
+	if err := errors.Join(n.storage.Attach(n.member), n.security.Attach(n.member), n.sources.Attach(n.member, dir)); err != nil {
 		return err
 	}
 	return n.watching.Attach(n.member, n.security.Recorder)

@@ -48,3 +48,15 @@ func TestLists(t *testing.T) {
 	at("lists", "list").want(t, exitOK, "DOMAIN")
 	at("policy", "history", "-o", "json").want(t, exitOK, `"kind": "lists"`)
 }
+
+func TestPublishedLists(t *testing.T) {
+	t.Parallel()
+	n := apitest.Open(t, apitest.Shop)
+	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
+	const text = `{"prefixes":[{"ip_prefix":"192.0.2.0/24","service":"S3"},{"ip_prefix":"198.51.100.0/24","service":"EC2"}]}`
+	at("lists", "put", "shop", "s3", "--of", "client_ip", "-f", file(t, "a.json", text), "--select", "S3").want(t, exitOK, "1 value")
+	at("lists", "add", "shop", "s3", "-f", file(t, "cut.json", text[:60])).want(t, exitError, "cut.json:1", "cut off")
+	at("lists", "remove", "shop", "s3", "--select", "S3").want(t, exitUsage, "-f")
+	at("lists", "get", "shop", "s3").want(t, exitOK, "192.0.2.0/24")
+	at("lists", "put", "shop", "bot:oai-searchbot", "192.0.2.7", "--of", "client_ip").want(t, exitOK, "name it bot:searchbot")
+}

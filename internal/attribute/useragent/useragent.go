@@ -80,6 +80,9 @@ func scan(agent string) (seen sign, name string) {
 		if !known && soundsLikeBot(word) {
 			m.sign = botWord
 		}
+		if m.name == searchBot {
+			m.name = searchBotAfter(agent[:start])
+		}
 		seen |= m.sign
 		if m.name != "" && last != likeWord {
 			return seen, m.name
@@ -87,6 +90,19 @@ func scan(agent string) (seen sign, name string) {
 		last = m.sign
 	}
 	return seen, ""
+}
+
+// searchBotAfter returns the name of the bot whose header has the word SearchBot after a text. Several companies use
+// that word, each with its own addresses.
+func searchBotAfter(text string) string {
+	endsIn := func(end string) bool { return strings.EqualFold(text[max(len(text)-len(end), 0):], end) }
+	switch {
+	case text == "", endsIn("oai-"):
+		return searchBot
+	case endsIn("claude-"):
+		return claudeSearchBot
+	}
+	return ""
 }
 
 func inWord(c byte) bool {

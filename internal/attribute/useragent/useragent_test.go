@@ -67,3 +67,11 @@ func BenchmarkClassify(b *testing.B) {
 		Classify(chrome)
 	}
 }
+
+func TestSearchBotsOfDifferentCompanies(t *testing.T) {
+	for word, want := range map[string]string{"OAI-": "searchbot", "Claude-": "claude-searchbot", "Other-": ""} {
+		if class, name := Classify("Mozilla/5.0 (compatible; " + word + "SearchBot/1.0)"); class != Bot || name != want {
+			t.Errorf("%sSearchBot is the %v %q, want the bot %q", word, class, name, want)
+		}
+	}
+}

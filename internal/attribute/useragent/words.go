@@ -24,6 +24,9 @@ type meaning struct {
 	name string
 }
 
+// The names of OAI-SearchBot and Claude-SearchBot.
+const searchBot, claudeSearchBot = "searchbot", "claude-searchbot"
+
 // bots maps the name of each well-known bot to its other words. Bots with different published ranges have
 // different names.
 var bots = map[string]string{
@@ -31,9 +34,9 @@ var bots = map[string]string{
 	"bingbot": "msnbot bingpreview adidxbot", "bytespider": "", "ccbot": "", "chatgpt": "", "claudebot": "",
 	"discordbot": "", "dotbot": "", "duckduckbot": "", "facebookexternalhit": "facebot", "feedfetcher": "",
 	"feedly": "", "googlebot": "googleother inspectiontool", "gptbot": "", "linkedinbot": "", "mj12bot": "",
-	"perplexitybot": "", "petalbot": "", "pingdom": "", "pinterestbot": "", "searchbot": "", "semrushbot": "",
+	"perplexitybot": "", "petalbot": "", "pingdom": "", "pinterestbot": "", searchBot: "", "semrushbot": "",
 	"seznambot": "", "slackbot": "", "slurp": "", "statuscake": "", "telegrambot": "", "twitterbot": "",
-	"uptimerobot": "", "yandexbot": "yandeximages yandexmobilebot",
+	"uptimerobot": "", "yandexbot": "yandeximages yandexmobilebot", claudeSearchBot: "",
 }
 
 // signs lists the other words that say something. An unknown header is a tool, so the words of tools are only those

@@ -1,4 +1,5 @@
-// Package listedit reads the lines of files of values, and makes the changes that write them into a list.
+// Package listedit reads files of values and published lists of addresses, and makes the changes that write them
+// into a list.
 //
 // The command line and feeds share it. All functions are pure and safe for concurrent use.
 package listedit

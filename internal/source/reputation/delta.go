@@ -1,6 +1,7 @@
 package reputation
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -56,6 +57,16 @@ func (f *Feed) holdingOf(list *records.List, now time.Time) *holding {
 	return h
 }
 
+// digest identifies the values of a list and its action. If it changes between two reads, the source is needed again.
+func (h *holding) digest(list *records.List) []byte {
+	sum := sha256.New()
+	_, _ = fmt.Fprintln(sum, list.Attribute, list.Action, slices.Sorted(maps.Keys(h.own))) // a hash takes all
+	for _, value := range slices.Sorted(maps.Keys(h.others)) {
+		_, _ = fmt.Fprintln(sum, value, h.others[value].Except)
+	}
+	return sum.Sum(nil)
+}
+
 // A delta brings a list up to date.
 type delta struct {
 	changes          []*weirv1.RecordChange // none if it is up to date
@@ -63,9 +74,15 @@ type delta struct {
 }
 
 // deltaOf returns what makes old follow the networks that were read at now. old has no attribute if there is no list.
+// read is nil if the source has not changed.
 func (f *Feed) deltaOf(old *records.List, read networks, now time.Time) (d delta, err error) {
 	h := f.holdingOf(old, now)
-	if err := f.admit(old, h, len(read)); err != nil {
+	if read == nil {
+		read = networks{}
+		for value := range h.own {
+			read[value], _ = listedit.NetworkOf(value)
+		}
+	} else if err := f.admit(old, h, len(read)); err != nil {
 		return d, err
 	}
 	// All entries are renewed together. They seem to be from the future after max_age was lowered.

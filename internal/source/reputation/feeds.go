@@ -1,13 +1,15 @@
 // Package reputation makes lists of addresses follow files and URLs.
 //
 // The leader reads each [Feed] and writes the difference into an ordinary list. Entries carry the time at which they
-// end, so nothing else has to survive a restart or a change of leader. The package takes no part in checks.
+// end. All members keep the time of each feed's last download, so that a restart or a new leader does not repeat it.
+// The package takes no part in checks.
 //
-// [Follower.Run] does all work on its caller's goroutine. The metrics may be collected meanwhile.
+// A [Follower] is safe for concurrent use.
 package reputation
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/url"
@@ -32,6 +34,7 @@ import (
 type Feed struct {
 	domain, list, action string
 	file, url            string // one is empty
+	selection            string // the services or regions to read; empty = all
 	every, maxAge        time.Duration
 	minEntries           int // 0 = half of those in force
 }
@@ -39,20 +42,30 @@ type Feed struct {
 // mark returns the actor of the feed's changes, which is also the note of its entries.
 func (f *Feed) mark() string { return "feed:" + f.list }
 
+// key identifies the settings that decide what the feed writes. It does not reveal the URL.
+func (f *Feed) key() string {
+	settings := []string{f.domain, f.list, f.action, f.file, f.url, f.selection}
+	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %d %d", settings, f.maxAge, f.minEntries)))
+}
+
 // Bounds of a file of feeds.
 const (
 	maxFeeds = 32
 	maxDepth = 4
+	maxFile  = 256 << 10            // bytes
 	longest  = 365 * 24 * time.Hour // of every and max_age
 )
 
-var fieldNames = []string{"domain", "list", "file", "url", "every", "max_age", "action", "min_entries"}
+var fieldNames = []string{"domain", "list", "file", "url", "every", "max_age", "action", "min_entries", "select"}
 
 // ReadFeeds reads a file of feeds. Its errors name file and line, and quote no URL.
 func ReadFeeds(path string) ([]Feed, error) {
 	text, err := smallfile.Read(path)
 	if err != nil {
 		return nil, err
+	}
+	if len(text) > maxFile {
+		return nil, fmt.Errorf("%s has more than %d KiB: give the file that names the feeds, not a list", path, maxFile>>10)
 	}
 	file, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth})
 	if bad != nil {
@@ -85,7 +98,7 @@ func feedOf(item ast.Node, dir string) (Feed, error) {
 	}
 	f := Feed{
 		domain: fields["domain"], list: fields["list"], action: strings.ToLower(cmp.Or(fields["action"], "none")),
-		file: fields["file"], url: fields["url"],
+		file: fields["file"], url: fields["url"], selection: fields["select"],
 	}
 	switch {
 	case f.domain != document.Global && !bounds.IsName(f.domain):

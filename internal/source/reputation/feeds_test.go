@@ -39,6 +39,7 @@ func TestWrongFeeds(t *testing.T) {
 	const named = "domain: d, list: l, "
 	for fields, want := range map[string]string{
 		"list: l, file: f":                                ":2: domain is missing",
+		strings.Repeat(" ", maxFile):                      "more than 256 KiB",
 		"domain: d, file: f":                              "list is missing",
 		"domain: d, list: l":                              "either file or url",
 		named + "file: f, url: 'http://u:SECRET@a.test'":  "either file or url",

@@ -12,18 +12,26 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/weir-io/weir/internal/source/listedit"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // Bounds of one read.
 const (
-	maxBytes     = 16 << 20 // packed, and unpacked
-	maxRedirects = 5
-	fetchTimeout = 30 * time.Second
+	maxBytes      = 16 << 20 // packed, and unpacked
+	maxRedirects  = 5
+	fetchTimeout  = 30 * time.Second
+	maxValidator  = 256 // bytes of an ETag or a Last-Modified
+	maxRetryAfter = 24 * time.Hour
+	// All feeds download at the same time, but only maxLarge of them hold more than smallBytes.
+	smallBytes = 1 << 20
+	maxLarge   = 4
 )
 
 var (
 	errTooLarge  = fmt.Errorf("the source has more than %d MiB", maxBytes>>20)
-	errCutOff    = errors.New("the source is cut off or damaged")
+	errCutOff    = listedit.ErrCutOff
 	errRedirects = fmt.Errorf("the server redirects more than %d times", maxRedirects)
 	errDowngrade = errors.New("the server redirects from https to http")
 )
@@ -45,28 +53,6 @@ func newClient() *http.Client {
 	}
 }
 
-// fetch returns the content of the feed's source, unpacked. Its errors quote neither URL nor content.
-func (f *Feed) fetch(ctx context.Context, client *http.Client) (text []byte, err error) {
-	if f.file != "" {
-		text, err = readFile(f.file)
-	} else {
-		text, err = download(ctx, client, f.url)
-	}
-	if err != nil || !isGzip(text) {
-		return text, err
-	}
-	r, err := gzip.NewReader(bytes.NewReader(text))
-	if err == nil {
-		text, err = readBounded(r)
-	}
-	if err != nil && !errors.Is(err, errTooLarge) {
-		err = errCutOff
-	}
-	return text, err
-}
-
-func isGzip(text []byte) bool { return bytes.HasPrefix(text, []byte("\x1f\x8b")) }
-
 func readBounded(r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
 	if len(text) > maxBytes {
@@ -87,30 +73,77 @@ func readFile(path string) ([]byte, error) {
 	return readBounded(file)
 }
 
-func download(ctx context.Context, client *http.Client, address string) ([]byte, error) {
+// A download is one request for a feed's URL.
+type download struct {
+	client *http.Client
+	slots  chan struct{} // has an element for each large download
+	large  bool          // this download has an element in slots
+
+	status int // 0 if there was no response
+	header http.Header
+	body   []byte
+}
+
+// get sends the request, conditionally if known has validators. Its errors quote neither URL nor content.
+func (d *download) get(ctx context.Context, address string, known *weirv1.FeedPoll) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, withoutSecrets(err)
+		return withoutSecrets(err)
 	}
+	for name, value := range map[string][]byte{"If-None-Match": known.GetEtag(), "If-Modified-Since": known.GetLastModified()} {
+		if len(value) > 0 {
+			req.Header.Set(name, string(value))
+		}
+	}
+	conditional := len(req.Header) > 0
 	req.Header.Set("User-Agent", "weir")
-	resp, err := client.Do(req)
+	resp, err := d.client.Do(req)
 	if err != nil {
-		return nil, withoutSecrets(err)
+		return withoutSecrets(err)
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the server answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+	d.status, d.header = resp.StatusCode, resp.Header
+	if d.status == http.StatusNotModified && conditional {
+		return nil
 	}
-	text, err := readBounded(resp.Body)
-	if err != nil {
-		return nil, withoutSecrets(err)
+	if d.status != http.StatusOK {
+		return fmt.Errorf("the server answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+	}
+	if err := d.read(resp.Body); err != nil {
+		return withoutSecrets(err)
 	}
 	// If only the end of the connection ends the body, the last line may be a part of an address.
 	unframed := resp.ProtoMajor == 1 && resp.ContentLength < 0 && len(resp.TransferEncoding) == 0 && !resp.Uncompressed
-	if unframed && !isGzip(text) && len(text) > 0 && text[len(text)-1] != '\n' && text[len(text)-1] != '}' {
-		return nil, errCutOff
+	if unframed && !listedit.IsGzip(d.body) && len(d.body) > 0 && !bytes.ContainsAny(d.body[len(d.body)-1:], "\n}]") {
+		return errCutOff
 	}
-	return text, nil
+	return nil
+}
+
+func (d *download) read(body io.Reader) (err error) {
+	if d.body, err = io.ReadAll(io.LimitReader(body, smallBytes)); err != nil || len(d.body) < smallBytes {
+		return err
+	}
+	d.slots <- struct{}{} // the holders of slots have deadlines
+	d.large = true
+	d.body, err = readBounded(io.MultiReader(bytes.NewReader(d.body), body))
+	return err
+}
+
+// release frees the body.
+func (d *download) release() {
+	if d.large {
+		<-d.slots
+	}
+	d.body, d.large = nil, false
+}
+
+// validator returns a field of the response, or nil if it is too long to keep.
+func (d *download) validator(name string) []byte {
+	if value := d.header.Get(name); len(value) <= maxValidator {
+		return []byte(value)
+	}
+	return nil
 }
 
 // withoutSecrets returns the cause of an error of package http, whose own text may quote the URL or the answer.

@@ -35,11 +35,13 @@ func addresses(n int) string {
 
 // outcome returns the sorted values of a feed's source, or its error.
 func outcome(t *testing.T, f *Feed, client *http.Client) string {
-	text, err := f.fetch(t.Context(), client)
-	if err != nil {
-		return err.Error()
+	source := &download{client: client}
+	if f.url != "" {
+		if err := source.get(t.Context(), f.url, nil); err != nil {
+			return err.Error()
+		}
 	}
-	all, err := parse(text)
+	all, err := f.networksOf(source)
 	if err != nil {
 		return err.Error()
 	}
@@ -88,6 +90,14 @@ func TestBadSources(t *testing.T) {
 		{`{"prefixes":[{"ipv4Prefix":"192.0.2.1"}`, "the JSON is cut off"},
 		{`{"prefixes":[{"ipv4Prefix":"192.0.2.1"}]`, "the JSON is cut off"},
 		{`{"prefixes":[{"SECRET":"192.0.2.1"}]}`, "neither ipv4Prefix"},
+		{`{"cidr":"192.0.2.1","sblid":"SBL1"}` + "\n", "cut off"},
+		{`{"cidr":"192.0.2.1"} {"type":"metadata","records":2}`, "announces 2 records and has 1"},
+		{"192.0.2.9-192.0.2.1", "the lower one first"},
+		{"192.0.2.1-9", "two whole addresses"},
+		{"192.0.2.1-2001:db8::1", "two whole addresses"},
+		{"0.0.0.0-255.255.255.255", "wider than /8"},
+		{"192.0.2.1 192.0.2.9", "neither"},
+		{"192.0.2.0\t192.0.2.9\t24", "of one network"},
 		{whole[:len(whole)-4], "cut off"},
 		{packed(strings.Repeat("\n", maxBytes+1)), "more than 16 MiB"},
 		{addresses(records.MaxEntries + 1), "at most 100000"},
@@ -145,6 +155,48 @@ func TestDownloads(t *testing.T) {
 		got := outcome(t, &Feed{url: strings.Replace(base, "//", "//user:SECRET@", 1) + path + "?key=SECRET"}, client)
 		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
 			t.Errorf("%s: %s, want %q and no secret", path, got, want)
+		}
+	}
+}
+
+func TestPublishedLists(t *testing.T) {
+	const (
+		v4, v6, both = "192.0.2.0/24", "2001:db8::/32", "192.0.2.0/24 2001:db8::/32"
+
+		aws = `{"syncToken":"1","prefixes":[{"ip_prefix":"192.0.2.0/24","region":"GLOBAL","service":"CLOUDFRONT"}],
+			"ipv6_prefixes":[{"ipv6_prefix":"2001:db8::/32","region":"eu-west-1","service":"EC2"}]}`
+		azure = `{"cloud":"Public","values":[{"name":"Sql","properties":{"region":"","addressPrefixes":["192.0.2.0/24"]}},
+			{"name":"AzureFrontDoor.Backend","properties":{"addressPrefixes":["2001:db8::/32"],"networkFeatures":null}}]}`
+		github = `{"verifiable_password_authentication":false,"ssh_keys":["ssh-ed25519 AAAA"],"hooks":["192.0.2.0/24"],
+			"actions":["2001:db8::/32"],"domains":{"website":["*.example.test"]}}`
+	)
+	for _, tt := range []struct{ text, selection, want string }{
+		{aws, "", both},
+		{aws, "cloudfront", v4},
+		{aws, "CLOUDFRONT, eu-west-1", both},
+		{aws, "EC2,S4", `the source has no service or region "S4": select a name that it has`},
+		{azure, "", both},
+		{azure, "AzureFrontDoor.Backend", v6},
+		{github, "", both},
+		{github, "hooks", v4},
+		{`{"addresses":["192.0.2.0/24"],"ipv6_addresses":["2001:db8::/32"]}`, "", both},
+		{`["192.0.2.0/24", "2001:db8::/32"]`, "", both},
+		{v4, "hooks", "the source is not JSON, so it has no services or regions to select"},
+		{"Start\tEnd\tNetblock\n192.0.2.0\t192.0.2.255\t24\t1201\tEXAMPLE NET\tXX\tNone\n", "", v4},
+		{"192.0.2.1 - 192.0.2.8 # ours", "", "192.0.2.1 192.0.2.2/31 192.0.2.4/30 192.0.2.8"},
+		{"255.255.255.254-255.255.255.255\n2001:db8::-2001:db8::ff", "", "2001:db8::/120 255.255.255.254/31"},
+		{"ExitNode 00AB\nPublished 2026-01-02 03:04:05\nExitAddress 192.0.2.7 2026-01-02 03:04:05\n", "", "192.0.2.7"},
+	} {
+		feed := &Feed{file: write(t, t.TempDir(), "list", tt.text), selection: tt.selection}
+		if got := outcome(t, feed, nil); got != tt.want {
+			t.Errorf("%q of %s: got %s, want %s", tt.selection, tt.text, got, tt.want)
+		}
+	}
+	for _, text := range []string{aws, azure, github} {
+		for end := range len(text) {
+			if _, err := parse([]byte(text[:end]), ""); err == nil {
+				t.Errorf("%s is taken as whole", text[:end])
+			}
 		}
 	}
 }

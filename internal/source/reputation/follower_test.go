@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
 	logstate "github.com/weir-io/weir/policystore/state"
@@ -19,7 +20,8 @@ import (
 type rig struct {
 	*Follower
 	t               *testing.T
-	dir             string
+	peer            *Follower // another member, or nil
+	dir, dataDir    string
 	feed            Feed
 	state           logstate.State
 	at              time.Time
@@ -36,7 +38,21 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) restart() {
-	r.Follower = New(Config{Feeds: []Feed{r.feed}, Seeded: func() bool { return r.seeded }, Clock: r, Logger: slog.New(slog.DiscardHandler)})
+	log := slog.New(slog.DiscardHandler)
+	r.Follower = New(Config{
+		Feeds: []Feed{r.feed}, Members: r, Dir: statefile.Dir{Path: r.dataDir, Logger: log},
+		Seeded: func() bool { return r.seeded }, Clock: r, Logger: log,
+	})
+}
+
+func (*rig) Handle(string, func(context.Context, []byte) ([]byte, error)) {}
+
+func (r *rig) Gather(ctx context.Context, _ string, question []byte) (map[string][]byte, map[string]error) {
+	if r.peer == nil {
+		return nil, nil
+	}
+	answer, _ := pollsTopic.Serve(ctx, question, r.peer.answer)
+	return map[string][]byte{"peer": answer}, nil
 }
 
 func (r *rig) Now() int64                { return r.at.UnixNano() }
@@ -66,6 +82,7 @@ func (r *rig) put(fields string) {
 func (r *rig) pass(d time.Duration) {
 	r.at = r.at.Add(d)
 	r.round(r.t.Context(), r)
+	r.tries.Wait()
 }
 
 // want checks the values in force, with ! before exceptions, and the number of writes so far.
@@ -83,7 +100,7 @@ func (r *rig) want(values string, writes int) {
 	}
 }
 
-// wantMetrics checks age, entries and failures, as far as they are given.
+// wantMetrics checks age, entries, failures and up, as far as they are given.
 func (r *rig) wantMetrics(want ...float64) {
 	r.t.Helper()
 	registry := prometheus.NewPedanticRegistry()
@@ -111,7 +128,7 @@ func TestOnlyASeededLeaderWrites(t *testing.T) {
 	r.seeded = true
 	r.pass(time.Second)
 	r.want("10.0.0.1", 1)
-	r.wantMetrics(0, 1, 0)
+	r.wantMetrics(0, 1, 0, 1)
 	r.leading = false
 	r.pass(time.Second)
 	r.wantMetrics(0)
@@ -134,11 +151,11 @@ func TestEntriesAreRenewedAndEnd(t *testing.T) {
 	r.restart()
 	r.pass(23 * time.Hour)
 	r.want("10.0.0.2 10.0.0.3", 3)
-	r.wantMetrics(23*3600, 2, 1)
+	r.wantMetrics(23*3600, 2, 1, 0)
 	r.pass(time.Hour)
 	r.want("", 3)
 	r.pass(time.Minute) // the second retry waits for two
-	r.wantMetrics(24*3600+60, 0, 2)
+	r.wantMetrics(24*3600+60, 0, 2, 0)
 	r.source("10.0.0.3")
 	r.pass(time.Minute)
 	r.want("10.0.0.3", 4)
@@ -172,7 +189,7 @@ func TestListOfAnotherKindIsLeftAlone(t *testing.T) {
 		r.source("10.0.0.2")
 		r.pass(0)
 		r.want("10.0.0.1", 0)
-		r.wantMetrics(0, 0, 1)
+		r.wantMetrics(0, 0, 1, 0)
 	}
 }
 
@@ -209,5 +226,5 @@ func TestLargeListIsWrittenInParts(t *testing.T) {
 	r.failAt = 3
 	r.pass(0)
 	r.pass(time.Minute)
-	r.wantMetrics(0, n, 1)
+	r.wantMetrics(0, n, 1, 1)
 }

@@ -11,8 +11,10 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/source/reputation"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/policystore"
@@ -38,6 +40,7 @@ type Sources struct {
 	feeds  *reputation.Follower // nil if there are no feeds
 	places *geo.Database        // nil without GeoDB
 
+	firstFeeds   []reputation.Feed // as Open has read them
 	seedDocs     []policystore.Document
 	seedWarnings []string
 	seeded       atomic.Bool // the log has taken or refused seedDocs
@@ -51,7 +54,7 @@ func Open(cfg Config) (s *Sources, err error) {
 		return nil, err
 	}
 	s.seeded.Store(len(s.seedDocs) == 0)
-	if err := s.readFeeds(); err != nil {
+	if s.firstFeeds, err = s.readFeeds(); err != nil {
 		return nil, err
 	}
 	if len(cfg.GeoDB) > 0 {
@@ -63,23 +66,41 @@ func Open(cfg Config) (s *Sources, err error) {
 }
 
 // readFeeds reads the file of Config.Feeds.
-func (s *Sources) readFeeds() error {
+func (s *Sources) readFeeds() ([]reputation.Feed, error) {
 	if s.cfg.Feeds == "" {
-		return nil
+		return nil, nil
 	}
 	feeds, err := reputation.ReadFeeds(s.cfg.Feeds)
 	if err != nil {
-		return fmt.Errorf("--feeds: %w", err)
+		return nil, fmt.Errorf("--feeds: %w", err)
 	}
-	s.feeds = reputation.New(reputation.Config{
-		Feeds: feeds, Seeded: s.seeded.Load, Clock: s.cfg.Clock, Logger: s.cfg.Log, RootCAs: s.cfg.RootCAs,
-	})
-	return s.cfg.Metrics.Register(s.feeds)
+	return feeds, nil
+}
+
+// Reload reads the file of feeds again, unless it is a pipe. After an error the feeds stay as they were.
+func (s *Sources) Reload() error {
+	if s.feeds == nil || filepoll.Irregular(s.cfg.Feeds) {
+		return nil
+	}
+	feeds, err := s.readFeeds()
+	if err == nil {
+		s.feeds.SetFeeds(feeds)
+	}
+	return err
 }
 
 // Attach connects the sources to the member's log, and answers the other members' questions.
-func (s *Sources) Attach(m *member.Member) error {
+func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 	s.member = m
+	if s.cfg.Feeds != "" {
+		s.feeds = reputation.New(reputation.Config{
+			RootCAs: s.cfg.RootCAs,
+			Feeds:   s.firstFeeds, Members: m.Cluster, Dir: dir, Seeded: s.seeded.Load, Clock: s.cfg.Clock, Logger: s.cfg.Log,
+		})
+		if err := s.cfg.Metrics.Register(s.feeds); err != nil {
+			return err
+		}
+	}
 	s.files = follow.New(follow.Config{
 		NodeID: m.Self.ID, Path: s.cfg.Policies, Follow: s.cfg.PoliciesFollow,
 		Store: m.Store, Members: m.Cluster, Logger: s.cfg.Log,

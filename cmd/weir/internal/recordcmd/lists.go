@@ -69,6 +69,9 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	warnOfCase(s, c.Of)
+	if problem := listedit.UnknownBot(name); problem != "" {
+		s.Warn("%s", problem)
+	}
 	values, empty, err := c.values(s, c.Of, args)
 	if err != nil {
 		return err

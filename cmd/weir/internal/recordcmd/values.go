@@ -1,8 +1,9 @@
 package recordcmd
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -20,7 +21,16 @@ import (
 
 // valueFiles is the flag that names files of a list's values.
 type valueFiles struct {
-	File []string `short:"f" sep:"none" placeholder:"FILE" help:"Values, one a line; # and ; begin comments; - for standard input. Repeatable."`
+	File   []string `short:"f" sep:"none" placeholder:"FILE" help:"Values, one a line, or a published list of addresses; - for standard input. Repeatable."`
+	Select string   `placeholder:"NAME,…" help:"Read only these services or regions from the JSON of a cloud provider."`
+}
+
+// Validate is called by the parser of the command line.
+func (f *valueFiles) Validate() error {
+	if f.Select != "" && len(f.File) == 0 {
+		return errors.New("--select chooses from a file: give one with -f")
+	}
+	return nil
 }
 
 // remoteAddress is the attribute in which Envoy sends the client's address.
@@ -49,7 +59,7 @@ func (f *valueFiles) values(s *console.Streams, attribute string, args []string)
 		}
 	}
 	for _, path := range f.File {
-		count, err := readValues(s, attribute, path, add)
+		count, err := f.readValues(s, attribute, path, add)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -63,35 +73,70 @@ func (f *valueFiles) values(s *console.Streams, attribute string, args []string)
 	return all, empty, nil
 }
 
+// maxSource bounds a file of values in bytes, also after it is decompressed.
+const maxSource = 256 << 20
+
+// readSource returns the text of a file, or of standard input.
+func readSource(path string, in io.Reader) ([]byte, error) {
+	if path != files.Stdin {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = file.Close() }() // it was only read
+		if info, err := file.Stat(); err == nil && info.Size() > maxSource {
+			return nil, fmt.Errorf("%s: the file has more than %d MiB: divide it", path, maxSource>>20)
+		}
+		in = file
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxSource+1))
+	if err == nil {
+		text, err = listedit.Text(text, maxSource)
+	}
+	return text, inFile(path, err)
+}
+
+// inFile adds the name of a file to an error, which may be nil.
+func inFile(path string, err error) error {
+	if at, ok := errors.AsType[*listedit.LineError](err); ok {
+		return fmt.Errorf("%s:%d: %w", input.Name(path), at.Line, at.Err)
+	} else if err != nil {
+		return fmt.Errorf("%s: %w", input.Name(path), err)
+	}
+	return nil
+}
+
 // readValues calls add with the values of a file, and counts them.
-func readValues(s *console.Streams, attribute, path string, add func(string) error) (count int, err error) {
-	text, err := files.ReadOne(path, s.In)
+func (f *valueFiles) readValues(s *console.Streams, attribute, path string, add func(string) error) (count int, _ error) {
+	text, err := readSource(path, s.In)
 	if err != nil {
 		return 0, err
 	}
-	number, warned := 0, false
-	for line := range bytes.Lines(text) {
-		number++
-		value := listedit.ValueOf(string(bytes.TrimSpace(line)))
-		if value == "" {
-			continue
-		}
-		if attribute == remoteAddress && !listedit.IsAddress(value) {
-			err = fmt.Errorf("%.64q is neither an address nor a network: write 192.0.2.7 or 192.0.2.0/24", value)
-		} else {
-			err = add(value)
-		}
-		if err != nil {
-			return 0, fmt.Errorf("%s:%d: %w", input.Name(path), number, err)
-		}
+	if attribute == document.ClientIP || attribute == remoteAddress || f.Select != "" {
+		err = listedit.ReadAddresses(text, f.Select, func(value string) error {
+			if attribute != document.ClientIP && !listedit.IsAddress(value) {
+				return fmt.Errorf("%.64q is neither an address nor a network: write 192.0.2.7 or 192.0.2.0/24", value)
+			}
+			count++
+			return add(value)
+		})
+		return count, inFile(path, err)
+	}
+	warned := listedit.IsJSON(text)
+	if warned {
+		s.Warn("each line of %s is taken as a text: JSON is read only for lists of client_ip or remote_address",
+			input.Name(path))
+	}
+	err = listedit.ReadLines(text, func(line int, value string) error {
 		if end := strings.IndexAny(value, " \t,|-"); !warned && end > 0 && listedit.IsAddress(value[:end]) {
 			s.Warn("%s:%d: %.64q is taken as a text, which no address equals: write one address or network a line",
-				input.Name(path), number, value)
+				input.Name(path), line, value)
 			warned = true
 		}
 		count++
-	}
-	return count, nil
+		return add(value)
+	})
+	return count, inFile(path, err)
 }
 
 // warnOfCase warns of an attribute that differs only in letter case from one that weir or Envoy makes.
