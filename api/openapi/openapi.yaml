@@ -262,6 +262,16 @@ paths:
         "200": {description: The alerts of the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Alerts"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/silences:
+    post:
+      operationId: putSilence
+      tags: [watching]
+      summary: Create, replace or end the silence of an alert
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/PutSilence"}}}}
+      responses:
+        "200": {description: The changed silence., content: {application/json: {schema: {$ref: "#/components/schemas/Silenced"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/incidents:
     get:
       operationId: listIncidents
@@ -1291,6 +1301,38 @@ components:
           items: {$ref: "#/components/schemas/Alert"}
           description: "Every alert: once for each instance that is pending or fires, and otherwise once as inactive. Firing ones come first."
         receivers: {type: array, items: {$ref: "#/components/schemas/AlertReceiver"}, description: The receivers of notifications at the judge.}
+        silences: {type: array, items: {$ref: "#/components/schemas/Silence"}, description: The silences in force.}
+    PutSilence:
+      description: A change of the silence with this alert and these labels.
+      type: object
+      additionalProperties: false
+      required: [alert]
+      properties:
+        alert: {type: string, description: The name of the alert.}
+        labels: {type: object, additionalProperties: {type: string}, description: Only instances with all these labels are silenced.}
+        until: {type: string, format: date-time, description: At most 30 days from now. Required unless end is set.}
+        reason: {type: string, maxLength: 256, description: Why it is set.}
+        end: {type: boolean, description: Ends the silence now.}
+    Silenced:
+      description: The result of a change of a silence.
+      type: object
+      additionalProperties: false
+      required: [silence, missing]
+      properties:
+        silence: {$ref: "#/components/schemas/Silence"}
+        missing: {type: array, items: {type: string}, description: The members that did not confirm it.}
+    Silence:
+      description: A silence of an alert or of some of its instances.
+      type: object
+      additionalProperties: false
+      required: [alert, labels, until, reason, actor, changed]
+      properties:
+        alert: {type: string, description: The name of the alert.}
+        labels: {type: object, additionalProperties: {type: string}, description: Only instances with all these labels are silenced.}
+        until: {type: string, format: date-time, description: When it ends.}
+        reason: {type: string, description: Why it was set.}
+        actor: {type: string, description: The principal that set it; empty if auth is off.}
+        changed: {type: string, format: date-time, description: When it was last changed.}
     Alert:
       description: "One alert, or one instance of it."
       type: object
@@ -1305,6 +1347,7 @@ components:
         summary: {type: string, description: "What is the case, or if it is inactive, when it fires."}
         description: {type: string, description: "What it means, and what to do first."}
         runbook_url: {type: string, description: Its section of the runbooks.}
+        silenced_until: {type: string, format: date-time, description: Until when it is silenced; absent if it is not.}
     AlertReceiver:
       description: One receiver of notifications.
       type: object

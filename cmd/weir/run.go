@@ -43,6 +43,7 @@ type cli struct {
 	Usage       watchcmd.Usage       `cmd:"" group:"Watch" help:"Count checks by client, path, domain, policy or hour."`
 	Cost        watchcmd.Cost        `cmd:"" group:"Watch" help:"Divide CPU time, memory and money among domains."`
 	Alerts      watchcmd.Alerts      `cmd:"" group:"Watch" help:"List every alert with its state."`
+	Silence     watchcmd.Silence     `cmd:"" group:"Watch" help:"Keep an alert from its receivers for a time."`
 	Security    securitycmd.Security `cmd:"" group:"Watch" help:"List attacks, and answer them."`
 	Violations  watchcmd.Violations  `cmd:"" group:"Watch" help:"List or follow who is limited, why and since when."`
 	Policy      policycmd.Policy     `cmd:"" group:"Operate" help:"Validate, apply and read policies."`

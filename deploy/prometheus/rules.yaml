@@ -232,12 +232,14 @@ groups:
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirunusualtraffic
 
       - alert: WeirNotificationsFail
-        expr: sum by (job, receiver) (rate(weir_notifications_total{job="weir", outcome="failed"}[3m])) > 0
+        expr: |
+          sum by (job, receiver) (rate(weir_notifications_total{job="weir", outcome="failed"}[3m])) > 0
+            or min by (job, receiver) (weir_receiver_up{job="weir"}) == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "messages to the receiver {{ $labels.receiver }} fail"
-          description: "The receiver hears of no alerts. weir keeps trying, and the leader's log has the error."
+          description: "The receiver hears of no alerts. The command `weir alerts` shows its answer."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnotificationsfail
 
       - alert: WeirCold
@@ -275,6 +277,15 @@ groups:
           summary: "the policy files of {{ $labels.instance }} are not in force"
           description: "Most nodes that follow files must have the same ones. The node's log says what each has."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirpolicyfilesdiffer
+
+      - alert: WeirFeedFails
+        expr: min by (job, domain, list) (weir_feed_up{job="weir"}) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the feed of the list {{ $labels.domain }}/{{ $labels.list }} fails"
+          description: "The list keeps its entries until they pass max_age. The leader's log has the error."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirfeedfails
 
       - alert: WeirSnapshotStale
         expr: weir_snapshot_lag_seconds{job="weir"} > 60
@@ -370,6 +381,27 @@ groups:
           summary: "{{ $value | humanizePercentage }} of what {{ $labels.domain }}/{{ $labels.policy }} allows is near its limit"
           description: "These checks leave less than 20 % of their limit. A little more traffic will be denied."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirlimitnear
+
+      - alert: WeirTargetsMissing
+        expr: |
+          absent(up{job="weir"})
+            or count by (job) (up{job="weir"})
+              < max by (job) (sum by (job, instance) (weir_members{job="weir", state!="leaving"}))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node, or fewer than the cluster has members"
+          description: "Look for pods that are deleted, evicted or pending, and check the discovery of targets."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirtargetsmissing
+
+      - alert: WeirTargetsMissing
+        expr: count by (job) (up{job="weir"}) < max_over_time(count by (job) (up{job="weir"})[1h:1m])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus finds fewer nodes than earlier in the last hour"
+          description: "Unless you have scaled the cluster down, look for pods that are deleted, evicted or pending."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirtargetsmissing
 
   # Rules that read days of samples run less often.
   - name: weir-usage

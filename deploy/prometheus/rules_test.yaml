@@ -17,6 +17,40 @@ tests:
         expr: count by (instance) (ALERTS{alertname="WeirNodeDown", alertstate="firing"})
         exp_samples: [{labels: '{instance="n2"}', value: 1}]
 
+  - name: a pod vanishes and is given up, and later the last one vanishes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="weir", instance="n1"}', values: 1x16 stale}
+      - {series: 'up{job="weir", instance="n2"}', values: 1x2 stale}
+      - {series: 'weir_members{job="weir", instance="n1", state="up"}', values: 2x2 1x13 stale}
+      - {series: 'weir_members{job="weir", instance="n1", state="silent"}', values: 0x2 1x9 0x3 stale}
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'count by (severity) (ALERTS{alertname="WeirTargetsMissing", alertstate="firing"})'}
+      - eval_time: 5m
+        expr: count by (severity) (ALERTS{alertname="WeirTargetsMissing", alertstate="firing"})
+        exp_samples: [{labels: '{severity="critical"}', value: 1}]
+      - eval_time: 15m
+        expr: count by (severity) (ALERTS{alertname="WeirTargetsMissing", alertstate="firing"})
+        exp_samples: [{labels: '{severity="warning"}', value: 1}]
+      - eval_time: 20m
+        expr: count by (severity) (ALERTS{alertname="WeirTargetsMissing", alertstate="firing"})
+        exp_samples: [{labels: '{severity="critical"}', value: 1}]
+
+  - name: one feed fails briefly and another for good, and a receiver is gone
+    interval: 1m
+    input_series:
+      - {series: 'weir_feed_up{job="weir", instance="n1", domain="d", list="brief"}', values: 1 0x5 1x10}
+      - {series: 'weir_feed_up{job="weir", instance="n1", domain="d", list="drop"}', values: 1 0x16}
+      - {series: 'weir_receiver_up{job="weir", instance="n1", receiver="chat"}', values: 1 0x16}
+    promql_expr_test:
+      - {eval_time: 15m, expr: 'count by (domain, list) (ALERTS{alertname="WeirFeedFails", alertstate="firing"})'}
+      - eval_time: 16m
+        expr: count by (domain, list) (ALERTS{alertname="WeirFeedFails", alertstate="firing"})
+        exp_samples: [{labels: '{domain="d", list="drop"}', value: 1}]
+      - eval_time: 11m
+        expr: count by (receiver) (ALERTS{alertname="WeirNotificationsFail", alertstate="firing"})
+        exp_samples: [{labels: '{receiver="chat"}', value: 1}]
+
   - name: an election takes two scrapes, and later no node leads
     interval: 15s
     input_series:

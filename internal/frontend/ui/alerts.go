@@ -12,6 +12,10 @@ import (
 func alertPages() []*page {
 	return []*page{{
 		pattern: "GET /ui/alerts", title: "Alerts", section: "Alerts", call: "GET /v1/alerts", template: "alerts", load: loadAlerts,
+	}, {
+		pattern: "GET " + silencePath, title: "Silence", section: "Alerts", call: silenceCall, template: "silence", load: loadSilence,
+	}, {
+		pattern: "POST " + silencePath, title: "Silence", section: "Alerts", call: silenceCall, template: "silence", load: postSilence,
 	}}
 }
 
@@ -20,6 +24,7 @@ type alertsView struct {
 	Active, Inactive []alertRow
 	Firing, Pending  int
 	Failing          int // receivers
+	MaySilence       bool
 }
 
 type alertRow struct {
@@ -51,7 +56,7 @@ func loadAlerts(ctx context.Context, q *request) (any, error) {
 	}
 	firing, pending := alertsIn(r, alert.Firing), alertsIn(r, alert.Pending)
 	v := &alertsView{
-		ListAlertsResponse: r, Firing: len(firing), Pending: len(pending),
+		ListAlertsResponse: r, Firing: len(firing), Pending: len(pending), MaySilence: q.May(silenceCall),
 		Active: append(firing, pending...), Inactive: alertsIn(r, alert.Inactive),
 	}
 	for _, receiver := range r.GetReceivers() {

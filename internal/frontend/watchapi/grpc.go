@@ -10,10 +10,11 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Register adds weir.v1.Watch and weir.v1.Security to a gRPC server.
+// Register adds weir.v1.Watch, weir.v1.Security and weir.v1.Silences to a gRPC server.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	weirv1.RegisterWatchServer(r, server{s: s})
 	weirv1.RegisterSecurityServer(r, securityServer{s: s})
+	weirv1.RegisterSilencesServer(r, silencesServer{s: s})
 }
 
 // A server is a Service whose errors are those of gRPC.

@@ -38,6 +38,7 @@ func (s *Service) Mount(paths Paths) {
 		paths.HandlePrivate(path, map[string]http.HandlerFunc{http.MethodPost: h})
 	}
 	post("/v1/keys/forget", s.forgetHTTP)
+	post("/v1/silences", s.silenceHTTP)
 	post("/v1/incidents/{id}/apply", answered(s.ApplyResponse))
 	post("/v1/incidents/{id}/undo", answered(s.UndoResponse))
 	post("/v1/incidents/{id}/dismiss", answered(s.DismissIncident))

@@ -123,6 +123,7 @@ var table = slices.Concat(
 	),
 	rules(Rule{Roles: changing, Scope: Cluster},
 		adminService+"DrainMember", "POST /v1/members/{node}/drain",
+		"/weir.v1.Silences/PutSilence", "POST /v1/silences",
 	),
 	rules(Rule{Roles: auditing, Scope: Cluster},
 		"/weir.v1.Audit/List", "GET /v1/audit", "/weir.v1.Audit/Head", "GET /v1/audit/head",

@@ -11,9 +11,11 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/frontend/watchapi"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/watch/alert"
@@ -92,12 +94,26 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 	w.alerts = alert.New(alert.Config{
 		NodeID: w.cfg.NodeID, Members: m.Cluster, Table: w.alertMembers, Cluster: m.Store.ClusterName, Receivers: w.receivers, Transport: w.transport(),
 		Leader:   func() string { id, _ := m.Store.Leader(); return id },
+		Dir:      statefile.Dir{Path: w.cfg.DataDir, Keys: w.cfg.DataKeys, Logger: w.cfg.Log},
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
 	w.API = watchapi.New(watchapi.Config{
 		Config: w.partConfig(0), Stats: w.stats, Usage: w.usage, Violations: w.violations, Cost: w.cost,
 		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes,
 	})
+	return nil
+}
+
+// Reload reads the file of receivers again, unless it is a pipe. After an error the receivers stay as they were.
+func (w *Watching) Reload() error {
+	if w.cfg.Notify == "" || filepoll.Irregular(w.cfg.Notify) {
+		return nil
+	}
+	receivers, err := notify.ReadReceivers(w.cfg.Notify)
+	if err != nil {
+		return fmt.Errorf("--notify: %w", err)
+	}
+	w.alerts.SetReceivers(receivers)
 	return nil
 }
 

@@ -220,3 +220,17 @@ func TestABadFileOfReceiversRefusesTheStart(t *testing.T) {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
+
+func TestTheDashboardSilencesAnAlert(t *testing.T) {
+	g := startGuarded(t, 1)
+	admin, reader := g.logIn(g.key), g.logIn(g.newKey("rita", "reader", "*").GetKey())
+	const call, form = "POST /ui/alerts/silence", "alert=WeirNodeDown&labels=instance%3Dn2&reason=%3Cb%3E"
+	g.ask(call, form+"&until=2h", "Cookie", reader).is(http.StatusForbidden)
+	g.ask(call, form+"&until=soon", "Cookie", admin).is(http.StatusBadRequest, "give a duration")
+	g.ask(call, form+"&until=2h", "Cookie", admin).is(http.StatusSeeOther)
+	g.ask("GET /ui/alerts", "", "Cookie", reader).is(http.StatusOK, "silence-row", "instance=n2", "&lt;b&gt;")
+	g.ask(call, form+"&end=1", "Cookie", admin).is(http.StatusSeeOther)
+	if page := g.ask("GET /ui/alerts", "", "Cookie", admin); strings.Contains(page.text, "silence-row") {
+		t.Error("the silence is listed after its end")
+	}
+}

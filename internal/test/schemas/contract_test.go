@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/api/openapi"
 	"github.com/weir-io/weir/internal/test/incidentstest"
@@ -138,6 +139,7 @@ var calls = []struct {
 	{"POST /v1/incidents/INCIDENT/undo", "", 200},
 	{"POST /v1/incidents/INCIDENT/dismiss", "", 200},
 	{"POST /v1/keys/forget", `{"attribute":"client","value":"d"}`, 200},
+	{"POST /v1/silences", `{"alert":"WeirCold","until":"` + time.Now().Add(time.Hour).Format(time.RFC3339) + `"}`, 200},
 	{"GET /v1/history", "", 200},
 	{"GET /v1/audit", "", 200},
 	{"GET /v1/audit?limit=1&after_index=1&since=2020-01-01T00:00:00Z&actor=ann&action=policies", "", 200},

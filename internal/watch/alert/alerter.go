@@ -12,6 +12,8 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/notify"
 )
@@ -25,6 +27,7 @@ type Config struct {
 	Cluster   func() string // returns the id of the cluster
 	Receivers []notify.Receiver
 	Transport http.RoundTripper // to the receivers; nil = the network
+	Dir       statefile.Dir
 	Registry  *prometheus.Registry
 	Clock     clock.Clock
 	Logger    *slog.Logger
@@ -54,17 +57,23 @@ type Alerter struct {
 	asker     *ask.Asker
 	notifier  *notify.Notifier
 	delivered chan struct{} // holds one element after a receiver has taken a message
+	file      *statefile.File
+	changed   chan struct{} // holds one element if the state may differ from the file
+
+	saving sync.Mutex // guards saved, and orders the writes of file
+	saved  []byte     // the essence of the state in file
 
 	sampling sync.Mutex // guards the next three
 	history  history
 	sampled  time.Time
 	readings readings
 
-	mu      sync.Mutex // guards the rest
-	state   *state     // the newest that this node has made or was handed; never nil
-	own     bool       // this node has made it, so its notifier may know what no other does
-	judging bool
-	quiet   int // rounds since a judge was heard
+	mu       sync.Mutex // guards the rest
+	state    *state     // the newest that this node has made or was handed; never nil
+	own      bool       // this node has made it, so its notifier may know what no other does
+	judging  bool
+	quiet    int // rounds since a judge was heard
+	silences silences
 }
 
 // New returns an Alerter, and has it answer other members.
@@ -84,15 +93,23 @@ func New(cfg Config) *Alerter {
 			}
 		},
 	})
+	a.file, a.changed = cfg.Dir.File("alerts", format.Alerts), make(chan struct{}, 1)
+	a.file.Load(a.restore)
+	silenceTopic.Handle(cfg.Members, a.takeSilence)
 	askTopic.Handle(cfg.Members, a.answer)
 	handTopic.Handle(cfg.Members, a.take)
 	return a
 }
 
+// SetReceivers replaces the receivers of notifications.
+func (a *Alerter) SetReceivers(receivers []notify.Receiver) { a.notifier.SetReceivers(receivers) }
+
 // Run samples, judges and notifies until ctx ends.
 func (a *Alerter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
+	defer a.save()
 	defer wg.Wait()
+	wg.Go(func() { a.keepSaved(ctx) })
 	wg.Go(func() { a.notifier.Run(ctx) })
 	for beat := clock.Beat(a.round); ; {
 		select {
@@ -137,6 +154,7 @@ func (a *Alerter) due() bool {
 func (a *Alerter) answer(_ context.Context, q *question) (*answer, error) {
 	out := answer{Leads: a.leads(), Readings: a.read()}
 	a.mu.Lock()
+	out.Silences = a.silences
 	if q.Asker != a.cfg.NodeID {
 		if q.Leads && !out.Leads {
 			a.resignLocked()
@@ -172,6 +190,8 @@ func (a *Alerter) hand(ctx context.Context) {
 	}
 	s := a.ownStateLocked()
 	s.Serial++
+	s.Silences = a.silences
+	a.saveSoon()
 	a.state = s
 	a.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -185,6 +205,8 @@ func (a *Alerter) hand(ctx context.Context) {
 func (a *Alerter) take(_ context.Context, s *state) (ask.None, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.silences = a.silences.with(a.now(), s.Silences)
+	a.saveSoon()
 	if s.Serial > a.state.Serial && (!a.own || slices.Contains(s.Heard, a.cfg.NodeID)) {
 		a.resignLocked()
 		a.state, a.own, a.quiet = s, false, 0

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch/notify"
 )
 
@@ -28,6 +29,7 @@ type handler = func(context.Context, []byte) ([]byte, error)
 type world struct {
 	t         *testing.T
 	receivers []notify.Receiver
+	dirs      map[string]string // the data directories of the nodes that have one
 
 	mu     sync.Mutex
 	nodes  map[string]*testNode
@@ -89,6 +91,7 @@ func (w *world) start(id string) {
 	n := &testNode{w: w, id: id, handlers: map[string]handler{}, registry: prometheus.NewRegistry()}
 	n.Alerter = New(Config{
 		NodeID: id, Members: n, Table: n.members, Leader: n.leader, Cluster: func() string { return "c" },
+		Dir:       statefile.Dir{Path: w.dirs[id], Logger: slog.New(slog.DiscardHandler)},
 		Receivers: w.receivers, Transport: w, Registry: n.registry, Clock: w, Logger: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(w.t.Context())

@@ -24,21 +24,33 @@ func (a *Alerter) judge(ctx context.Context) {
 	members := a.cfg.Table()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	for _, said := range answers {
+		a.silences = a.silences.with(r.now, said.Silences)
+	}
 	if outranked {
 		if a.resignLocked(); !a.own {
 			a.state = newest(a.state, answers) // a judge hands nothing to a node outside the table
 		}
 		return
 	}
-	if newest(a.state, answers).Serial == 0 && len(answers) < len(members) && a.quiet < quietRounds {
+	if s := newest(a.state, answers); (s.Serial == 0 || s.Restored) && len(answers) < len(members) && a.quiet < quietRounds {
 		return // this node has just started, and a member that it does not reach yet may have a state
 	}
 	before, serial := a.inheritLocked(answers)
 	s := &state{Serial: serial, Judge: a.cfg.NodeID, Judged: r.now, Heard: slices.Collect(maps.Keys(answers))}
 	s.Roll = before.Roll.next(r, members)
+	s.Resumed = before.Resumed
+	if before.Restored {
+		s.Resumed = r.now
+	}
+	r.partial = r.partial || r.now.Sub(s.Resumed).Abs() < patience // nodes that have just started lack some metrics
 	s.Verdict = before.Verdict.next(r)
 	a.state, a.own, a.judging = s, true, true
-	a.notifier.Update(s.Verdict.firingBeyond(verdict{}))
+	firing := s.Verdict.firingBeyond(verdict{})
+	for i, one := range firing {
+		firing[i].Silenced = a.silences.until(one.Name, one.Labels).After(r.now)
+	}
+	a.notifier.Update(firing)
 	a.log("an alert fires", s.Verdict.firingBeyond(before.Verdict))
 	a.log("an alert is resolved", before.Verdict.firingBeyond(s.Verdict))
 }

@@ -20,14 +20,14 @@ const (
 )
 
 // List returns the alerts as they were last judged. It asks no member. A caller that is limited to domains gets
-// only the alerts that are about domains, with the instances of its own, and no receivers.
+// only the alerts that are about domains, with the instances of its own, and no receivers or silences.
 func (a *Alerter) List(ctx context.Context) (*weirv1.ListAlertsResponse, error) {
 	domains, err := watch.Domains(ctx, "")
 	if err != nil {
 		return nil, err
 	}
 	a.mu.Lock()
-	s := a.state
+	s, silenced, now := a.state, a.silences, a.now()
 	a.mu.Unlock()
 	out := &weirv1.ListAlertsResponse{Judge: s.Judge}
 	if s.Judge != "" {
@@ -43,7 +43,13 @@ func (a *Alerter) List(ctx context.Context) (*weirv1.ListAlertsResponse, error) 
 		return cmp.Or(slices.Index(states, a.GetState())-slices.Index(states, b.GetState()),
 			slices.Index(severities, a.GetSeverity())-slices.Index(severities, b.GetSeverity()))
 	})
+	for _, one := range out.GetAlerts() {
+		if until := silenced.until(one.GetName(), one.GetLabels()); until.After(now) {
+			one.SilencedUntil = timestamppb.New(until)
+		}
+	}
 	if domains == nil {
+		out.Silences = silenced.inForce(now)
 		for _, r := range s.Receivers {
 			out.Receivers = append(out.Receivers,
 				&weirv1.AlertReceiver{Name: r.Name, Type: r.Type, Waiting: uint32(r.Waiting), Failure: r.Failure})

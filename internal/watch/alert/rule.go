@@ -24,6 +24,16 @@ func (r *rule) runbook() string {
 	return "https://github.com/weir-io/weir/blob/main/docs/runbooks.md#" + strings.ToLower(r.name)
 }
 
+// labelNames returns the labels of the rule's instances. The summary shows all of them.
+func (r *rule) labelNames() (names []string) {
+	for _, m := range placeholder.FindAllStringSubmatch(r.summary, -1) {
+		if m[1] != "" {
+			names = append(names, m[1])
+		}
+	}
+	return names
+}
+
 // The severities.
 const (
 	critical = "critical"

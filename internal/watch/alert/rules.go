@@ -229,12 +229,14 @@ var rules = []rule{
 	},
 	{
 		name: "WeirNotificationsFail", severity: warning, hold: 10 * minute,
-		when: metric("weir_notifications_total", "outcome=failed").in(3 * minute).rate("receiver").above(0),
-		// A message that fails is sent again about once a minute.
-		promQL:      `sum by (job, receiver) (rate(weir_notifications_total{job="weir", outcome="failed"}[3m])) > 0`,
+		when: metric("weir_notifications_total", "outcome=failed").in(3 * minute).rate("receiver").above(0).
+			or(metric("weir_receiver_up").min("receiver").below(1)),
+		// A message that fails is sent again about once a minute, unless the receiver forbids that.
+		promQL: `sum by (job, receiver) (rate(weir_notifications_total{job="weir", outcome="failed"}[3m])) > 0
+			  or min by (job, receiver) (weir_receiver_up{job="weir"}) == 0`,
 		condition:   "messages to a receiver fail for 10 min",
 		summary:     "messages to the receiver {{ $labels.receiver }} fail",
-		description: "The receiver hears of no alerts. weir keeps trying, and the leader's log has the error.",
+		description: "The receiver hears of no alerts. The command `weir alerts` shows its answer.",
 	},
 	{
 		name: "WeirCold", severity: warning, hold: 10 * minute,
@@ -269,6 +271,14 @@ var rules = []rule{
 		condition:   "a node's followed policy files are not in force for 5 min",
 		summary:     "the policy files of {{ $labels.instance }} are not in force",
 		description: "Most nodes that follow files must have the same ones. The node's log says what each has.",
+	},
+	{
+		name: "WeirFeedFails", severity: warning, hold: 15 * minute, ofDomains: true,
+		when:        metric("weir_feed_up").min(domain, "list").below(1),
+		promQL:      `min by (job, domain, list) (weir_feed_up{job="weir"}) == 0`,
+		condition:   "a feed has failed and not recovered for 15 min",
+		summary:     "the feed of the list {{ $labels.domain }}/{{ $labels.list }} fails",
+		description: "The list keeps its entries until they pass max_age. The leader's log has the error.",
 	},
 	{
 		name: "WeirSnapshotStale", severity: warning, hold: 5 * minute,
@@ -380,5 +390,25 @@ var rules = []rule{
 		condition:   "a domain's last day had over 1.5 times the checks of that day a week ago",
 		summary:     "{{ $labels.domain }} had {{ $value | printf \"%.1f\" }} times the checks of the same day a week ago",
 		description: "See who has grown, and whether limits and nodes still fit.",
+	},
+}
+
+// scrapeRules are evaluated only by Prometheus. A pod that is deleted, evicted or pending is no target, so its series
+// up ends and never becomes 0.
+var scrapeRules = []rule{
+	{
+		name: "WeirTargetsMissing", severity: critical, hold: 2 * minute,
+		promQL: `absent(up{job="weir"})
+			  or count by (job) (up{job="weir"})
+			    < max by (job) (sum by (job, instance) (weir_members{job="weir", state!="leaving"}))`,
+		summary:     "Prometheus finds no node, or fewer than the cluster has members",
+		description: "Look for pods that are deleted, evicted or pending, and check the discovery of targets.",
+	},
+	{
+		name: "WeirTargetsMissing", severity: warning, hold: 10 * minute,
+		// A node that has stopped in good order, or was given up, is no member any more.
+		promQL:      `count by (job) (up{job="weir"}) < max_over_time(count by (job) (up{job="weir"})[1h:1m])`,
+		summary:     "Prometheus finds fewer nodes than earlier in the last hour",
+		description: "Unless you have scaled the cluster down, look for pods that are deleted, evicted or pending.",
 	},
 }

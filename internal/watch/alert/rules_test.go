@@ -186,6 +186,15 @@ func TestTheCasesOfPrometheusAreJudgedAlike(t *testing.T) {
 			firing := c.run()
 			for _, check := range c.Counts {
 				name, want := pairsIn(check.Expr)["alertname"], map[string]int{}
+				at := slices.IndexFunc(rules, func(r rule) bool { return r.name == name })
+				if at < 0 {
+					continue // one of scrapeRules, which promtool tests
+				}
+				for _, a := range firing(check.At, name) {
+					if names := rules[at].labelNames(); len(names) != len(a.Labels) {
+						t.Errorf("%s has the labels %v, and can be silenced by %v", name, a.Labels, names)
+					}
+				}
 				for _, s := range check.Samples {
 					want[fmt.Sprint(pairsIn(s.Labels))] = s.Value
 				}

@@ -57,7 +57,7 @@ func (r *rule) forPrometheus() string {
 
 func TestRulesFileIsCurrent(t *testing.T) {
 	var frequent, rare strings.Builder
-	for _, r := range rules {
+	for _, r := range slices.Concat(rules, scrapeRules) {
 		group := &frequent
 		if slices.ContainsFunc(r.when.queries, func(q query) bool { return q.over >= day }) {
 			group = &rare

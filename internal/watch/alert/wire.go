@@ -27,6 +27,7 @@ type question struct {
 type answer struct {
 	Leads    bool     `json:"leads"`
 	Readings readings `json:"readings"`
+	Silences silences `json:"silences,omitempty"`
 	// State is sent if it is newer than the asker's, or if the member has made it.
 	State *state `json:"state,omitempty"`
 }
@@ -41,6 +42,11 @@ type state struct {
 	Verdict   verdict         `json:"verdict"`
 	Told      json.RawMessage `json:"told,omitempty"` // the state of the notifier
 	Receivers []notify.Status `json:"receivers"`
+	Silences  silences        `json:"silences,omitempty"`
+	// Restored is set if the state was read from a data directory, and no judge has gone on from it.
+	Restored bool `json:"restored,omitempty"`
+	// Resumed is when a judge last went on from a restored state.
+	Resumed time.Time `json:"resumed,omitzero"`
 }
 
 // Messages above packFrom bytes are compressed, which keeps the largest far below the 4 MiB that members take.

@@ -23,6 +23,8 @@ type Alert struct {
 	Runbook     string            `json:"runbook_url"`
 	Since       time.Time         `json:"since"`
 	Until       time.Time         `json:"until,omitzero"` // zero while it fires
+	// Silenced keeps the alert from receivers that have not been told of it yet. The others still get its end.
+	Silenced bool `json:"-"`
 }
 
 // id is the same for an instance at every node and at every time.
@@ -41,6 +43,12 @@ type entry struct {
 	ID string `json:"id"`
 	// Told is when the receiver last took the news that it fires; zero before that.
 	Told time.Time `json:"told,omitzero"`
+	// Cluster is the cluster's id in that message. A recovery changes the id, and PagerDuty needs the old one.
+	Cluster string `json:"cluster,omitempty"`
+
+	// refusal is the answer with which the receiver has rejected the alert for good. It is not handed to other nodes.
+	refusal string
+	sending bool // a message with the entry is on its way
 }
 
 // maxEntries bounds the ledger of a receiver.
@@ -55,6 +63,10 @@ func (l ledger) update(now time.Time, firing []Alert) (dropped int) {
 	fires := make(map[string]bool, len(firing))
 	for _, a := range firing {
 		id := a.id()
+		if a.Silenced && (l[id] == nil || l[id].Told.IsZero() && !l[id].sending) {
+			delete(l, id)
+			continue
+		}
 		if fires[id] = true; l[id] == nil {
 			l[id] = &entry{ID: id}
 		}
@@ -62,7 +74,10 @@ func (l ledger) update(now time.Time, firing []Alert) (dropped int) {
 	}
 	for id, e := range l {
 		if !fires[id] && e.Until.IsZero() {
-			e.Until = now
+			if e.refusal != "" && e.Told.IsZero() {
+				delete(l, id)
+			}
+			e.Until, e.refusal = now, ""
 		}
 	}
 	if excess := len(l) - maxEntries; excess > 0 {
@@ -83,7 +98,7 @@ func (l ledger) add(other ledger) {
 		case mine == nil && len(l) < maxEntries:
 			l[id] = e
 		case mine != nil && mine.Told.IsZero() && e.Until.IsZero():
-			mine.Told = e.Told
+			mine.Told, mine.Cluster = e.Told, e.Cluster
 		}
 	}
 }
@@ -121,6 +136,9 @@ func (l ledger) due(now time.Time, size int, refresh time.Duration) (groups []gr
 	for _, resolved := range []bool{false, true} {
 		var news []entry
 		for _, e := range l {
+			if e.refusal != "" {
+				continue
+			}
 			ended := !e.Told.IsZero() && !e.Until.IsZero()
 			stale := e.Until.IsZero() && refresh > 0 && now.Sub(e.Told) >= refresh
 			if resolved && ended || !resolved && (e.Told.IsZero() || stale) {
@@ -146,15 +164,35 @@ func (l ledger) due(now time.Time, size int, refresh time.Duration) (groups []gr
 }
 
 // told notes that the receiver has taken a group. An alert that fires again meanwhile is told anew.
-func (l ledger) told(now time.Time, g group) {
+func (l ledger) told(now time.Time, cluster string, g group) {
 	for _, sent := range g.entries {
 		switch e := l[sent.ID]; {
 		case e == nil:
 		case !g.resolved:
-			e.Told = now
+			e.Told, e.Cluster = now, cmp.Or(e.Cluster, cluster)
 		case e.Until.IsZero():
 			e.Told = time.Time{}
 		default:
+			delete(l, sent.ID)
+		}
+	}
+}
+
+// setSending records whether a group is on its way to the receiver.
+func (l ledger) setSending(g group, sending bool) {
+	for _, sent := range g.entries {
+		if e := l[sent.ID]; e != nil {
+			e.sending = sending
+		}
+	}
+}
+
+// rejected records that a group must not be sent again.
+func (l ledger) rejected(g group, answer string) {
+	for _, sent := range g.entries {
+		if e := l[sent.ID]; e != nil && e.Until.IsZero() {
+			e.refusal = answer
+		} else {
 			delete(l, sent.ID)
 		}
 	}

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
@@ -51,16 +52,20 @@ func webhookBody(m message) any {
 	return object{"cluster": m.cluster, "status": m.status(), "name": first.Name, "severity": first.Severity, "alerts": alerts}
 }
 
-// slackBody has plain text alone, in which Slack makes neither links nor mentions.
+// slackBody has plain text alone, in which Slack makes neither links nor mentions. The field text repeats the
+// blocks, because push notifications and Mattermost show nothing else.
 func slackBody(m message) any {
 	const mostText = 3000 // characters of a section
+	const mostLine = 180  // characters of a summary in the field text
 	section := func(text string) object {
 		return object{"type": "section", "text": object{"type": "plain_text", "text": printable.Cut(text, mostText), "emoji": false}}
 	}
 	first := m.entries[0]
 	title := fmt.Sprintf("%s %s (%s)", strings.ToUpper(m.status()), first.Name, first.Severity)
 	blocks := []object{{"type": "header", "text": object{"type": "plain_text", "text": printable.Cut(title, 150)}}}
+	lines := []string{slackEscaper.Replace(title)}
 	for _, e := range m.entries {
+		lines = append(lines, slackEscaper.Replace(printable.Cut(e.Summary, mostLine)))
 		blocks = append(blocks, section(e.Summary))
 	}
 	if !m.resolved && first.Description != "" {
@@ -68,7 +73,7 @@ func slackBody(m message) any {
 	}
 	foot := fmt.Sprintf("<%s|Runbook> · cluster %s", slackEscaper.Replace(first.Runbook), slackEscaper.Replace(m.cluster))
 	blocks = append(blocks, object{"type": "context", "elements": []object{{"type": "mrkdwn", "text": foot, "verbatim": true}}})
-	return object{"text": slackEscaper.Replace(title), "blocks": blocks}
+	return object{"text": strings.Join(append(lines, foot), "\n"), "blocks": blocks}
 }
 
 var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
@@ -76,7 +81,8 @@ var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // pagerDutyBody is an event of the Events API v2.
 func pagerDutyBody(m message) any {
 	e := m.entries[0]
-	event := object{"routing_key": string(m.to.secret), "dedup_key": "weir-" + m.cluster + "-" + e.ID, "event_action": "resolve"}
+	key := "weir-" + cmp.Or(e.Cluster, m.cluster) + "-" + e.ID
+	event := object{"routing_key": string(m.to.secret), "dedup_key": key, "event_action": "resolve"}
 	if m.resolved {
 		return event
 	}

@@ -7,8 +7,10 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -44,10 +46,13 @@ type Notifier struct {
 	cfg      Config
 	client   *http.Client
 	outcomes *prometheus.CounterVec
-	senders  []*sender
+	up       *prometheus.GaugeVec
+	reload   chan struct{} // holds one element after SetReceivers
 
-	mu     sync.Mutex
-	active bool // guarded by mu: this node judges
+	mu      sync.Mutex
+	active  bool       // guarded by mu: this node judges
+	senders []*sender  // guarded by mu; only Run replaces them
+	next    []Receiver // guarded by mu: those of the latest SetReceivers
 }
 
 // A sender serves one receiver.
@@ -56,6 +61,18 @@ type sender struct {
 	wake    chan struct{} // holds one element after a change
 	ledger  ledger        // guarded by Notifier.mu
 	failure string        // guarded by Notifier.mu: of the latest attempt
+	gone    bool          // guarded by Notifier.mu: it has answered 410, and gets nothing more
+	keys    [][]byte      // the first one signs; only its goroutine uses them
+}
+
+// status returns how the receiver fares, and whether it has failed to get something. Notifier.mu is held.
+func (s *sender) status(now time.Time) (_ Status, failing bool) {
+	out := Status{s.Name, s.Type, len(s.ledger.due(now, kinds[s.Type].size, 0)), s.failure}
+	failing = s.gone || s.failure != "" && out.Waiting > 0
+	for _, e := range s.ledger {
+		out.Failure, failing = cmp.Or(out.Failure, e.refusal), failing || e.refusal != ""
+	}
+	return out, failing
 }
 
 // New returns a Notifier that sends nothing before Update.
@@ -70,13 +87,46 @@ func New(cfg Config) *Notifier {
 	n.client = &http.Client{Transport: cfg.Transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
-	for _, r := range cfg.Receivers {
-		n.senders = append(n.senders, &sender{Receiver: r, wake: make(chan struct{}, 1), ledger: ledger{}})
+	n.up = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "weir_receiver_up", Help: "0 if a receiver fails or has rejected an alert, else 1; at the node that sends.",
+	}, []string{"receiver"})
+	n.reload, n.next = make(chan struct{}, 1), cfg.Receivers
+	n.replaceSenders()
+	cfg.Metrics.MustRegister(n.outcomes, n.up)
+	return n
+}
+
+// SetReceivers replaces the receivers once the messages in flight are answered. A receiver with a known name is not
+// told again what it has heard, and is offered again what it has rejected.
+func (n *Notifier) SetReceivers(receivers []Receiver) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.next = receivers
+	select {
+	case n.reload <- struct{}{}:
+	default:
+	}
+}
+
+// replaceSenders makes the senders of n.next. No sender runs meanwhile.
+func (n *Notifier) replaceSenders() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	old := n.senders
+	n.senders = nil
+	n.up.Reset()
+	for _, r := range n.next {
+		s := &sender{Receiver: r, wake: make(chan struct{}, 1), ledger: ledger{}, keys: keysOf(&r)}
+		if i := slices.IndexFunc(old, func(o *sender) bool { return o.Name == r.Name }); i >= 0 {
+			s.ledger = old[i].ledger
+		}
+		for _, e := range s.ledger {
+			e.refusal = ""
+		}
+		n.senders = append(n.senders, s)
 		n.outcomes.WithLabelValues(r.Name, "sent") // a rate needs the zero before the first message
 		n.outcomes.WithLabelValues(r.Name, "failed")
 	}
-	cfg.Metrics.MustRegister(n.outcomes)
-	return n
 }
 
 func (n *Notifier) now() time.Time { return time.Unix(0, n.cfg.Clock.Now()).UTC() }
@@ -91,6 +141,11 @@ func (n *Notifier) Update(firing []Alert) {
 		if dropped := s.ledger.update(n.now(), wanted); dropped > 0 {
 			n.outcomes.WithLabelValues(s.Name, "failed").Add(float64(dropped))
 		}
+		up := 1.0
+		if _, failing := s.status(n.now()); failing {
+			up = 0
+		}
+		n.up.WithLabelValues(s.Name).Set(up)
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -103,6 +158,7 @@ func (n *Notifier) Resign() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.active = false
+	n.up.Reset()
 }
 
 // State returns what each receiver has heard, and has yet to hear.
@@ -154,34 +210,44 @@ func (n *Notifier) Statuses() (all []Status) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, s := range n.senders {
-		all = append(all, Status{s.Name, s.Type, len(s.ledger.due(n.now(), kinds[s.Type].size, 0)), s.failure})
+		status, _ := s.status(n.now())
+		all = append(all, status)
 	}
 	return all
 }
 
 // Run sends until ctx ends.
 func (n *Notifier) Run(ctx context.Context) {
-	var wg sync.WaitGroup
-	for _, s := range n.senders {
-		wg.Go(func() { n.serve(ctx, s) })
+	for ctx.Err() == nil {
+		var wg sync.WaitGroup
+		running, stop := context.WithCancel(ctx)
+		for _, s := range n.senders {
+			wg.Go(func() { n.serve(ctx, running.Done(), s) })
+		}
+		select {
+		case <-ctx.Done():
+		case <-n.reload:
+		}
+		stop()
+		wg.Wait()
+		n.replaceSenders()
 	}
-	wg.Wait()
 }
 
-// serve sends the messages of one receiver, one at a time. After a failure it tries the next that is due, so that a
-// message which the receiver refuses does not hold up the others.
-func (n *Notifier) serve(ctx context.Context, s *sender) {
-	for failures := 0; ctx.Err() == nil; {
-		groups := n.due(s)
-		if len(groups) == 0 {
+// serve sends the messages of one receiver, one at a time, until stop is closed. After a failure it tries the next
+// that is due, so that a message which the receiver refuses does not hold up the others.
+func (n *Notifier) serve(ctx context.Context, stop <-chan struct{}, s *sender) {
+	for failures := 0; ; {
+		g, ok := n.due(s, failures)
+		if !ok {
 			select {
-			case <-ctx.Done():
+			case <-stop:
+				return
 			case <-s.wake:
+				continue
 			}
-			continue
 		}
-		g := groups[failures%len(groups)]
-		asked, err := n.send(ctx, &s.Receiver, g)
+		err := n.send(ctx, s, g)
 		if ctx.Err() != nil && err != nil {
 			return
 		}
@@ -189,21 +255,29 @@ func (n *Notifier) serve(ctx context.Context, s *sender) {
 		if failures++; err == nil {
 			failures = 0
 		}
+		pause := min(shortestPause<<min(max(failures-1, 0), 10), longestPause)
+		if r, ok := errors.AsType[*refusal](err); ok {
+			pause = max(pause, r.retryAfter)
+		}
 		select {
-		case <-ctx.Done():
-		case <-time.After(min(max(shortestPause<<min(max(failures-1, 0), 10), asked), longestPause)):
+		case <-stop:
+			return
+		case <-time.After(pause):
 		}
 	}
 }
 
-// due returns the messages that this node owes a receiver.
-func (n *Notifier) due(s *sender) []group {
+// due returns one of the messages that this node owes a receiver, after skipping some.
+func (n *Notifier) due(s *sender, skip int) (group, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.active {
-		return nil
+	groups := s.ledger.due(n.now(), kinds[s.Type].size, kinds[s.Type].refresh)
+	if !n.active || s.gone || len(groups) == 0 {
+		return group{}, false
 	}
-	return s.ledger.due(n.now(), kinds[s.Type].size, kinds[s.Type].refresh)
+	g := groups[skip%len(groups)]
+	s.ledger.setSending(g, true)
+	return g, true
 }
 
 // note records the outcome of an attempt.
@@ -212,14 +286,23 @@ func (n *Notifier) note(s *sender, g group, err error) {
 	if err != nil {
 		failure, outcome = err.Error(), "failed"
 	}
+	cluster, gone := n.cfg.Cluster(), refusedWith(err, http.StatusGone)
+	rejected := refusedWith(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity)
 	n.mu.Lock()
 	before := s.failure
-	if s.failure = failure; err == nil {
-		s.ledger.told(n.now(), g)
+	s.failure, s.gone = failure, gone
+	s.ledger.setSending(g, false)
+	if err == nil {
+		s.ledger.told(n.now(), cluster, g)
+	} else if rejected {
+		s.ledger.rejected(g, failure)
 	}
 	n.mu.Unlock()
 	n.outcomes.WithLabelValues(s.Name, outcome).Inc()
 	switch {
+	case gone, rejected:
+		n.cfg.Logger.Error("a receiver rejected a notification; correct the file of receivers and send SIGHUP",
+			"receiver", s.Name, "alert", g.entries[0].Name, "err", err)
 	case err != nil && before == "":
 		n.cfg.Logger.Warn("a notification failed and will be sent again", "receiver", s.Name, "alert", g.entries[0].Name, "err", err)
 	case err == nil && before != "":

@@ -66,6 +66,8 @@ func at(v any, path string) string {
 func TestEachReceiverThroughAnOutage(t *testing.T) {
 	const hostile = "<!channel> <script>\n\x1b[2J"
 	const shown = `<!channel> <script>\n\x1b[2J does not answer`
+	const slackText = " WeirNodeDown (critical)\n" + `&lt;!channel&gt; &lt;script&gt;\n\x1b[2J does not answer` +
+		"\n<https://docs.example/runbooks#down|Runbook> · cluster c1"
 	a := alert("WeirNodeDown", hostile)
 	for kind, want := range map[string][2]map[string]string{
 		webhook: {
@@ -73,8 +75,8 @@ func TestEachReceiverThroughAnOutage(t *testing.T) {
 			{"status": "resolved", "alerts.0.id": a.id()},
 		},
 		slack: {
-			{"text": "FIRING WeirNodeDown (critical)", "blocks.1.text.type": "plain_text", "blocks.1.text.text": shown},
-			{"text": "RESOLVED WeirNodeDown (critical)"},
+			{"text": "FIRING" + slackText, "blocks.1.text.type": "plain_text", "blocks.1.text.text": shown},
+			{"text": "RESOLVED" + slackText},
 		},
 		pagerDuty: {
 			{"event_action": "trigger", "routing_key": secret, "dedup_key": "weir-c1-" + a.id(), "payload.summary": "WeirNodeDown: " + shown},

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -33,7 +34,8 @@ type Receiver struct {
 const (
 	maxReceivers = 16
 	maxDepth     = 4
-	minSecret    = 16 // bytes of a webhook's secret
+	maxFile      = 256 << 10 // bytes
+	minSecret    = 16        // bytes of a webhook's secret
 )
 
 const pagerDutyURL = "https://events.pagerduty.com/v2/enqueue"
@@ -45,6 +47,9 @@ func ReadReceivers(path string) ([]Receiver, error) {
 	text, err := smallfile.Read(path)
 	if err != nil {
 		return nil, err
+	}
+	if len(text) > maxFile {
+		return nil, fmt.Errorf("%s has more than %d KiB: give a file of at most %d receivers", path, maxFile>>10, maxReceivers)
 	}
 	file, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth})
 	if bad != nil {
@@ -122,18 +127,37 @@ func receiverOf(item ast.Node, dir string) (r Receiver, _ error) {
 	return r, err
 }
 
+var (
+	// alertmanagerAPI matches the end of a path that already leads into Alertmanager's API.
+	alertmanagerAPI = regexp.MustCompile(`/api/v[12](/alerts)?/?$`)
+	pagerDutyHost   = regexp.MustCompile(`(?i)^events(\.\w+)?\.pagerduty\.com$`)
+)
+
+// unwrapped returns a pasted address without the blanks, quotes or angle brackets around it.
+func unwrapped(text string) string {
+	text = strings.TrimSpace(text)
+	if last := len(text) - 1; last > 0 && slices.Contains([]string{`""`, "''", "<>"}, text[:1]+text[last:]) {
+		return text[1:last]
+	}
+	return text
+}
+
 // addressOf returns where a receiver takes its messages.
 func addressOf(kind, text string) (string, error) {
 	if kind == pagerDuty && text == "" {
 		return pagerDutyURL, nil
 	}
-	u, err := url.Parse(text)
+	u, err := url.Parse(unwrapped(text))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return "", errors.New("url is missing or no address: give one that begins with https:// or http://, or url_file")
 	}
-	const alertsPath = "/api/v2/alerts"
-	if kind == alertmanager && !strings.HasSuffix(u.Path, alertsPath) {
-		u = u.JoinPath(alertsPath)
+	u.Fragment = "" // as in the address of Alertmanager's own page
+	switch {
+	case kind == alertmanager:
+		u.Path = alertmanagerAPI.ReplaceAllString(u.Path, "")
+		u = u.JoinPath("/api/v2/alerts")
+	case kind == pagerDuty && pagerDutyHost.MatchString(u.Host): // its other paths take other formats
+		u.Path = "/v2/enqueue"
 	}
 	return u.String(), nil
 }

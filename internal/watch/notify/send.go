@@ -10,50 +10,124 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/retryafter"
+	"github.com/weir-io/weir/printable"
 )
 
-// sendTime bounds one attempt.
-const sendTime = 10 * time.Second
+const (
+	sendTime      = 10 * time.Second // bounds one request
+	maxRetryAfter = time.Hour
+	maxAnswer     = 16 << 10 // bytes that are read of a refusal
+	maxReason     = 200      // characters that are shown of it
+)
 
-// send posts one message. asked is how long the receiver wants to be left alone. Errors hold no address, since
-// that of Slack is a secret.
-func (n *Notifier) send(ctx context.Context, r *Receiver, g group) (asked time.Duration, _ error) {
-	now, cluster := n.now(), n.cfg.Cluster()
-	body, err := json.Marshal(kinds[r.Type].body(message{g, r, cluster, now}))
+// A refusal is an answer whose status is not 2xx.
+type refusal struct {
+	status     int
+	reason     string // the start of the body, printable and without secrets
+	retryAfter time.Duration
+}
+
+func (r *refusal) Error() string {
+	text := fmt.Sprintf("the receiver answered %d %s", r.status, http.StatusText(r.status))
+	if r.reason != "" {
+		text += ": " + r.reason
+	}
+	return text
+}
+
+// refusedWith reports whether an error is a refusal with one of some statuses.
+func refusedWith(err error, statuses ...int) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && slices.Contains(statuses, r.status)
+}
+
+// send delivers one message. Errors hold no address, since that of Slack is a secret.
+func (n *Notifier) send(ctx context.Context, s *sender, g group) error {
+	m := message{g, &s.Receiver, n.cfg.Cluster(), n.now()}
+	err := n.post(ctx, m, s.keys[0])
+	badSignature := refusedWith(err,
+		http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusInternalServerError)
+	if !badSignature || len(s.keys) == 1 {
+		return err
+	}
+	second := n.post(ctx, m, s.keys[1])
+	if second == nil {
+		slices.Reverse(s.keys)
+	} else if refusedWith(second, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden) {
+		return err // the other key was the wrong one
+	}
+	return second
+}
+
+// keysOf returns the keys that a receiver may verify with. The libraries of Standard Webhooks decode base64 even
+// without the prefix whsec_, while receivers that were written for v0.3.0 use the text itself.
+func keysOf(r *Receiver) [][]byte {
+	if decoded, err := base64.StdEncoding.DecodeString(string(r.secret)); err == nil && r.Type == webhook {
+		return [][]byte{r.secret, decoded}
+	}
+	return [][]byte{r.secret}
+}
+
+// post makes one request.
+func (n *Notifier) post(ctx context.Context, m message, key []byte) error {
+	body, err := json.Marshal(kinds[m.to.Type].body(m))
 	if err != nil {
-		return 0, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTime)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, m.to.url, bytes.NewReader(body))
 	if err != nil {
-		return 0, withoutAddress(err)
+		return withoutAddress(err)
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "weir")
 	switch {
-	case r.Type == webhook:
-		sign(request.Header, r.secret, g.id(cluster), now, body)
-	case r.Type == alertmanager && len(r.secret) > 0:
-		request.Header.Set("Authorization", "Bearer "+string(r.secret))
+	case m.to.Type == webhook:
+		sign(request.Header, key, m.id(m.cluster), m.now, body)
+	case m.to.Type == alertmanager && len(key) > 0:
+		request.Header.Set("Authorization", "Bearer "+string(key))
 	}
 	answer, err := n.client.Do(request)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return 0, fmt.Errorf("the receiver did not answer within %v", sendTime)
+		return fmt.Errorf("the receiver did not answer within %v", sendTime)
 	}
 	if err != nil {
-		return 0, withoutAddress(err)
+		return withoutAddress(err)
 	}
-	_ = answer.Body.Close() // the status says all
+	defer func() { _ = answer.Body.Close() }() // it was only read
 	if answer.StatusCode/100 == 2 {
-		return 0, nil
+		return nil
 	}
-	seconds, _ := strconv.ParseUint(answer.Header.Get("Retry-After"), 10, 16) // 0 if it is absent or a date
-	return time.Duration(seconds) * time.Second, fmt.Errorf("the receiver answered %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // a part of the reason is better than none
+	return &refusal{
+		status: answer.StatusCode, reason: reasonOf(string(text), request.URL, m.to.secret),
+		retryAfter: retryafter.Of(answer.Header, m.now, maxRetryAfter),
+	}
+}
+
+// reasonOf returns the start of an answer as one printable line. Servers often repeat the request, so the secret and
+// the longer parts of the address are left out.
+func reasonOf(text string, address *url.URL, secret []byte) string {
+	const shortestSecret = 8
+	parts := strings.FieldsFunc(address.RequestURI()+"/"+address.Path, func(r rune) bool { return strings.ContainsRune("/?&=", r) })
+	parts = slices.DeleteFunc(parts, func(part string) bool { return len(part) < shortestSecret })
+	password, _ := address.User.Password()
+	for _, part := range append([]string{string(secret), password}, parts...) {
+		if part != "" {
+			text = strings.ReplaceAll(text, part, "…")
+		}
+	}
+	return printable.Cut(strings.Join(strings.Fields(text), " "), maxReason)
 }
 
 func withoutAddress(err error) error {

@@ -1911,7 +1911,9 @@ type ListAlertsResponse struct {
 	// come first.
 	Alerts []*Alert `protobuf:"bytes,3,rep,name=alerts,proto3" json:"alerts,omitempty"`
 	// The receivers of notifications at the judge.
-	Receivers     []*AlertReceiver `protobuf:"bytes,4,rep,name=receivers,proto3" json:"receivers,omitempty"`
+	Receivers []*AlertReceiver `protobuf:"bytes,4,rep,name=receivers,proto3" json:"receivers,omitempty"`
+	// The silences in force.
+	Silences      []*Silence `protobuf:"bytes,5,rep,name=silences,proto3" json:"silences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1974,6 +1976,13 @@ func (x *ListAlertsResponse) GetReceivers() []*AlertReceiver {
 	return nil
 }
 
+func (x *ListAlertsResponse) GetSilences() []*Silence {
+	if x != nil {
+		return x.Silences
+	}
+	return nil
+}
+
 // One alert, or one instance of it.
 type Alert struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1992,7 +2001,9 @@ type Alert struct {
 	// What it means, and what to do first.
 	Description string `protobuf:"bytes,7,opt,name=description,proto3" json:"description,omitempty"`
 	// Its section of the runbooks.
-	RunbookUrl    string `protobuf:"bytes,8,opt,name=runbook_url,json=runbookUrl,proto3" json:"runbook_url,omitempty"`
+	RunbookUrl string `protobuf:"bytes,8,opt,name=runbook_url,json=runbookUrl,proto3" json:"runbook_url,omitempty"`
+	// Until when it is silenced; absent if it is not.
+	SilencedUntil *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=silenced_until,json=silencedUntil,proto3" json:"silenced_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2083,6 +2094,13 @@ func (x *Alert) GetRunbookUrl() string {
 	return ""
 }
 
+func (x *Alert) GetSilencedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SilencedUntil
+	}
+	return nil
+}
+
 // One receiver of notifications.
 type AlertReceiver struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2160,7 +2178,7 @@ var File_weir_v1_watch_proto protoreflect.FileDescriptor
 
 const file_weir_v1_watch_proto_rawDesc = "" +
 	"\n" +
-	"\x13weir/v1/watch.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"o\n" +
+	"\x13weir/v1/watch.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15weir/v1/silence.proto\"o\n" +
 	"\x0fGetStatsRequest\x12\x16\n" +
 	"\x06window\x18\x01 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x16\n" +
@@ -2319,12 +2337,13 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\x04 \x01(\x04R\vmemoryBytes\x12\x14\n" +
 	"\x05money\x18\x05 \x01(\x01R\x05money\x12*\n" +
 	"\x11money_per_million\x18\x06 \x01(\x01R\x0fmoneyPerMillion\"\x13\n" +
-	"\x11ListAlertsRequest\"\xbc\x01\n" +
+	"\x11ListAlertsRequest\"\xea\x01\n" +
 	"\x12ListAlertsResponse\x12\x14\n" +
 	"\x05judge\x18\x01 \x01(\tR\x05judge\x122\n" +
 	"\x06judged\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06judged\x12&\n" +
 	"\x06alerts\x18\x03 \x03(\v2\x0e.weir.v1.AlertR\x06alerts\x124\n" +
-	"\treceivers\x18\x04 \x03(\v2\x16.weir.v1.AlertReceiverR\treceivers\"\xcb\x02\n" +
+	"\treceivers\x18\x04 \x03(\v2\x16.weir.v1.AlertReceiverR\treceivers\x12,\n" +
+	"\bsilences\x18\x05 \x03(\v2\x10.weir.v1.SilenceR\bsilences\"\x8e\x03\n" +
 	"\x05Alert\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x14\n" +
@@ -2334,7 +2353,8 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\asummary\x18\x06 \x01(\tR\asummary\x12 \n" +
 	"\vdescription\x18\a \x01(\tR\vdescription\x12\x1f\n" +
 	"\vrunbook_url\x18\b \x01(\tR\n" +
-	"runbookUrl\x1a9\n" +
+	"runbookUrl\x12A\n" +
+	"\x0esilenced_until\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\rsilencedUntil\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"k\n" +
@@ -2399,6 +2419,7 @@ var file_weir_v1_watch_proto_goTypes = []any{
 	nil,                             // 27: weir.v1.Violation.AttributesEntry
 	nil,                             // 28: weir.v1.Alert.LabelsEntry
 	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
+	(*Silence)(nil),                 // 30: weir.v1.Silence
 }
 var file_weir_v1_watch_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.GetStatsResponse.totals:type_name -> weir.v1.CheckCounts
@@ -2421,29 +2442,31 @@ var file_weir_v1_watch_proto_depIdxs = []int32{
 	29, // 17: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
 	23, // 18: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
 	24, // 19: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
-	28, // 20: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
-	29, // 21: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	0,  // 22: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
-	5,  // 23: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
-	8,  // 24: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
-	11, // 25: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	14, // 26: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	16, // 27: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	18, // 28: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	21, // 29: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 30: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	6,  // 31: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	9,  // 32: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	12, // 33: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	15, // 34: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	17, // 35: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	19, // 36: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	22, // 37: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	30, // [30:38] is the sub-list for method output_type
-	22, // [22:30] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	30, // 20: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
+	28, // 21: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
+	29, // 22: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	29, // 23: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
+	0,  // 24: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
+	5,  // 25: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
+	8,  // 26: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
+	11, // 27: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	14, // 28: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	16, // 29: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	18, // 30: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	21, // 31: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 32: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	6,  // 33: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	9,  // 34: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	12, // 35: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	15, // 36: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	17, // 37: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	19, // 38: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	22, // 39: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	32, // [32:40] is the sub-list for method output_type
+	24, // [24:32] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_watch_proto_init() }
@@ -2451,6 +2474,7 @@ func file_weir_v1_watch_proto_init() {
 	if File_weir_v1_watch_proto != nil {
 		return
 	}
+	file_weir_v1_silence_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

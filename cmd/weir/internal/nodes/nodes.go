@@ -42,6 +42,7 @@ type Service interface {
 	weirv1.AuditClient
 	weirv1.WatchClient
 	weirv1.SecurityClient
+	weirv1.SilencesClient
 }
 
 // Call makes one call to a node, within the command's time limit, and says in words for a
@@ -66,10 +67,11 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 		weirv1.AuditClient
 		weirv1.WatchClient
 		weirv1.SecurityClient
+		weirv1.SilencesClient
 	}{
 		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()),
 		weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()), weirv1.NewWatchClient(c.Conn()),
-		weirv1.NewSecurityClient(c.Conn()),
+		weirv1.NewSecurityClient(c.Conn()), weirv1.NewSilencesClient(c.Conn()),
 	}, ctx, req)
 	if problems := problemsOf(err); len(problems) > 0 {
 		return nil, &failure{Explained(err).Error(), errors.Join(err, problems)}

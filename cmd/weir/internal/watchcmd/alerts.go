@@ -47,12 +47,16 @@ func printAlerts(s *console.Streams, r *weirv1.ListAlertsResponse) {
 		if a.GetSince() != nil {
 			summary += ", since " + timeText(a.GetSince())
 		}
+		if a.GetSilencedUntil() != nil {
+			summary += " (silenced)"
+		}
 		t.Add(a.GetName(), a.GetSeverity(), a.GetState(), summary)
 		if a.GetState() == alert.Firing && !slices.Contains(runbooks, a.GetRunbookUrl()) {
 			runbooks = append(runbooks, a.GetRunbookUrl())
 		}
 	}
 	t.Print(s.Out, "")
+	printSilences(s, r.GetSilences())
 	printReceivers(s, r.GetReceivers())
 	if r.GetJudged() == nil {
 		s.Note("the node has just started, and knows no state of the alerts yet: ask again in a few seconds")
