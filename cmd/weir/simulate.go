@@ -69,7 +69,7 @@ func (c *simulateCmd) Run(ctx context.Context, s *console.Streams) error {
 	if input.FromStdin(c.Policies) && input.FromStdin(c.Logs) {
 		return console.Usage("standard input cannot be both policies and log")
 	}
-	texts, err := files.Read(c.Policies, s.In)
+	texts, err := input.Documents(s, c.Policies)
 	if err != nil {
 		return err
 	}

@@ -19,9 +19,14 @@ const Stdin = "-"
 
 // Read returns the texts at several paths: a file, all .yaml and .yml files below a folder
 // in the order of their names, or stdin for [Stdin]. If stdin is nil, that path is a file
-// like any other. Links are followed, and hidden folders are left out. The texts are UTF-8
-// without a byte order mark.
+// like any other. Links are followed. Below a folder, hidden folders and [Foreign] files are left out.
+// The texts are UTF-8 without a byte order mark.
 func Read(paths []string, stdin io.Reader) ([]document.Source, error) {
+	return ReadReporting(paths, stdin, func(string) {})
+}
+
+// ReadReporting is [Read], and calls skipped with the name of each foreign file.
+func ReadReporting(paths []string, stdin io.Reader, skipped func(name string)) ([]document.Source, error) {
 	var texts []document.Source
 	for _, path := range paths {
 		if path == Stdin && stdin != nil {
@@ -36,13 +41,15 @@ func Read(paths []string, stdin io.Reader) ([]document.Source, error) {
 		if err != nil {
 			return nil, err
 		}
+		var found []document.Source
 		for _, name := range names {
 			text, err := readFile(name, bounds.MaxChange)
 			if err != nil {
 				return nil, err
 			}
-			texts = append(texts, document.Source{Name: name, Text: text})
+			found = append(found, document.Source{Name: name, Text: text})
 		}
+		texts = append(texts, WithoutForeign(found, skipped)...)
 	}
 	return texts, nil
 }
@@ -109,7 +116,7 @@ func below(path string) (names []string, err error) {
 	return names, err
 }
 
-// Names returns the files that [Read] reads for a path.
+// Names returns the files that [Read] reads for a path, foreign ones included.
 func Names(path string) ([]string, error) { return below(path) }
 
 // All returns the files that [Read] finds below a folder, and those with other endings.

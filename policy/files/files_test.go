@@ -52,3 +52,31 @@ func TestRead(t *testing.T) {
 		}
 	}
 }
+
+func TestForeign(t *testing.T) {
+	for want, texts := range map[bool][]string{
+		true: {
+			"check:\r\n  script: [weir policy validate .]\r\n",
+			"---\napiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n",
+			"resources:\n  limits: {cpu: {{ .Values.cpu }}}\n",
+			"main:\n  image: weir\n",
+			"- {domain: shop, client: {limits: {p/1: {rate: 5/s}}}, want: {pace: gold}}\n",
+			"- hosts: all\n",
+			"# weir: ignore\npolicies: /etc/weir/policies\n",
+		},
+		false: {
+			"", "# a comment\n", "dom", "404: Not Found", "<html>", "domain: shop\n", "Domian: shop\npolices: []\n",
+			"domain shop\npolicies: []\n", "  domain: shop\n  policies: []\n", `{"domain": "shop", "policies": []}`,
+			"- domain: shop\n  policies: []\n",
+			"- {name: p, limits: [{algorithm: token_bucket}]}\n",
+			"name: shop\nrules:\n  - limits: [{rate: 5/s}]\n",
+			"kind: Kustomization\n---\ndomain: shop\npolicies: []\n",
+		},
+	} {
+		for _, text := range texts {
+			if got := files.Foreign([]byte(text)); got != want {
+				t.Errorf("Foreign(%q) = %t, want %t", text, got, want)
+			}
+		}
+	}
+}

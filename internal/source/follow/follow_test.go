@@ -427,3 +427,17 @@ func TestWithoutTheFlagANodeOnlyWarns(t *testing.T) {
 	w.want(4, "own=6 shop=2")
 	w.logged(0, `domains="api, shop"`, 1)
 }
+
+func TestOtherFilesHoldUpNoChange(t *testing.T) {
+	w := newWorld(t, 1)
+	w.write(0, ".gitlab-ci.yml", "check:\n  script: [weir policy validate .]\n")
+	w.write(0, "api.yaml", doc("api", 2))
+	w.want(2, "api=2 shop=1")
+	w.logged(0, ".gitlab-ci.yml", 1)
+	w.write(0, "shop.yaml", "message: Not Found\n")
+	w.start(0, true)
+	w.want(2, "api=2 shop=1")
+	w.logged(0, "had the policies of shop", 1)
+	w.remove(0, "shop.yaml")
+	w.want(3, "api=2")
+}

@@ -130,9 +130,7 @@ func (f *Follower) follow(ctx context.Context) {
 	defer f.publish()
 	settled, fresh := f.read()
 	if fresh && f.now.invalid != nil {
-		f.now.errors++
-		f.log.Error("policy files are invalid; the policies in force stay until the files are corrected",
-			"err", f.now.invalid)
+		f.reportInvalid()
 	}
 	if !settled || f.now.invalid != nil {
 		return
@@ -142,10 +140,19 @@ func (f *Follower) follow(ctx context.Context) {
 	if f.now.inForce = len(f.diff.docs) == 0; f.now.inForce {
 		return
 	}
+	if f.now.invalid = f.now.good.overwritten(st, f.diff.emptied); f.now.invalid != nil {
+		f.reportInvalid()
+		return
+	}
 	f.publish() // this node answers its own question too
 	if t, ok := f.agreed(ctx, st); ok {
 		f.propose(ctx, st, t)
 	}
+}
+
+func (f *Follower) reportInvalid() {
+	f.now.errors++
+	f.log.Error("policy files are invalid; the policies in force stay until the files are corrected", "err", f.now.invalid)
 }
 
 // read looks at the files, and loads them once they have settled. fresh says that they have other texts than before.
@@ -160,6 +167,9 @@ func (f *Follower) read() (settled, fresh bool) {
 		s, f.now.invalid = f.files.load()
 		f.loaded, f.now.refused = f.files.Sum, nil
 		if s != nil {
+			if len(s.skipped) > 0 && f.cfg.Follow {
+				f.log.Info("files are skipped because they are not policy documents", "files", some(s.skipped))
+			}
 			f.wasEqual = f.wasEqual && s.digest == f.now.good.digest
 			f.now.good, f.diff, f.waited = s, nil, 0
 		}

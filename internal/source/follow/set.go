@@ -4,11 +4,13 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
@@ -19,6 +21,7 @@ type set struct {
 	docs     map[string]state.Document // by domain; as in the log, one without policies has no text
 	digest   string                    // of the domains and texts; names of files do not count
 	warnings []string
+	skipped  []string // the names of files that are no policy documents
 }
 
 // Validate returns why the files of a path cannot be followed, nil if they can.
@@ -34,11 +37,12 @@ func (r *reader) load() (*set, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	parsed, err := document.Load(r.texts)
+	var skipped []string
+	parsed, err := document.Load(files.WithoutForeign(r.texts, func(name string) { skipped = append(skipped, name) }))
 	if err != nil {
 		return nil, err
 	}
-	s := &set{docs: make(map[string]state.Document, len(parsed))}
+	s := &set{docs: make(map[string]state.Document, len(parsed)), skipped: skipped}
 	if _, s.warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{}); err != nil {
 		return nil, err
 	}
@@ -105,6 +109,21 @@ func (s *set) differenceTo(st *state.State, equal versions) (diff difference) {
 		diff.docs = append(diff.docs, doc)
 	}
 	return diff
+}
+
+// overwritten returns an error if a domain would be emptied because its file is now skipped, as after a failed download.
+func (s *set) overwritten(st *state.State, emptied []string) error {
+	for _, domain := range emptied {
+		if _, listed := s.docs[domain]; listed || st.Domain(domain) == nil {
+			continue
+		}
+		was := filepath.Base(st.Domain(domain).Newest().File) // nodes may have the files in different folders
+		if i := slices.IndexFunc(s.skipped, func(name string) bool { return filepath.Base(name) == was }); i >= 0 {
+			return fmt.Errorf("%s had the policies of %s, and is not a policy document any more: restore or remove it",
+				s.skipped[i], domain)
+		}
+	}
+	return nil
 }
 
 // has reports whether a text is the newest of its domain.

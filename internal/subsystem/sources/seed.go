@@ -37,7 +37,9 @@ func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string,
 	if cfg.Policies == "" {
 		return nil, nil, nil
 	}
-	texts, err := files.Read([]string{cfg.Policies}, nil)
+	texts, err := files.ReadReporting([]string{cfg.Policies}, nil, func(name string) {
+		cfg.Log.Info("a file is skipped because it is not a policy document", "file", name)
+	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("--policies: %w", err)
 	}

@@ -48,7 +48,7 @@ func (c *testCmd) Run(s *console.Streams) error {
 	if len(c.Policies) == 0 {
 		return console.Usage("give policies with -f")
 	}
-	texts, err := files.Read(c.Policies, s.In)
+	texts, err := input.Documents(s, c.Policies)
 	if err != nil {
 		return err
 	}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -26,7 +26,7 @@ func (f *fileArgs) read(s *console.Streams) ([]document.Source, error) {
 	if len(f.all()) == 0 {
 		return nil, console.Usage("name policy documents, as -f policies.yaml, or - for standard input")
 	}
-	return files.Read(f.all(), s.In)
+	return input.Documents(s, f.all())
 }
 
 // documents reads the documents and checks them here first, where their lines are known.

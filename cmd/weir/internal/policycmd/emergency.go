@@ -9,7 +9,6 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/policy/files"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -56,7 +55,7 @@ Example:
 
 // Run starts an emergency.
 func (c *emergencyStartCmd) Run(ctx context.Context, s *console.Streams) error {
-	texts, err := files.Read(c.Policies, s.In)
+	texts, err := input.Documents(s, c.Policies)
 	if err != nil {
 		return err
 	}

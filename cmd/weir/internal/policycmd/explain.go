@@ -18,7 +18,6 @@ import (
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policy/pattern"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -109,7 +108,7 @@ func (c *explainCmd) ask(ctx context.Context, s *console.Streams, domain string,
 		in.At = timestamppb.New(at)
 	}
 	if len(c.Policies) > 0 {
-		texts, err := files.Read(c.Policies, s.In)
+		texts, err := input.Documents(s, c.Policies)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -122,7 +121,7 @@ func (c *explainCmd) ask(ctx context.Context, s *console.Streams, domain string,
 
 // offline explains by what files have.
 func (c *explainCmd) offline(s *console.Streams, domain string, sent []*weirv1.Attribute, at time.Time) (*policy.Explanation, error) {
-	texts, err := files.Read(c.Policies, s.In)
+	texts, err := input.Documents(s, c.Policies)
 	if err != nil {
 		return nil, err
 	}
