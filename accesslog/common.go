@@ -43,6 +43,7 @@ func (f *Format) parseCommon(r *Record, line string) error {
 		}
 	}
 	var texts [3]string
+	apart := false // other fields stand between the user agent and the third text
 	for i, names := 0, [...]string{"referer", "user agent", "forwarded addresses"}; i < len(texts) && rest != ""; {
 		var t token
 		t, rest = next(rest)
@@ -54,6 +55,8 @@ func (f *Format) parseCommon(r *Record, line string) error {
 			i++
 		case t.text == "-":
 			i++
+		case i == 2:
+			apart = true
 		}
 	}
 	r.Referer, r.UserAgent, r.User = filled(texts[0]), filled(texts[1]), user(before)
@@ -61,7 +64,19 @@ func (f *Format) parseCommon(r *Record, line string) error {
 		r.Request.Host = host
 	}
 	f.client(r, addrs, texts[2])
+	if f.Client == ClientAuto && r.Behind && texts[2] != "" && (apart || !f.likeForwarded(texts[2], r.Request.Client)) {
+		named := r.Request.Client
+		f.client(r, addrs, "")
+		r.Unsure = named != r.Request.Client
+	}
 	return nil
+}
+
+// likeForwarded reports whether an unnamed field that gives a client is probably X-Forwarded-For. Servers also log
+// their upstream there, which has a port, and their own address, which lies among the trusted ones.
+func (f *Format) likeForwarded(field string, client netip.Addr) bool {
+	_, err := netip.ParseAddrPort(strings.TrimSpace(field[strings.LastIndexByte(field, ',')+1:]))
+	return err != nil && !f.proxies().Contains(client)
 }
 
 // hosts reads what stands before the time of a line: the addresses that say who asked,

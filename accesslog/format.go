@@ -59,6 +59,13 @@ func (f *Format) parseLine(line string) (Record, error) {
 // defaultProxies are trusted if a Format names none.
 var defaultProxies = slices.Concat(httpattr.Loopback, httpattr.Private)
 
+func (f *Format) proxies() httpattr.Proxies {
+	if f.Proxies == nil {
+		return defaultProxies
+	}
+	return f.Proxies
+}
+
 // client finds the client among the addresses of a line: those that stand for it in the
 // order of the line, the last one the peer's, and the list that proxies wrote, "" for
 // none.
@@ -66,10 +73,7 @@ func (f *Format) client(r *Record, addrs []netip.Addr, forwarded string) {
 	if len(addrs) == 0 {
 		return
 	}
-	proxies := f.Proxies
-	if proxies == nil {
-		proxies = defaultProxies
-	}
+	proxies := f.proxies()
 	peer := addrs[len(addrs)-1]
 	r.Request.Client = peer
 	if f.Client == ClientPeer {

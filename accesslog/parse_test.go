@@ -202,3 +202,15 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAServersAddressIsNotTheClient(t *testing.T) {
+	const line = `10.0.0.5 - - [17/May/2015:10:05:03 +0200] "GET / HTTP/1.1" 200 1 "-" "curl" `
+	for _, end := range []string{`"203.0.113.7:8080"`, `"10.0.0.9"`, `"127.0.0.1:9000"`, `0.003 "203.0.113.7"`} {
+		if r, err := new(Format).parseLine(line + end); r.Request.Client.String() != "10.0.0.5" || r.Behind || !r.Unsure {
+			t.Errorf("%s: got %+v, %v; want the peer, and Unsure", end, r, err)
+		}
+		if r, err := (&Format{Client: ClientForwarded}).parseLine(line + end); !r.Behind || r.Unsure {
+			t.Errorf("%s as forwarded: got %+v, %v; want the field", end, r, err)
+		}
+	}
+}

@@ -26,6 +26,8 @@ type Record struct {
 	// Behind is set if the client's address comes from a list that a trusted proxy wrote,
 	// Doubted if the line has such a list and its sender is not trusted.
 	Behind, Doubted bool
+	// Unsure is set if an address behind the user agent was ignored, because it may be that of a server.
+	Unsure bool
 	// Flaw says which field could not be read and was left out; "" = none.
 	Flaw string
 	Line int    // number of the line it was read from, from 1

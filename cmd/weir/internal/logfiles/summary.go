@@ -16,6 +16,7 @@ type Summary struct {
 	NoClient  int           `json:"no_client,omitempty"` // records without a client's address
 	Proxied   int           `json:"proxied,omitempty"`   // records whose client a trusted proxy named
 	Doubted   int           `json:"doubted,omitempty"`   // records whose client was named by an untrusted proxy
+	Unsure    int           `json:"unsure,omitempty"`    // records with an address behind the user agent that was ignored
 	Problems  []problemJSON `json:"problems,omitempty"`
 
 	Window int `json:"-"` // of lines, within which records are sorted
@@ -49,6 +50,9 @@ func (sum *Summary) Add(rec *accesslog.Record) {
 	}
 	if rec.Behind {
 		sum.Proxied++
+	}
+	if rec.Unsure {
+		sum.Unsure++
 	}
 	if rec.Doubted {
 		sum.Doubted++
@@ -111,6 +115,10 @@ func (sum *Summary) Print(s *console.Streams) {
 	}
 	if sum.Proxied > 0 {
 		s.Printf("  %s through a proxy: the client is the address that it named (--client-from)\n", came(sum.Proxied, "request"))
+	}
+	if sum.Unsure > 0 {
+		s.Printf("  %s an address behind the user agent that may be a server's, and was ignored;\n"+
+			"  if that field is X-Forwarded-For, give --client-from forwarded\n", have(sum.Unsure, "request"))
 	}
 	if sum.Doubted > 0 {
 		s.Printf("  %s a client named by a sender that is not a trusted proxy, which was not believed;\n  if the sender is yours, name it with --trusted-proxies\n", have(sum.Doubted, "request"))
