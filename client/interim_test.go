@@ -64,7 +64,7 @@ func TestFieldsOutlastInterimAnswers(t *testing.T) {
 			}
 			_, _ = io.Copy(io.Discard, resp.Body)
 			_ = resp.Body.Close()
-			if got, want := strings.Join(resp.Header.Values("RateLimit"), "|"), `"outer";r=2, "inner";r=9`; got != want {
+			if got, want := strings.Join(resp.Header.Values("RateLimit"), "|"), `"outer";r=2;a=2, "inner";r=9;a=9`; got != want {
 				t.Errorf("%s %s: RateLimit %s, want %s", resp.Proto, path, got, want)
 			}
 		}

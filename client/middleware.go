@@ -65,7 +65,7 @@ type MiddlewareOptions struct {
 // request, and only what is allowed reaches the handler.
 //
 //   - Every answer has the fields RateLimit-Policy and RateLimit
-//     (draft-ietf-httpapi-ratelimit-headers-11) if a limit applies. The handler finds the
+//     (draft-ietf-httpapi-ratelimit-headers-11 and -12) if a limit applies. The handler finds the
 //     verdict by [FromContext]. Stacked middlewares add to these fields. They outlast
 //     an interim answer (1xx) of an httputil.ReverseProxy, if the middleware gets the
 //     server's own ResponseWriter or wraps that proxy directly.
@@ -167,7 +167,7 @@ func tell(header http.Header, said *httpverdict.Verdict, legacy bool) {
 		before, err := strconv.ParseInt(header.Get("X-RateLimit-Remaining"), 10, 64)
 		legacy = err != nil || said.Limits[0].Remaining < before
 	}
-	for name, value := range said.Fields(httpverdict.Options{Legacy: legacy}) {
+	for name, value := range said.Fields(httpverdict.Options{Legacy: legacy, Beside: header.Get("Ratelimit")}) {
 		if name == "RateLimit" || name == "RateLimit-Policy" {
 			before, at := header.Values(name), 0
 			if said.Allowed {

@@ -246,7 +246,7 @@ func TestMiddlewareTellsTheQuota(t *testing.T) {
 			_, _ = fmt.Fprint(w, v.Remaining, ok)
 		}))
 	for path, want := range map[string]string{
-		"/":       `99 true, "client-rate";q=100, "client-rate";r=99;t=60, 100`,
+		"/":       `99 true, "client-rate";q=100, "client-rate";r=99;t=60;a=99;w=60, 100`,
 		"/health": `0 false, , , `,
 	} {
 		w := httptest.NewRecorder()

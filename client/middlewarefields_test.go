@@ -25,10 +25,10 @@ func TestStackedMiddlewares(t *testing.T) {
 		outer, inner int
 		want         string // RateLimit, RateLimit-Policy and X-RateLimit-Remaining
 	}{
-		{2, 99, `"outer";r=2, "inner";r=99 | "outer";q=100, "inner";q=100 | 2`},
-		{99, 2, `"outer";r=99, "inner";r=2 | "outer";q=100, "inner";q=100 | 2`},
-		{5, -1, `"inner";r=0, "outer";r=5 | "inner";q=100, "outer";q=100 | 0`},
-		{-1, 5, `"outer";r=0 | "outer";q=100 | 0`},
+		{2, 99, `"outer";r=2;a=2, "inner";r=99;a=99 | "outer";q=100, "inner";q=100 | 2`},
+		{99, 2, `"outer";r=99;a=99, "inner";r=2;a=2 | "outer";q=100, "inner";q=100 | 2`},
+		{5, -1, `"inner";r=0;a=0, "outer";r=5;a=5 | "inner";q=100, "outer";q=100 | 0`},
+		{-1, 5, `"outer";r=0;a=0 | "outer";q=100 | 0`},
 	} {
 		w := httptest.NewRecorder()
 		h := limitOf("outer", c.outer)(limitOf("inner", c.inner)(http.NotFoundHandler()))
@@ -57,7 +57,7 @@ func TestMiddlewareBeforeAReverseProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if got, want := resp.Header.Get("RateLimit"), `"outer";r=2, "inner";r=9`; got != want {
+	if got, want := resp.Header.Get("RateLimit"), `"outer";r=2;a=2, "inner";r=9;a=9`; got != want {
 		t.Errorf("after an interim answer: RateLimit %s, want %s", got, want)
 	}
 }

@@ -18,6 +18,6 @@ func Example() {
 	// Output:
 	// 429
 	// RateLimit-Policy: "client-rate";q=100;w=60
-	// RateLimit: "client-rate";r=0;t=12
+	// RateLimit: "client-rate";r=0;t=12;a=0;w=12
 	// Retry-After: 12
 }

@@ -67,7 +67,7 @@ func (v *Verdict) Problem(status int) []byte {
 	p := problem{Type: typeQuota, Title: "Too many requests", Status: status}
 	for i := range v.Limits[:min(len(v.Limits), maxLimits)] {
 		if l := &v.Limits[i]; !l.Allowed {
-			p.Violated = append(p.Violated, v.name(l))
+			p.Violated = append(p.Violated, v.name(i))
 		}
 	}
 	switch {

@@ -28,3 +28,27 @@ func TestQuotaIsThatOfItsWindow(t *testing.T) {
 		}
 	}
 }
+
+func TestTheQuotaOfDraft12LastsForItsWindow(t *testing.T) {
+	v := httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{{
+		Policy: "day", Algorithm: "token_bucket", Allowed: true,
+		Most: 100000, Remaining: 99999, Window: 24 * time.Hour, Reset: 864 * time.Millisecond,
+	}}}
+	if got, want := maps.Collect(v.Fields(httpverdict.Options{}))["RateLimit"], `"day";r=99999;t=1;a=99999;w=86400`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestNamesAreUnique(t *testing.T) {
+	v := httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{
+		{Policy: "same", Most: 50}, {Policy: "same", Most: 10}, {Policy: "Same", Most: 90},
+	}}
+	for beside, want := range map[string]string{
+		"":           `"same#2";q=50, "same";q=10, "Same#3";q=90`,
+		`"SAME";r=1`: `"same#2";q=50, "same#3";q=10, "Same#4";q=90`,
+	} {
+		if got := maps.Collect(v.Fields(httpverdict.Options{Beside: beside}))["RateLimit-Policy"]; got != want {
+			t.Errorf("beside %s: got %s, want %s", beside, got, want)
+		}
+	}
+}

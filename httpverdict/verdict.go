@@ -3,7 +3,6 @@ package httpverdict
 import (
 	"iter"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -48,6 +47,8 @@ type Options struct {
 	// Legacy adds X-RateLimit-Limit, -Remaining and -Reset (in seconds) of the limit that
 	// decided.
 	Legacy bool
+	// Beside is the value of RateLimit that the answer already has. Its names are not used again.
+	Beside string
 }
 
 // Bounds of the fields, since servers refuse large heads: nginx reads 4 KiB of them.
@@ -61,7 +62,7 @@ const (
 func (v *Verdict) Fields(o Options) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		if len(v.Limits) > 0 && !v.Unavailable {
-			policies, limits := v.quotas()
+			policies, limits := v.quotas(o.Beside)
 			if !yield("RateLimit-Policy", policies) || !yield("RateLimit", limits) {
 				return
 			}
@@ -100,12 +101,15 @@ func (v *Verdict) RetryAfter() int64 {
 }
 
 // quotas returns the values of RateLimit-Policy and RateLimit.
-func (v *Verdict) quotas() (policies, limits string) {
+func (v *Verdict) quotas(beside string) (policies, limits string) {
 	q, r := make([]byte, 0, 128), make([]byte, 0, 128)
 	retry := v.RetryAfter()
 	for i := range v.Limits[:min(len(v.Limits), maxLimits)] {
 		l := &v.Limits[i]
-		name, qEnd, rEnd := v.name(l), len(q), len(r)
+		name, qEnd, rEnd := v.name(i), len(q), len(r)
+		if beside != "" {
+			name = unusedName(name, beside+string(r))
+		}
 		q = appendParameter(appendItem(q, name), ";q=", l.quota())
 		if l.Algorithm == "concurrency" {
 			q = append(q, `;qu="concurrent-requests"`...)
@@ -116,6 +120,10 @@ func (v *Verdict) quotas() (policies, limits string) {
 		// A t after Retry-After is left out: a shorter one would promise quota too early.
 		if t, ok := l.next(); ok && (retry == 0 || t <= retry) {
 			r = appendParameter(r, ";t=", t)
+		}
+		r = appendParameter(r, ";a=", min(l.Remaining, l.Most))
+		if w := l.effectiveWindow(); w > 0 && (retry == 0 || w <= retry) {
+			r = appendParameter(r, ";w=", w)
 		}
 		if i > 0 && max(len(q), len(r)) > maxField {
 			return string(q[:qEnd]), string(r[:rEnd])
@@ -149,16 +157,6 @@ func appendParameter(b []byte, key string, n int64) []byte {
 	return strconv.AppendInt(append(b, key...), clamp(n), 10)
 }
 
-// name returns the name of a limit's quota: its policy's, with its own where the policy
-// has several.
-func (v *Verdict) name(l *Limit) string {
-	same := func(other Limit) bool { return other.Policy == l.Policy && other.Name != l.Name }
-	if slices.ContainsFunc(v.Limits, same) {
-		return l.Policy + "/" + l.Name
-	}
-	return l.Policy
-}
-
 // next returns the seconds until more quota is there, if that is known.
 func (l *Limit) next() (t int64, ok bool) {
 	switch {
@@ -174,6 +172,21 @@ func (l *Limit) next() (t int64, ok bool) {
 		return max(Seconds(l.Reset-time.Duration(later)), 1), true
 	}
 	return 0, false
+}
+
+// effectiveWindow returns the seconds over which the remaining quota has to last, or 0 if that is not known. A client
+// that spreads the quota over them does not exceed the limit's average rate.
+func (l *Limit) effectiveWindow() int64 {
+	t, known := l.next()
+	switch {
+	case l.Algorithm == "concurrency" || l.Most <= 0:
+		return 0
+	case !l.Allowed:
+		return t
+	case !known:
+		t = Seconds(l.Reset)
+	}
+	return max(t, int64(math.Ceil(l.Window.Seconds()*float64(min(l.Remaining, l.Most))/float64(l.Most))))
 }
 
 // Seconds returns d in whole seconds, rounded up, so that a client that waits as long is never early.

@@ -32,23 +32,23 @@ func TestFields(t *testing.T) {
 		want string
 	}{
 		{"one limit", httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{pace}},
-			"RateLimit-Policy: \"client-rate\";q=200;w=2\nRateLimit: \"client-rate\";r=143;t=1\n"},
+			"RateLimit-Policy: \"client-rate\";q=200;w=2\nRateLimit: \"client-rate\";r=143;t=1;a=143;w=2\n"},
 		{"several limits", httpverdict.Verdict{Limits: []httpverdict.Limit{day, pace}},
 			"RateLimit-Policy: \"client-rate/day\";q=10000;w=86400, \"client-rate/pace\";q=200;w=2\n" +
-				"RateLimit: \"client-rate/day\";r=0;t=32, \"client-rate/pace\";r=143;t=1\nRetry-After: 32\n"},
+				"RateLimit: \"client-rate/day\";r=0;t=32;a=0;w=32, \"client-rate/pace\";r=143;t=1;a=143;w=2\nRetry-After: 32\n"},
 		{"quota that returns after Retry-After", httpverdict.Verdict{Limits: []httpverdict.Limit{day, {Policy: "hourly", Algorithm: "fixed_window", Allowed: true, Most: 5, Remaining: 4, Reset: time.Hour}}},
-			"RateLimit-Policy: \"client-rate\";q=10000;w=86400, \"hourly\";q=5\nRateLimit: \"client-rate\";r=0;t=32, \"hourly\";r=4\nRetry-After: 32\n"},
+			"RateLimit-Policy: \"client-rate\";q=10000;w=86400, \"hourly\";q=5\nRateLimit: \"client-rate\";r=0;t=32;a=0;w=32, \"hourly\";r=4;a=4\nRetry-After: 32\n"},
 		{"no limit", httpverdict.Verdict{Allowed: true}, ""},
 		{"hour of a fixed window", httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{{Policy: "hourly", Name: "1", Algorithm: "fixed_window", Allowed: true, Most: 5, Remaining: 4, Window: time.Hour, Reset: 61 * time.Second}}},
-			"RateLimit-Policy: \"hourly\";q=5;w=3600\nRateLimit: \"hourly\";r=4;t=61\n"},
+			"RateLimit-Policy: \"hourly\";q=5;w=3600\nRateLimit: \"hourly\";r=4;t=61;a=4;w=2880\n"},
 		{"next token of many", httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{{Policy: "slow", Name: "1", Algorithm: "token_bucket", Allowed: true, Most: 10, Remaining: 3, Window: 100 * time.Second, Reset: 65 * time.Second}}},
-			"RateLimit-Policy: \"slow\";q=10;w=100\nRateLimit: \"slow\";r=3;t=5\n"},
+			"RateLimit-Policy: \"slow\";q=10;w=100\nRateLimit: \"slow\";r=3;t=5;a=3;w=30\n"},
 		{"permits", httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{{Policy: "slots", Name: "1", Algorithm: "concurrency", Allowed: true, Most: 3, Remaining: 1}}},
-			"RateLimit-Policy: \"slots\";q=3;qu=\"concurrent-requests\"\nRateLimit: \"slots\";r=1\n"},
+			"RateLimit-Policy: \"slots\";q=3;qu=\"concurrent-requests\"\nRateLimit: \"slots\";r=1;a=1\n"},
 		{"never", httpverdict.Verdict{Limits: []httpverdict.Limit{{Policy: "none", Name: "1", Algorithm: "token_bucket", RetryAfter: never}}},
-			"RateLimit-Policy: \"none\";q=0\nRateLimit: \"none\";r=0\n"},
+			"RateLimit-Policy: \"none\";q=0\nRateLimit: \"none\";r=0;a=0\n"},
 		{"in a moment", httpverdict.Verdict{Limits: []httpverdict.Limit{{Policy: "p", Name: "1", Algorithm: "sliding_log", Most: 1, RetryAfter: 0}}},
-			"RateLimit-Policy: \"p\";q=1\nRateLimit: \"p\";r=0;t=1\nRetry-After: 1\n"},
+			"RateLimit-Policy: \"p\";q=1\nRateLimit: \"p\";r=0;t=1;a=0;w=1\nRetry-After: 1\n"},
 		{"no node may decide", httpverdict.Verdict{Unavailable: true, Limits: []httpverdict.Limit{day}}, "Retry-After: 1\n"},
 	} {
 		if got := shown(c.v, httpverdict.Options{}); got != c.want {

@@ -40,7 +40,8 @@ func TestClientFromANamedField(t *testing.T) {
 		var got strings.Builder
 		for _, addr := range []string{"203.0.113.7", "203.0.113.7", "203.0.113.8"} {
 			resp, body := s.get(t, "/async", "CF-Connecting-IP", addr, "X-Forwarded-For", "192.0.2.1")
-			got.WriteString(strings.TrimPrefix(resp.Header.Get("RateLimit"), `"async";r=`) + " " + body + ", ")
+			left, _, _ := strings.Cut(strings.TrimPrefix(resp.Header.Get("RateLimit"), `"async";r=`), ";")
+			got.WriteString(left + " " + body + ", ")
 		}
 		if got.String() != c.want {
 			t.Errorf("trusted %v: got %q, want %q", c.trusted, got.String(), c.want)
@@ -80,6 +81,24 @@ func TestAttributesThatCannotWork(t *testing.T) {
 	} {
 		if _, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Attributes: attributes}); err == nil {
 			t.Errorf("%+v is accepted", attributes)
+		}
+	}
+}
+
+func TestAttributesFromTheQueryAndCookies(t *testing.T) {
+	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
+		cfg.Attributes = []proxy.Attribute{{Name: "api_key", Query: "key"}, {Name: "api_key", Cookie: "sid"}}
+	})
+	for _, c := range []struct {
+		query, cookie string
+		want          int
+	}{
+		{"key=a", "", 200}, {"x=%zz;y&%6Bey=%61", "", 200}, {"key=a", `x=1; sid="a"`, 200},
+		{"KEY=a", "", 429}, {"", "sid=%61", 429}, {"key=b", "", 200},
+		{"key=c&key=a", "", 400}, {"x=1;key=a", "", 400}, {"key=%zz", "", 400}, {"key=c", "sid=a", 400}, {"", "sid=c; sid=a", 400},
+	} {
+		if resp, body := s.get(t, "/few/1?"+c.query, "Cookie", c.cookie); resp.StatusCode != c.want {
+			t.Errorf("%+v: got %d %s", c, resp.StatusCode, body)
 		}
 	}
 }

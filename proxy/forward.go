@@ -20,9 +20,10 @@ import (
 type exchange struct {
 	http.ResponseWriter
 	attributes   []client.Attribute
-	knowsInterim bool    // false for a client of HTTP/1.0, which takes the first answer for the final one
-	upload       *upload // nil unless a body of HTTP/1 is forwarded
-	visit        *visit  // nil unless requests are counted or logged
+	knowsInterim bool        // false for a client of HTTP/1.0, which takes the first answer for the final one
+	upload       *upload     // nil unless a body of HTTP/1 is forwarded
+	visit        *visit      // nil unless requests are counted or logged
+	redirect     http.Header // the fields of the service's answer, if that is a redirect
 }
 
 // exchangeKey is the key of a request's exchange in its context.
@@ -41,6 +42,14 @@ func (x *exchange) forward(r *httputil.ProxyRequest) {
 	}
 }
 
+// recordRedirect records in the exchange that the service answers with a redirect.
+func recordRedirect(answer *http.Response) error {
+	if answer.StatusCode/100 == 3 && answer.Header.Get("Location") != "" {
+		exchangeOf(answer.Request).redirect = answer.Header
+	}
+	return nil
+}
+
 // WriteHeader sends the head of an interim or final answer.
 func (x *exchange) WriteHeader(status int) {
 	if status < http.StatusOK {
@@ -50,6 +59,9 @@ func (x *exchange) WriteHeader(status int) {
 		return
 	}
 	header := x.Header()
+	if x.redirect != nil { // a client without quota would wait before it follows
+		header["Ratelimit"], header["Ratelimit-Policy"] = x.redirect["Ratelimit"], x.redirect["Ratelimit-Policy"]
+	}
 	if _, ok := header["Content-Type"]; !ok {
 		header["Content-Type"] = nil // the server would guess one from the body
 	}

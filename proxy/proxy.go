@@ -57,7 +57,9 @@ const flushAfter = 5 * time.Millisecond
 type Attribute struct {
 	Name   string
 	Header string // the field of the request that has its value; or
-	Value  string // the value for all requests
+	Value  string // the value for all requests; or
+	Query  string // the parameter of the query that has the value; or
+	Cookie string // the cookie that has the value
 }
 
 // A Proxy is a reverse proxy with limits.
@@ -90,7 +92,7 @@ func New(cfg Config) (*Proxy, error) {
 	transport.MaxIdleConnsPerHost = 256
 	forward := &httputil.ReverseProxy{
 		Rewrite: p.rewrite, Transport: transport, FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
-		ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
+		ModifyResponse: recordRedirect, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
 	}
 	checker := cfg.Checker
 	if cfg.Metrics != nil || cfg.AccessLog != "" {
@@ -115,6 +117,9 @@ func (p *Proxy) setSources() error {
 			return fmt.Errorf("attribute %s: any client can write the field %s: name the trusted proxies that set it",
 				s.Name, s.Header)
 		}
+		if err := p.checkField(a); err != nil {
+			return fmt.Errorf("attribute %.80s: %w", a.Name, err)
+		}
 		if s.Ignored() {
 			p.log.Warn("nodes derive an attribute themselves: its value is ignored", "attribute", s.Name)
 		}
@@ -124,6 +129,27 @@ func (p *Proxy) setSources() error {
 		return fmt.Errorf("attribute %.80s: %w", p.proxied[at].Name, err)
 	}
 	p.direct = slices.DeleteFunc(slices.Clone(p.proxied), httpsource.Source.Replaces)
+	return nil
+}
+
+// commonFields are the fields that clients and proxies send unasked.
+var commonFields = []string{
+	"Accept", "Accept-Encoding", "Accept-Language", "Host", "User-Agent",
+	"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip",
+}
+
+// checkField refuses a field that never has a value, or that would make ordinary requests ambiguous.
+func (p *Proxy) checkField(a Attribute) error {
+	field := http.CanonicalHeaderKey(a.Header)
+	alternative := slices.ContainsFunc(p.cfg.Attributes, func(b Attribute) bool { return b.Name == a.Name && b != a })
+	switch {
+	case field == "Transfer-Encoding" || field == "Trailer":
+		return fmt.Errorf("the server consumes the field %s: name another", field)
+	case alternative && slices.Contains(commonFields, field):
+		return fmt.Errorf("it has two sources, and nearly every request has %s: give each source its own name", field)
+	case alternative:
+		p.log.Warn("an attribute has several sources: a request with different values in them gets 400", "attribute", a.Name)
+	}
 	return nil
 }
 

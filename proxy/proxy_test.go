@@ -148,7 +148,7 @@ func TestLimits(t *testing.T) {
 		if resp.StatusCode != http.StatusOK || !strings.HasSuffix(body, want) || !strings.HasPrefix(body, s.addr) {
 			t.Errorf("%s: %d %s, want it served %s", target, resp.StatusCode, body, want)
 		}
-		if got, want := resp.Header.Get("RateLimit"), fmt.Sprintf(`"few";r=%d`, 2-i); got != want {
+		if got, want := resp.Header.Get("RateLimit"), fmt.Sprintf(`"few";r=%d;a=%[1]d;w=3600`, 2-i); got != want {
 			t.Errorf("%s: RateLimit %s, want %s", target, got, want)
 		}
 	}

@@ -181,7 +181,7 @@ func TestInterimAnswers(t *testing.T) {
 		t.Errorf("got %d %v, want 103 with Link alone", resp.StatusCode, resp.Header)
 	}
 	resp = w.head()
-	if got := strings.Join(resp.Header.Values("RateLimit"), ", "); got != `"async";r=19, "own";r=7` ||
+	if got := strings.Join(resp.Header.Values("RateLimit"), ", "); got != `"async";r=19;a=19;w=3600, "own";r=7` ||
 		resp.Header.Get("RateLimit-Policy") == "" || resp.Header.Get("Link") != "" {
 		t.Errorf("the final answer has %v, want the proxy's and the service's quota", resp.Header)
 	}
@@ -278,5 +278,14 @@ func TestRareFieldsArriveAsSent(t *testing.T) {
 		if resp.Header.Get("Content-Type") != "a/b" || resp.Header.Get("Content-Length") != "7" {
 			t.Errorf("a 304 has %v, want its type and length", resp.Header)
 		}
+	}
+}
+
+func TestARedirectHasNoQuota(t *testing.T) {
+	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/next", http.StatusFound) }, nil)
+	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	resp, _ := s.get(t, "/async")
+	if resp.StatusCode != http.StatusFound || resp.Header["Ratelimit"] != nil || resp.Header["Ratelimit-Policy"] != nil {
+		t.Errorf("got %d with %v, want 302 without RateLimit fields", resp.StatusCode, resp.Header)
 	}
 }

@@ -71,13 +71,13 @@ func TestDecide(t *testing.T) {
 		status         int
 		limit, retry   string // RateLimit and Retry-After
 	}{
-		{"203.0.113.7", "/v1/orders/7?page=1", 200, `"per-address/hour";r=2;t=2800, "per-address/burst";r=4;t=1`, ""},
-		{"198.51.100.9, 203.0.113.7", "/v1//%6frders/../orders/8", 200, `"per-address/hour";r=1;t=2800, "per-address/burst";r=3;t=1`, ""},
-		{"203.0.113.7, 127.0.0.1", "/x/../v1/orders/9", 200, `"per-address/hour";r=0;t=2800, "per-address/burst";r=2;t=1`, ""},
-		{"203.0.113.7", "/v1/orders/7", 429, `"per-address/hour";r=0;t=2800, "per-address/burst";r=2;t=1`, "2800"},
-		{"203.0.113.8", "/v1/orders/7", 200, `"per-address/hour";r=2;t=2800, "per-address/burst";r=4;t=1`, ""},
+		{"203.0.113.7", "/v1/orders/7?page=1", 200, `"per-address/hour";r=2;t=2800;a=2;w=2800, "per-address/burst";r=4;t=1;a=4;w=4`, ""},
+		{"198.51.100.9, 203.0.113.7", "/v1//%6frders/../orders/8", 200, `"per-address/hour";r=1;t=2800;a=1;w=2800, "per-address/burst";r=3;t=1;a=3;w=3`, ""},
+		{"203.0.113.7, 127.0.0.1", "/x/../v1/orders/9", 200, `"per-address/hour";r=0;t=2800;a=0;w=2800, "per-address/burst";r=2;t=1;a=2;w=2`, ""},
+		{"203.0.113.7", "/v1/orders/7", 429, `"per-address/hour";r=0;t=2800;a=0;w=2800, "per-address/burst";r=2;t=1;a=2;w=2`, "2800"},
+		{"203.0.113.8", "/v1/orders/7", 200, `"per-address/hour";r=2;t=2800;a=2;w=2800, "per-address/burst";r=4;t=1;a=4;w=4`, ""},
 		{"203.0.113.7", "/elsewhere", 200, "", ""}, // the shadow policy is not shown
-		{"203.0.113.7", "/none", 429, `"none";r=0`, ""},
+		{"203.0.113.7", "/none", 429, `"none";r=0;a=0`, ""},
 	} {
 		w := ask(h, "domain=site", "X-Forwarded-For", c.forwarded, "X-Forwarded-Uri", c.uri, "X-Forwarded-Method", "GET")
 		if got := w.Header(); w.Code != c.status || got.Get("RateLimit") != c.limit || got.Get("Retry-After") != c.retry {

@@ -219,7 +219,7 @@ func TestHeadersAndReset(t *testing.T) {
 		return strings.Join(all, "\n")
 	}
 	r := ask(1, "edge", of("generic_key", "minute"), of("generic_key", "hour"))
-	if got, want := headers(r), "RateLimit-Policy: \"hour\";q=10;w=3600\nRateLimit: \"hour\";r=9;t=2800"; got != want {
+	if got, want := headers(r), "RateLimit-Policy: \"hour\";q=10;w=3600\nRateLimit: \"hour\";r=9;t=2800;a=9;w=3240"; got != want {
 		t.Errorf("allowed: got\n%s\nwant\n%s", got, want)
 	}
 	if got := r.GetStatuses()[0].GetDurationUntilReset().AsDuration(); got != 40*time.Second {

@@ -30,7 +30,9 @@ const ForwardedFor = "X-Forwarded-For"
 type Source struct {
 	Name   string
 	Header string // the field of the request that has the value; or
-	Value  string // the value for all requests
+	Value  string // the value for all requests; or
+	Query  string // the parameter of the query that has the value; or
+	Cookie string // the cookie that has the value
 }
 
 // usual are the attributes that every request has.
@@ -93,6 +95,8 @@ func (s Source) check() error {
 		return fmt.Errorf("%.80q is not the name of an attribute: use %s", s.Name, bounds.NameRule)
 	case s.Header != "" && !httpguts.ValidHeaderFieldName(s.Header):
 		return fmt.Errorf("%.80q is not the name of a header field: write one as X-Api-Key", s.Header)
+	case s.isParameter():
+		return s.checkParameter()
 	case s.Header == "" && s.Name == httpattr.NameClientIP:
 		return errors.New("client_ip cannot be the same for all requests: name the header field that has it")
 	case s.Value != "" && httpattr.Value(s.Value) != s.Value:
@@ -104,7 +108,7 @@ func (s Source) check() error {
 // conflicts reports whether two sources set one attribute and are no alternatives.
 func (s Source) conflicts(other Source) bool {
 	return s.Name == other.Name &&
-		(s.Header == "" || other.Header == "" || s.Replaces() || strings.EqualFold(s.Header, other.Header))
+		(s.isConstant() || other.isConstant() || s.Replaces() || strings.EqualFold(s.place(), other.place()))
 }
 
 // Read calls add for each attribute of r. The sources must have passed [Check]. Method, Target
@@ -121,7 +125,7 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 	}
 	clientField, host := ForwardedFor, ""
 	for _, s := range sources {
-		if s.Header == "" {
+		if s.isConstant() {
 			if s.Value != "" {
 				others = append(others, attribute{s.Name, s.fixed()})
 			}
@@ -131,12 +135,15 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 			clientField = s.Header
 			continue
 		}
-		values := valuesOf(r, s.Header)
-		if len(values) == 0 {
+		values, ok := s.values(r)
+		if !ok || len(values) > 1 {
+			return s.place()
+		}
+		if len(values) == 0 || has(s.Name) && slices.Contains(others, attribute{s.Name, httpattr.Value(values[0])}) {
 			continue
 		}
-		if len(values) > 1 || has(s.Name) {
-			return "field " + s.Header
+		if has(s.Name) {
+			return s.place()
 		}
 		switch text := values[0]; s.Name {
 		case httpattr.NameMethod:

@@ -1,0 +1,87 @@
+package httpsource
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+func (s Source) isParameter() bool { return s.Query != "" || s.Cookie != "" }
+func (s Source) isConstant() bool  { return s.Header == "" && !s.isParameter() }
+
+// place names the part of a request that has the value.
+func (s Source) place() string {
+	switch {
+	case s.Query != "":
+		return "parameter " + s.Query
+	case s.Cookie != "":
+		return "cookie " + s.Cookie
+	}
+	return "field " + s.Header
+}
+
+func (s Source) checkParameter() error {
+	switch {
+	case s.Header != "" || s.Value != "" || s.Query != "" && s.Cookie != "":
+		return errors.New("give only one of header, query, cookie and value")
+	case slices.Contains(usual, s.Name):
+		return fmt.Errorf("any client can write the %s: give the attribute another name", s.place())
+	case strings.ContainsAny(s.Query, "?&=;#%"), s.Cookie != "" && !httpguts.ValidHeaderFieldName(s.Cookie):
+		return fmt.Errorf("no request can have the %.80s: give its name alone, without escapes", s.place())
+	}
+	return nil
+}
+
+// values returns the values that a request has for s. ok is false if servers disagree on them.
+func (s Source) values(r *http.Request) (values []string, ok bool) {
+	switch {
+	case s.Query != "":
+		return queryValues(r.URL.RawQuery, s.Query)
+	case s.Cookie != "":
+		return cookieValues(r.Header.Values("Cookie"), s.Cookie), true
+	}
+	return valuesOf(r, s.Header), true
+}
+
+// queryValues returns the decoded values of a parameter. [url.ParseQuery] would drop a pair with a semicolon or a bad
+// escape, which the service may accept. Some servers ignore the case of names, so that is ignored here too.
+func queryValues(query, name string) (values []string, ok bool) {
+	for pair := range strings.SplitSeq(query, "&") {
+		for part := range strings.SplitSeq(pair, ";") {
+			key, text, _ := strings.Cut(part, "=")
+			if key, _ := url.QueryUnescape(key); !strings.EqualFold(key, name) {
+				continue
+			}
+			value, err := url.QueryUnescape(text)
+			if err != nil || part != pair || strings.Contains(text, "#") {
+				return nil, false
+			}
+			values = append(values, value)
+		}
+	}
+	return slices.Compact(values), true
+}
+
+// cookieValues returns the values of a cookie without quotes and escapes, as most servers read them.
+// [http.Request.Cookies] would drop values with unusual bytes.
+func cookieValues(fields []string, name string) (values []string) {
+	for _, field := range fields {
+		for pair := range strings.SplitSeq(field, ";") {
+			key, value, _ := strings.Cut(pair, "=")
+			if !strings.EqualFold(strings.TrimSpace(key), name) {
+				continue
+			}
+			value = strings.Trim(value, " \t\"")
+			if decoded, err := url.PathUnescape(value); err == nil {
+				value = decoded
+			}
+			values = append(values, value)
+		}
+	}
+	return slices.Compact(values)
+}
