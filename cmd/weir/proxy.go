@@ -6,11 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"mime"
-	"net/http"
 	"net/url"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/weir-io/weir/bounds"
@@ -19,7 +15,6 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/proxy"
 )
@@ -33,7 +28,7 @@ type proxyCmd struct {
 	Domain         string           `required:"" placeholder:"NAME" help:"Domain of the policies."`
 	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; others stand in for one that is away (default ${default}, ${env})."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
-	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"One attribute more: NAME=header:FIELD has the value of a field of the request, NAME=VALUE one for all. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
+	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"One attribute more: NAME=header:FIELD, NAME=query:PARAMETER or NAME=cookie:COOKIE from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are believed when they name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
 	NoAnswer       string           `enum:"open,closed" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open) or refuse them (closed) (default ${default})."`
 	Async          bool             `help:"Never let a request wait for a node: count it afterwards. A client gets what it sends in 250 ms too much, and waits the longer for it."`
@@ -58,7 +53,7 @@ With --public-cert and --public-key, clients come in over TLS, with HTTP/2 or HT
 
 The flags under "TLS and key" are for the way to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
 
-SIGTERM lets requests in flight end, which takes 20 s at most.
+SIGTERM lets requests in flight end, which takes 20 s at most. SIGHUP reads --deny-body again.
 
 Examples:
 
@@ -81,7 +76,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if !bounds.IsName(c.Domain) {
 		return console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
 	}
-	if cfg.Attributes, err = proxyAttributes(c.Attribute); err != nil {
+	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger); err != nil {
 		return err
 	}
 	if c.MaxConnections < 1 {
@@ -94,11 +89,15 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if c.NoAnswer == "closed" {
 		cfg.NoAnswer = client.FailClosed
 	}
+	denial := &denyPage{path: c.DenyBody}
 	if c.DenyBody != "" {
-		if cfg.Denied, err = deniedBy(c.DenyBody); err != nil {
+		if err := denial.read(); err != nil {
 			return err
 		}
+		cfg.Denied = denial
 	}
+	stopReloading := catchHangups().serve(logger, denial.reload)
+	defer stopReloading()
 	repeated := slog.New(collapse.New(logger.Handler()))
 	secure, err := c.Options(func(err error) { repeated.Warn("a file cannot be used: keeping its last good content", "error", err) })
 	if err != nil {
@@ -171,38 +170,4 @@ func (e explaining) Check(ctx context.Context, r client.Request) (client.Verdict
 		}
 	}
 	return v, err
-}
-
-// proxyAttributes reads NAME=header:FIELD and NAME=VALUE.
-func proxyAttributes(args []string) ([]proxy.Attribute, error) {
-	var all []proxy.Attribute
-	for _, arg := range args {
-		name, value, ok := strings.Cut(arg, "=")
-		if !ok || !bounds.IsName(name) || value == "" || value == "header:" {
-			return nil, console.Usage("--attribute: %q is not NAME=VALUE: write plan=gold, or api_key=header:X-Api-Key", arg)
-		}
-		a := proxy.Attribute{Name: name, Value: value}
-		if field, ok := strings.CutPrefix(value, "header:"); ok {
-			a.Header, a.Value = http.CanonicalHeaderKey(field), ""
-		}
-		all = append(all, a)
-	}
-	return all, nil
-}
-
-// deniedBy answers denials with a file.
-func deniedBy(path string) (http.Handler, error) {
-	body, err := smallfile.Read(path)
-	if err != nil {
-		return nil, fmt.Errorf("--deny-body: %w", err)
-	}
-	kind := mime.TypeByExtension(filepath.Ext(path))
-	if kind == "" {
-		kind = http.DetectContentType(body)
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", kind)
-		w.WriteHeader(http.StatusTooManyRequests)
-		_, _ = w.Write(body) // an error means that the client has disconnected
-	}), nil
 }

@@ -117,6 +117,11 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--attribute", "plan"}, []string{"--attribute", "NAME=VALUE"}},
 		{[]string{"--attribute", "client_ip=header:X-Real-IP"}, []string{"--trusted-proxies", "X-Real-Ip"}},
 		{[]string{"--attribute", "key=header:X Key"}, []string{"--attribute", "X Key"}},
+		{[]string{"--attribute", "key=param:key"}, []string{"unknown source", "value:param:key"}},
+		{[]string{"--attribute", "key=query:"}, []string{"NAME=VALUE"}},
+		{[]string{"--attribute", "key=Query:?key"}, []string{"its name alone"}},
+		{[]string{"--attribute", "client_ip=cookie:ip"}, []string{"any client can write"}},
+		{[]string{"--attribute", "key=header:X-Key", "--attribute", "key=header:User-Agent"}, []string{"two sources"}},
 		{[]string{"--trusted-proxies", "here"}, []string{"trusted-proxies", "here"}},
 		{[]string{"--no-answer", "perhaps"}, []string{"--no-answer"}},
 	} {

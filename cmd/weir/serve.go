@@ -138,10 +138,13 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
 	limitHeap(cfg, logger)
+	signals := catchHangups()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
+	stopReloading := signals.serve(logger, n.Reload)
+	defer stopReloading()
 	if err := n.ReportCrashes(); err != nil {
 		logger.Warn("a policy version that crashes this node after its compilation will not be quarantined", "err", err)
 	}

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/proxy"
+)
+
+// unknownSources are words that stand for a part of a request. As a constant, such a value would put all clients into
+// one bucket.
+var unknownSources = strings.Fields("arg args body claim cookies field form hdr head headers json jwt param parameter " +
+	"params path qs query_param querystring segment uri url")
+
+// proxyAttributes reads the values of --attribute.
+func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error) {
+	var all []proxy.Attribute
+	for _, arg := range args {
+		name, value, _ := strings.Cut(arg, "=")
+		source, rest, hasSource := strings.Cut(value, ":")
+		source = strings.ToLower(strings.TrimSpace(source))
+		a := proxy.Attribute{Name: name}
+		switch {
+		case !hasSource:
+			a.Value = value
+		case source == "header":
+			a.Header = http.CanonicalHeaderKey(strings.TrimSpace(rest))
+		case source == "query":
+			a.Query = strings.TrimSpace(rest)
+		case source == "cookie":
+			a.Cookie = strings.TrimSpace(rest)
+		case source == "value":
+			a.Value = rest
+		case slices.Contains(unknownSources, source):
+			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, query: or cookie:, "+
+				"or write %s=value:%s for a constant", arg, source, name, value)
+		default:
+			a.Value = value
+			log.Warn("an attribute is the same constant for all requests; if that is meant, put value: before it",
+				"attribute", name, "value", value)
+		}
+		if !bounds.IsName(name) || a == (proxy.Attribute{Name: name}) {
+			return nil, console.Usage("--attribute: %q is not NAME=VALUE: write plan=gold, or api_key=header:X-Api-Key", arg)
+		}
+		all = append(all, a)
+	}
+	return all, nil
+}
