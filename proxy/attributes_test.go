@@ -87,7 +87,9 @@ func TestAttributesThatCannotWork(t *testing.T) {
 
 func TestAttributesFromTheQueryAndCookies(t *testing.T) {
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
-		cfg.Attributes = []proxy.Attribute{{Name: "api_key", Query: "key"}, {Name: "api_key", Cookie: "sid"}}
+		cfg.Attributes = []proxy.Attribute{
+			{Name: "api_key", Query: "key"}, {Name: "api_key", Cookie: "sid"}, {Name: "plan", Value: "gold"},
+		}
 	})
 	for _, c := range []struct {
 		query, cookie string

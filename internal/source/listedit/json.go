@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-var errJSON = errors.New("the JSON is cut off, or is not in a known format: " +
+var errJSON = errors.New("the JSON is cut off, invalid or not in a known format: " +
 	"give that of AWS, Azure, Google, Fastly, GitHub or Spamhaus, or an array of addresses")
 
 // A jsonList reads the JSON of publishers. It decodes one entry at a time, so a bound on entries bounds the memory.

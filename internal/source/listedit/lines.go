@@ -25,6 +25,9 @@ func ValueOf(line string) string {
 		return line
 	}
 	if end := strings.IndexAny(line, " \t#;"); end > 0 && IsAddress(line[:end]) && behindAddress.MatchString(line[end:]) {
+		if line[end] == ';' && dshieldRow.MatchString(line) { // the semicolon separates columns
+			return line
+		}
 		return line[:end]
 	}
 	return strings.TrimSpace(comment.ReplaceAllString(line, ""))

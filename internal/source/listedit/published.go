@@ -84,7 +84,7 @@ func ReadAddresses(text []byte, selection string, add func(string) error) error 
 var (
 	dashRange = regexp.MustCompile(`^([[:xdigit:].:]+)\s*[-–]\s*([[:xdigit:].:]+)$`)
 	// dshieldRow has the first address, the last address and the prefix length of a network, and further columns.
-	dshieldRow = regexp.MustCompile(`^([\d.]+)[ \t]+([\d.]+)[ \t]+(\d+)(?:[ \t][^\r]*)?$`)
+	dshieldRow = regexp.MustCompile(`^((?:\d+\.){3}\d+)[ \t,;]+((?:\d+\.){3}\d+)[ \t,;]+(\d+)(?:[ \t,;][^\r]*)?$`)
 	torExit    = regexp.MustCompile(`^ExitAddress (\S+) [\d: -]{19}$`)
 	// noAddress matches DShield's column names and the other lines of Tor's exit-addresses.
 	noAddress = regexp.MustCompile(`^(Start\s+End\s+Net|ExitNode |Published \d|LastStatus \d)[^\r]*$`)
@@ -92,7 +92,7 @@ var (
 
 // expand calls add with the networks of a range or a row. Any other value is passed on unchanged.
 func expand(value string, add func(string) error) error {
-	if !strings.ContainsAny(value, " \t-–") {
+	if !strings.ContainsAny(value, " \t,;-–") {
 		return add(value)
 	}
 	if noAddress.MatchString(value) {

@@ -183,6 +183,7 @@ func TestPublishedLists(t *testing.T) {
 		{`["192.0.2.0/24", "2001:db8::/32"]`, "", both},
 		{v4, "hooks", "the source is not JSON, so it has no services or regions to select"},
 		{"Start\tEnd\tNetblock\n192.0.2.0\t192.0.2.255\t24\t1201\tEXAMPLE NET\tXX\tNone\n", "", v4},
+		{"192.0.2.0;192.0.2.255;24;1201\n", "", v4},
 		{"192.0.2.1 - 192.0.2.8 # ours", "", "192.0.2.1 192.0.2.2/31 192.0.2.4/30 192.0.2.8"},
 		{"255.255.255.254-255.255.255.255\n2001:db8::-2001:db8::ff", "", "2001:db8::/120 255.255.255.254/31"},
 		{"ExitNode 00AB\nPublished 2026-01-02 03:04:05\nExitAddress 192.0.2.7 2026-01-02 03:04:05\n", "", "192.0.2.7"},
