@@ -44,7 +44,7 @@ var cells = []struct {
 	{`Health/|/healthz|/readyz|/healthcheck|/openapi.json|/HealthCheck|/LiveCheck`, "open", false},
 	{`v1.Auth/|RemoveMember|RotateGossipKeys|ExportSnapshot|AddCounts`, "admin", true},
 	{`v1.Audit/|/v1/audit`, "auditor admin", true},
-	{`DrainMember|/drain`, "operator admin", true},
+	{`DrainMember|/drain|PutSilence|/v1/silences`, "operator admin", true},
 	{`ListMembers|GetTable|/v1/members|/metrics`, "reader operator admin", true},
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
 	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
