@@ -15,12 +15,16 @@ const (
 // adjust does what a charge wants that no bucket can refuse: it reports hits or returns
 // them. If take is not set, it only says how the bucket stands.
 func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take bool) {
+	take = take && s.applies(p, p.time(now), c)
 	if !take {
 		s.ask(status, p, c.Bucket(), p.time(now), c.Rule, 0, false)
 	} else if !s.adjustIn(status, p, c.Bucket(), p.time(now), c) {
 		s.adjustFull(status, now, c)
 	}
 	status.Allowed, status.RetryAfter = true, 0
+	if take {
+		p.bookTaken(status, p.time(now), c)
+	}
 }
 
 // adjustFull is adjust for a key that memory has no room for.

@@ -26,6 +26,13 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	if c.Rule.Signal != 0 {
 		c.Rule.retryScaled(status, n)
 	}
+	switch {
+	case c.Day == 0 || !take:
+	case status.Allowed:
+		p.bookTaken(status, at, c)
+	default:
+		p.bookDenied(status, at, c)
+	}
 }
 
 // drain takes what remains of a bucket that has refused n hits, and renews its status. A bucket of the

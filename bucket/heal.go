@@ -63,6 +63,7 @@ type Tally struct {
 	Rule *Rule
 	Base Generation // of the sender's copy of the bucket: a later reset makes the tally void
 	limit.Tally
+	Deferred *Deferred // nil for most
 }
 
 // A Chunk is tallies of one partition. A sender's numbers rise, and it sends the next chunk of a
@@ -139,6 +140,9 @@ func (c *Chunk) possible() bool {
 
 // addTally adds one tally to its bucket, and reports whether memory has room for that.
 func (s *Store) addTally(p *partition, now, shift int64, t *Tally) bool {
+	if t.Deferred != nil && !s.addDeferred(p, now, t) {
+		return true
+	}
 	name, rule := t.Hash.Xor(t.Rule.Hash), s.adapted(t.Rule)
 	i := p.find(name)
 	if i < 0 {

@@ -15,12 +15,19 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 	if p.state != Serving {
 		return false, p.state
 	}
+	if !s.applies(p, p.time(limit.Clamp(now)), c) {
+		return false, Serving
+	}
 	return s.giveBack(p, limit.Clamp(now), c, &s.adapted(c.Rule).Limit, receipt), Serving
 }
 
 // giveBack is Refund with the partition locked. by is the limit of the charge, nil for
 // what was taken under the lock that is still held.
 func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt Receipt) bool {
+	// The ledger also credits hits that the bucket has forgotten, and those of a settlement that were taken on rights.
+	if c.Day != 0 && receipt&ofReserve == 0 && (receipt != 0 || c.Extra != nil) {
+		p.book(p.time(now), c, usedRecord, -c.Hits)
+	}
 	if receipt == 0 || c.Hits <= 0 {
 		return false
 	}

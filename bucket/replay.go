@@ -82,7 +82,7 @@ func (s *Store) replay(p *partition, now int64, entries []entry, cells []limit.C
 	for i := range entries {
 		e := &entries[i]
 		if j := p.find(e.bucket); j < 0 || p.awaitsCopy(&p.slots[j]) {
-			if sup := of.supposed(e.rule); e.gen&startedCold != 0 && e.rule.misses(sup.at, at) {
+			if sup := of.supposed(e.rule); e.gen&startedCold != 0 && (e.rule.misses(sup.at, at) || e.rule.kind() != 0 && of.cold != 0) {
 				*still = append(*still, coldBucket{e.bucket, sup})
 			}
 			if !s.recall(p, j, e, cells, at) {
@@ -110,6 +110,11 @@ func (s *Store) recall(p *partition, i int, e *entry, cells []limit.Cell, at int
 	e.gen &^= startedCold
 	if i < 0 || p.forgettable(&p.slots[i], at) {
 		return p.replace(e, cells, at)
+	}
+	if e.rule.kind() != 0 {
+		p.slots[i].gen &^= startedCold
+		p.mergeRecord(i, &slot{state: e.state, last: e.last, until: e.until}, new(limit.State))
+		return true
 	}
 	if rule := p.rules.get(p.slots[i].rule).rule; e.rule.Version < rule.AfreshSince && rule.Limit.Algorithm != Concurrency {
 		s.amend(p, i, &rule.Limit, new(limit.State), at) // the copy's hits were reset
@@ -169,8 +174,12 @@ func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket
 		}
 		if rule := p.rules.get(sl.rule).rule; rule.trustsCopy() && !p.row.coldAt(rule, at) {
 			s.amend(p, i, &rule.Limit, new(limit.State), at)
+		} else if rule.kind() != 0 && p.row.replayed {
+			sl.gen &^= startedCold
+			p.changed(i)
 		}
 	}
+	p.books.examined, p.books.notified = false, false
 	for _, b := range still {
 		if i := p.find(b.bucket); i >= 0 {
 			p.slots[i].gen |= startedCold
@@ -195,7 +204,7 @@ func (s *Store) Used(now int64, partition int) (charges []Charge, permits int) {
 		}
 		rule := p.rules.get(sl.rule).rule
 		l := &rule.Limit
-		if rule.Hash == s.counted.Hash {
+		if rule.Hash == s.counted.Hash || rule.kind() != 0 {
 			continue
 		}
 		if l.Algorithm == Concurrency {

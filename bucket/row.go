@@ -27,6 +27,7 @@ func (s PartitionState) String() string { return partitionStateNames[s] }
 func (s *Store) SetState(partition int, to PartitionState) {
 	p := &s.partitions[partition]
 	p.mu.Lock()
+	p.changeBooks(to)
 	p.state = to
 	p.repool()
 	p.mu.Unlock()

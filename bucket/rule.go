@@ -53,6 +53,8 @@ type Rule struct {
 	WarmSince int64
 	// Yields is set if the numbers may be outdated or forged. They count only for a bucket that has no rule yet.
 	Yields bool
+	// Meter says what the ledger keeps of the charges that have a Day.
+	Meter Meter
 
 	supposed supposition // of a bucket that began cold; none in the rule of a charge
 
@@ -69,6 +71,8 @@ type Charge struct {
 	Hits   int64 // >= 0; 0 asks whether there is no debt
 	Shadow bool  // denies nothing, taken only if the enforcing charges are
 	Intent Intent
+	Day    int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
+	Extra  *Extra // nil for most
 }
 
 // Bucket returns the name of the bucket that c charges.
@@ -79,7 +83,7 @@ func (r *Rule) With(l Limit) *Rule {
 	return &Rule{
 		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
 		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
-		WarmSince: r.WarmSince, Yields: r.Yields,
+		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter,
 	}
 }
 

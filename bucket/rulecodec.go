@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -47,6 +48,7 @@ const (
 	fieldYields
 	fieldFirstHit
 	fieldDrain
+	fieldMeter
 )
 
 // AppendRule appends all that another node needs to decide by r.
@@ -64,6 +66,8 @@ func AppendRule(b []byte, r *Rule) []byte {
 	if r.Limit.Drain {
 		b = appendNumber(b, fieldDrain, 1)
 	}
+	m := &r.Meter
+	b = appendNumber(b, fieldMeter, uint64(m.Days)|uint64(m.Months)<<16|uint64(binary.LittleEndian.Uint32(m.Notices[:]))<<32)
 	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
 	b = appendNumber(b, fieldSupposedHits, uint64(r.supposed.hits))
 	return appendNumber(b, fieldSupposedAt, uint64(r.supposed.at))
@@ -225,6 +229,10 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.Yields = n != 0
 	case fieldFirstHit:
 		l.FirstHit = n != 0
+	case fieldMeter:
+		r.Meter.Days, r.Meter.Months = uint16(n), uint16(n>>16)
+		binary.LittleEndian.PutUint32(r.Meter.Notices[:], uint32(n>>32))
+		return r.Meter.Days <= MaxMeterDays && r.Meter.Months <= MaxMeterMonths
 	case fieldDrain:
 		l.Drain = n != 0
 	default:

@@ -58,7 +58,8 @@ type partition struct {
 	row     row
 	commons *commons
 	pool    pool // of its buckets in their accounts
-	_       [32]byte
+	books   books
+	_       [16]byte
 }
 
 // home returns where the probe for a bucket begins.
@@ -269,6 +270,7 @@ func (p *partition) clear() {
 	p.slots, p.live, p.hand, p.heap.Arena = nil, 0, 0, limit.Arena{}
 	p.capture, p.catches, p.row, p.shifted = capture{}, false, row{}, false
 	p.seen.Store(nil)
+	p.books = books{}
 }
 
 // bytes returns what the partition holds.

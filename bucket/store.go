@@ -38,6 +38,8 @@ type Store struct {
 	importer importer
 	sweeper  sweeper // likewise
 	commons  commons
+
+	ledgerClosed atomic.Bool
 }
 
 // NewStore returns an empty store.

@@ -48,6 +48,9 @@ func (s *Store) Touch(charges []Charge) {
 	for i := range charges {
 		c := &charges[i]
 		s.of(c).touch(c.Bucket())
+		if c.Day != 0 {
+			s.of(c).touchLedger(c)
+		}
 	}
 }
 
@@ -100,10 +103,10 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 }
 
 // punish has the enforcing charges that were refused block or drain their buckets, if their limits
-// say so.
+// say so, and books their denials.
 func (s *Store) punish(now int64, charges []Charge, statuses []Status, sums sums) {
 	for i := range charges {
-		if c := &charges[i]; (c.Rule.Limit.Block > 0 || c.Rule.Limit.Drain) && !c.Shadow && !statuses[i].Allowed {
+		if c := &charges[i]; (c.Rule.Limit.Block > 0 || c.Rule.Limit.Drain || c.Day != 0) && !c.Shadow && !statuses[i].Allowed {
 			s.charge(&statuses[i], s.of(c), now, c, sums.of(charges, i), true)
 		}
 	}

@@ -166,7 +166,8 @@ func denialHolds(now int64, charges []bucket.Charge, statuses []bucket.Status) t
 	holds, denied := charge.RepeatTime, false
 	for i := range charges {
 		c, s, l := &charges[i], &statuses[i], &charges[i].Rule.Limit
-		if c.Intent != bucket.Ask || s.Degraded != 0 || s.Cold || l.Drain || l.Algorithm == bucket.Concurrency {
+		metered := c.Day != 0 && !s.Allowed // the owner books each denial
+		if metered || c.Intent != bucket.Ask || s.Degraded != 0 || s.Cold || l.Drain || l.Algorithm == bucket.Concurrency {
 			return 0
 		}
 		// A denial starts a block unless one is running. Only a block that outlasts the window shows in the retry time.

@@ -124,7 +124,9 @@ func (o *Overlay) RefundCounted(now int64, c *bucket.Charge, receipt bucket.Rece
 	if !known {
 		return false
 	}
-	back, _ := o.base.Refund(now, c, receipt)
+	unbooked := *c
+	unbooked.Day = 0 // the caller defers that
+	back, _ := o.base.Refund(now, &unbooked, receipt)
 	return back
 }
 
@@ -191,7 +193,8 @@ func (o *Overlay) close(now int64, partition int, onlyDue bool) (tallies []bucke
 	}
 	copy(p.unsent[seen-kept:], p.unsent[:kept])
 	p.unsent = p.unsent[seen-kept:]
-	if len(p.unsent) == 0 {
+	tallies = p.closeDeferred(tallies)
+	if len(p.unsent)+len(p.deferred) == 0 {
 		p.unsent = nil
 		o.unsent[partition/64].And(^uint64(1 << (partition % 64)))
 	}
@@ -232,7 +235,7 @@ func (o *Overlay) Usage() Usage {
 		p := &o.partitions[i]
 		p.mu.Lock()
 		u.Buckets += int64(len(p.entries))
-		u.Unsent += int64(len(p.unsent))
+		u.Unsent += int64(len(p.unsent) + len(p.deferred))
 		p.mu.Unlock()
 	}
 	return u

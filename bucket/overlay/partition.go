@@ -32,6 +32,9 @@ type partition struct {
 	entries []*entry
 	unsent  []*entry // with hits to close, oldest first
 	heap    limit.Heap
+
+	deferred  []bucket.Tally                // oldest first
+	deferrals map[deferral]*bucket.Deferred // of those tallies
 }
 
 // A question is a charge and all that its answer depends on.

@@ -169,6 +169,9 @@ func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string
 		}
 		for _, t := range c.chunk.Tallies {
 			cells[i] += len(t.Cells)
+			if t.Deferred != nil {
+				cells[i] += 2 + len(t.Deferred.Name)/16 // it takes the bytes of so many
+			}
 		}
 		if c.to != (event.Process{}) {
 			m.stats.Resent++

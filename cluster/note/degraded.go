@@ -29,6 +29,11 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 				out.Limits = append(out.Limits, bucket.AppendRule(nil, t.Rule))
 			}
 			tally := &weirv1.Tally{HashHi: t.Hash.Hi, HashLo: t.Hash.Lo, Limit: places[t.Rule], Generation: uint32(t.Base), Debt: t.Debt}
+			if d := t.Deferred; d != nil {
+				tally.Deferred = &weirv1.Deferred{
+					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
+				}
+			}
 			for _, cell := range t.Cells {
 				tally.AgesNanos, tally.Values = append(tally.AgesNanos, d.Sent-cell.At), append(tally.Values, cell.Val)
 			}
@@ -67,6 +72,12 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 			tally := bucket.Tally{
 				Hash: bucket.Hash{Hi: t.GetHashHi(), Lo: t.GetHashLo()}, Rule: rules[t.GetLimit()], Base: bucket.Generation(t.GetGeneration()),
 				Tally: limit.Tally{Debt: t.GetDebt()},
+			}
+			if d := t.GetDeferred(); d != nil {
+				tally.Deferred = &bucket.Deferred{
+					Day: int32(min(d.GetDay(), bucket.MaxDay)), Used: d.GetUsed(), Denied: d.GetDenied(),
+					Extra: bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName())}, Intent: bucket.Intent(d.GetIntent()),
+				}
 			}
 			for i, age := range ages {
 				tally.Cells = append(tally.Cells, limit.Cell{At: d.Sent - age, Val: values[i]})

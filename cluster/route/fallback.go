@@ -46,7 +46,7 @@ func (b *Batch) fallBack(i int) {
 	member, via := ring.None, wire.OnRights
 	switch next {
 	case byBridge:
-		if !p.reached && (!p.doubtful || p.kind != wire.Refund) {
+		if !p.reached && (!p.doubtful || p.kind != wire.Refund || charges[0].Extra != nil) {
 			member, via = b.bridge(p, &charges[0]), wire.PassOn
 		}
 		if member != ring.None { // by its table the partitions may have several owners
@@ -100,7 +100,7 @@ func (p *portion) nextStep() step {
 // strict reports whether a charge denies its item unless an owner with a lease decides it.
 func strict(c bucket.Charge) bool { return c.Rule.PartitionMode == bucket.PartitionStrict && !c.Shadow }
 
-func returns(c *bucket.Charge) bool   { return c.Intent == bucket.Return }
+func returns(c *bucket.Charge) bool   { return c.Intent == bucket.Return && c.Extra == nil }
 func failsOpen(c *bucket.Charge) bool { return c.Rule.FailMode == bucket.FailOpen && !c.Shadow }
 
 // separate divides the i-th portion into the charges that have a property and those that have not, and

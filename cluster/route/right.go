@@ -64,8 +64,33 @@ func (s *Stores) onRights(m *Moment, r *request) (d decision) {
 	}
 	d.basis.failing = r.failing && d.basis.rights > 0
 	allowed := !denied && (!take || single || s.takeRights(m, r))
+	if take && !s.deferAll(m, r, allowed) {
+		return decision{Answer: wire.Answer{Outcome: wire.NoRight}}
+	}
 	d.Answer = wire.Answer{Outcome: wire.Decided, Allowed: allowed, Statuses: r.statuses}
 	return d
+}
+
+// deferAll leaves to the owners what only they can do for a take: to book it, and to apply a charge once. It reports
+// false if memory has no room for the latter.
+func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
+	for i := range r.charges {
+		switch c, status := &r.charges[i], &r.statuses[i]; {
+		case c.Extra != nil && allowed:
+			if status.Unnamed, ok = s.Overlay.Defer(m.Now, c, 0, 0); !ok {
+				return false
+			}
+		case c.Day == 0:
+		case !status.Allowed && status.Degraded != bucket.Closed && (allowed || !c.Shadow):
+			status.Unnamed, _ = s.Overlay.Defer(m.Now, c, 0, 1)
+		case !allowed || !status.Allowed:
+		case c.Intent == bucket.Return:
+			s.Overlay.Defer(m.Now, c, -c.Hits, 0)
+		default:
+			status.Unnamed, _ = s.Overlay.Defer(m.Now, c, c.Hits, 0)
+		}
+	}
+	return true
 }
 
 // takeRights takes charges that each fitted a moment ago. Those that can be refused come first, and
@@ -111,6 +136,9 @@ func usesRight(c *bucket.Charge, failing bool) bool {
 func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right int64, lacks bool) {
 	c, status := &r.charges[i], &r.statuses[i]
 	switch most := c.Rule.Limit.Most(); {
+	case c.Extra != nil: // it is deferred, and needs no right
+		s.Overlay.Charge(status, m.Now, c, m.right(c), false)
+		status.Degraded = m.View.role(c)
 	case usesRight(c, r.failing):
 		right = m.right(c)
 		s.Overlay.Charge(status, m.Now, c, right, take)

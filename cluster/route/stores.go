@@ -112,6 +112,9 @@ func (s *Stores) decide(m *Moment, r request) (d decision) {
 	case r.kind == wire.Withdraw && (owns || r.via != wire.PassOn):
 		d.Outcome, d.Statuses = wire.Decided, r.statuses
 		for i := range r.charges {
+			if c := &r.charges[i]; c.Day != 0 && r.receipts[i] != 0 {
+				s.Overlay.Defer(m.Now, c, -c.Hits, 0)
+			}
 			if !s.withdraw(m, &r, i, r.receipts[i]) {
 				d.Answer = wire.Answer{Outcome: wire.Silent}
 			}
@@ -145,7 +148,7 @@ func (s *Stores) asOwner(m *Moment, r *request) (d decision) {
 		d.Statuses, d.basis = r.statuses, basis{lease: true, tenure: m.Tenure}
 	case wire.Refund:
 		for i := 0; i < len(r.charges) && at == bucket.Serving; i++ {
-			if r.receipts[i] == 0 {
+			if r.receipts[i] == 0 && r.charges[i].Extra == nil {
 				continue
 			}
 			if _, at = s.Own.Refund(now, &r.charges[i], r.receipts[i]); at == bucket.Serving {

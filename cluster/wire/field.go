@@ -17,6 +17,9 @@ const (
 	varint5 = 5 << 3
 	varint6 = 6 << 3
 	varint7 = 7 << 3
+	varint8 = 8 << 3
+	varint9 = 9 << 3
+	bytes10 = 10<<3 | 2
 	fixed1  = 1<<3 | byte(protowire.Fixed64Type)
 	fixed2  = 2<<3 | byte(protowire.Fixed64Type)
 	fixed6  = 6<<3 | byte(protowire.Fixed64Type)

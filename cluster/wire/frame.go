@@ -114,6 +114,7 @@ type Encoder struct {
 	limits, items []byte
 	places        map[*bucket.Rule]uint32
 	charges       int
+	extras        int // is about the bytes that the extras of charges take
 	traces        []byte
 	traced        int
 	last          *bucket.Rule // of the charge before, and its place: neighbours often share it
@@ -127,12 +128,12 @@ func (e *Encoder) Begin() {
 	}
 	clear(e.places)
 	e.limits, e.items, e.charges, e.last = e.limits[:0], e.items[:0], 0, nil
-	e.traces, e.traced = e.traces[:0], 0
+	e.traces, e.traced, e.extras = e.traces[:0], 0, 0
 }
 
 // Fits reports whether the frame has room for one more item.
 func (e *Encoder) Fits(charges []bucket.Charge) bool {
-	return e.charges == 0 || e.charges+len(charges) <= MaxCharges && len(e.places)+len(charges) <= MaxLimits
+	return e.charges == 0 || e.charges+len(charges) <= MaxCharges && len(e.places)+len(charges) <= MaxLimits && e.extras < MaxBytes/16
 }
 
 // Add appends an item. hop is how long it may wait if that is less than the frame's,
@@ -193,6 +194,12 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	if c.Intent != bucket.Ask {
 		size += 2
 	}
+	if c.Day != 0 {
+		size += 1 + protowire.SizeVarint(uint64(c.Day))
+	}
+	if c.Extra != nil {
+		size += 2 + protowire.SizeVarint(c.Extra.Once) + protowire.SizeBytes(len(c.Extra.Name))
+	}
 	return size
 }
 
@@ -212,6 +219,14 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 	}
 	if c.Intent != bucket.Ask {
 		b = append(b, varint7, byte(c.Intent))
+	}
+	if c.Day != 0 {
+		b = protowire.AppendVarint(append(b, varint8), uint64(c.Day))
+	}
+	if c.Extra != nil {
+		b = protowire.AppendVarint(append(b, varint9), c.Extra.Once)
+		b = protowire.AppendString(append(b, bytes10), c.Extra.Name)
+		e.extras += len(c.Extra.Name) + 16
 	}
 	return b
 }
@@ -357,6 +372,7 @@ func (f *Frame) readItem(b []byte) error {
 
 func (f *Frame) readCharge(b []byte) error {
 	var c bucket.Charge
+	var extra bucket.Extra
 	var limit, receipt uint64
 	for len(b) > 0 {
 		num, v, n := next(b)
@@ -365,6 +381,8 @@ func (f *Frame) readCharge(b []byte) error {
 		}
 		b = b[n:]
 		switch {
+		case num == 10 && len(v.raw) <= bucket.MaxName:
+			extra.Name = string(v.raw)
 		case v.raw != nil:
 		case num == 1:
 			c.Hash.Hi = v.n
@@ -380,7 +398,14 @@ func (f *Frame) readCharge(b []byte) error {
 			receipt = v.n
 		case num == 7:
 			c.Intent = bucket.Intent(min(v.n, math.MaxUint8))
+		case num == 8:
+			c.Day = int32(min(v.n, bucket.MaxDay))
+		case num == 9:
+			extra.Once = v.n
 		}
+	}
+	if extra != (bucket.Extra{}) {
+		c.Extra = new(extra)
 	}
 	if c.Intent > bucket.Return {
 		return fmt.Errorf("%w: a charge with intent %d", errMalformed, c.Intent)

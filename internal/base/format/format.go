@@ -40,7 +40,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 4
+	NewestProtocol = 5
 )
 
 // The first peer protocols whose nodes know something.
@@ -51,6 +51,7 @@ const (
 	AnyCase       = 4 // they read the words of documents in any letter case, and times with a blank
 	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
 	Agents        = 4 // they derive agent.class, agent.bot and agent.verified
+	Quotas        = 5 // they keep the ledger, and apply a settlement only once
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

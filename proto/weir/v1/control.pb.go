@@ -1799,7 +1799,9 @@ type Tally struct {
 	// The hits of each entry, or the receipt of its permits.
 	Values []uint64 `protobuf:"varint,6,rep,packed,name=values,proto3" json:"values,omitempty"`
 	// Hits that were reported to a token or leaky bucket beyond its burst.
-	Debt          int64 `protobuf:"varint,7,opt,name=debt,proto3" json:"debt,omitempty"`
+	Debt int64 `protobuf:"varint,7,opt,name=debt,proto3" json:"debt,omitempty"`
+	// Set if the sender leaves something to the owner.
+	Deferred      *Deferred `protobuf:"bytes,8,opt,name=deferred,proto3" json:"deferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1883,6 +1885,104 @@ func (x *Tally) GetDebt() int64 {
 	return 0
 }
 
+func (x *Tally) GetDeferred() *Deferred {
+	if x != nil {
+		return x.Deferred
+	}
+	return nil
+}
+
+// What a node could not do without a bucket's owner.
+type Deferred struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ItemCharge.
+	Day uint32 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"`
+	// Hits to book on that day.
+	Used int64 `protobuf:"zigzag64,2,opt,name=used,proto3" json:"used,omitempty"`
+	// Denials to book on that day.
+	Denied int64 `protobuf:"varint,3,opt,name=denied,proto3" json:"denied,omitempty"`
+	// If not 0, the hits of the tally count only once for this number.
+	Once uint64 `protobuf:"varint,4,opt,name=once,proto3" json:"once,omitempty"`
+	// As in ItemCharge.
+	Name []byte `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	// As in ItemCharge.
+	Intent        uint32 `protobuf:"varint,6,opt,name=intent,proto3" json:"intent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deferred) Reset() {
+	*x = Deferred{}
+	mi := &file_weir_v1_control_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deferred) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deferred) ProtoMessage() {}
+
+func (x *Deferred) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_control_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deferred.ProtoReflect.Descriptor instead.
+func (*Deferred) Descriptor() ([]byte, []int) {
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Deferred) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+func (x *Deferred) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *Deferred) GetDenied() int64 {
+	if x != nil {
+		return x.Denied
+	}
+	return 0
+}
+
+func (x *Deferred) GetOnce() uint64 {
+	if x != nil {
+		return x.Once
+	}
+	return 0
+}
+
+func (x *Deferred) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Deferred) GetIntent() uint32 {
+	if x != nil {
+		return x.Intent
+	}
+	return 0
+}
+
 // Answers a Delivery. Chunks that it does not name are sent again.
 type Delivered struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1894,7 +1994,7 @@ type Delivered struct {
 
 func (x *Delivered) Reset() {
 	*x = Delivered{}
-	mi := &file_weir_v1_control_proto_msgTypes[23]
+	mi := &file_weir_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2006,7 @@ func (x *Delivered) String() string {
 func (*Delivered) ProtoMessage() {}
 
 func (x *Delivered) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[23]
+	mi := &file_weir_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2019,7 @@ func (x *Delivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivered.ProtoReflect.Descriptor instead.
 func (*Delivered) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Delivered) GetResults() []*HealResult {
@@ -1944,7 +2044,7 @@ type HealResult struct {
 
 func (x *HealResult) Reset() {
 	*x = HealResult{}
-	mi := &file_weir_v1_control_proto_msgTypes[24]
+	mi := &file_weir_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2056,7 @@ func (x *HealResult) String() string {
 func (*HealResult) ProtoMessage() {}
 
 func (x *HealResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_control_proto_msgTypes[24]
+	mi := &file_weir_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2069,7 @@ func (x *HealResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealResult.ProtoReflect.Descriptor instead.
 func (*HealResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HealResult) GetPartition() uint32 {
@@ -2120,7 +2220,7 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\tHealChunk\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x03R\x06number\x12(\n" +
-	"\atallies\x18\x03 \x03(\v2\x0e.weir.v1.TallyR\atallies\"\xba\x01\n" +
+	"\atallies\x18\x03 \x03(\v2\x0e.weir.v1.TallyR\atallies\"\xe9\x01\n" +
 	"\x05Tally\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
 	"\ahash_lo\x18\x02 \x01(\x06R\x06hashLo\x12\x14\n" +
@@ -2131,7 +2231,15 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"ages_nanos\x18\x05 \x03(\x12R\tagesNanos\x12\x16\n" +
 	"\x06values\x18\x06 \x03(\x04R\x06values\x12\x12\n" +
-	"\x04debt\x18\a \x01(\x03R\x04debt\":\n" +
+	"\x04debt\x18\a \x01(\x03R\x04debt\x12-\n" +
+	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\x88\x01\n" +
+	"\bDeferred\x12\x10\n" +
+	"\x03day\x18\x01 \x01(\rR\x03day\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\x12R\x04used\x12\x16\n" +
+	"\x06denied\x18\x03 \x01(\x03R\x06denied\x12\x12\n" +
+	"\x04once\x18\x04 \x01(\x04R\x04once\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\fR\x04name\x12\x16\n" +
+	"\x06intent\x18\x06 \x01(\rR\x06intent\":\n" +
 	"\tDelivered\x12-\n" +
 	"\aresults\x18\x01 \x03(\v2\x13.weir.v1.HealResultR\aresults\"X\n" +
 	"\n" +
@@ -2154,7 +2262,7 @@ func file_weir_v1_control_proto_rawDescGZIP() []byte {
 	return file_weir_v1_control_proto_rawDescData
 }
 
-var file_weir_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_weir_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_weir_v1_control_proto_goTypes = []any{
 	(*NotesResponse)(nil), // 0: weir.v1.NotesResponse
 	(*Note)(nil),          // 1: weir.v1.Note
@@ -2179,9 +2287,10 @@ var file_weir_v1_control_proto_goTypes = []any{
 	(*Delivery)(nil),      // 20: weir.v1.Delivery
 	(*HealChunk)(nil),     // 21: weir.v1.HealChunk
 	(*Tally)(nil),         // 22: weir.v1.Tally
-	(*Delivered)(nil),     // 23: weir.v1.Delivered
-	(*HealResult)(nil),    // 24: weir.v1.HealResult
-	(*NodeBoot)(nil),      // 25: weir.v1.NodeBoot
+	(*Deferred)(nil),      // 23: weir.v1.Deferred
+	(*Delivered)(nil),     // 24: weir.v1.Delivered
+	(*HealResult)(nil),    // 25: weir.v1.HealResult
+	(*NodeBoot)(nil),      // 26: weir.v1.NodeBoot
 }
 var file_weir_v1_control_proto_depIdxs = []int32{
 	6,  // 0: weir.v1.Note.start:type_name -> weir.v1.NoteStart
@@ -2196,34 +2305,35 @@ var file_weir_v1_control_proto_depIdxs = []int32{
 	19, // 9: weir.v1.Note.borrow:type_name -> weir.v1.Loan
 	19, // 10: weir.v1.Note.lent:type_name -> weir.v1.Loan
 	20, // 11: weir.v1.Note.delivery:type_name -> weir.v1.Delivery
-	23, // 12: weir.v1.Note.delivered:type_name -> weir.v1.Delivered
+	24, // 12: weir.v1.Note.delivered:type_name -> weir.v1.Delivered
 	2,  // 13: weir.v1.Note.ask_copies:type_name -> weir.v1.AskCopies
 	3,  // 14: weir.v1.Note.offer_copies:type_name -> weir.v1.OfferCopies
 	5,  // 15: weir.v1.AskCopies.fetch:type_name -> weir.v1.CopyPiece
 	4,  // 16: weir.v1.OfferCopies.offers:type_name -> weir.v1.CopyStamp
 	5,  // 17: weir.v1.OfferCopies.pieces:type_name -> weir.v1.CopyPiece
 	4,  // 18: weir.v1.CopyPiece.of:type_name -> weir.v1.CopyStamp
-	25, // 19: weir.v1.NoteStart.sender:type_name -> weir.v1.NodeBoot
-	25, // 20: weir.v1.NoteStart.receiver:type_name -> weir.v1.NodeBoot
-	25, // 21: weir.v1.Renew.slow:type_name -> weir.v1.NodeBoot
-	25, // 22: weir.v1.Renew.lagging:type_name -> weir.v1.NodeBoot
+	26, // 19: weir.v1.NoteStart.sender:type_name -> weir.v1.NodeBoot
+	26, // 20: weir.v1.NoteStart.receiver:type_name -> weir.v1.NodeBoot
+	26, // 21: weir.v1.Renew.slow:type_name -> weir.v1.NodeBoot
+	26, // 22: weir.v1.Renew.lagging:type_name -> weir.v1.NodeBoot
 	9,  // 23: weir.v1.Renewed.hand_over:type_name -> weir.v1.RowAt
 	13, // 24: weir.v1.MoveRows.moves:type_name -> weir.v1.MoveRow
 	9,  // 25: weir.v1.MoveRow.row:type_name -> weir.v1.RowAt
-	25, // 26: weir.v1.MoveRow.owner:type_name -> weir.v1.NodeBoot
-	25, // 27: weir.v1.MoveRow.replica:type_name -> weir.v1.NodeBoot
+	26, // 26: weir.v1.MoveRow.owner:type_name -> weir.v1.NodeBoot
+	26, // 27: weir.v1.MoveRow.replica:type_name -> weir.v1.NodeBoot
 	15, // 28: weir.v1.Flush.parts:type_name -> weir.v1.RowPart
 	17, // 29: weir.v1.FlushAck.refused:type_name -> weir.v1.RefusedRow
 	21, // 30: weir.v1.Delivery.chunks:type_name -> weir.v1.HealChunk
 	22, // 31: weir.v1.HealChunk.tallies:type_name -> weir.v1.Tally
-	24, // 32: weir.v1.Delivered.results:type_name -> weir.v1.HealResult
-	1,  // 33: weir.v1.Control.Notes:input_type -> weir.v1.Note
-	0,  // 34: weir.v1.Control.Notes:output_type -> weir.v1.NotesResponse
-	34, // [34:35] is the sub-list for method output_type
-	33, // [33:34] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	23, // 32: weir.v1.Tally.deferred:type_name -> weir.v1.Deferred
+	25, // 33: weir.v1.Delivered.results:type_name -> weir.v1.HealResult
+	1,  // 34: weir.v1.Control.Notes:input_type -> weir.v1.Note
+	0,  // 35: weir.v1.Control.Notes:output_type -> weir.v1.NotesResponse
+	35, // [35:36] is the sub-list for method output_type
+	34, // [34:35] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_control_proto_init() }
@@ -2255,7 +2365,7 @@ func file_weir_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_control_proto_rawDesc), len(file_weir_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -367,9 +367,11 @@ type CheckRequest struct {
 	Reserve bool `protobuf:"varint,7,opt,name=reserve,proto3" json:"reserve,omitempty"`
 	// The limit to decide by, instead of policies: then there are no attributes. Nodes
 	// refuse it unless inline_limits is set.
-	Limit         *InlineLimit `protobuf:"bytes,8,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit *InlineLimit `protobuf:"bytes,8,opt,name=limit,proto3" json:"limit,omitempty"`
+	// A further report or refund with the same key changes nothing. At most 255 bytes.
+	IdempotencyKey string `protobuf:"bytes,9,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CheckRequest) Reset() {
@@ -456,6 +458,13 @@ func (x *CheckRequest) GetLimit() *InlineLimit {
 		return x.Limit
 	}
 	return nil
+}
+
+func (x *CheckRequest) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
 }
 
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
@@ -1566,15 +1575,17 @@ func (x *ReleaseResponse) GetReleased() uint32 {
 // The cost of a request that was reserved.
 type SettleRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As the verdict carried it. Settle a reservation once: after an error the outcome is
-	// unknown, and what was taken may stay taken.
+	// As the verdict carried it. Only the first settlement of a reservation has an effect.
 	Reservation []byte `protobuf:"bytes,1,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// Cost of the request in hits; 0 gives everything back. Hits that were not used go back where
 	// they were taken, unless that window has ended; a higher cost is reported. Only 0 is
 	// accepted if the limits count different costs.
 	Hits uint32 `protobuf:"varint,2,opt,name=hits,proto3" json:"hits,omitempty"`
 	// A number for each cost, in place of reservation and hits.
-	Costs         *SettleCosts `protobuf:"bytes,3,opt,name=costs,proto3" json:"costs,omitempty"`
+	Costs *SettleCosts `protobuf:"bytes,3,opt,name=costs,proto3" json:"costs,omitempty"`
+	// In place of all other fields, for a settlement that may have been sent before. It is refused
+	// if it could be applied twice, because a node of v0.3.0 or earlier has a part in it.
+	Repeat        *SettleCosts `protobuf:"bytes,4,opt,name=repeat,proto3" json:"repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1626,6 +1637,13 @@ func (x *SettleRequest) GetHits() uint32 {
 func (x *SettleRequest) GetCosts() *SettleCosts {
 	if x != nil {
 		return x.Costs
+	}
+	return nil
+}
+
+func (x *SettleRequest) GetRepeat() *SettleCosts {
+	if x != nil {
+		return x.Repeat
 	}
 	return nil
 }
@@ -1689,7 +1707,9 @@ func (x *SettleCosts) GetHits() map[string]uint32 {
 
 // The cost is settled.
 type SettleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What is left of each limit that the reservation took hits of.
+	Limits        []*SettledLimit `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1724,6 +1744,104 @@ func (*SettleResponse) Descriptor() ([]byte, []int) {
 	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
 }
 
+func (x *SettleResponse) GetLimits() []*SettledLimit {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// One limit after a settlement.
+type SettledLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the policy; empty for an inline limit, and for one that was removed.
+	Policy string `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Name of the limit; empty if policy is.
+	LimitName string `protobuf:"bytes,2,opt,name=limit_name,json=limitName,proto3" json:"limit_name,omitempty"`
+	// The most that can be had at once.
+	Limit uint64 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Hits that would fit now.
+	Remaining uint64 `protobuf:"varint,4,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	// Seconds until remaining equals limit, if nothing more comes.
+	Reset_ float64 `protobuf:"fixed64,5,opt,name=reset,proto3" json:"reset,omitempty"`
+	// The owner was out of reach or has lost counts, so remaining is an estimate.
+	Degraded      bool `protobuf:"varint,6,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettledLimit) Reset() {
+	*x = SettledLimit{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettledLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettledLimit) ProtoMessage() {}
+
+func (x *SettledLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettledLimit.ProtoReflect.Descriptor instead.
+func (*SettledLimit) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SettledLimit) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *SettledLimit) GetLimitName() string {
+	if x != nil {
+		return x.LimitName
+	}
+	return ""
+}
+
+func (x *SettledLimit) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *SettledLimit) GetRemaining() uint64 {
+	if x != nil {
+		return x.Remaining
+	}
+	return 0
+}
+
+func (x *SettledLimit) GetReset_() float64 {
+	if x != nil {
+		return x.Reset_
+	}
+	return 0
+}
+
+func (x *SettledLimit) GetDegraded() bool {
+	if x != nil {
+		return x.Degraded
+	}
+	return false
+}
+
 // How a service has fared since its previous report.
 type ReportSignalRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1745,7 +1863,7 @@ type ReportSignalRequest struct {
 
 func (x *ReportSignalRequest) Reset() {
 	*x = ReportSignalRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1875,7 @@ func (x *ReportSignalRequest) String() string {
 func (*ReportSignalRequest) ProtoMessage() {}
 
 func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1888,7 @@ func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalRequest.ProtoReflect.Descriptor instead.
 func (*ReportSignalRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReportSignalRequest) GetDomain() string {
@@ -1826,7 +1944,7 @@ type ReportSignalResponse struct {
 
 func (x *ReportSignalResponse) Reset() {
 	*x = ReportSignalResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1956,7 @@ func (x *ReportSignalResponse) String() string {
 func (*ReportSignalResponse) ProtoMessage() {}
 
 func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1969,7 @@ func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalResponse.ProtoReflect.Descriptor instead.
 func (*ReportSignalResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReportSignalResponse) GetFactor() float64 {
@@ -1868,7 +1986,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xf8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xa1\x02\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -1879,7 +1997,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x06report\x18\x05 \x01(\bR\x06report\x12\x16\n" +
 	"\x06refund\x18\x06 \x01(\bR\x06refund\x12\x18\n" +
 	"\areserve\x18\a \x01(\bR\areserve\x12*\n" +
-	"\x05limit\x18\b \x01(\v2\x14.weir.v1.InlineLimitR\x05limit\"\xa9\x01\n" +
+	"\x05limit\x18\b \x01(\v2\x14.weir.v1.InlineLimitR\x05limit\x12'\n" +
+	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +
@@ -1969,18 +2088,28 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x0eReleaseRequest\x12\x18\n" +
 	"\apermits\x18\x01 \x03(\fR\apermits\"-\n" +
 	"\x0fReleaseResponse\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\rR\breleased\"q\n" +
+	"\breleased\x18\x01 \x01(\rR\breleased\"\x9f\x01\n" +
 	"\rSettleRequest\x12 \n" +
 	"\vreservation\x18\x01 \x01(\fR\vreservation\x12\x12\n" +
 	"\x04hits\x18\x02 \x01(\rR\x04hits\x12*\n" +
-	"\x05costs\x18\x03 \x01(\v2\x14.weir.v1.SettleCostsR\x05costs\"\x9c\x01\n" +
+	"\x05costs\x18\x03 \x01(\v2\x14.weir.v1.SettleCostsR\x05costs\x12,\n" +
+	"\x06repeat\x18\x04 \x01(\v2\x14.weir.v1.SettleCostsR\x06repeat\"\x9c\x01\n" +
 	"\vSettleCosts\x12 \n" +
 	"\vreservation\x18\x01 \x01(\fR\vreservation\x122\n" +
 	"\x04hits\x18\x02 \x03(\v2\x1e.weir.v1.SettleCosts.HitsEntryR\x04hits\x1a7\n" +
 	"\tHitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x10\n" +
-	"\x0eSettleResponse\"\xb1\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"?\n" +
+	"\x0eSettleResponse\x12-\n" +
+	"\x06limits\x18\x01 \x03(\v2\x15.weir.v1.SettledLimitR\x06limits\"\xab\x01\n" +
+	"\fSettledLimit\x12\x16\n" +
+	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x1d\n" +
+	"\n" +
+	"limit_name\x18\x02 \x01(\tR\tlimitName\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x1c\n" +
+	"\tremaining\x18\x04 \x01(\x04R\tremaining\x12\x14\n" +
+	"\x05reset\x18\x05 \x01(\x01R\x05reset\x12\x1a\n" +
+	"\bdegraded\x18\x06 \x01(\bR\bdegraded\"\xb1\x01\n" +
 	"\x13ReportSignalRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\x12\x14\n" +
@@ -2044,7 +2173,7 @@ func file_weir_v1_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_weir_v1_limiter_proto_goTypes = []any{
 	(Reason)(0),                  // 0: weir.v1.Reason
 	(Algorithm)(0),               // 1: weir.v1.Algorithm
@@ -2069,10 +2198,11 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*SettleRequest)(nil),        // 20: weir.v1.SettleRequest
 	(*SettleCosts)(nil),          // 21: weir.v1.SettleCosts
 	(*SettleResponse)(nil),       // 22: weir.v1.SettleResponse
-	(*ReportSignalRequest)(nil),  // 23: weir.v1.ReportSignalRequest
-	(*ReportSignalResponse)(nil), // 24: weir.v1.ReportSignalResponse
-	nil,                          // 25: weir.v1.Response.HeadersEntry
-	nil,                          // 26: weir.v1.SettleCosts.HitsEntry
+	(*SettledLimit)(nil),         // 23: weir.v1.SettledLimit
+	(*ReportSignalRequest)(nil),  // 24: weir.v1.ReportSignalRequest
+	(*ReportSignalResponse)(nil), // 25: weir.v1.ReportSignalResponse
+	nil,                          // 26: weir.v1.Response.HeadersEntry
+	nil,                          // 27: weir.v1.SettleCosts.HitsEntry
 }
 var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.CheckRequest.attributes:type_name -> weir.v1.Attribute
@@ -2084,7 +2214,7 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	2,  // 6: weir.v1.CheckResponse.degraded_reason:type_name -> weir.v1.DegradedReason
 	10, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
 	8,  // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
-	25, // 9: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
+	26, // 9: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
 	1,  // 10: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
 	2,  // 11: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
 	3,  // 12: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
@@ -2096,26 +2226,28 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 18: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
 	17, // 19: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
 	21, // 20: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
-	26, // 21: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
-	5,  // 22: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	11, // 23: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	13, // 24: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	15, // 25: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	18, // 26: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	20, // 27: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	23, // 28: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
-	7,  // 29: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	12, // 30: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	14, // 31: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	16, // 32: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	19, // 33: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	22, // 34: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	24, // 35: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
-	29, // [29:36] is the sub-list for method output_type
-	22, // [22:29] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	21, // 21: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
+	27, // 22: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
+	23, // 23: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	5,  // 24: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
+	11, // 25: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	13, // 26: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	15, // 27: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	18, // 28: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	20, // 29: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	24, // 30: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	7,  // 31: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
+	12, // 32: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	14, // 33: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	16, // 34: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	19, // 35: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	22, // 36: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	25, // 37: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	31, // [31:38] is the sub-list for method output_type
+	24, // [24:31] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_limiter_proto_init() }
@@ -2129,7 +2261,7 @@ func file_weir_v1_limiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_limiter_proto_rawDesc), len(file_weir_v1_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1042,7 +1042,9 @@ type LimitNumbers struct {
 	// A fixed window begins with its key's first hit.
 	FirstHit bool `protobuf:"varint,28,opt,name=first_hit,json=firstHit,proto3" json:"first_hit,omitempty"`
 	// A refusal takes what remains.
-	Drain         bool `protobuf:"varint,29,opt,name=drain,proto3" json:"drain,omitempty"`
+	Drain bool `protobuf:"varint,29,opt,name=drain,proto3" json:"drain,omitempty"`
+	// What the ledger keeps: days in bits 0 to 15, months in bits 16 to 31, then a byte for each share of a notice.
+	Meter         uint64 `protobuf:"varint,30,opt,name=meter,proto3" json:"meter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1280,6 +1282,13 @@ func (x *LimitNumbers) GetDrain() bool {
 	return false
 }
 
+func (x *LimitNumbers) GetMeter() uint64 {
+	if x != nil {
+		return x.Meter
+	}
+	return 0
+}
+
 // The charges of one request at one owner, decided together.
 type Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1389,7 +1398,13 @@ type ItemCharge struct {
 	// For refunds and releases: the receipt of the answer that took.
 	Receipt uint64 `protobuf:"fixed64,6,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	// The kind of charge: 0 takes hits if there is room, 1 reports hits that have happened, 2 gives hits back.
-	Intent        uint32 `protobuf:"varint,7,opt,name=intent,proto3" json:"intent,omitempty"`
+	Intent uint32 `protobuf:"varint,7,opt,name=intent,proto3" json:"intent,omitempty"`
+	// The day on which the ledger books it, in days since 1970; 0 = it is not metered.
+	Day uint32 `protobuf:"varint,8,opt,name=day,proto3" json:"day,omitempty"`
+	// Further charges of the bucket with the same number have no effect; 0 = they have.
+	Once uint64 `protobuf:"varint,9,opt,name=once,proto3" json:"once,omitempty"`
+	// What the bucket stands for in the ledger.
+	Name          []byte `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1471,6 +1486,27 @@ func (x *ItemCharge) GetIntent() uint32 {
 		return x.Intent
 	}
 	return 0
+}
+
+func (x *ItemCharge) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetOnce() uint64 {
+	if x != nil {
+		return x.Once
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
 }
 
 // Answers to items of one frame; a frame's answers may come in several parts.
@@ -1650,7 +1686,9 @@ type ChargeAnswer struct {
 	DegradedReason DegradedReason `protobuf:"varint,8,opt,name=degraded_reason,json=degradedReason,proto3,enum=weir.v1.DegradedReason" json:"degraded_reason,omitempty"`
 	// The key's count was lost, and is supposed. It is no degraded_reason here: the owner decided, and
 	// nodes of protocol 3 read every reason that they do not know as MEMORY.
-	Cold          bool `protobuf:"varint,9,opt,name=cold,proto3" json:"cold,omitempty"`
+	Cold bool `protobuf:"varint,9,opt,name=cold,proto3" json:"cold,omitempty"`
+	// The ledger wants the bucket's name.
+	Unnamed       bool `protobuf:"varint,10,opt,name=unnamed,proto3" json:"unnamed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1744,6 +1782,13 @@ func (x *ChargeAnswer) GetDegradedReason() DegradedReason {
 func (x *ChargeAnswer) GetCold() bool {
 	if x != nil {
 		return x.Cold
+	}
+	return false
+}
+
+func (x *ChargeAnswer) GetUnnamed() bool {
+	if x != nil {
+		return x.Unnamed
 	}
 	return false
 }
@@ -2138,7 +2183,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\x80\a\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\x96\a\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2174,7 +2219,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x11supposed_at_nanos\x18\x1a \x01(\x04R\x0fsupposedAtNanos\x12\x16\n" +
 	"\x06yields\x18\x1b \x01(\bR\x06yields\x12\x1b\n" +
 	"\tfirst_hit\x18\x1c \x01(\bR\bfirstHit\x12\x14\n" +
-	"\x05drain\x18\x1d \x01(\bR\x05drain\"\xec\x02\n" +
+	"\x05drain\x18\x1d \x01(\bR\x05drain\x12\x14\n" +
+	"\x05meter\x18\x1e \x01(\x04R\x05meter\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
@@ -2192,7 +2238,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\xb2\x01\n" +
+	"\vKIND_CANCEL\x10\a\"\xec\x01\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2201,7 +2247,11 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x04hits\x18\x04 \x01(\rR\x04hits\x12\x16\n" +
 	"\x06shadow\x18\x05 \x01(\bR\x06shadow\x12\x18\n" +
 	"\areceipt\x18\x06 \x01(\x06R\areceipt\x12\x16\n" +
-	"\x06intent\x18\a \x01(\rR\x06intent\"i\n" +
+	"\x06intent\x18\a \x01(\rR\x06intent\x12\x10\n" +
+	"\x03day\x18\b \x01(\rR\x03day\x12\x12\n" +
+	"\x04once\x18\t \x01(\x04R\x04once\x12\x12\n" +
+	"\x04name\x18\n" +
+	" \x01(\fR\x04name\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +
@@ -2223,7 +2273,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0eOUTCOME_SILENT\x10\x05\x12\x10\n" +
 	"\fOUTCOME_SHED\x10\x06\x12\x10\n" +
 	"\fOUTCOME_LATE\x10\a\x12\x11\n" +
-	"\rOUTCOME_STALE\x10\b\"\xc3\x02\n" +
+	"\rOUTCOME_STALE\x10\b\"\xdd\x02\n" +
 	"\fChargeAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1c\n" +
@@ -2234,7 +2284,9 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"waitMicros\x12\x18\n" +
 	"\areceipt\x18\a \x01(\x06R\areceipt\x12@\n" +
 	"\x0fdegraded_reason\x18\b \x01(\x0e2\x17.weir.v1.DegradedReasonR\x0edegradedReason\x12\x12\n" +
-	"\x04cold\x18\t \x01(\bR\x04cold\"*\n" +
+	"\x04cold\x18\t \x01(\bR\x04cold\x12\x18\n" +
+	"\aunnamed\x18\n" +
+	" \x01(\bR\aunnamed\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"/\n" +
 	"\x0fProposeResponse\x12\x16\n" +

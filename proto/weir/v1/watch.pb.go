@@ -2178,7 +2178,7 @@ var File_weir_v1_watch_proto protoreflect.FileDescriptor
 
 const file_weir_v1_watch_proto_rawDesc = "" +
 	"\n" +
-	"\x13weir/v1/watch.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15weir/v1/silence.proto\"o\n" +
+	"\x13weir/v1/watch.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14weir/v1/ledger.proto\x1a\x15weir/v1/silence.proto\"o\n" +
 	"\x0fGetStatsRequest\x12\x16\n" +
 	"\x06window\x18\x01 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x16\n" +
@@ -2362,12 +2362,13 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x18\n" +
 	"\awaiting\x18\x03 \x01(\rR\awaiting\x12\x18\n" +
-	"\afailure\x18\x04 \x01(\tR\afailure2\xb4\x04\n" +
+	"\afailure\x18\x04 \x01(\tR\afailure2\xf8\x04\n" +
 	"\x05Watch\x12?\n" +
 	"\bGetStats\x12\x18.weir.v1.GetStatsRequest\x1a\x19.weir.v1.GetStatsResponse\x12E\n" +
 	"\n" +
 	"GetTopKeys\x12\x1a.weir.v1.GetTopKeysRequest\x1a\x1b.weir.v1.GetTopKeysResponse\x12?\n" +
-	"\bGetUsage\x12\x18.weir.v1.GetUsageRequest\x1a\x19.weir.v1.GetUsageResponse\x12Q\n" +
+	"\bGetUsage\x12\x18.weir.v1.GetUsageRequest\x1a\x19.weir.v1.GetUsageResponse\x12B\n" +
+	"\tGetLedger\x12\x19.weir.v1.GetLedgerRequest\x1a\x1a.weir.v1.GetLedgerResponse\x12Q\n" +
 	"\x0eListViolations\x12\x1e.weir.v1.ListViolationsRequest\x1a\x1f.weir.v1.ListViolationsResponse\x12O\n" +
 	"\x10StreamViolations\x12 .weir.v1.StreamViolationsRequest\x1a\x17.weir.v1.ViolationEvent0\x01\x129\n" +
 	"\x06Forget\x12\x16.weir.v1.ForgetRequest\x1a\x17.weir.v1.ForgetResponse\x12<\n" +
@@ -2420,6 +2421,8 @@ var file_weir_v1_watch_proto_goTypes = []any{
 	nil,                             // 28: weir.v1.Alert.LabelsEntry
 	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
 	(*Silence)(nil),                 // 30: weir.v1.Silence
+	(*GetLedgerRequest)(nil),        // 31: weir.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 32: weir.v1.GetLedgerResponse
 }
 var file_weir_v1_watch_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.GetStatsResponse.totals:type_name -> weir.v1.CheckCounts
@@ -2449,21 +2452,23 @@ var file_weir_v1_watch_proto_depIdxs = []int32{
 	0,  // 24: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
 	5,  // 25: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
 	8,  // 26: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
-	11, // 27: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	14, // 28: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	16, // 29: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	18, // 30: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	21, // 31: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 32: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	6,  // 33: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	9,  // 34: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	12, // 35: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	15, // 36: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	17, // 37: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	19, // 38: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	22, // 39: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	32, // [32:40] is the sub-list for method output_type
-	24, // [24:32] is the sub-list for method input_type
+	31, // 27: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
+	11, // 28: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	14, // 29: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	16, // 30: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	18, // 31: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	21, // 32: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 33: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	6,  // 34: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	9,  // 35: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	32, // 36: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
+	12, // 37: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	15, // 38: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	17, // 39: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	19, // 40: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	22, // 41: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	33, // [33:42] is the sub-list for method output_type
+	24, // [24:33] is the sub-list for method input_type
 	24, // [24:24] is the sub-list for extension type_name
 	24, // [24:24] is the sub-list for extension extendee
 	0,  // [0:24] is the sub-list for field type_name
@@ -2474,6 +2479,7 @@ func file_weir_v1_watch_proto_init() {
 	if File_weir_v1_watch_proto != nil {
 		return
 	}
+	file_weir_v1_ledger_proto_init()
 	file_weir_v1_silence_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -22,6 +22,7 @@ const (
 	Watch_GetStats_FullMethodName         = "/weir.v1.Watch/GetStats"
 	Watch_GetTopKeys_FullMethodName       = "/weir.v1.Watch/GetTopKeys"
 	Watch_GetUsage_FullMethodName         = "/weir.v1.Watch/GetUsage"
+	Watch_GetLedger_FullMethodName        = "/weir.v1.Watch/GetLedger"
 	Watch_ListViolations_FullMethodName   = "/weir.v1.Watch/ListViolations"
 	Watch_StreamViolations_FullMethodName = "/weir.v1.Watch/StreamViolations"
 	Watch_Forget_FullMethodName           = "/weir.v1.Watch/Forget"
@@ -42,6 +43,8 @@ type WatchClient interface {
 	GetTopKeys(ctx context.Context, in *GetTopKeysRequest, opts ...grpc.CallOption) (*GetTopKeysResponse, error)
 	// Returns checks by the values of an attribute, by domain, by policy or by hour.
 	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error)
+	// Returns one page of what the keys of metered policies have used. It also answers if watching is off.
+	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
 	// Returns one page of violations, the newest first.
 	ListViolations(ctx context.Context, in *ListViolationsRequest, opts ...grpc.CallOption) (*ListViolationsResponse, error)
 	// Sends violations as they begin, go on and end.
@@ -86,6 +89,16 @@ func (c *watchClient) GetUsage(ctx context.Context, in *GetUsageRequest, opts ..
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetUsageResponse)
 	err := c.cc.Invoke(ctx, Watch_GetUsage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *watchClient) GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetLedgerResponse)
+	err := c.cc.Invoke(ctx, Watch_GetLedger_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +177,8 @@ type WatchServer interface {
 	GetTopKeys(context.Context, *GetTopKeysRequest) (*GetTopKeysResponse, error)
 	// Returns checks by the values of an attribute, by domain, by policy or by hour.
 	GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error)
+	// Returns one page of what the keys of metered policies have used. It also answers if watching is off.
+	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
 	// Returns one page of violations, the newest first.
 	ListViolations(context.Context, *ListViolationsRequest) (*ListViolationsResponse, error)
 	// Sends violations as they begin, go on and end.
@@ -192,6 +207,9 @@ func (UnimplementedWatchServer) GetTopKeys(context.Context, *GetTopKeysRequest) 
 }
 func (UnimplementedWatchServer) GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetUsage not implemented")
+}
+func (UnimplementedWatchServer) GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetLedger not implemented")
 }
 func (UnimplementedWatchServer) ListViolations(context.Context, *ListViolationsRequest) (*ListViolationsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListViolations not implemented")
@@ -279,6 +297,24 @@ func _Watch_GetUsage_Handler(srv interface{}, ctx context.Context, dec func(inte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(WatchServer).GetUsage(ctx, req.(*GetUsageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Watch_GetLedger_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetLedgerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WatchServer).GetLedger(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Watch_GetLedger_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WatchServer).GetLedger(ctx, req.(*GetLedgerRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -384,6 +420,10 @@ var Watch_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetUsage",
 			Handler:    _Watch_GetUsage_Handler,
+		},
+		{
+			MethodName: "GetLedger",
+			Handler:    _Watch_GetLedger_Handler,
 		},
 		{
 			MethodName: "ListViolations",

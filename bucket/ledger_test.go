@@ -1,0 +1,179 @@
+package bucket
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// testBooks is one metered key in a store, on 31 January 2027.
+type testBooks struct {
+	*Store
+	t    *testing.T
+	now  int64
+	rule *Rule
+}
+
+func newBooks(t *testing.T) *testBooks {
+	return &testBooks{
+		Store: NewStore(Config{Memory: 1 << 20}), t: t, now: time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC).UnixNano(),
+		rule: &Rule{
+			Limit: Limit{Algorithm: FixedWindow, Count: 100, Calendar: Month, Zone: time.UTC}, Version: 1, Domain: 9,
+			ColdStart: ColdFresh, Meter: Meter{Days: 62, Months: 13, Notices: [4]uint8{80, 100}},
+		},
+	}
+}
+
+func (b *testBooks) chargeOf(intent Intent, hits int64, extra *Extra) *Charge {
+	return &Charge{Hash: Hash{Hi: 7}, Rule: b.rule, Hits: hits, Intent: intent, Day: DayOf(time.Unix(0, b.now).UTC()), Extra: extra}
+}
+
+func (b *testBooks) do(intent Intent, hits int64, extra *Extra) Status {
+	b.now += milli
+	var status [1]Status
+	b.Take(b.now, []Charge{*b.chargeOf(intent, hits, extra)}, status[:])
+	return status[0]
+}
+
+func (b *testBooks) read(monthly bool) ([]LedgerEntry, []Loss) {
+	entries, losses, _ := b.Ledger(b.now, 0, LedgerQuery{Domain: 9, Monthly: monthly, To: MaxDay, Match: func(string) bool { return true }})
+	return entries, losses
+}
+
+// want takes used/denied of each day, and of each month after a bar.
+func (b *testBooks) want(after, want string) {
+	b.t.Helper()
+	var got [2][]string
+	for i := range got {
+		entries, _ := b.read(i == 1)
+		for _, e := range entries {
+			got[i] = append(got[i], fmt.Sprint(e.Used, "/", e.Denied))
+		}
+	}
+	if text := strings.Join(got[0], " ") + " | " + strings.Join(got[1], " "); text != want {
+		b.t.Errorf("after %s the ledger has %q, want %q", after, text, want)
+	}
+}
+
+// successor returns another store that has a copy of the partition, and serves it.
+func (b *testBooks) successor() *testBooks {
+	next := newBooks(b.t)
+	next.now = b.now + int64(time.Second)
+	next.SetState(0, Shadow)
+	if err := next.Import(0, slices.Concat(b.Export(b.now, 0)...)); err != nil {
+		b.t.Fatal(err)
+	}
+	next.SetState(0, Serving)
+	return next
+}
+
+func TestLedgerKeepsWhatWasUsed(t *testing.T) {
+	b := newBooks(t)
+	taken, settlement := b.do(Ask, 60, nil), b.chargeOf(Ask, 45, &Extra{Once: 1})
+	b.do(Ask, 60, nil)
+	b.do(Report, 7, nil)
+	b.do(Return, 2, nil)
+	b.want("a day", "65/1 | 65/1")
+	b.Reset(b.now, settlement)
+	b.rule = b.rule.With(Limit{Algorithm: TokenBucket, Count: 10, Period: time.Second, Burst: 10})
+	b.now += dayLength
+	b.do(Ask, 3, nil)
+	b.want("a reset, an edit and a new month", "65/1 3/0 | 65/1 3/0")
+	b.Refund(b.now, settlement, taken.Receipt)
+	b = b.successor()
+	b.Refund(b.now, settlement, taken.Receipt)
+	b.want("a late settlement, repeated at the next owner", "20/1 3/0 | 20/1 3/0")
+	b.now += dayLength
+	b.do(Return, 50, nil)
+	b.want("a refund of more than the month has", "20/1 3/0 -3/0 | 20/1")
+	b.now += 60 * dayLength
+	b.want("62 days", "20/1 3/0 -3/0 | 20/1")
+	b.now += 330 * dayLength
+	b.want("13 months", " | 20/1")
+	b.now += 100 * dayLength
+	b.want("16 months", " | ")
+}
+
+func TestLedgerAsksForNames(t *testing.T) {
+	b := newBooks(t)
+	if !b.do(Ask, 1, nil).Unnamed {
+		t.Error("a new key was not asked for its name")
+	}
+	for _, name := range []string{strings.Repeat("\xff", MaxName), "acme", strings.Repeat("x", recordBytes-2)} {
+		b.do(Report, 0, &Extra{Name: name})
+		if entries, _ := b.successor().read(true); entries[0].Name != name || b.do(Ask, 1, nil).Unnamed {
+			t.Errorf("the name is %q, want %q and no further question", entries[0].Name, name)
+		}
+	}
+	charges, statuses := []Charge{*b.chargeOf(Ask, 1, nil)}, make([]Status, 1)
+	if n := testing.AllocsPerRun(20, func() { b.Take(b.now, charges, statuses) }); n != 0 {
+		t.Errorf("a warm metered take allocates %v times", n)
+	}
+}
+
+func TestLedgerTellsOfLosses(t *testing.T) {
+	for name, tt := range map[string]struct {
+		end    func(*testBooks)
+		losses int
+	}{
+		"a hand-over": {func(b *testBooks) { b.SetState(0, Cut) }, 0},
+		"a stop":      {func(b *testBooks) { b.CloseLedger() }, 0},
+		"a crash":     {func(*testBooks) {}, 1},
+	} {
+		b := newBooks(t)
+		b.do(Ask, 1, nil)
+		tt.end(b)
+		b = b.successor()
+		b.TendLedger(b.now, true)
+		b.now += dayLength
+		if _, losses := b.read(true); len(losses) != tt.losses || len(losses) > 0 && losses[0].To-losses[0].From > int64(time.Minute) {
+			t.Errorf("after %s: got %v, want %d short losses", name, losses, tt.losses)
+		}
+	}
+}
+
+func TestLedgerAddsACopyToWhatCameSince(t *testing.T) {
+	old := newBooks(t)
+	old.do(Ask, 30, nil)
+	old.CloseLedger()
+	b := newBooks(t)
+	b.now += int64(time.Minute)
+	b.SetHeader(0, Header{Time: b.now, ColdSince: b.now})
+	b.do(Ask, 5, nil)
+	if _, losses := b.read(true); len(losses) == 0 {
+		t.Error("a cold partition tells of no loss")
+	}
+	if _, err := b.Replay(b.now, 0, old.Store); err != nil {
+		t.Fatal(err)
+	}
+	b.want("the replay", "35/0 | 35/0")
+	if _, losses := b.read(true); len(losses) > 0 {
+		t.Errorf("got losses %v after the replay", losses)
+	}
+}
+
+func TestNoticesComeOnceInAWindow(t *testing.T) {
+	b := newBooks(t)
+	for i, step := range []struct {
+		intent     Intent
+		hits, days int64
+		want       []uint8
+	}{
+		{Ask, 79, 0, nil}, {Ask, 50, 0, nil}, {Ask, 1, 0, []uint8{80}}, {Return, 30, 0, nil}, {Ask, 45, 0, nil},
+		{Ask, 10, 0, []uint8{100}}, {Ask, 5, 0, nil}, {Report, 120, 1, []uint8{80, 100}},
+	} {
+		b.now += step.days * dayLength
+		b.do(step.intent, step.hits, nil)
+		var got []uint8
+		for _, n := range b.Notices(b.now, 0, 0) {
+			got = append(got, n.Percent)
+			b.NoticeSent(0, &n, ToldAll)
+		}
+		if slices.Sort(got); !slices.Equal(got, step.want) {
+			t.Errorf("step %d: notices at %v %%, want %v", i, got, step.want)
+		}
+		b = b.successor()
+	}
+}

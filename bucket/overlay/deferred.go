@@ -1,0 +1,64 @@
+package overlay
+
+import (
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// A deferral names what is gathered in one deferred tally.
+type deferral struct {
+	bucket bucket.Hash
+	day    int32
+	once   uint64
+}
+
+// deferredBytes is what a deferred tally takes without its name, with its places in the map and the list.
+const deferredBytes = 256
+
+// Defer keeps something for the owner of a charge's bucket: a booking of used and denied on the charge's day, or what
+// its Extra says. It reports whether the ledger wants the bucket's name, and whether memory has room.
+func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unnamed, ok bool) {
+	var extra bucket.Extra
+	if c.Extra != nil {
+		extra = *c.Extra
+	}
+	place, key := c.Hash.Partition(), deferral{c.Bucket(), c.Day, extra.Once}
+	p := &o.partitions[place]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	d := p.deferrals[key]
+	if d == nil {
+		if !o.budget.Reserve(deferredBytes) {
+			return false, false
+		}
+		d = &bucket.Deferred{Day: c.Day, Extra: bucket.Extra{Once: extra.Once}, Intent: c.Intent}
+		t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: d}
+		if extra.Once != 0 && c.Hits > 0 {
+			t.Cells = []limit.Cell{{At: limit.Clamp(now), Val: uint64(c.Hits)}}
+		}
+		if p.deferrals == nil {
+			p.deferrals = map[deferral]*bucket.Deferred{}
+		}
+		p.deferrals[key], p.deferred = d, append(p.deferred, t)
+		o.unsent[place/64].Or(1 << (place % 64))
+	}
+	d.Used, d.Denied = d.Used+used, d.Denied+denied
+	if d.Name == "" && o.budget.Reserve(int64(len(extra.Name))) {
+		d.Name = extra.Name
+	}
+	return d.Name == "" && c.Day != 0, true
+}
+
+// closeDeferred moves deferred tallies to those of a chunk, as far as it has room. mu is held.
+func (p *partition) closeDeferred(tallies []bucket.Tally) []bucket.Tally {
+	n := min(len(p.deferred), MaxTallies-len(tallies))
+	for _, t := range p.deferred[:n] {
+		delete(p.deferrals, deferral{t.Hash.Xor(t.Rule.Hash), t.Deferred.Day, t.Deferred.Once})
+		p.heap.Budget.Release(deferredBytes + int64(len(t.Deferred.Name)))
+	}
+	tallies = append(tallies, p.deferred[:n]...)
+	if p.deferred = p.deferred[n:]; len(p.deferred) == 0 {
+		p.deferred, p.deferrals = nil, nil
+	}
+	return tallies
+}
