@@ -5,31 +5,36 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// ErrSettled is returned by the second Commit or Cancel of a [Reservation].
+// ErrSettled is returned by Commit or Cancel of a [Reservation] that is settled, or is being settled.
 var ErrSettled = errors.New("client: the reservation is settled")
 
 // Report counts hits that have happened, whether or not there is room; it is never denied.
 // The part above a limit is debt, which delays later requests. It is for costs that are known
-// only afterwards. It is never made twice: if the node breaks off, the error wraps
-// [ErrUnknownOutcome]. It leaves concurrency limits alone, and is an error if no others apply.
+// only afterwards. With an IdempotencyKey it is tried for up to 15 s. Without one, the error wraps
+// [ErrUnknownOutcome] if the node breaks off. It leaves concurrency limits alone, and is an error if no others apply.
 func (c *Client) Report(ctx context.Context, r Request) (Verdict, error) {
 	r.intent = report
+	if r.IdempotencyKey != "" {
+		return c.adjustOnce(ctx, "report", &r)
+	}
 	return c.Check(ctx, r)
 }
 
-// Refund gives hits back, at most those that count now. It is never made twice: if the node
-// breaks off, the error wraps [ErrUnknownOutcome] and the hits may stay taken. It leaves
+// Refund gives hits back, at most those that count now. With an IdempotencyKey it is tried for up to 15 s.
+// Without one, the error wraps [ErrUnknownOutcome] if the node breaks off. It leaves
 // concurrency limits alone, whose permits [Client.Release] takes.
 func (c *Client) Refund(ctx context.Context, r Request) (Verdict, error) {
 	r.intent = refund
+	if r.IdempotencyKey != "" {
+		return c.adjustOnce(ctx, "refund", &r)
+	}
 	if err := r.malformed(); err != nil {
 		return Verdict{}, fmt.Errorf("refund: %w", err)
 	}
@@ -52,6 +57,8 @@ type Reservation struct {
 	client  *Client
 	token   []byte
 	settled atomic.Bool
+	sent    bool // a settlement may have arrived; guarded by settled
+	left    atomic.Pointer[weirv1.SettleResponse]
 }
 
 // Reserve takes the hits of a request, as many as it may cost. The error wraps [ErrDenied] if
@@ -81,8 +88,9 @@ func (c *Client) Reserve(ctx context.Context, r Request) (*Reservation, error) {
 }
 
 // Commit makes the cost what it was. Less than was reserved goes back where it was taken,
-// unless that window has ended; more is counted as [Client.Report] does. It is never made
-// twice: if the node breaks off, the error wraps [ErrUnknownOutcome].
+// unless that window has ended; more is counted as [Client.Report] does. It is tried for up to 15 s,
+// and has its effect only once. After an error it may be called again; the error wraps [ErrUnknownOutcome] if the
+// settlement may have arrived.
 // If the limits count different costs, it is an error: use [Reservation.CommitCosts] then.
 func (r *Reservation) Commit(ctx context.Context, hits uint32) error {
 	return r.settle(ctx, &weirv1.SettleRequest{Reservation: r.token, Hits: hits})
@@ -102,17 +110,24 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	if len(r.token) == 0 { // nothing was taken: no policy, or no node answered
 		return nil
 	}
-	err := r.client.once(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) error {
-		_, err := weirv1.NewLimiterClient(conn).Settle(ctx, in)
-		if status.Code(err) == codes.InvalidArgument {
-			r.settled.Store(false) // the node has changed nothing, so the caller may correct the costs
-		}
-		return err
-	})
+	left, err := r.client.settle(ctx, in, &r.sent)
+	r.left.Store(left)
+	r.settled.Store(err == nil)
 	if len(r.Verdict.Permits()) > 0 {
 		err = errors.Join(err, (&Hold{Verdict: r.Verdict, client: r.client}).Release())
 	}
 	return err
+}
+
+// Left returns the limits of the reservation as its settlement has left them, or nil before that.
+func (r *Reservation) Left() (limits []LimitStatus) {
+	for _, l := range r.left.Load().GetLimits() {
+		limits = append(limits, LimitStatus{
+			Allowed: true, Policy: l.GetPolicy(), LimitName: l.GetLimitName(), Limit: l.GetLimit(), Remaining: l.GetRemaining(),
+			Reset: time.Duration(l.GetReset_() * float64(time.Second)), Degraded: l.GetDegraded(),
+		})
+	}
+	return limits
 }
 
 // Cancel gives everything back.

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
-
-	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -131,7 +131,10 @@ func (s *server) Release(_ context.Context, r *weirv1.ReleaseRequest) (*weirv1.R
 }
 
 // Settle counts and answers as an empty check does.
-func (s *server) Settle(ctx context.Context, _ *weirv1.SettleRequest) (*weirv1.SettleResponse, error) {
+func (s *server) Settle(ctx context.Context, r *weirv1.SettleRequest) (*weirv1.SettleResponse, error) {
+	if r.GetRepeat() != nil { // a node of v0.3.0 finds no reservation in it
+		return nil, status.Error(codes.InvalidArgument, "reservation: is not a reservation of this cluster")
+	}
 	_, err := s.Check(ctx, &weirv1.CheckRequest{})
 	return &weirv1.SettleResponse{}, err
 }

@@ -35,6 +35,9 @@ type Request struct {
 	// Limit is the limit to decide by in place of policies; there are no attributes then.
 	// Nodes refuse it unless their setting inline_limits is on.
 	Limit *Limit
+	// IdempotencyKey, of at most 255 bytes, lets [Client.Report] and [Client.Refund] be repeated: only the first call
+	// with a key has an effect. Do not use it while a node runs v0.3.0 or earlier, which ignores it.
+	IdempotencyKey string
 
 	intent intent
 }
@@ -109,7 +112,7 @@ func malformed(s string, most int) string {
 
 func (r *Request) proto() *weirv1.CheckRequest {
 	p := &weirv1.CheckRequest{
-		Domain: r.Domain, Hits: r.Hits, Peek: r.Peek, Limit: r.Limit.proto(),
+		Domain: r.Domain, Hits: r.Hits, Peek: r.Peek, Limit: r.Limit.proto(), IdempotencyKey: r.IdempotencyKey,
 		Report: r.intent == report, Refund: r.intent == refund, Reserve: r.intent == reserve,
 	}
 	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))

@@ -46,6 +46,8 @@ type Request struct {
 	Intent bucket.Intent
 	// Reserve has the verdict, if it allows, carry a reservation: see [Limiter.Settle].
 	Reserve bool
+	// IdempotencyKey, if not empty, keeps further reports or refunds with the same key from having an effect.
+	IdempotencyKey string
 	// Inline is the only limit that is asked, instead of those of policies; nil for none.
 	// Attributes must be empty then. See [Inline.Overrides] for the exception.
 	Inline *Inline
@@ -93,6 +95,7 @@ type LimitStatus struct {
 	Hits   int64       // asked for
 	Shadow bool
 
+	day    int32   // of its charge
 	issuer *issuer // signs its permit; nil = the permit is unsigned
 }
 
@@ -162,6 +165,8 @@ type Batch struct {
 	tally    tally
 	lazy     *lazyDeadline
 
+	day        calendarDay
+	reader     policy.Reader
 	scheduled  bool         // a request met a policy that schedules may end
 	lastInline *inlineLimit // of the last request with one: the next mostly has the same
 }
@@ -197,6 +202,7 @@ func (b *Batch) Reset() {
 // begin makes room for the verdicts of the requests.
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Version, b.At, b.split, b.permits = version, at, false, false
+	b.day = calendarDay{}
 	b.beginLoad()
 	b.Verdicts = slices.Grow(b.Verdicts[:0], len(b.Requests))[:len(b.Requests)]
 	b.limits = b.limits[:0]

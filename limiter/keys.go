@@ -78,7 +78,7 @@ func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot,
 	} else if err := byName(snapshot, b.facts, r, policyName, &b.choice); err != nil {
 		return err
 	}
-	if err := b.charge(r, true, false); err != nil {
+	if err := b.charge(r, nil, true, false); err != nil {
 		return err
 	}
 	return nil

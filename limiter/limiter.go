@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -57,6 +58,10 @@ type Config struct {
 	Logger *slog.Logger
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
+	// GreetedProtocol is Protocol for the members that can be sent charges; nil = that of this release.
+	GreetedProtocol func() uint32
+	// Namer names the buckets of metered policies; nil = they have no names.
+	Namer Namer
 	// Recorder puts resets into the audit log; nil = nothing does.
 	Recorder Recorder
 	// Observer is shown every batch that was decided; nil = nothing is.
@@ -88,7 +93,10 @@ type Limiter struct {
 	meter    compare.Meter
 	now      func() int64 // clock.Now, bound once
 
-	members members
+	members    members
+	greeted    func() uint32
+	namer      Namer
+	limitNames atomic.Pointer[limitNames]
 
 	inlineAllowed bool
 	inline        inlineLimits
@@ -106,7 +114,7 @@ func New(cfg Config) *Limiter {
 	if l.clock == nil {
 		l.clock = clock.NewSystem()
 	}
-	l.metrics.shed = cfg.Shed
+	l.metrics.shed, l.greeted, l.namer = cfg.Shed, cfg.GreetedProtocol, cfg.Namer
 	l.now, l.members.protocol = l.clock.Now, cfg.Protocol
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l
@@ -157,6 +165,9 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		}
 	}
 	forwarded := b.compose()
+	if b.day.zone != nil && l.namer != nil {
+		b.sendNames(ctx, l, snapshot)
+	}
 	if b.permits {
 		b.signPermits(snapshot, limited || l.members.readSignedPermits(b.At))
 	}
@@ -235,6 +246,10 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	if v.Err == nil && r.adjusts() {
 		v.Err, v.issuer = b.adjustable(r), issuer{snapshot, r}
 	}
+	var once *bucket.Extra
+	if v.Err == nil && r.IdempotencyKey != "" {
+		once, v.Err = l.once(snapshot, r)
+	}
 	if v.Err == nil {
 		v.Allowed, v.Reason = true, NoPolicy
 		v.By = b.choice.By
@@ -244,7 +259,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}
-		v.Err = b.charge(r, r.Peek, join)
+		v.Err = b.charge(r, once, r.Peek, join)
 	}
 	v.end, v.item = int32(len(b.limits)), int32(len(b.decision.Items)-1)
 	if b.held() > b.load.room {
@@ -255,7 +270,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 // charge appends the charges of the winners of b.choice. Fields are set in place, and
 // those that the decision sets are left as they are: copying would cost as much as
 // hashing the key. It is an error if the request does not say what it costs a limit.
-func (b *Batch) charge(r *Request, peek, join bool) *Error {
+func (b *Batch) charge(r *Request, once *bucket.Extra, peek, join bool) *Error {
 	first, asked := len(b.limits), r.hits()
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
@@ -281,6 +296,11 @@ func (b *Batch) charge(r *Request, peek, join bool) *Error {
 			s, c := &b.limits[len(b.limits)-1], &b.decision.Charges[len(b.decision.Charges)-1]
 			s.Policy, s.Limit, s.Hash, s.Hits, s.Shadow = w.Policy, &w.Limits[j], w.Hash, hits, w.Shadow
 			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
+			s.day = 0
+			if c.Rule.Meter.Days != 0 {
+				s.day = b.dayIn(w.Policy.Spec().Meter.Zone)
+			}
+			c.Day, c.Extra = s.day, once
 		}
 	}
 	if len(b.limits) == first {

@@ -31,11 +31,8 @@ func (l *Limiter) report(ctx context.Context, charges []bucket.Charge) error {
 	if len(charges) == 0 {
 		return nil
 	}
-	b := charge.Batch{Items: make([]charge.Item, len(charges)), Charges: charges, Statuses: make([]bucket.Status, len(charges))}
-	for i := range b.Items {
-		b.Items[i] = charge.Item{First: int32(i), End: int32(i) + 1}
-	}
-	l.decider.Decide(ctx, &b)
+	b := eachAlone(charges)
+	l.decider.Decide(ctx, b)
 	if l.reported != nil {
 		l.reported(charges)
 	}
@@ -45,4 +42,13 @@ func (l *Limiter) report(ctx context.Context, charges []bucket.Charge) error {
 		}
 	}
 	return nil
+}
+
+// eachAlone returns a batch with an item for each charge.
+func eachAlone(charges []bucket.Charge) *charge.Batch {
+	b := &charge.Batch{Items: make([]charge.Item, len(charges)), Charges: charges, Statuses: make([]bucket.Status, len(charges))}
+	for i := range b.Items {
+		b.Items[i] = charge.Item{First: int32(i), End: int32(i) + 1}
+	}
+	return b
 }

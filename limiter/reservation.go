@@ -3,6 +3,7 @@ package limiter
 import (
 	"bytes"
 	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -21,10 +22,12 @@ const (
 	maxReservation     = 2048 // bytes; a rule takes at most 100
 )
 
-// A signed reservation has two more fields within its rules. Release 6bfe06e skips them, and so settles it too.
+// A signed reservation has more fields within its rules. Earlier releases skip them, and so settle it too.
 const (
-	fieldCost protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
-	fieldSeal protowire.Number = 2047 // ends the last rule: the request's domain, and the MAC of all bytes before it
+	fieldDay   protowire.Number = 2044 // of a metered charge
+	fieldNonce protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
+	fieldCost  protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
+	fieldSeal  protowire.Number = 2047 // ends the last rule: the request's domain, and the MAC of all bytes before it
 
 	fieldHead = 3 // bytes of the tag and length of either
 )
@@ -48,11 +51,15 @@ func (s *LimitStatus) reserved() bool { return settles(s.Limit) && (s.Allowed ||
 func reservedSize(l *policy.CompiledLimit) int {
 	const head = 16 + 8 + binary.MaxVarintLen32 + 2
 	var buf [128]byte
-	return head + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
+	day := 0
+	if l.Rule.Meter.Days != 0 {
+		day = 2 + protowire.SizeVarint(bucket.MaxDay)
+	}
+	return head + day + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
 }
 
-// sealSize returns the bytes of fieldSeal.
-func sealSize(domain string) int { return fieldHead + len(domain) + macSize }
+// sealSize returns the bytes of fieldNonce and fieldSeal.
+func sealSize(domain string) int { return 2 + 8 + fieldHead + len(domain) + macSize }
 
 // AppendReservation appends what [Limiter.Settle] needs to know of an allowed request that
 // was to be reserved: opaque to clients, signed, at most 2 KiB. A request that no limit applies to
@@ -83,7 +90,11 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 			rule = s.appendCost(rule, r)
 		}
 		rule = bucket.AppendRule(rule, s.Limit.Rule)
+		if r != nil && s.day != 0 {
+			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldDay, protowire.VarintType), uint64(s.day))
+		}
 		if r != nil && i == last {
+			rule = protowire.AppendFixed64(protowire.AppendTag(rule, fieldNonce, protowire.Fixed64Type), rand.Uint64())
 			rule = protowire.AppendTag(rule, fieldSeal, protowire.BytesType)
 			rule = append(append(rule, byte(len(r.Domain)+macSize)), r.Domain...)
 			return v.issuer.sign(append(binary.AppendUvarint(dst, uint64(len(rule)+macSize)), rule...), first)
@@ -111,6 +122,7 @@ type taken struct {
 	receipt   bucket.Receipt
 	attribute string // that says what a request costs the limit; "" for none
 	flags     byte   // of fieldCost
+	unique    bool   // its rule has fieldNonce
 }
 
 // parseReservation reads what AppendReservation wrote, or an unsigned reservation of an older node. It reports
@@ -119,7 +131,7 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 	if len(b) == 0 || len(b) > maxReservation || b[0] != reservationVersion {
 		return nil, false
 	}
-	signed := authentic(b, snapshot)
+	signed, mac := authentic(b, snapshot), b[max(len(b)-macSize, 0):]
 	for b = b[1:]; len(b) > 0; {
 		if len(b) < 26 || len(charges) == maxReserved {
 			return nil, false
@@ -136,6 +148,12 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 			return nil, false
 		}
 		b, charges = b[n:], append(charges, c)
+	}
+	if len(charges) > 0 && charges[len(charges)-1].unique {
+		once := onceBy(mac)
+		for i := range charges {
+			charges[i].Extra = once
+		}
 	}
 	return charges, true
 }
@@ -159,5 +177,13 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 	}
 	rule.Yields = rule.Version == 0 // an inline limit has no version to tell that a later request changed it
 	c.Rule, c.flags, c.attribute = rule, cost[0], string(cost[1:])
+	for len(b) > 0 {
+		field, _, size := protowire.ConsumeField(b) // ReadRule has checked them
+		if field == fieldDay {
+			day, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
+			c.Day = int32(day)
+		}
+		c.unique, b = c.unique || field == fieldNonce, b[size:]
+	}
 	return true
 }

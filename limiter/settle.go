@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/security/auth"
 )
 
@@ -16,8 +18,8 @@ const ownHits = ""
 
 // Settle makes the cost of a reserved request what it was. If that is less than was taken,
 // the rest is given back where it was taken; a window that has ended keeps it. If it is
-// more, the rest is reported, whether or not there is room. A reservation must be settled
-// once at most: after an error the outcome is unknown, and what was taken may stay taken.
+// more, the rest is reported, whether or not there is room. Only the first settlement of a reservation
+// has an effect, so it can be repeated after an error.
 // If its limits count different costs, only 0 hits are accepted: see [Limiter.SettleCosts].
 // Permits are not released. The error is an *Error.
 func (l *Limiter) Settle(ctx context.Context, reservation []byte, hits int64) error {
@@ -28,41 +30,78 @@ func (l *Limiter) Settle(ctx context.Context, reservation []byte, hits int64) er
 // stands for the request's hits, and alone it is the one number of Settle. A cost that is not named stays as it
 // was reserved.
 func (l *Limiter) SettleCosts(ctx context.Context, reservation []byte, costs map[string]int64) error {
+	_, err := l.Settlement(ctx, reservation, costs, false)
+	return err
+}
+
+// Settlement is SettleCosts, and returns what is left of each limit. With repeat, it refuses a settlement that
+// could be applied twice because of a node of an earlier release.
+func (l *Limiter) Settlement(ctx context.Context, reservation []byte, costs map[string]int64, repeat bool) ([]Settled, error) {
 	charges, ok := parseReservation(reservation, l.policies())
 	if !ok {
-		return &Error{Code: InvalidArgument, Field: "reservation",
+		return nil, &Error{Code: InvalidArgument, Field: "reservation",
 			Message: "is not a reservation of this cluster: send back the bytes of a verdict's reservation field as they came"}
 	}
 	if len(charges) > 0 && !ownsReservation(auth.CallerOf(ctx), reservation, l.policies()) {
-		return errOutOfScope
+		return nil, errOutOfScope
+	}
+	if repeat && len(charges) > 0 && (charges[0].Extra == nil || !l.Repeatable()) {
+		return nil, ErrMayApplyTwice
 	}
 	final, bad := finalCosts(charges, costs)
 	if bad != nil {
-		return bad
-	}
-	var less, more []bucket.Charge
-	var receipts []bucket.Receipt
-	for i := range charges {
-		switch c := charges[i].Charge; {
-		case final[i] < c.Hits:
-			c.Hits -= final[i]
-			less, receipts = append(less, c), append(receipts, charges[i].receipt)
-		case final[i] > c.Hits:
-			c.Hits, c.Intent = final[i]-c.Hits, bucket.Report
-			more = append(more, c)
-		}
+		return nil, bad
 	}
 	ctx, cancel := l.withTimeout(ctx)
 	defer cancel()
+	left, err := l.settle(ctx, charges, final)
+	if err != nil {
+		return nil, unreached("settle", err)
+	}
+	return left, nil
+}
+
+// settle gives charges their final hits. Each ends with a report, of no hits if necessary: that marks the bucket as
+// settled, and tells what is left.
+func (l *Limiter) settle(ctx context.Context, charges []taken, final []int64) (left []Settled, _ error) {
+	if len(charges) == 0 {
+		return nil, nil
+	}
+	var less, reports []bucket.Charge
+	var receipts []bucket.Receipt
+	for i := range charges {
+		refund, report := charges[i].Charge, charges[i].Charge
+		refund.Hits -= final[i]
+		if refund.Hits > 0 {
+			less, receipts = append(less, refund), append(receipts, charges[i].receipt)
+		}
+		report.Hits, report.Intent = max(-refund.Hits, 0), bucket.Report
+		reports = append(reports, report)
+	}
 	if len(less) > 0 {
 		if err := l.keys.Refund(ctx, less, receipts); err != nil {
-			return unreached("settle", err)
+			return nil, err
 		}
 	}
-	if err := l.report(ctx, more); err != nil {
-		return unreached("settle", err)
+	b := eachAlone(reports)
+	for i := range reports {
+		b.Items[i].Peek = reports[i].Hits == 0 && reports[i].Extra == nil
 	}
-	return nil
+	l.decider.Decide(ctx, b)
+	if l.reported != nil {
+		l.reported(reports)
+	}
+	for i, item := range b.Items {
+		status := b.Statuses[i]
+		if item.Err != nil || !item.Allowed {
+			if reports[i].Hits > 0 {
+				return nil, cmp.Or(item.Err, charge.ErrUnreached)
+			}
+			status = bucket.Status{Degraded: bucket.Closed, Limit: reports[i].Rule.Limit.Most()}
+		}
+		left = append(left, l.settled(reports[i].Rule, status))
+	}
+	return left, nil
 }
 
 // source returns the name of the cost by which the charge was reserved.

@@ -53,3 +53,15 @@ func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
 	r.ip.Reset()
 	return append(b, part.Canon.Apply(value, &r.ip, &r.sc.spelled)...)
 }
+
+// Client returns the tier and the labels in the record of the request's client, or nil if it has none.
+func (r *Reader) Client() (record []Attribute) {
+	tier := r.Value("client.tier") // which looks the record up
+	if r.sc.client == nil {
+		return nil
+	}
+	if tier != "" {
+		record = append(record, Attribute{"tier", tier})
+	}
+	return append(record, r.sc.client.labels...)
+}

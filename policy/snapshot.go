@@ -23,6 +23,7 @@ type Snapshot struct {
 	Lacking map[string]error
 
 	signals []Signal
+	metered bool
 	warm    Warm
 	secret  Secret
 	key     sipKey
@@ -41,6 +42,7 @@ type domainPolicies struct {
 	warm     int64                // since when the domain was warm then
 	warnings []string
 	signals  []Signal // in the order of their names
+	metered  bool     // one of its policies is
 	*index
 	policies []CompiledPolicy // in document order
 	named    map[string]int32 // place in policies by name
@@ -93,6 +95,7 @@ func CompileWarm(
 		}
 		c = c.at(len(s.Policies))
 		warnings = append(warnings, c.warnings...)
+		s.metered = s.metered || c.metered
 		s.signals = append(s.signals, c.signals...)
 		if d.Domain == document.Global {
 			s.global = c
@@ -153,6 +156,9 @@ func (s *Snapshot) domain(name string) *domainPolicies {
 func (s *Snapshot) SamePolicies(other *Snapshot) bool {
 	return s == other || other != nil && len(s.Policies) > 0 && len(s.Policies) == len(other.Policies) && &s.Policies[0] == &other.Policies[0]
 }
+
+// Metered reports whether a policy of any domain is metered.
+func (s *Snapshot) Metered() bool { return s.metered }
 
 // Has reports whether a domain has policies of its own.
 func (s *Snapshot) Has(domain string) bool { return s.domains[domain] != nil }
@@ -216,6 +222,9 @@ func compileDomain(d *document.Document, key sipKey, warm Warm) (*domainPolicies
 				Domain:    bucket.DomainID(d.Domain),
 				WarmSince: max(births[i][j], c.warm),
 			}}
+			if p.Meter != nil && l.Numbers.Algorithm != bucket.Concurrency {
+				cp.Limits[j].Rule.Meter, c.metered = p.Meter.Meter, true
+			}
 		}
 	}
 	c.linkSignals(key)

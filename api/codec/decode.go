@@ -28,6 +28,7 @@ const (
 	varint6 = 6<<3 | uint64(protowire.VarintType)
 	varint7 = 7<<3 | uint64(protowire.VarintType)
 	double5 = 5<<3 | uint64(protowire.Fixed64Type)
+	bytes9  = 9<<3 | uint64(protowire.BytesType)
 	bytes8  = 8<<3 | uint64(protowire.BytesType)
 )
 
@@ -150,6 +151,12 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				r.Reserve = protowire.DecodeBool(v)
 			}
 			b = rest[n:]
+		case bytes9:
+			raw, n := protowire.ConsumeBytes(rest)
+			if n < 0 {
+				return false
+			}
+			r.IdempotencyKey, b = view(raw), rest[n:]
 		case bytes8:
 			raw, n := protowire.ConsumeBytes(rest)
 			if n < 0 || !decodeInline(raw, r) {

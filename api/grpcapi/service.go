@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/grpc"
@@ -138,26 +139,35 @@ func handleSettle(srv any, ctx context.Context, decode func(any) error, _ grpc.U
 	if err := s.receive(&in, decode); err != nil {
 		return nil, err
 	}
-	if err := s.settle(ctx, &in); err != nil {
+	left, err := s.settle(ctx, &in)
+	if err != nil {
 		return nil, problem.Status(problem.Of(err))
 	}
-	return &weirv1.SettleResponse{}, nil
+	out := new(weirv1.SettleResponse)
+	for _, l := range left {
+		out.Limits = append(out.Limits, &weirv1.SettledLimit{
+			Policy: l.Policy, LimitName: l.LimitName, Limit: uint64(l.Limit), Remaining: uint64(l.Remaining),
+			Reset_: l.Reset.Seconds(), Degraded: l.Degraded != 0 || l.Cold,
+		})
+	}
+	return out, nil
 }
 
 // settle settles by one number, or by one for each cost.
-func (s *Server) settle(ctx context.Context, in *weirv1.SettleRequest) error {
-	if in.GetCosts() == nil {
-		return s.limiter.Settle(ctx, in.GetReservation(), int64(in.GetHits()))
+func (s *Server) settle(ctx context.Context, in *weirv1.SettleRequest) ([]limiter.Settled, error) {
+	named, repeat := cmp.Or(in.GetRepeat(), in.GetCosts()), in.GetRepeat() != nil
+	if named == nil {
+		return s.limiter.Settlement(ctx, in.GetReservation(), map[string]int64{"": int64(in.GetHits())}, false)
 	}
-	if len(in.GetReservation()) > 0 || in.GetHits() != 0 {
-		return &limiter.Error{Code: limiter.InvalidArgument, Field: "costs",
-			Message: "takes the place of reservation and hits: give them within it"}
+	if len(in.GetReservation()) > 0 || in.GetHits() != 0 || repeat && in.GetCosts() != nil {
+		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "costs",
+			Message: "takes the place of reservation and hits: give them within it, and give only one of costs and repeat"}
 	}
 	costs := map[string]int64{}
-	for name, hits := range in.GetCosts().GetHits() {
+	for name, hits := range named.GetHits() {
 		costs[name] = int64(hits)
 	}
-	return s.limiter.SettleCosts(ctx, in.GetCosts().GetReservation(), costs)
+	return s.limiter.Settlement(ctx, named.GetReservation(), costs, repeat)
 }
 
 //nolint:revive // the order of parameters is gRPC's

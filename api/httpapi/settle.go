@@ -17,6 +17,7 @@ func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 		Reservation []byte             `json:"reservation"`
 		Hits        *uint32            `json:"hits"`
 		Costs       map[string]*uint32 `json:"costs"`
+		Repeat      bool               `json:"repeat"`
 	}
 	if bad := problem.ReadJSON(w, r, maxSettle, &in); bad != nil {
 		problem.Write(w, bad)
@@ -41,11 +42,25 @@ func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, err)
 		return
 	}
-	if err := s.cfg.Limiter.SettleCosts(r.Context(), in.Reservation, costs); err != nil {
+	left, err := s.cfg.Limiter.Settlement(r.Context(), in.Reservation, costs, in.Repeat)
+	if err != nil {
 		problem.Write(w, problem.Of(err))
 		return
 	}
-	problem.WriteJSON(w, http.StatusOK, "application/json", struct{}{})
+	limits := make([]settledLimit, len(left))
+	for i, l := range left {
+		limits[i] = settledLimit{l.Policy, l.LimitName, l.Limit, l.Remaining, l.Reset.Seconds(), l.Degraded != 0 || l.Cold}
+	}
+	problem.WriteJSON(w, http.StatusOK, "application/json", map[string]any{"limits": limits})
+}
+
+type settledLimit struct {
+	Policy    string  `json:"policy"`
+	LimitName string  `json:"limit_name"`
+	Limit     int64   `json:"limit"`
+	Remaining int64   `json:"remaining"`
+	Reset     float64 `json:"reset"`
+	Degraded  bool    `json:"degraded"`
 }
 
 func settleError(why string) *limiter.Error {

@@ -32,7 +32,8 @@ policies:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := d.Do(t, http.MethodPost, "/v1/settle", fmt.Sprintf(`{"reservation":%s,"hits":40}`, reservation)); got.Text != "{}\n" {
+	if got := d.Do(t, http.MethodPost, "/v1/settle", fmt.Sprintf(`{"reservation":%s,"hits":40}`, reservation)); got.Text !=
+		`{"limits":[{"policy":"tokens","limit_name":"1","limit":100,"remaining":60,"reset":2800,"degraded":false}]}`+"\n" {
 		t.Errorf("settle: %s", got.Text)
 	}
 	ask(`"hits":70,"report":true`, 0)

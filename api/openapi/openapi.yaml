@@ -39,7 +39,7 @@ paths:
       summary: Set the final cost of a reserved request
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Settlement"}}}}
       responses:
-        "200": {description: The cost is settled., content: {application/json: {schema: {type: object}}}}
+        "200": {description: The cost is settled., content: {application/json: {schema: {$ref: "#/components/schemas/Settled"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/release:
@@ -197,6 +197,24 @@ paths:
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: "With csv, the field Weir-Missing names members that did not answer."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/UsageRows"}}, text/csv: {}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/ledger:
+    get:
+      operationId: getLedger
+      tags: [watching]
+      summary: Read what the keys of metered policies have used
+      parameters:
+        - {name: domain, in: query, schema: {type: string}, description: Domain of the policies. A credential with one domain may leave it out.}
+        - {name: period, in: query, schema: {type: string}, description: "A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all."}
+        - {name: by, in: query, schema: {type: string}, description: "day or month; empty for the unit in which period is written, or month."}
+        - {name: key, in: query, schema: {type: string}, description: "Only keys with this value, as acme or client=acme."}
+        - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "About the most rows of a page: up to 5000, 0 for 1000."}
+        - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
+        - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: csv has all pages.}
+      responses:
+        "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Ledger"}}, text/csv: {}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/violations:
@@ -856,6 +874,7 @@ components:
         report: {type: boolean, description: Count the hits whether or not they fit.}
         refund: {type: boolean, description: Give the hits back.}
         reserve: {type: boolean, description: Return a reservation for /v1/settle.}
+        idempotency_key: {type: string, maxLength: 255, description: A further report or refund with this key changes nothing.}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
       description: A limit that applies in place of policies. It needs the setting inline_limits.
@@ -970,6 +989,26 @@ components:
           type: object
           maxProperties: 32
           additionalProperties: {type: integer, minimum: 0, maximum: 4294967295}
+        repeat: {type: boolean, description: "It may have been sent before. It is refused if a node of v0.3.0 or earlier could apply it twice."}
+    Settled:
+      description: What is left after a settlement.
+      type: object
+      additionalProperties: false
+      required: [limits]
+      properties:
+        limits: {type: array, items: {$ref: "#/components/schemas/SettledLimit"}}
+    SettledLimit:
+      description: One limit after a settlement. An inline limit has no names.
+      type: object
+      additionalProperties: false
+      required: [policy, limit_name, limit, remaining, reset, degraded]
+      properties:
+        policy: {type: string}
+        limit_name: {type: string}
+        limit: {type: integer, minimum: 0}
+        remaining: {type: integer, minimum: 0}
+        reset: {type: number, description: Seconds until remaining equals limit.}
+        degraded: {type: boolean, description: remaining is an estimate.}
     Release:
       type: object
       additionalProperties: false
@@ -1188,6 +1227,31 @@ components:
         denied: {type: integer, minimum: 0, description: "Those that the policy denied, or would have denied as a shadow."}
         error: {type: integer, minimum: 0, description: How far the count that was asked for may be off.}
         mode: {type: string, description: enforce or shadow.}
+    Ledger:
+      description: One page of metered usage.
+      type: object
+      additionalProperties: false
+      required: [rows, next_cursor, lossy]
+      properties:
+        rows: {type: array, items: {$ref: "#/components/schemas/LedgerRow"}}
+        next_cursor: {type: string, description: Empty on the last page. Other pages may have no rows.}
+        lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
+    LedgerRow:
+      description: What one key has used of one limit in one day or month.
+      type: object
+      additionalProperties: false
+      required: [period, policy, limit_name, key, client, used, unit, denied, mark, id]
+      properties:
+        period: {type: string}
+        policy: {type: string}
+        limit_name: {type: string}
+        key: {type: object, additionalProperties: {type: string}, description: Secret values are hashed.}
+        client: {type: object, additionalProperties: {type: string}, description: The tier and the labels of the client's record.}
+        used: {type: integer, description: "The sum of admitted costs, after settlements and refunds."}
+        unit: {type: string}
+        denied: {type: integer, minimum: 0}
+        mark: {type: string, enum: ["", lost, degraded], description: Empty if the row is exact.}
+        id: {type: string, description: Identifies the key and limit in all periods.}
     UsageRows:
       description: "Usage: the busiest value first, or the oldest hour."
       type: object

@@ -57,6 +57,7 @@ type Document struct {
 	Notes    Problems // what a reader may not expect of it
 
 	unreadable Problems // see CheckOldNodes
+	newFields  Problems // see CheckNewFields
 }
 
 // A Policy is one rule of a domain as it was written, defaults filled in.
@@ -78,6 +79,7 @@ type Policy struct {
 	PartitionMode bucket.PartitionMode
 	Response      *Response      // to denied requests; nil for the usual one
 	Adapt         *loop.Settings // nil if the limits are fixed
+	Meter         *Meter         // nil if the policy is not metered
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
 

@@ -21,7 +21,7 @@ const maxLimits = 64
 
 var (
 	documentFields = []string{"domain", "clients", "respond", "templates", "policies"}
-	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response"}
+	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter"}
 )
 
 // Fields that belong to later versions, and what to do without them. They are refused by
@@ -44,6 +44,7 @@ type reader struct {
 
 	change     bool     // see ParseChange
 	unreadable Problems // see Document.CheckOldNodes
+	newFields  Problems // see Document.CheckNewFields
 
 	nameNotes map[string]Problem // by subject: see noteOnce
 
@@ -133,6 +134,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		r.notForOldNodes(p)
 	}
 	d.Warnings, d.Notes, d.unreadable = r.warnings.Sorted(), r.notes(), r.unreadable.Sorted()
+	d.newFields = r.newFields
 	return d, r.Problems.Sorted()
 }
 
@@ -246,6 +248,7 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	}
 	r.adviseAttributes(strictyaml.TokenOf(n), path, &p)
 	p.Adapt = r.adapt(&p, fields["adapt"])
+	p.Meter = r.meter(&p, fields["meter"])
 	d.Policies = append(d.Policies, p)
 }
 

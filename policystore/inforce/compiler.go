@@ -140,6 +140,9 @@ func parseChange(file string, text []byte) (doc *document.Document, err error) {
 
 // checkOldNodes refuses a document that is to be stored while a member may read it in another way.
 func (cp *Compiler) checkOldNodes(doc *document.Document) error {
+	if err := doc.CheckNewFields(); err != nil && cp.cfg.Protocol != nil && cp.cfg.Protocol() < format.Quotas {
+		return err
+	}
 	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.AnyCase, format.FreshStarts) {
 		return nil
 	}

@@ -1,0 +1,50 @@
+package limiter
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/policy"
+)
+
+// A Namer returns what the bucket of one of a request's limits is called in the ledger. attributes has the request.
+type Namer func(snapshot *policy.Snapshot, attributes *policy.Reader, s *LimitStatus) string
+
+// A calendarDay is the day of a batch in the zone that was last asked for.
+type calendarDay struct {
+	zone   *time.Location // is nil if no charge of the batch is metered
+	number int32
+}
+
+// dayIn returns the day on which the batch's charges are booked in a zone.
+func (b *Batch) dayIn(zone *time.Location) int32 {
+	if b.day.zone != zone {
+		b.day = calendarDay{zone, bucket.DayOf(time.Unix(0, b.At).In(zone))}
+	}
+	return b.day.number
+}
+
+// sendNames tells the owners the names that they have asked for. If that fails, they ask again at the next check.
+func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snapshot) {
+	var charges []bucket.Charge
+	for i := range b.Verdicts {
+		r, v := &b.Requests[i], &b.Verdicts[i]
+		for j := range v.Limits {
+			if s := &v.Limits[j]; s.Unnamed {
+				b.reader.Load(snapshot, b.facts, r.Domain, r.Attributes)
+				charges = append(charges, bucket.Charge{
+					Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day,
+					Extra: &bucket.Extra{Name: l.namer(snapshot, &b.reader, s)},
+				})
+			}
+		}
+	}
+	if len(charges) == 0 {
+		return
+	}
+	b.reader.Drop()
+	ctx, cancel := l.withTimeout(ctx)
+	defer cancel()
+	l.decider.Decide(ctx, eachAlone(charges))
+}
