@@ -86,7 +86,9 @@ func (n *Node) stopDeciding(ctx context.Context) error {
 	servers.Wait()
 	peers, cancel := context.WithTimeout(ctx, peersTime) // a stalled client may have used all of finishTime
 	defer cancel()
-	return n.member.Cluster.Close(peers)
+	err := n.member.Cluster.Close(peers)
+	n.member.Buckets.CloseLedger()
+	return err
 }
 
 // stopped names the part that could not be stopped. Being cut short by Kill is not an error.

@@ -86,7 +86,7 @@ func (n *Node) makeLimiter() {
 		Policies: m.Store.Policies, Records: n.records, Geography: n.sources.Geography(), Signals: m.Regulator,
 		Decider: m.Cluster, Keys: m.Cluster, Protocol: m.Cluster.Protocol, Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder,
-		Clock: c.Clock, Metrics: c.Registry, Logger: n.log, Shed: &n.shed,
+		Clock: c.Clock, Metrics: c.Registry, Logger: n.log, Shed: &n.shed, GreetedProtocol: m.Cluster.GreetedProtocol,
 	}))
 }
 

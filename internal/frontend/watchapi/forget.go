@@ -60,18 +60,21 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 
 // answerForget erases a value at this node. The value may be plain text, or a label as it is shown.
 func (s *Service) answerForget(_ context.Context, q forgetting) (uint32, error) {
-	if s.cfg.Usage == nil {
-		return 0, nil
-	}
 	if addr, ok := httpattr.ParseAddr(q.Value); ok && q.Attribute == "client_ip" {
 		q.Value = addr.String() // as checks spell it
 	}
+	var failed error
 	erased := 0
 	for _, label := range slices.Compact([]string{q.Value, s.cfg.Namer.Value(s.cfg.Policies(), q.Attribute, q.Value)}) {
+		names, err := s.cfg.Ledger.Forget(q.Domains, q.Attribute, label)
+		erased, failed = erased+names, cmp.Or(failed, err)
+		if s.cfg.Usage == nil {
+			continue
+		}
 		erased += s.cfg.Usage.Forget(q.Domains, q.Attribute, label) + s.cfg.Violations.Forget(q.Domains, q.Attribute, label)
 		if s.cfg.Incidents != nil {
 			erased += s.cfg.Incidents.Forget(q.Domains, q.Attribute, label)
 		}
 	}
-	return uint32(erased), nil
+	return uint32(erased), failed
 }

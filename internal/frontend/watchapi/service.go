@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/internal/watch/cost"
+	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/usage"
 	"github.com/weir-io/weir/internal/watch/violations"
@@ -39,6 +40,7 @@ type Config struct {
 	Incidents  *incidents.Tracker
 	Recorder   *audit.Recorder
 	Alerts     *alert.Alerter // also if watching is off
+	Ledger     *ledger.Ledger // likewise
 }
 
 // maxQuestions is how many questions are answered at a time; others wait. Each holds the answers of all members.

@@ -88,6 +88,7 @@ var table = slices.Concat(
 		adminService+"Explain", "POST /v1/explain",
 		watchService+"GetTopKeys", "GET /v1/keys/top",
 		watchService+"GetUsage", "GET /v1/usage",
+		watchService+"GetLedger", "GET /v1/ledger",
 		watchService+"ListViolations", "GET /v1/violations",
 		securityService+"ListIncidents", "GET /v1/incidents", "GET /v1/incidents/{id}",
 	),

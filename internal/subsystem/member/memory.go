@@ -37,6 +37,7 @@ func (m *Member) tendMemory(ctx context.Context) {
 		policies := m.Store.Policies()
 		m.Buckets.SetSharing(sharing(m.Cluster.Table(), m.Self.ID, policies.Domains()))
 		m.Buckets.Sweep(m.cfg.Clock.Now(), sweepSlots)
+		m.Buckets.TendLedger(m.cfg.Clock.Now(), policies.Metered())
 		most, short := m.Buckets.Shortage()
 		if !short {
 			continue
@@ -76,6 +77,9 @@ func sharing(t *ring.Table, id string, domains int) bucket.Sharing {
 func (m *Member) domainName(policies *policy.Snapshot, id uint64) string {
 	if name, ok := policies.DomainByID(id); ok {
 		return name
+	}
+	if id == bucket.AppliedDomain {
+		return "the records of settlements"
 	}
 	return m.cfg.InlineDomain(id)
 }

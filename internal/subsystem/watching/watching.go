@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/frontend/watchapi"
@@ -21,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
 	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/internal/watch/notify"
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
@@ -62,6 +64,7 @@ type Watching struct {
 	names     *label.Namer
 	receivers []notify.Receiver
 	alerts    *alert.Alerter
+	ledger    *ledger.Ledger
 	decisions *decisionlog.Log // nil without a decision log
 	observer  limiter.Observer // nil if nothing records checks
 	recorders
@@ -97,9 +100,13 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		Dir:      statefile.Dir{Path: w.cfg.DataDir, Keys: w.cfg.DataKeys, Logger: w.cfg.Log},
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
+	w.ledger = ledger.New(ledger.Config{
+		Config: w.partConfig(0), Buckets: m.Buckets,
+		Owner: func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
+	})
 	w.API = watchapi.New(watchapi.Config{
 		Config: w.partConfig(0), Stats: w.stats, Usage: w.usage, Violations: w.violations, Cost: w.cost,
-		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes,
+		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes, Ledger: w.ledger,
 	})
 	return nil
 }
@@ -127,7 +134,7 @@ func (w *Watching) alertMembers() (all []alert.Member) {
 
 // Observed returns cfg with the hooks through which a limiter's checks, and its other changes of buckets, are observed.
 func (w *Watching) Observed(cfg limiter.Config) limiter.Config {
-	cfg.Observer = w.observer
+	cfg.Observer, cfg.Namer = w.observer, w.ledger.Name
 	if w.Tracer != nil {
 		cfg.Tracer = w.Tracer
 	}
@@ -141,6 +148,7 @@ func (w *Watching) Observed(cfg limiter.Config) limiter.Config {
 func (w *Watching) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { w.alerts.Run(ctx) })
+	wg.Go(func() { w.ledger.Announce(ctx, w.alerts.Listeners) })
 	for _, r := range w.all() {
 		wg.Go(func() { r.Run(ctx) })
 	}

@@ -61,7 +61,7 @@ var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(pol
 	`^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 
 // watching are the paths that take their domain from the query.
-var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|violations|cost|incidents$|incidents/stream)`)
+var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|ledger|violations|cost|incidents$|incidents/stream)`)
 
 // A kind is a kind of credential.
 type kind struct {

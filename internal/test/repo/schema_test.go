@@ -47,6 +47,7 @@ var objects = []struct{ name, text string }{
 	{"Anchor", "policies: [{limits: [{algorithm: fixed_window, rate: 1/week, anchor: {%s}}]}]"},
 	{"Schedule", "policies: [{schedule: {%s}}]"},
 	{"Adapt", "policies: [{adapt: {%s}}]"},
+	{"Meter", "policies: [{meter: {%s}}]"},
 	{"Response", "policies: [{response: {%s}}]"},
 	{"Attribute", "clients: {%s}"},
 	{"NamedList", "policies: [{match: {a: {%s}}}]"},
@@ -125,6 +126,8 @@ func (s *schema) String() string {
 		return "(" + strings.Join(all, " or ") + ")"
 	case s.Items != nil:
 		return "list of " + s.Items.String()
+	case s.Type == "boolean" || s.Type == "number":
+		return s.Type
 	case s.Type == "integer":
 		return fmt.Sprintf("%d to %d", s.Minimum, s.Maximum)
 	case json.Unmarshal(s.AdditionalProperties, &values) == nil:

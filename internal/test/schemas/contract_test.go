@@ -120,6 +120,8 @@ var calls = []struct {
 	{"GET /v1/stats?window=2m", "", 400},
 	{"GET /v1/keys/top?by=denied&window=1h&domain=shop&policy=pace&limit=5", "", 200},
 	{"GET /v1/usage?by=client&window=24h&domain=shop&limit=5", "", 200},
+	{"GET /v1/ledger?domain=shop&period=all&by=day&key=acme&policy=per-client&limit=5&cursor=0-", "", 200},
+	{"GET /v1/ledger?domain=shop&format=csv", "", 200},
 	{"GET /v1/usage?by=hour&format=csv", "", 200},
 	{"GET /v1/violations?domain=shop&policy=pace&attribute=client:d&since=1h&limit=5", "", 200},
 	{"GET /v1/violations/stream?domain=shop", "", 200},

@@ -213,3 +213,6 @@ func (a *Alerter) take(_ context.Context, s *state) (ask.None, error) {
 	}
 	return ask.None{}, nil
 }
+
+// Listeners returns the receivers of events that are no alerts.
+func (a *Alerter) Listeners() []*notify.Listener { return a.notifier.Listeners() }

@@ -63,6 +63,8 @@ type sender struct {
 	failure string        // guarded by Notifier.mu: of the latest attempt
 	gone    bool          // guarded by Notifier.mu: it has answered 410, and gets nothing more
 	keys    [][]byte      // the first one signs; only its goroutine uses them
+
+	listener *Listener // guarded by Notifier.mu; nil until it is asked for
 }
 
 // status returns how the receiver fares, and whether it has failed to get something. Notifier.mu is held.
@@ -255,16 +257,21 @@ func (n *Notifier) serve(ctx context.Context, stop <-chan struct{}, s *sender) {
 		if failures++; err == nil {
 			failures = 0
 		}
-		pause := min(shortestPause<<min(max(failures-1, 0), 10), longestPause)
-		if r, ok := errors.AsType[*refusal](err); ok {
-			pause = max(pause, r.retryAfter)
-		}
 		select {
 		case <-stop:
 			return
-		case <-time.After(pause):
+		case <-time.After(pauseAfter(failures, err)):
 		}
 	}
+}
+
+// pauseAfter returns the time until the next message, after some failures in a row of which err is the last.
+func pauseAfter(failures int, err error) time.Duration {
+	pause := min(shortestPause<<min(max(failures-1, 0), 10), longestPause)
+	if r, ok := errors.AsType[*refusal](err); ok {
+		pause = max(pause, r.retryAfter)
+	}
+	return pause
 }
 
 // due returns one of the messages that this node owes a receiver, after skipping some.

@@ -14,19 +14,24 @@ import (
 // Usage is `weir usage`.
 type Usage struct {
 	nodes.Flags
-	By     string `default:"domain" placeholder:"WHAT" help:"One of the nodes' --watch-attributes, or domain, policy or hour (default ${default})."`
-	Window string `placeholder:"SPAN" help:"1m, 10m, 1h or 24h, and by domain, policy or hour also 7d (default 10m, by hour 24h)."`
-	Domain string `placeholder:"NAME" help:"Only checks of this domain."`
-	Limit  uint32 `placeholder:"N" help:"The most rows, up to 1000 (default 20, by hour all)."`
-	Format string `enum:"text,json,csv" default:"text" placeholder:"FORMAT" help:"text, json or csv (default ${default})."`
+	By       string `default:"domain" placeholder:"WHAT" help:"One of the nodes' --watch-attributes, or domain, policy or hour (default ${default}). Metered usage is by day or month."`
+	Window   string `placeholder:"SPAN" help:"1m, 10m, 1h or 24h, and by domain, policy or hour also 7d (default 10m, by hour 24h)."`
+	Domain   string `placeholder:"NAME" help:"Only checks of this domain."`
+	Limit    uint32 `placeholder:"N" help:"The most rows, up to 1000 (default 20, by hour all)."`
+	Period   string `placeholder:"PERIOD" help:"Metered usage of a month (2027-01), a day (2027-01-31), a range (2027-01..2027-03), or all."`
+	Customer string `placeholder:"VALUE" help:"Metered usage of the keys with this value, as acme or client=acme."`
+	Policy   string `placeholder:"NAME" help:"Metered usage of this policy."`
+	Format   string `enum:"text,json,csv" default:"text" placeholder:"FORMAT" help:"text, json or csv (default ${default})."`
 }
 
 // Help is shown by --help.
 func (Usage) Help() string {
-	return `Prints the checks of all nodes by the values of an attribute, the busiest first. ERROR says how far CHECKS may be off.
+	return `With --period, --customer or --policy, prints exactly what the keys of metered policies have used. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. ERROR says how far CHECKS may be off.
 
 Examples:
 
+  weir usage --domain shop --period 2027-01 --format csv > january.csv
+  weir usage --domain shop --customer acme --by day
   weir usage --by client_ip --window 1h
   weir usage --by hour --window 7d --domain shop --format csv > shop.csv`
 }
@@ -37,6 +42,9 @@ func (c *Usage) Run(ctx context.Context, s *console.Streams) error {
 		return console.Usage("--format csv and -o json exclude each other: give one of them")
 	}
 	s.JSON = s.JSON || c.Format == "json"
+	if c.metered() {
+		return c.printLedger(ctx, s)
+	}
 	r, err := ask(ctx, &c.Flags, nodes.Service.GetUsage, &weirv1.GetUsageRequest{By: c.By, Window: c.Window, Domain: c.Domain, Limit: c.Limit})
 	if err != nil {
 		return err

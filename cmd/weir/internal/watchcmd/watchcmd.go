@@ -6,9 +6,9 @@
 package watchcmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/printable"
 )
 
 // ask is [nodes.Call] for the calls of watching.
@@ -86,14 +87,7 @@ func filtered(pairs ...string) string {
 
 // keyText writes a key as weir check takes it. A key is empty if its policy has none, or if it was forgotten.
 func keyText(key map[string]string) string {
-	var pairs []string
-	for _, name := range slices.Sorted(maps.Keys(key)) {
-		pairs = append(pairs, name+"="+key[name])
-	}
-	if len(pairs) == 0 {
-		return "-"
-	}
-	return strings.Join(pairs, " ")
+	return cmp.Or(printable.Pairs(key), "-")
 }
 
 func timeText(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }

@@ -1,0 +1,38 @@
+package render
+
+import (
+	"encoding/csv"
+	"errors"
+	"io"
+	"strconv"
+
+	"github.com/weir-io/weir/printable"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// LedgerCSV writes the first page of the ledger and all that next returns for their cursors. A last row without a period
+// says so if keys may be missing, or if the export has broken off.
+func LedgerCSV(w io.Writer, page *weirv1.GetLedgerResponse, next func(cursor string) (*weirv1.GetLedgerResponse, error)) error {
+	out, lossy := csv.NewWriter(w), false
+	rows := [][]string{{"period", "policy", "limit", "key", "client", "used", "unit", "denied", "id", "mark"}}
+	remark := func(text string) error { return out.WriteAll([][]string{{9: Cell(text)}}) }
+	for {
+		for _, r := range page.GetRows() {
+			rows = append(rows, []string{
+				r.GetPeriod(), Cell(r.GetPolicy()), Cell(r.GetLimitName()), Cell(printable.Pairs(r.GetKey())), Cell(printable.Pairs(r.GetClient())),
+				strconv.FormatInt(r.GetUsed(), 10), Cell(r.GetUnit()), strconv.FormatUint(r.GetDenied(), 10), r.GetId(), r.GetMark(),
+			})
+		}
+		err := out.WriteAll(rows)
+		rows, lossy = rows[:0], lossy || page.GetLossy()
+		switch {
+		case err == nil && page.GetNextCursor() == "" && lossy:
+			return remark("lost: keys that had all their hits during a failure may be missing")
+		case err != nil || page.GetNextCursor() == "":
+			return err
+		}
+		if page, err = next(page.GetNextCursor()); err != nil {
+			return errors.Join(err, remark("incomplete: "+err.Error()))
+		}
+	}
+}

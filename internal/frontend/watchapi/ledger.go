@@ -1,0 +1,71 @@
+package watchapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/ledger"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// GetLedger returns one page of what the keys of metered policies have used.
+func (s *Service) GetLedger(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.GetLedgerResponse, error) {
+	if err := validNames("", in.GetPolicy()); err != nil {
+		return nil, err
+	}
+	return s.cfg.Ledger.Get(ctx, in)
+}
+
+func (g server) GetLedger(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.GetLedgerResponse, error) {
+	return withStatus(g.s.GetLedger(ctx, in))
+}
+
+// ledgerHTTP answers GET /v1/ledger: with one page in JSON, or with all of them in CSV.
+func (s *Service) ledgerHTTP(w http.ResponseWriter, r *http.Request) {
+	in := &weirv1.GetLedgerRequest{}
+	query, err := s.readQuery(r, in, "format")
+	switch format := strings.ToLower(query.Get("format")); {
+	case err != nil:
+	case format == "csv":
+		err = s.WriteLedgerCSV(r.Context(), w, in)
+	case format == "json" || format == "":
+		page, err := s.GetLedger(r.Context(), in)
+		write(w, page, err)
+	default:
+		err = watch.Invalid("format", "%.32q is not json or csv", format)
+	}
+	if err != nil {
+		write(w, nil, err)
+	}
+}
+
+// pageTime is how long one page of an export may take to be read and sent.
+const pageTime = time.Minute
+
+// WriteLedgerCSV answers with all pages as a file. It returns an error only if it has written nothing. After a later
+// one it aborts the response, so that no client takes it for whole.
+func (s *Service) WriteLedgerCSV(ctx context.Context, w http.ResponseWriter, in *weirv1.GetLedgerRequest) error {
+	control := http.NewResponseController(w)
+	in.Limit = cmp.Or(in.GetLimit(), ledger.MaxRows)
+	next := func(cursor string) (*weirv1.GetLedgerResponse, error) {
+		_ = control.SetWriteDeadline(time.Now().Add(pageTime)) // it fails if the connection is gone, and so does the write
+		in.Cursor = cursor
+		return s.GetLedger(ctx, in)
+	}
+	first, err := next(in.GetCursor())
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
+	w.Header().Set("Content-Disposition", `attachment; filename="ledger.csv"`)
+	if render.LedgerCSV(w, first, next) != nil {
+		_ = control.Flush()
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package integration
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const meteredShop = `domain: shop
+clients: {attribute: api_key}
+policies:
+  - name: quota
+    key: [api_key]
+    meter: true
+    limits: [{name: tokens, algorithm: token_bucket, rate: 1000/366d}]
+`
+
+func TestSettlementsAndTheLedger(t *testing.T) {
+	t.Parallel()
+	c, ctx := nodetest.Start(t, 2, func(c *node.Config) { c.Watch = false }), t.Context()
+	c.Apply(c.Nodes[0], meteredShop)
+	site, watch := policySite{T: t, cluster: c}, weirv1.NewWatchClient(c.Nodes[1].Conn)
+	key := func(i int) *weirv1.CheckRequest { return apitest.Request("shop", "api_key", fmt.Sprint("sk-", i)) }
+
+	reserve := key(0)
+	reserve.Reserve, reserve.Hits = true, 300
+	for _, step := range []struct{ cost, left uint32 }{{100, 900}, {100, 800}, {300, 500}, {350, 150}} {
+		v, err := c.Nodes[0].Limiter.Check(ctx, reserve)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, cost := range []uint32{step.cost, step.cost, 0, 999} { // only the first counts
+			r, err := c.Nodes[i%2].Limiter.Settle(ctx, &weirv1.SettleRequest{Reservation: v.GetReservation(), Hits: cost})
+			if err != nil || r.GetLimits()[0].GetRemaining() != uint64(step.left) || r.GetLimits()[0].GetLimitName() != "tokens" {
+				t.Fatalf("settlement %d of %+v: got %v, %v", i, step, r, err)
+			}
+		}
+	}
+	const head = `{"domain":"shop","attributes":{"api_key":"sk-0"},"idempotency_key":"order-1",`
+	for range 2 {
+		site.visit("/v1/check", head+`"report":true,"hits":50}`, http.StatusOK, `"remaining":100`)
+	}
+	for range 2 {
+		site.visit("/v1/check", head+`"refund":true,"hits":20}`, http.StatusOK, `"remaining":120`)
+	}
+	site.visit("/v1/check", head+`"hits":1}`, http.StatusBadRequest, "only a report or a refund")
+	for _, n := range slices.Concat(c.Nodes, c.Nodes) { // these denials are hot
+		allowedOf(t, n.Limiter, 25, func(int) *weirv1.CheckRequest { return reserve })
+	}
+	site.visit("/v1/ledger?domain=shop&key=sk-0&format=csv", "", http.StatusOK, ",quota,tokens,api_key=#", ",880,hits,100,", "!sk-0")
+
+	allowedOf(t, c.Nodes[0].Limiter, 3000, key)
+	seen := map[string]int{}
+	for in := (&weirv1.GetLedgerRequest{Domain: "shop", Limit: 70}); ; {
+		page, err := watch.GetLedger(ctx, in)
+		if err != nil || len(page.GetRows()) > 70 {
+			t.Fatalf("got %d rows, %v", len(page.GetRows()), err)
+		}
+		for _, row := range page.GetRows() {
+			seen[row.GetKey()["api_key"]]++
+		}
+		if in.Cursor = page.GetNextCursor(); in.Cursor == "" {
+			break
+		}
+	}
+	if most := slices.Max(slices.Collect(maps.Values(seen))); len(seen) != 3000 || most != 1 {
+		t.Errorf("the pages have %d keys, and one %d times; want each of 3000 once", len(seen), most)
+	}
+
+	site.visit("/v1/keys/forget", `{"attribute":"api_key","value":"sk-0"}`, http.StatusOK, `"erased":1`)
+	site.visit("/v1/ledger?domain=shop&format=csv&limit=900", "", http.StatusOK, ",quota,tokens,,,881,hits,100,")
+	site.visit("/v1/ledger?domain=shop&period=1999-01", "", http.StatusOK, `"rows":[]`)
+	for _, query := range []string{"period=january", "period=2027-02..2027-01", "period=2027-01-31&by=month", "by=week", "cursor=-1-", "format=xml"} {
+		site.visit("/v1/ledger?domain=shop&"+query, "", http.StatusBadRequest)
+	}
+}

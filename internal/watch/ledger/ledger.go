@@ -1,0 +1,196 @@
+// Package ledger reads what the keys of metered policies have used, and tells receivers of quotas that run out.
+//
+// The figures are kept by the owners of the keys, beside their buckets (docs/adr/0061). Unlike the rest of watching
+// they are exact and replicated, and do not depend on the setting watch. A [Ledger] is safe for concurrent use.
+package ledger
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/limiter"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Config is what a Ledger is made of.
+type Config struct {
+	watch.Config
+	Buckets *bucket.Store
+	// Owner returns the id of the node that owns a partition, or "" if none does.
+	Owner func(partition int) string
+}
+
+// maxReaders is how many pages a node puts together at a time; further requests wait.
+const maxReaders = 4
+
+// A Ledger answers for the whole cluster.
+type Ledger struct {
+	cfg     Config
+	asker   *ask.Asker
+	readers chan struct{}
+}
+
+var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledger.read")
+
+// New returns a Ledger, and has it answer other members.
+func New(cfg Config) *Ledger {
+	l := &Ledger{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger), readers: make(chan struct{}, maxReaders)}
+	readTopic.Handle(cfg.Members, l.readOwn)
+	sentTopic.Handle(cfg.Members, l.answerSent)
+	return l
+}
+
+const (
+	// MaxRows is the highest limit of a request.
+	MaxRows   = 5000
+	usualRows = 1000
+	// A partition that is moving is asked for again, so many times and after such a pause.
+	attempts   = 10
+	retryPause = 200 * time.Millisecond
+)
+
+// Get returns one page. It never leaves a partition out: if an owner does not answer, the page ends before its
+// partition, and the next one is an error.
+func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.GetLedgerResponse, error) {
+	in = proto.CloneOf(in)
+	domain, refused := limiter.Confine(auth.CallerOf(ctx), in.GetDomain())
+	if refused != nil {
+		return nil, refused
+	}
+	in.Domain = domain
+	q, err := l.parse(in)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case l.readers <- struct{}{}:
+		defer func() { <-l.readers }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	for range attempts {
+		parts, err := readTopic.Gather(ctx, l.asker, in)
+		if err != nil {
+			return nil, err
+		}
+		if page := l.join(q, parts.Of); page != nil {
+			return page, nil
+		}
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return nil, &limiter.Error{Code: limiter.Shed, Message: fmt.Sprintf(
+		"node %q has a part of the ledger, and is down or of an earlier release: try again when weir members shows no warning",
+		l.cfg.Owner(q.partition))}
+}
+
+// join makes a page of the owners' answers, or returns nil if its first partition is missing.
+func (l *Ledger) join(q *query, parts map[string]*weirv1.LedgerPart) *weirv1.GetLedgerResponse {
+	var read [bucket.Partitions]*weirv1.LedgerPartition
+	for member, part := range parts {
+		for _, p := range part.GetPartitions() {
+			if n := p.GetPartition(); n < bucket.Partitions && l.cfg.Owner(int(n)) == member {
+				read[n] = p
+			}
+		}
+	}
+	if read[q.partition] == nil {
+		return nil
+	}
+	page := new(weirv1.GetLedgerResponse)
+	size := 0
+	for n := q.partition; n < bucket.Partitions; n++ {
+		after := ""
+		page.Lossy = page.Lossy || read[n].GetLossy()
+		for _, row := range read[n].GetRows() {
+			if row.GetId() != after && (len(page.Rows) >= q.rows || size >= pageBytes) {
+				page.NextCursor = cursor(n, after)
+				return page
+			}
+			page.Rows, after, size = append(page.Rows, row), row.GetId(), size+proto.Size(row)
+		}
+		if read[n] == nil || read[n].GetMore() {
+			page.NextCursor = cursor(n, after)
+			return page
+		}
+	}
+	return page
+}
+
+// A member's answer ends after about pageBytes or readTime.
+const (
+	pageBytes = 2 << 20
+	readTime  = time.Second
+)
+
+// readOwn returns this node's rows for a page.
+func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.LedgerPart, error) {
+	q, err := l.parse(in)
+	if err != nil {
+		return nil, err
+	}
+	part, began, rows, size := new(weirv1.LedgerPart), time.Now(), 0, 0
+	for n := q.partition; n < bucket.Partitions && ctx.Err() == nil; n++ {
+		entries, losses, ok := l.cfg.Buckets.Ledger(l.cfg.Clock.Now(), n, q.LedgerQuery)
+		if !ok {
+			continue
+		}
+		p := &weirv1.LedgerPartition{Partition: uint32(n), Lossy: q.lossy(losses)}
+		part.Partitions = append(part.Partitions, p)
+		for i, e := range entries {
+			id := idOf(e.Bucket)
+			if n == q.partition && id <= q.after {
+				continue
+			}
+			if (i == 0 || e.Bucket != entries[i-1].Bucket) && (rows >= q.rows || size >= pageBytes) {
+				p.More = true
+				return part, nil
+			}
+			row := q.row(id, &e, losses)
+			p.Rows, rows, size = append(p.Rows, row), rows+1, size+proto.Size(row)
+		}
+		if time.Since(began) > readTime {
+			break
+		}
+	}
+	return part, nil
+}
+
+// idOf returns a text that sorts as its hash does.
+func idOf(h bucket.Hash) string { return fmt.Sprintf("%016x%016x", h.Hi, h.Lo) }
+
+// Forget erases, at this node, the keys and the clients' records from the names in which an attribute has a label.
+// domains is nil for all. It returns how many names it has changed, and an error if a partition was moving.
+func (l *Ledger) Forget(domains []string, attribute, label string) (erased int, err error) {
+	covered := func(id uint64) bool {
+		return domains == nil || slices.ContainsFunc(domains, func(d string) bool { return bucket.DomainID(d) == id })
+	}
+	for p := range bucket.Partitions {
+		n, ok := l.cfg.Buckets.Rename(l.cfg.Clock.Now(), p, func(domain uint64, text string) string {
+			if !strings.Contains(text, label) || !covered(domain) {
+				return text
+			}
+			if name := parseName(text); name.key[attribute] == label {
+				return string(name.appendHead(nil))
+			}
+			return text
+		})
+		erased += n
+		if !ok && l.cfg.Owner(p) == l.cfg.NodeID {
+			err = fmt.Errorf("partition %d is moving", p)
+		}
+	}
+	return erased, err
+}

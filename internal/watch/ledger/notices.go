@@ -1,0 +1,130 @@
+package ledger
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/watch/notify"
+	"github.com/weir-io/weir/printable"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const (
+	// noticeEvery is the time between two messages to a receiver. It is also how long a notice waits for its name and
+	// its replica.
+	noticeEvery = time.Second
+	// noticesAtOnce is the most notices that a receiver is offered at a time.
+	noticesAtOnce = 100
+)
+
+// sentTopic reaches the new owner of a partition that moved while its notice was being sent.
+var sentTopic = ask.NewTopic[*weirv1.NoticeSent, *weirv1.NoticeSent]("ledger.sent")
+
+// A notice is one that is due in a partition of this node.
+type notice struct {
+	bucket.Notice
+	partition int
+}
+
+// Announce sends the notices of this node's partitions until ctx ends. audience returns the receivers that want them,
+// in the same order at all nodes.
+func (l *Ledger) Announce(ctx context.Context, audience func() []*notify.Listener) {
+	var moved []*weirv1.NoticeSent
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(noticeEvery):
+		}
+		if !l.cfg.Policies().Metered() {
+			continue
+		}
+		receivers := audience()
+		due := l.due(len(receivers))
+		var wg sync.WaitGroup
+		for i, r := range receivers {
+			wg.Go(func() { due[i] = due[i][:r.Tell(ctx, l.alertsOf(due[i]))] })
+		}
+		wg.Wait()
+		moved = moved[:0]
+		for i := range due {
+			for _, n := range due[i] {
+				if !l.cfg.Buckets.NoticeSent(n.partition, &n.Notice, 1<<i) {
+					moved = append(moved, &weirv1.NoticeSent{
+						Partition: uint32(n.partition), BucketHi: n.Bucket.Hi, BucketLo: n.Bucket.Lo,
+						Percent: uint32(n.Percent), EndsNanos: n.Ends, Told: 1 << i,
+					})
+				}
+			}
+		}
+		for _, sent := range moved {
+			_, _ = sentTopic.Gather(ctx, l.asker, sent) // if it fails, the new owner sends the notice again
+		}
+	}
+}
+
+// due returns the next notices for each receiver, and closes those that all receivers have.
+func (l *Ledger) due(receivers int) [][]notice {
+	due, now, all := make([][]notice, receivers), l.cfg.Clock.Now(), int64(1)<<receivers-1
+	for p := range bucket.Partitions {
+		for _, n := range l.cfg.Buckets.Notices(now, p, noticeEvery) {
+			if n.Told&all == all {
+				l.cfg.Buckets.NoticeSent(p, &n, bucket.ToldAll)
+			}
+			if receivers == 0 {
+				l.cfg.Logger.Warn("a quota's notice has no receiver: add one of severity info to the file of notify", "notice", l.alertOf(&n).Summary)
+			}
+			for i := range due {
+				if n.Told>>i&1 == 0 && len(due[i]) < noticesAtOnce {
+					due[i] = append(due[i], notice{n, p})
+				}
+			}
+		}
+	}
+	return due
+}
+
+func (l *Ledger) answerSent(ctx context.Context, in *weirv1.NoticeSent) (*weirv1.NoticeSent, error) {
+	p := int(in.GetPartition() % bucket.Partitions)
+	n := bucket.Notice{Bucket: bucket.Hash{Hi: in.GetBucketHi(), Lo: in.GetBucketLo()}, Percent: uint8(in.GetPercent()), Ends: in.GetEndsNanos()}
+	if !l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold())) { // the hand-over may not have ended
+		select {
+		case <-time.After(retryPause):
+			l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold()))
+		case <-ctx.Done():
+		}
+	}
+	return in, nil
+}
+
+func (l *Ledger) alertsOf(notices []notice) (alerts []notify.Alert) {
+	for i := range notices {
+		alerts = append(alerts, l.alertOf(&notices[i].Notice))
+	}
+	return alerts
+}
+
+func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
+	name, ends := parseName(n.Name), time.Unix(0, n.Ends).UTC().Format(time.RFC3339)
+	domain, _ := l.cfg.Policies().DomainByID(n.Domain)
+	who, unit := printable.Pairs(name.key), cmp.Or(name.unit, "hits")
+	labels := map[string]string{
+		"domain": domain, "policy": name.policy, "limit_name": name.limit, "key": who, "id": idOf(n.Bucket), "unit": unit,
+		"percent": fmt.Sprint(n.Percent), "used": fmt.Sprint(n.Used), "limit": fmt.Sprint(n.Limit), "period_end": ends,
+	}
+	if len(name.client) > 0 {
+		labels["client"] = printable.Pairs(name.client)
+		who += " (" + labels["client"] + ")"
+	}
+	return notify.Alert{
+		Name: "WeirQuotaUsed", Severity: "info", Labels: labels, Since: time.Unix(0, n.At).UTC().Truncate(time.Second),
+		Summary: fmt.Sprintf("%s has reached %d %% of quota %s/%s/%s: %d of %d %s until %s",
+			cmp.Or(who, "A key"), n.Percent, domain, name.policy, name.limit, n.Used, n.Limit, unit, ends),
+		Runbook: "https://github.com/weir-io/weir/blob/main/docs/quotas.md#notices",
+	}
+}
