@@ -17,6 +17,9 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	if p.shifted { // rare: the call below is not inlined
 		at = p.time(now)
 	}
+	if c.Leave != 0 && s.yields(status, p, at, c, n, take) {
+		return
+	}
 	if !s.ask(status, p, c.Bucket(), at, c.Rule, n, take) {
 		s.full(status, now, c, n, take)
 	}
@@ -33,6 +36,20 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	default:
 		p.bookDenied(status, at, c)
 	}
+}
+
+// yields reports whether n hits would use the part of a limit that their charge must leave free, and sets the status
+// then. Such a denial starts no block, which would hit the other requests too.
+func (s *Store) yields(status *Status, p *partition, at int64, c *Charge, n int64, take bool) bool {
+	free := (s.adapted(c.Rule).Limit.Most()*int64(c.Leave) + 99) / 100
+	if !s.ask(status, p, c.Bucket(), at, c.Rule, min(n, MaxCount+1)+free, false) || status.Allowed {
+		return false
+	}
+	status.Remaining = max(status.Remaining-free, 0)
+	if take && c.Day != 0 {
+		status.Unnamed = p.book(at, c, deniedRecord, 1)
+	}
+	return true
 }
 
 // drain takes what remains of a bucket that has refused n hits, and renews its status. A bucket of the

@@ -71,6 +71,7 @@ type Charge struct {
 	Hits   int64 // >= 0; 0 asks whether there is no debt
 	Shadow bool  // denies nothing, taken only if the enforcing charges are
 	Intent Intent
+	Leave  uint8  // the percent of the limit that must remain after hits that are asked for
 	Day    int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
 	Extra  *Extra // nil for most
 }

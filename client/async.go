@@ -114,14 +114,15 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 		return unknownVerdict, down
 	}
 	denied := k.denies(now)
-	if !denied || now.Sub(k.at) >= refreshDenied {
-		a.enqueue(k)
-	}
+	a.enqueue(k)
 	if down != nil {
 		return Verdict{}, down
 	}
 	v := k.said(now)
-	if !denied && !r.Peek {
+	if denied && !r.Peek {
+		k.local.denied++
+	} else if !r.Peek {
+		k.local.allowed++
 		k.hits = uint32(min(uint64(k.hits)+uint64(max(r.Hits, 1)), math.MaxUint32))
 	}
 	return v, nil
@@ -156,14 +157,18 @@ func (a *Async) Release(ctx context.Context, permits ...Permit) (int, error) {
 	return a.client.Release(ctx, permits...)
 }
 
+// decided counts the requests that an Async has answered by itself.
+type decided struct{ allowed, denied uint32 }
+
 // An asyncKey is one combination of attributes.
 type asyncKey struct {
 	text    string
 	caller  string
 	request Request
-	hits    uint32 // allowed and not reported yet
-	due     bool   // it is in Async.due
-	asks    bool   // its requests cannot be reported, and wait for a node
+	hits    uint32  // allowed and not reported yet
+	local   decided // not reported yet
+	due     bool    // it is in Async.due
+	asks    bool    // its requests cannot be reported, and wait for a node
 	verdict Verdict
 	at      time.Time // of the verdict; zero = there is none
 	until   time.Time // the verdict denies until then

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -46,6 +47,14 @@ func (a *Async) report(last bool) {
 	due, uncounted := a.due, a.uncounted
 	a.due, a.uncounted = nil, 0
 	now := time.Now()
+	due = slices.DeleteFunc(due, func(k *asyncKey) bool {
+		waits := !last && k.hits == 0 && k.denies(now) && now.Sub(k.at) < refreshDenied
+		if waits { // it has only denials to tell of
+			k.due = false
+			a.enqueue(k)
+		}
+		return waits
+	})
 	for caller, until := range a.denied {
 		if !now.Before(until) {
 			delete(a.denied, caller)
@@ -73,7 +82,7 @@ func (a *Async) send(keys []*asyncKey, last bool) {
 	a.mu.Lock()
 	for _, k := range keys {
 		ask := k.request
-		ask.Peek = true
+		ask.Peek, ask.local, k.local = true, k.local, decided{}
 		if k.hits > 0 {
 			passed := k.request
 			passed.Hits, passed.intent = k.hits, report
@@ -128,12 +137,14 @@ func (a *Async) keep(keys []*asyncKey, requests []Request) {
 		if requests[0].intent == report {
 			hits, requests = requests[0].Hits, requests[1:]
 		}
+		local := requests[0].local
 		requests = requests[1:]
 		if k = a.keys[k.text]; k == nil { // it was evicted meanwhile
 			a.uncounted += int(hits)
 			continue
 		}
 		k.hits = uint32(min(uint64(k.hits)+uint64(hits), math.MaxUint32))
+		k.local = decided{k.local.allowed + local.allowed, k.local.denied + local.denied}
 		a.enqueue(k)
 	}
 }

@@ -40,6 +40,7 @@ type Request struct {
 	IdempotencyKey string
 
 	intent intent
+	local  decided
 }
 
 // An intent says what is done with the hits of a request.
@@ -114,6 +115,7 @@ func (r *Request) proto() *weirv1.CheckRequest {
 	p := &weirv1.CheckRequest{
 		Domain: r.Domain, Hits: r.Hits, Peek: r.Peek, Limit: r.Limit.proto(), IdempotencyKey: r.IdempotencyKey,
 		Report: r.intent == report, Refund: r.intent == refund, Reserve: r.intent == reserve,
+		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
 	}
 	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))
 	for _, a := range r.Attributes {

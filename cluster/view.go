@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/cluster/control"
 	"github.com/weir-io/weir/cluster/core"
@@ -202,4 +203,10 @@ func (n *Node) PeerAddr(id string) string {
 		return t.Members[place].PeerAddr
 	}
 	return ""
+}
+
+// InSync reports whether this node has its lease, and its replicas are less than half a second behind.
+func (n *Node) InSync() bool {
+	_, lag := n.control.Replicas()
+	return n.control.Tenure() != 0 && lag < time.Second/2
 }

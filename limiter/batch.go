@@ -46,6 +46,8 @@ type Request struct {
 	Intent bucket.Intent
 	// Reserve has the verdict, if it allows, carry a reservation: see [Limiter.Settle].
 	Reserve bool
+	// Elsewhere counts only in a peek.
+	Elsewhere Elsewhere
 	// IdempotencyKey, if not empty, keeps further reports or refunds with the same key from having an effect.
 	IdempotencyKey string
 	// Inline is the only limit that is asked, instead of those of policies; nil for none.
@@ -167,6 +169,7 @@ type Batch struct {
 
 	day        calendarDay
 	reader     policy.Reader
+	elsewhere  bool         // a request tells of others that its client has decided
 	scheduled  bool         // a request met a policy that schedules may end
 	lastInline *inlineLimit // of the last request with one: the next mostly has the same
 }
@@ -202,7 +205,7 @@ func (b *Batch) Reset() {
 // begin makes room for the verdicts of the requests.
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Version, b.At, b.split, b.permits = version, at, false, false
-	b.day = calendarDay{}
+	b.day, b.elsewhere = calendarDay{}, false
 	b.beginLoad()
 	b.Verdicts = slices.Grow(b.Verdicts[:0], len(b.Requests))[:len(b.Requests)]
 	b.limits = b.limits[:0]

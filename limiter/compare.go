@@ -92,7 +92,7 @@ func (cs *comparisons) add(t *policy.Trial, r *Request, i int) {
 			if hits, err := r.cost(l); err != nil {
 				invalid[w.Policy.Arm] = true
 			} else if other {
-				cs.others = append(cs.others, otherLimit{bucket.Charge{Hash: w.Hash, Rule: l.Rule, Hits: hits, Intent: r.Intent}, w.Policy, -1})
+				cs.others = append(cs.others, otherLimit{bucket.Charge{Hash: w.Hash, Rule: l.Rule, Hits: hits, Intent: r.Intent, Leave: w.Leave}, w.Policy, -1})
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -181,7 +182,11 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		l.tracer.Decided(ctx, b)
 	}
 	if l.observer != nil {
-		l.observer.Observe(b, Call{Policies: snapshot, Facts: b.facts, Took: took, Forwarded: forwarded})
+		call := Call{Policies: snapshot, Facts: b.facts, Took: took, Forwarded: forwarded}
+		l.observer.Observe(b, call)
+		if b.elsewhere {
+			l.showElsewhere(b, call)
+		}
 	}
 }
 
@@ -246,6 +251,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	if v.Err == nil && r.adjusts() {
 		v.Err, v.issuer = b.adjustable(r), issuer{snapshot, r}
 	}
+	b.elsewhere = b.elsewhere || r.Elsewhere != Elsewhere{}
 	var once *bucket.Extra
 	if v.Err == nil && r.IdempotencyKey != "" {
 		once, v.Err = l.once(snapshot, r)
@@ -287,7 +293,7 @@ func (b *Batch) charge(r *Request, once *bucket.Extra, peek, join bool) *Error {
 			hits := asked
 			if l := &w.Limits[j]; l.Cost != (document.Cost{}) {
 				var err error
-				if hits, err = r.cost(l); err != nil {
+				if hits, err = r.cost(l); err != nil && !mayLackCost(err, peek, w.Shadow) {
 					b.limits, b.decision.Charges = b.limits[:first], b.decision.Charges[:first]
 					return &Error{Code: InvalidArgument, Field: "attributes", Message: err.Error(), BadCost: true}
 				}
@@ -300,7 +306,7 @@ func (b *Batch) charge(r *Request, once *bucket.Extra, peek, join bool) *Error {
 			if c.Rule.Meter.Days != 0 {
 				s.day = b.dayIn(w.Policy.Spec().Meter.Zone)
 			}
-			c.Day, c.Extra = s.day, once
+			c.Day, c.Extra, c.Leave = s.day, once, w.Leave
 		}
 	}
 	if len(b.limits) == first {
@@ -315,6 +321,11 @@ func (b *Batch) charge(r *Request, once *bucket.Extra, peek, join bool) *Error {
 	*item = charge.Item{}
 	item.First, item.End, item.Peek = int32(first), int32(len(b.limits)), peek
 	return nil
+}
+
+// mayLackCost reports whether an error is only that of a required cost, in a charge that enforces nothing.
+func mayLackCost(err error, peek, shadow bool) bool {
+	return (peek || shadow) && errors.Is(err, policy.ErrNoCost)
 }
 
 // extended returns s with one element more, which holds whatever was there before.

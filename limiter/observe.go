@@ -25,6 +25,7 @@ type Call struct {
 	Facts     policy.Facts
 	Took      time.Duration
 	Forwarded bool // an owner elsewhere was asked
+	Elsewhere bool // a client has decided the requests, and the statuses are those of a later peek
 }
 
 // Asked returns the limits that were charged for one of the verdicts, also if it is an error. Their statuses mean

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
 )
 
 // A reservation names what an allowed request took: a version (1 byte), then for each
@@ -24,6 +25,7 @@ const (
 
 // A signed reservation has more fields within its rules. Earlier releases skip them, and so settle it too.
 const (
+	fieldTerm  protowire.Number = 2043 // see appendTerms
 	fieldDay   protowire.Number = 2044 // of a metered charge
 	fieldNonce protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
 	fieldCost  protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
@@ -55,7 +57,7 @@ func reservedSize(l *policy.CompiledLimit) int {
 	if l.Rule.Meter.Days != 0 {
 		day = 2 + protowire.SizeVarint(bucket.MaxDay)
 	}
-	return head + day + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
+	return head + day + len(appendTerms(nil, l, nil)) + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
 }
 
 // sealSize returns the bytes of fieldNonce and fieldSeal.
@@ -87,7 +89,7 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(s.Hits))
 		rule := buf[:0]
 		if r != nil {
-			rule = s.appendCost(rule, r)
+			rule = appendTerms(s.appendCost(rule, r), s.Limit, r.Attributes)
 		}
 		rule = bucket.AppendRule(rule, s.Limit.Rule)
 		if r != nil && s.day != 0 {
@@ -107,7 +109,7 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 // appendCost appends fieldCost of a charge of r.
 func (s *LimitStatus) appendCost(b []byte, r *Request) []byte {
 	name, flags := s.Limit.Cost.Attribute, byte(costKnown)
-	if slices.ContainsFunc(r.Attributes, func(a policy.Attribute) bool { return a.Key == name }) {
+	if s.Limit.Cost.Weights != nil || slices.ContainsFunc(r.Attributes, func(a policy.Attribute) bool { return a.Key == name }) {
 		flags |= costSent
 	}
 	if s.Shadow {
@@ -120,9 +122,11 @@ func (s *LimitStatus) appendCost(b []byte, r *Request) []byte {
 type taken struct {
 	bucket.Charge
 	receipt   bucket.Receipt
-	attribute string // that says what a request costs the limit; "" for none
-	flags     byte   // of fieldCost
-	unique    bool   // its rule has fieldNonce
+	attribute string           // that says what a request costs the limit; "" for none
+	flags     byte             // of fieldCost
+	unique    bool             // its rule has fieldNonce
+	weights   document.Weights // if it has some, attribute is the name of their unit
+	amounts   [document.MaxWeights]document.Decimal
 }
 
 // parseReservation reads what AppendReservation wrote, or an unsigned reservation of an older node. It reports
@@ -179,7 +183,10 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 	c.Rule, c.flags, c.attribute = rule, cost[0], string(cost[1:])
 	for len(b) > 0 {
 		field, _, size := protowire.ConsumeField(b) // ReadRule has checked them
-		if field == fieldDay {
+		switch field {
+		case fieldTerm:
+			c.readTerm(b[fieldHead:size])
+		case fieldDay:
 			day, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
 			c.Day = int32(day)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/policy/document"
 )
 
 // ownHits is the name of the cost that a request gives as its hits, and not by an attribute.
@@ -129,6 +130,16 @@ func finalCosts(charges []taken, costs map[string]int64) ([]int64, *Error) {
 			return nil, badCosts("an older node made this reservation, which has no names of costs: settle it with hits alone")
 		}
 		hits, named := costs[c.attribute]
+		if c.weights != nil && (!named || slices.ContainsFunc(c.weights, func(w document.Weight) bool { return w.Attribute == c.attribute })) {
+			hits, missing, bad := c.reweigh(costs)
+			if bad != nil {
+				return nil, bad
+			}
+			if final[i] = hits; !c.shadow() {
+				unnamed = cmp.Or(missing, unnamed)
+			}
+			continue
+		}
 		if !named {
 			hits, named = costs[c.source()]
 		}
@@ -141,7 +152,7 @@ func finalCosts(charges []taken, costs map[string]int64) ([]int64, *Error) {
 	}
 	// A cost that no limit counts is usual, since policies differ by client. Beside a missing one it may be a typo.
 	for name := range costs {
-		if unnamed != "" && name != ownHits && !slices.ContainsFunc(charges, func(c taken) bool { return c.attribute == name }) {
+		if unnamed != "" && name != ownHits && !slices.ContainsFunc(charges, func(c taken) bool { return c.counts(name) }) {
 			return nil, badCosts("no limit of the reservation counts %q, and %q is missing: correct the name, or give both",
 				name, unnamed)
 		}

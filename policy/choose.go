@@ -37,6 +37,8 @@ type choiceScratch struct {
 	key     []byte            // what is hashed
 	spelled canon.Buffer
 	memo    [2]memo // own domain, "*"
+
+	named byName
 }
 
 // A memo remembers the numbers of the attributes of the last request: requests of one
@@ -292,6 +294,9 @@ func (d *domainPolicies) win(c *Choice, e *entry) {
 	c.Winners = append(c.Winners, Winner{})
 	won := &c.Winners[len(c.Winners)-1]
 	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client), e.keyer.hash(sc), e.shadow
+	if p.leaves {
+		won.Leave = sc.leaves(p.spec.LeaveFree)
+	}
 }
 
 // winner packs an entry so that winners sort by their place in the document.

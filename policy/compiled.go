@@ -24,13 +24,16 @@ type CompiledLimit struct {
 }
 
 // Hits returns what a request of some hits costs the limit. It is an error if an attribute
-// says so and is not a whole number.
+// says so and is not a valid number. With an error that wraps [ErrNoCost], the hits are valid too.
 func (l *CompiledLimit) Hits(hits int64, attributes []Attribute) (int64, error) {
 	if l.Cost.Fixed {
 		return l.Cost.Hits, nil
 	}
 	if l.Cost.Attribute == "" {
 		return hits, nil
+	}
+	if l.Cost.Weights != nil {
+		return l.weighted(hits, attributes)
 	}
 	for i := range attributes {
 		if a := &attributes[i]; a.Key == l.Cost.Attribute {
@@ -41,7 +44,7 @@ func (l *CompiledLimit) Hits(hits int64, attributes []Attribute) (int64, error) 
 			return n, nil
 		}
 	}
-	return hits, nil
+	return hits, l.lacks(l.Cost.Attribute)
 }
 
 // A CompiledPolicy is one policy of a Snapshot.
@@ -56,6 +59,7 @@ type CompiledPolicy struct {
 
 	spec      *document.Policy
 	scheduled bool // a policy of its group has a schedule
+	leaves    bool // spec has LeaveFree
 }
 
 // Spec returns the policy as it was written.
@@ -67,6 +71,7 @@ type Winner struct {
 	Limits []CompiledLimit // of the policy, or what they are for this client
 	Hash   bucket.Hash     // H of the request's key under this policy
 	Shadow bool            // reported only
+	Leave  uint8           // the percent of each limit that the request must leave free
 }
 
 // A Choice is what applies to one request. Choose reuses its memory; the zero

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -194,7 +195,11 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 		}
 		for i := range d.policies {
 			for j := range d.policies[i].Limits {
-				read[d.policies[i].Limits[j].Cost.Attribute] = true
+				cost := d.policies[i].Limits[j].Cost
+				read[cost.Attribute] = true
+				for _, w := range *cmp.Or(cost.Weights, new(document.Weights)) {
+					read[w.Attribute] = true
+				}
 			}
 		}
 	}

@@ -212,7 +212,7 @@ func compileDomain(d *document.Document, key sipKey, warm Warm) (*domainPolicies
 		p := &d.Policies[i]
 		cp := &c.policies[i]
 		c.named[p.Name] = int32(i)
-		*cp = CompiledPolicy{Domain: d.Domain, Name: p.Name, Mode: p.Mode, Unlimited: p.Unlimited, Ordinal: i, spec: p}
+		*cp = CompiledPolicy{Domain: d.Domain, Name: p.Name, Mode: p.Mode, Unlimited: p.Unlimited, Ordinal: i, spec: p, leaves: p.LeaveFree != nil}
 		cp.Limits = make([]CompiledLimit, len(p.Limits))
 		for j := range p.Limits {
 			l := &p.Limits[j]

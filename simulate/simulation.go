@@ -192,7 +192,7 @@ func (s *Simulation) charge(attributes []policy.Attribute) (enforcing, ok bool) 
 			if err != nil {
 				return false, false
 			}
-			s.charges = append(s.charges, bucket.Charge{Hash: w.Hash, Rule: w.Limits[j].Rule, Hits: hits, Shadow: w.Shadow})
+			s.charges = append(s.charges, bucket.Charge{Hash: w.Hash, Rule: w.Limits[j].Rule, Hits: hits, Shadow: w.Shadow, Leave: w.Leave})
 			s.from = append(s.from, i)
 		}
 	}

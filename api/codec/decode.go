@@ -18,18 +18,20 @@ import (
 
 // The tags that requests are made of.
 const (
-	bytes1  = 1<<3 | uint64(protowire.BytesType)
-	bytes2  = 2<<3 | uint64(protowire.BytesType)
-	varint1 = 1<<3 | uint64(protowire.VarintType)
-	varint2 = 2<<3 | uint64(protowire.VarintType)
-	varint3 = 3<<3 | uint64(protowire.VarintType)
-	varint4 = 4<<3 | uint64(protowire.VarintType)
-	varint5 = 5<<3 | uint64(protowire.VarintType)
-	varint6 = 6<<3 | uint64(protowire.VarintType)
-	varint7 = 7<<3 | uint64(protowire.VarintType)
-	double5 = 5<<3 | uint64(protowire.Fixed64Type)
-	bytes9  = 9<<3 | uint64(protowire.BytesType)
-	bytes8  = 8<<3 | uint64(protowire.BytesType)
+	bytes1   = 1<<3 | uint64(protowire.BytesType)
+	bytes2   = 2<<3 | uint64(protowire.BytesType)
+	varint1  = 1<<3 | uint64(protowire.VarintType)
+	varint2  = 2<<3 | uint64(protowire.VarintType)
+	varint3  = 3<<3 | uint64(protowire.VarintType)
+	varint4  = 4<<3 | uint64(protowire.VarintType)
+	varint5  = 5<<3 | uint64(protowire.VarintType)
+	varint6  = 6<<3 | uint64(protowire.VarintType)
+	varint7  = 7<<3 | uint64(protowire.VarintType)
+	varint10 = 10<<3 | uint64(protowire.VarintType)
+	varint11 = 11<<3 | uint64(protowire.VarintType)
+	double5  = 5<<3 | uint64(protowire.Fixed64Type)
+	bytes9   = 9<<3 | uint64(protowire.BytesType)
+	bytes8   = 8<<3 | uint64(protowire.BytesType)
 )
 
 var errMalformed = &limiter.Error{Code: limiter.InvalidArgument, Message: "the message is not valid protobuf: encode it with code generated from weir/v1/limiter.proto"}
@@ -133,7 +135,7 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				f.attributes = append(f.attributes, a)
 			}
 			b = rest[n:]
-		case varint3, varint4, varint5, varint6, varint7:
+		case varint3, varint4, varint5, varint6, varint7, varint10, varint11:
 			v, n := protowire.ConsumeVarint(rest)
 			if n < 0 {
 				return false
@@ -147,6 +149,10 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				report = protowire.DecodeBool(v)
 			case varint6:
 				refund = protowire.DecodeBool(v)
+			case varint10:
+				r.Elsewhere.Allowed = uint32(v)
+			case varint11:
+				r.Elsewhere.Denied = uint32(v)
 			case varint7:
 				r.Reserve = protowire.DecodeBool(v)
 			}

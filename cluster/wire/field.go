@@ -10,27 +10,28 @@ import (
 
 // The tags that messages are made of: field number and type.
 const (
-	varint1 = 1 << 3
-	varint2 = 2 << 3
-	varint3 = 3 << 3
-	varint4 = 4 << 3
-	varint5 = 5 << 3
-	varint6 = 6 << 3
-	varint7 = 7 << 3
-	varint8 = 8 << 3
-	varint9 = 9 << 3
-	bytes10 = 10<<3 | 2
-	fixed1  = 1<<3 | byte(protowire.Fixed64Type)
-	fixed2  = 2<<3 | byte(protowire.Fixed64Type)
-	fixed6  = 6<<3 | byte(protowire.Fixed64Type)
-	fixed7  = 7<<3 | byte(protowire.Fixed64Type)
-	bytes1  = 1<<3 | byte(protowire.BytesType)
-	bytes2  = 2<<3 | byte(protowire.BytesType)
-	bytes3  = 3<<3 | byte(protowire.BytesType)
-	bytes4  = 4<<3 | byte(protowire.BytesType)
-	bytes5  = 5<<3 | byte(protowire.BytesType)
-	bytes6  = 6<<3 | byte(protowire.BytesType)
-	bytes8  = 8<<3 | byte(protowire.BytesType)
+	varint1  = 1 << 3
+	varint2  = 2 << 3
+	varint3  = 3 << 3
+	varint4  = 4 << 3
+	varint5  = 5 << 3
+	varint6  = 6 << 3
+	varint7  = 7 << 3
+	varint8  = 8 << 3
+	varint9  = 9 << 3
+	varint11 = 11 << 3
+	bytes10  = 10<<3 | 2
+	fixed1   = 1<<3 | byte(protowire.Fixed64Type)
+	fixed2   = 2<<3 | byte(protowire.Fixed64Type)
+	fixed6   = 6<<3 | byte(protowire.Fixed64Type)
+	fixed7   = 7<<3 | byte(protowire.Fixed64Type)
+	bytes1   = 1<<3 | byte(protowire.BytesType)
+	bytes2   = 2<<3 | byte(protowire.BytesType)
+	bytes3   = 3<<3 | byte(protowire.BytesType)
+	bytes4   = 4<<3 | byte(protowire.BytesType)
+	bytes5   = 5<<3 | byte(protowire.BytesType)
+	bytes6   = 6<<3 | byte(protowire.BytesType)
+	bytes8   = 8<<3 | byte(protowire.BytesType)
 )
 
 // A field is the value of one protobuf field: a number, or non-nil bytes.

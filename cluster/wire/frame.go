@@ -194,6 +194,9 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	if c.Intent != bucket.Ask {
 		size += 2
 	}
+	if c.Leave != 0 {
+		size += 2
+	}
 	if c.Day != 0 {
 		size += 1 + protowire.SizeVarint(uint64(c.Day))
 	}
@@ -227,6 +230,9 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 		b = protowire.AppendVarint(append(b, varint9), c.Extra.Once)
 		b = protowire.AppendString(append(b, bytes10), c.Extra.Name)
 		e.extras += len(c.Extra.Name) + 16
+	}
+	if c.Leave != 0 {
+		b = append(b, varint11, c.Leave)
 	}
 	return b
 }
@@ -402,6 +408,8 @@ func (f *Frame) readCharge(b []byte) error {
 			c.Day = int32(min(v.n, bucket.MaxDay))
 		case num == 9:
 			extra.Once = v.n
+		case num == 11:
+			c.Leave = uint8(min(v.n, 100))
 		}
 	}
 	if extra != (bucket.Extra{}) {

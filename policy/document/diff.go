@@ -170,6 +170,7 @@ func change(o, p *Policy) PlanEntry {
 	c.add("partition_mode", partitionModeNames[o.PartitionMode], partitionModeNames[p.PartitionMode])
 	c.add("cold_start", coldStartNames[o.ColdStart], coldStartNames[p.ColdStart])
 	c.add("response", o.Response.String(), p.Response.String())
+	c.add("leave_free", o.LeaveFree.String(), p.LeaveFree.String())
 	c.add("meter", o.Meter.String(), p.Meter.String())
 	c.labels(o.Labels, p.Labels)
 	return PlanEntry{Policy: p.Name, Action: Change, Changes: c, FreshKeys: fresh(o, p)}

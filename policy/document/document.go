@@ -80,6 +80,7 @@ type Policy struct {
 	Response      *Response      // to denied requests; nil for the usual one
 	Adapt         *loop.Settings // nil if the limits are fixed
 	Meter         *Meter         // nil if the policy is not metered
+	LeaveFree     *LeaveFree     // nil if every request may use all of the limits
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
 
@@ -105,6 +106,9 @@ func (p *Policy) Lists() (names []string) {
 	}
 	if p.When != nil {
 		names = append(names, p.When.Lists()...)
+	}
+	if p.LeaveFree != nil {
+		names = append(names, p.LeaveFree.When.Lists()...)
 	}
 	return names
 }

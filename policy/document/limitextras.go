@@ -17,9 +17,11 @@ const MaxCost = 1_000_000_000
 
 // A Cost says what a request costs a limit. The zero Cost is the request's hits.
 type Cost struct {
-	Fixed     bool   // always Hits
-	Hits      int64  // of a fixed cost
-	Attribute string // the value of this attribute, if the request has it
+	Fixed     bool     // always Hits
+	Hits      int64    // of a fixed cost
+	Attribute string   // the value of this attribute, if the request has it; with Weights, the name of the unit
+	Weights   *Weights // the sum of several attributes; nil = none
+	Required  bool     // a request without one of the attributes is an error
 }
 
 // String returns a cost as documents write it; empty for the request's hits.
@@ -27,6 +29,10 @@ func (c Cost) String() string {
 	switch {
 	case c.Fixed:
 		return strconv.FormatInt(c.Hits, 10)
+	case c.Weights != nil:
+		return fmt.Sprintf("{weights: %s, unit: %s, required: %t}", c.Weights, c.Attribute, c.Required)
+	case c.Required:
+		return "{attribute: " + c.Attribute + ", required: true}"
 	case c.Attribute != "":
 		return "{attribute: " + c.Attribute + "}"
 	}
@@ -47,20 +53,28 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 	if _, ok := strictyaml.EntriesOf(f.Value); !ok {
 		return Cost{Fixed: true, Hits: r.Integer(f, 0, MaxCost, 1)}
 	}
-	fields := r.Known(f.Value, f.Path, "want an attribute", []string{"attribute"}, nil)
+	fields := r.Known(f.Value, f.Path, "want an attribute", []string{"attribute", "weights", "unit", "required"}, nil)
+	required := r.required(fields["required"])
+	if fields["weights"] != nil || fields["unit"] != nil {
+		if fields["weights"] == nil || fields["unit"] == nil || fields["attribute"] != nil {
+			r.Report(f.Key, f.Path, "weights and unit go together, and replace attribute: write {weights: {input: 2.5, output: 10}, unit: microusd}")
+			return Cost{}
+		}
+		return Cost{Attribute: r.NameOf(fields["unit"], ""), Weights: r.weights(fields["weights"]), Required: required}
+	}
 	if fields["attribute"] == nil {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path+".attribute", "missing: name the attribute whose value is the cost")
 		return Cost{}
 	}
 	name := r.NameOf(fields["attribute"], "")
 	if reserved.OfAgent(name) { // a cost is always the request's own value
-		return Cost{Attribute: name}
+		return Cost{Attribute: name, Required: required}
 	}
 	if reserved.Name(name) {
 		r.Report(fields["attribute"].Value.GetToken(), fields["attribute"].Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(name))
 	}
 	r.adviseName(strictyaml.TokenOf(fields["attribute"].Value), fields["attribute"].Path, name)
-	return Cost{Attribute: name}
+	return Cost{Attribute: name, Required: required}
 }
 
 // block reads how long a refusal refuses the key.

@@ -77,17 +77,22 @@ func (r *reader) notices(p *Policy, m *Meter, f *strictyaml.Field) {
 		return
 	}
 	for i, v := range values {
-		text := strictyaml.TokenOf(v).Value
-		digits, isPercent := strings.CutSuffix(text, "%")
-		share, err := strconv.Atoi(strings.TrimSpace(digits))
-		if !isPercent || err != nil || share < 1 || share > 100 {
-			r.Report(strictyaml.TokenOf(v), f.Path, "%s is not a share from 1%% to 100%%: write a list such as [80%%, 100%%]", strictyaml.Clip(text))
-		}
-		m.Notices[i] = uint8(share)
+		m.Notices[i] = r.percent(v, f.Path)
 	}
 	if len(values) > 0 && !slices.ContainsFunc(p.Limits, func(l Limit) bool { return bucket.IsQuota(&l.Numbers) }) {
 		r.Report(f.Key, f.Path, "notices are sent for a fixed_window of an hour or more, without anchor first_hit: add one, or remove notify")
 	}
+}
+
+// percent reads a share in whole percent.
+func (r *reader) percent(n ast.Node, path string) uint8 {
+	at := strictyaml.TokenOf(n)
+	digits, isPercent := strings.CutSuffix(at.Value, "%")
+	share, err := strconv.Atoi(strings.TrimSpace(digits))
+	if !isPercent || err != nil || share < 1 || share > 100 {
+		r.Report(at, path, "%s is not a share: write one from 1%% to 100%%", strictyaml.Clip(at.Value))
+	}
+	return uint8(share)
 }
 
 // notBeforeQuotas records that nodes of v0.3.0 and earlier do not know a field.

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-io/weir/policy/document"
 )
 
-// A Need is an attribute that a policy of a domain has in its match, key or when.
+// A Need is an attribute that a policy of a domain has in its match, key or conditions.
 type Need struct{ Domain, Attribute string }
 
 // Of returns the needs of a snapshot's policies among some attributes.
@@ -30,5 +30,6 @@ func Of(s *policy.Snapshot, attributes ...string) map[Need]bool {
 func Names(p *document.Policy, attribute string) bool {
 	return slices.ContainsFunc(p.Match, func(c document.Condition) bool { return c.Attribute == attribute }) ||
 		slices.ContainsFunc(p.Key, func(k document.KeyPart) bool { return k.Attribute == attribute }) ||
-		p.When != nil && slices.Contains(p.When.Names(), attribute)
+		p.When != nil && slices.Contains(p.When.Names(), attribute) ||
+		p.LeaveFree != nil && slices.Contains(p.LeaveFree.When.Names(), attribute)
 }

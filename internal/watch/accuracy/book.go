@@ -63,6 +63,9 @@ type book struct {
 
 // Watch implements [tap.Watcher]. It looks at every check, whatever the budget is.
 func (m *Meter) Watch(v *tap.View) {
+	if v.Elsewhere {
+		return
+	}
 	sample := m.book.sample.Load()
 	if len(v.Batch.Verdicts) < manyVerdicts {
 		m.book.look(v, sample, nil)

@@ -370,8 +370,13 @@ type CheckRequest struct {
 	Limit *InlineLimit `protobuf:"bytes,8,opt,name=limit,proto3" json:"limit,omitempty"`
 	// A further report or refund with the same key changes nothing. At most 255 bytes.
 	IdempotencyKey string `protobuf:"bytes,9,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With peek: how many such requests the client has allowed by itself since it last told. They show in
+	// statistics and usage, and take no hits. At most 1,048,576 count for one batch.
+	AllowedLocally uint32 `protobuf:"varint,10,opt,name=allowed_locally,json=allowedLocally,proto3" json:"allowed_locally,omitempty"`
+	// The same for the requests that it has denied.
+	DeniedLocally uint32 `protobuf:"varint,11,opt,name=denied_locally,json=deniedLocally,proto3" json:"denied_locally,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckRequest) Reset() {
@@ -465,6 +470,20 @@ func (x *CheckRequest) GetIdempotencyKey() string {
 		return x.IdempotencyKey
 	}
 	return ""
+}
+
+func (x *CheckRequest) GetAllowedLocally() uint32 {
+	if x != nil {
+		return x.AllowedLocally
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetDeniedLocally() uint32 {
+	if x != nil {
+		return x.DeniedLocally
+	}
+	return 0
 }
 
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
@@ -1986,7 +2005,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xa1\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xf1\x02\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -1998,7 +2017,10 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x06refund\x18\x06 \x01(\bR\x06refund\x12\x18\n" +
 	"\areserve\x18\a \x01(\bR\areserve\x12*\n" +
 	"\x05limit\x18\b \x01(\v2\x14.weir.v1.InlineLimitR\x05limit\x12'\n" +
-	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\"\xa9\x01\n" +
+	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x12'\n" +
+	"\x0fallowed_locally\x18\n" +
+	" \x01(\rR\x0eallowedLocally\x12%\n" +
+	"\x0edenied_locally\x18\v \x01(\rR\rdeniedLocally\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +

@@ -1404,7 +1404,9 @@ type ItemCharge struct {
 	// Further charges of the bucket with the same number have no effect; 0 = they have.
 	Once uint64 `protobuf:"varint,9,opt,name=once,proto3" json:"once,omitempty"`
 	// What the bucket stands for in the ledger.
-	Name          []byte `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
+	Name []byte `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
+	// The percent of the limit that must remain after the hits.
+	Leave         uint32 `protobuf:"varint,11,opt,name=leave,proto3" json:"leave,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1507,6 +1509,13 @@ func (x *ItemCharge) GetName() []byte {
 		return x.Name
 	}
 	return nil
+}
+
+func (x *ItemCharge) GetLeave() uint32 {
+	if x != nil {
+		return x.Leave
+	}
+	return 0
 }
 
 // Answers to items of one frame; a frame's answers may come in several parts.
@@ -2238,7 +2247,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\xec\x01\n" +
+	"\vKIND_CANCEL\x10\a\"\x82\x02\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2251,7 +2260,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x03day\x18\b \x01(\rR\x03day\x12\x12\n" +
 	"\x04once\x18\t \x01(\x04R\x04once\x12\x12\n" +
 	"\x04name\x18\n" +
-	" \x01(\fR\x04name\"i\n" +
+	" \x01(\fR\x04name\x12\x14\n" +
+	"\x05leave\x18\v \x01(\rR\x05leave\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +
