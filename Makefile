@@ -161,6 +161,10 @@ bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir 
 bench-overload: build ## verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
 	$(GO) test ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
 
+.PHONY: bench-ledger
+bench-ledger: build ## what metering costs, with KEYS (100000) metered keys
+	$(GO) test ./internal/test/drill -count=1 -v -run=MeteredCost -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
+
 .PHONY: soak-domains
 soak-domains: build ## 200,000 invented domains, and 200 more a second for 20 minutes
 	$(GO) test ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m

@@ -101,7 +101,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
 	w.ledger = ledger.New(ledger.Config{
-		Config: w.partConfig(0), Buckets: m.Buckets,
+		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync,
 		Owner: func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
 	})
 	w.API = watchapi.New(watchapi.Config{

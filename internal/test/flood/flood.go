@@ -6,6 +6,7 @@
 package flood
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -25,7 +26,6 @@ policies:
 
 const (
 	domain = "flood"
-	keys   = 10_000
 	// maxCalls bounds the calls in flight. A call that is due beyond them is not sent.
 	maxCalls = 2400
 )
@@ -35,6 +35,7 @@ type Config struct {
 	Protocol Protocol
 	Addrs    []string // are the nodes' addresses for that protocol
 	Checks   int      // is the number of checks in a call
+	Keys     int      // is the number of different keys; 0 = 10,000
 	HotKey   bool     // has all checks ask for one key that is over its limit
 }
 
@@ -43,6 +44,7 @@ type Flood struct {
 	cfg      Config
 	requests [][]byte
 	callers  []caller
+	next     atomic.Int64 // selects the request
 }
 
 // A caller makes one call at a time, and returns how many of its checks got a verdict.
@@ -57,7 +59,7 @@ var errRefused = errors.New("overloaded")
 // New returns a Flood, which connects when it first sends.
 func New(cfg Config) (*Flood, error) {
 	f := &Flood{cfg: cfg}
-	for first := 0; first < keys; first += cfg.Checks {
+	for first := 0; first < cmp.Or(cfg.Keys, 10_000); first += cfg.Checks {
 		f.requests = append(f.requests, cfg.encode(first))
 	}
 	var err error
@@ -78,7 +80,8 @@ type Result struct{ Sent, Verdicts, Refused float64 }
 type tally struct{ calls, verdicts, refused atomic.Int64 }
 
 func (f *Flood) send(c caller, t *tally) {
-	verdicts, err := c.call(f.requests[int(t.calls.Add(1))%len(f.requests)], time.Now().Add(Deadline))
+	t.calls.Add(1)
+	verdicts, err := c.call(f.requests[int(f.next.Add(1))%len(f.requests)], time.Now().Add(Deadline))
 	if err == nil {
 		t.verdicts.Add(int64(verdicts))
 	} else if errors.Is(err, errRefused) {

@@ -5,9 +5,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -80,4 +83,77 @@ func TestSettlementsAndTheLedger(t *testing.T) {
 	for _, query := range []string{"period=january", "period=2027-02..2027-01", "period=2027-01-31&by=month", "by=week", "cursor=-1-", "format=xml"} {
 		site.visit("/v1/ledger?domain=shop&"+query, "", http.StatusBadRequest)
 	}
+}
+
+const pricedShop = `domain: shop
+policies:
+  - name: budget
+    key: [client]
+    leave_free: {share: 20%, when: attr.class == "batch"}
+    limits:
+      - {algorithm: token_bucket, rate: 1000/366d, block: 1h, cost: {weights: {in: 0.1, out: 10}, unit: cents, required: true}}
+`
+
+func TestWeightsAndPriority(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 2)
+	c.Apply(c.Nodes[0], pricedShop)
+	for round, n := range c.Nodes { // one of them forwards
+		for _, step := range []struct {
+			attributes string
+			costs      map[string]uint32 // of its settlement
+			want       string
+		}{
+			{"in 30 out 0.7", nil, "true 990"},
+			{"in 1 out 0", nil, "true 989"},
+			{"in 10 out 50", map[string]uint32{"out": 8}, "true 908"},
+			{"in 10 out 50", map[string]uint32{"cents": 8}, "true 900"},
+			{"in 0 out 1", map[string]uint32{"in": 0, "output": 8}, `counts "output", and "out" is missing`},
+			{"in 10 output 50", nil, "out: the attribute is missing"},
+			{"in 1,5 out 1", nil, "send a number"},
+			{"in 0 out 1e9", nil, "more than 1000000000"},
+			{"in 0 out 69 class batch", nil, "true 200"},
+			{"in 1 out 0 class batch", nil, "false 0"},
+			{"in 0 out 20", nil, "true 0"},
+		} {
+			in := apitest.Request("shop", append(strings.Fields(step.attributes), "client", "acme")...)
+			in.Reserve = true
+			v, err := n.Limiter.Check(t.Context(), in)
+			left := v.GetRemaining()
+			if step.costs != nil {
+				var settled *weirv1.SettleResponse
+				settled, err = n.Limiter.Settle(t.Context(), &weirv1.SettleRequest{Costs: &weirv1.SettleCosts{Reservation: v.GetReservation(), Hits: step.costs}})
+				for _, l := range settled.GetLimits() {
+					left = l.GetRemaining()
+				}
+			}
+			if got := fmt.Sprint(v.GetAllowed(), left, err); !strings.Contains(got, step.want) {
+				t.Errorf("node %d, %+v: got %s", round, step, got)
+			}
+		}
+		if _, err := n.Limiter.Reset(t.Context(), &weirv1.ResetRequest{Domain: "shop", Attributes: apitest.Request("", "client", "acme").GetAttributes()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestWatchingSeesAsync(t *testing.T) {
+	s := startPolicySite(t, fmt.Sprintf(yearlyQuota, "local", 10))
+	c, err := client.New([]string{s.cluster.Nodes[0].Addresses().GRPC}, client.WithTimeout(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	a, checks := client.NewAsync(c, client.AsyncOptions{}), 0
+	for denied := 0; denied < 25; checks++ {
+		if v, err := a.Check(t.Context(), client.Request{Domain: "shop", Attributes: []client.Attribute{{Key: "client", Value: "acme"}}}); err != nil {
+			t.Fatal(err)
+		} else if !v.Allowed {
+			denied++
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	_ = a.Close()
+	s.visit("/v1/usage?by=client", "", http.StatusOK, fmt.Sprintf(`"value":"acme","checks":%d,"denied":25`, checks))
+	s.visit("/v1/violations", "", http.StatusOK, `"client":"acme"`)
 }

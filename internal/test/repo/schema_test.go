@@ -47,6 +47,8 @@ var objects = []struct{ name, text string }{
 	{"Anchor", "policies: [{limits: [{algorithm: fixed_window, rate: 1/week, anchor: {%s}}]}]"},
 	{"Schedule", "policies: [{schedule: {%s}}]"},
 	{"Adapt", "policies: [{adapt: {%s}}]"},
+	{"Cost", "policies: [{limits: [{algorithm: token_bucket, cost: {%s}}]}]"},
+	{"LeaveFree", "policies: [{leave_free: {%s}}]"},
 	{"Meter", "policies: [{meter: {%s}}]"},
 	{"Response", "policies: [{response: {%s}}]"},
 	{"Attribute", "clients: {%s}"},

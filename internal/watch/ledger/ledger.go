@@ -27,6 +27,8 @@ type Config struct {
 	Buckets *bucket.Store
 	// Owner returns the id of the node that owns a partition, or "" if none does.
 	Owner func(partition int) string
+	// InSync reports whether the next owners would learn what this node changes now.
+	InSync func() bool
 }
 
 // maxReaders is how many pages a node puts together at a time; further requests wait.

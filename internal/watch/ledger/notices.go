@@ -41,7 +41,7 @@ func (l *Ledger) Announce(ctx context.Context, audience func() []*notify.Listene
 			return
 		case <-time.After(noticeEvery):
 		}
-		if !l.cfg.Policies().Metered() {
+		if !l.cfg.Policies().Metered() || !l.cfg.InSync() {
 			continue
 		}
 		receivers := audience()
