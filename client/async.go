@@ -93,6 +93,9 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 	if err := r.malformed(); err != nil {
 		return Verdict{}, fmt.Errorf("check: %w", err)
 	}
+	if r.intent == reserve { // only a node can make a reservation
+		return a.client.Check(ctx, r)
+	}
 	var room [512]byte
 	text := appendKey(room[:0], &r, false)
 	now := time.Now()

@@ -29,6 +29,9 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if v.Err != nil {
 		return Verdict{}, fmt.Errorf("check: %w", v.Err)
 	}
+	if r.intent == reserve {
+		v.reservedAt = c
+	}
 	return v, nil
 }
 

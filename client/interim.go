@@ -87,7 +87,7 @@ type keeper1 struct {
 
 // ReadFrom lets io.Copy send files without a buffer.
 func (w *keeper1) ReadFrom(r io.Reader) (int64, error) {
-	w.restore()
+	w.begin(http.StatusOK)
 	return w.ResponseWriter.(io.ReaderFrom).ReadFrom(r)
 }
 
@@ -103,6 +103,7 @@ type keeper struct {
 	http.ResponseWriter
 	kept    http.Header
 	interim bool // the last call sent an interim answer
+	status  int  // of the final answer; 0 until it begins
 }
 
 // quotaFields are the fields that [tell] sets for a request that is allowed, as keys of an http.Header.
@@ -119,6 +120,14 @@ func (w *keeper) restore() {
 	}
 }
 
+// begin records the status of the final answer, unless that has begun already.
+func (w *keeper) begin(status int) {
+	w.restore()
+	if w.status == 0 {
+		w.status = status
+	}
+}
+
 // Header returns the fields of the next answer.
 func (w *keeper) Header() http.Header {
 	w.restore()
@@ -129,6 +138,7 @@ func (w *keeper) Header() http.Header {
 func (w *keeper) WriteHeader(status int) {
 	w.restore()
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
+		w.begin(status)
 		w.ResponseWriter.WriteHeader(status)
 		return
 	}
@@ -146,19 +156,19 @@ func (w *keeper) WriteHeader(status int) {
 
 // Write sends a part of the body.
 func (w *keeper) Write(p []byte) (int, error) {
-	w.restore()
+	w.begin(http.StatusOK)
 	return w.ResponseWriter.Write(p)
 }
 
 // WriteString sends a part of the body.
 func (w *keeper) WriteString(s string) (int, error) {
-	w.restore()
+	w.begin(http.StatusOK)
 	return io.WriteString(w.ResponseWriter, s)
 }
 
 // FlushError sends what was written so far.
 func (w *keeper) FlushError() error {
-	w.restore()
+	w.begin(http.StatusOK)
 	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -59,6 +60,14 @@ type MiddlewareOptions struct {
 	OnError func(*http.Request, error)
 	// Legacy adds the fields X-RateLimit-Limit, -Remaining and -Reset (in seconds).
 	Legacy bool
+	// Counts reports whether a request that was answered with a status counts; nil counts all. Each request is
+	// reserved first, and given back if it does not count. A panic is status 500, and a request whose handler
+	// writes nothing stays counted. Limits with a fixed cost always count.
+	Counts func(status int) bool
+	// CostFields names the headers or trailers in which the handler reports what a request cost. Its keys are cost
+	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked.
+	// A settlement that fails is retried for 15 s, so OnError may be called after the request has ended.
+	CostFields map[string]string
 }
 
 // Middleware puts handlers behind c: request makes the check's Request of an HTTP
@@ -114,6 +123,8 @@ type middleware struct {
 	checker Checker
 	request func(*http.Request) Request
 	opts    MiddlewareOptions
+
+	settling atomic.Int64 // settlements in flight
 }
 
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -126,6 +137,9 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous", name))
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
+	}
+	if m.opts.byResponse() && !request.Peek {
+		request.intent = reserve
 	}
 	v, err := m.checker.Check(r.Context(), checkable(request))
 	if err != nil {
@@ -144,6 +158,8 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	switch {
 	case v.Allowed && pause(r.Context(), v.Wait) != nil:
 		unavailable(w) // the client may have disconnected
+	case v.Allowed && request.intent == reserve && (v.Policy != "" || len(v.Others) > 0):
+		m.serveReserved(w, r, next, v)
 	case v.Allowed:
 		next.ServeHTTP(w, r)
 	case said.Unavailable:

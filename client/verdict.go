@@ -182,8 +182,9 @@ type Verdict struct {
 	Response *Response
 	Err      error // of one item of a batch: it was not decided, all else is unset
 
-	reservation []byte // for Settle
-	refusal     error  // of the client's credential or TLS, if that is why [WithNoAnswer] gave the verdict
+	reservation []byte  // for Settle
+	reservedAt  *Client // settles the reservation for Middleware, whatever Checker has wrapped it
+	refusal     error   // of the client's credential or TLS, if that is why [WithNoAnswer] gave the verdict
 }
 
 // whyUnanswered returns what OnError is told of a verdict that [WithNoAnswer] gave.

@@ -44,6 +44,9 @@ type Config struct {
 	// StallTimeout ends a request whose client sends no more of its body, or takes no more of the answer, for
 	// this long; 0 = never. Too low, and streams whose clients pause break. Upgraded connections are exempt.
 	StallTimeout time.Duration
+	// Counts and CostFields make requests count by their response, as in [client.MiddlewareOptions].
+	Counts     func(status int) bool
+	CostFields map[string]string
 }
 
 // flushAfter is the longest that a part of an answer of known length is held back to be sent with
@@ -102,11 +105,20 @@ func New(cfg Config) (*Proxy, error) {
 		checker = noting{checker}
 	}
 	limit := client.Middleware(checker, p.request, client.MiddlewareOptions{
-		NoAnswer: cfg.NoAnswer, Denied: p.denied(),
-		OnError: func(_ *http.Request, err error) { p.log.Warn("a request was not decided", "error", err) },
+		NoAnswer: cfg.NoAnswer, Denied: p.denied(), Counts: cfg.Counts, CostFields: cfg.CostFields,
+		OnError: p.logError,
 	})
 	p.handler = limit(forward) // with nothing between, so that the RateLimit fields outlast interim answers
 	return p, nil
+}
+
+// logError logs an error of the middleware.
+func (p *Proxy) logError(r *http.Request, err error) {
+	if _, decided := client.FromContext(r.Context()); decided {
+		p.log.Warn("the cost of a request was not settled", "error", err)
+		return
+	}
+	p.log.Warn("a request was not decided", "error", err)
 }
 
 // setSources checks the attributes of the configuration, and notes where each comes from.

@@ -38,6 +38,8 @@ type proxyCmd struct {
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
+	Counting proxyCounting `embed:"" group:"Counting by the response"`
+
 	Edge proxyEdge `embed:"" group:"At the edge"`
 
 	nodes.Security `group:"TLS and key"`
@@ -83,6 +85,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		return console.Usage("--max-connections: %d is not positive", c.MaxConnections)
 	}
 	if err := c.Edge.check(); err != nil {
+		return err
+	}
+	if err := c.Counting.apply(&cfg, c.Async); err != nil {
 		return err
 	}
 	cfg.StallTimeout = c.Edge.stallTimeout()
