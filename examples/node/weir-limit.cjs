@@ -1,5 +1,6 @@
 // Middleware for node:http, Express and Connect that asks weir about each request. Copy this file; it needs only
-// Node.js 18 or later. docs/middleware.md of weir is its manual.
+// Node.js 18 or later. Options lists its settings. The package in sdk/node of weir does more.
+// Add the service's address to the nodes' --trusted-proxies, or they do not accept its client_ip.
 //
 //   app.use(limit({ domain: "site", nodes: ["http://127.0.0.1:7072"] }));
 "use strict";
@@ -19,11 +20,13 @@ const CONTROL = /[^\t\x20-\x7e\x80-\xff]/;
 // Routers and `new URL` disagree on paths with a dot segment, a backslash, a "#", or not one slash in front.
 const AMBIGUOUS_PATH = /(\/|%2f)(\.|%2e){1,2}(\/|%2f|$)|[\\#]|^\/\/|^(?!\/|\*$)/i;
 const ORIGIN = /^https?:\/\/([\w.-]+|\[[\da-f:.]+\])(:\d+)?(?=\/|$)/i; // of a target that is a whole URL
+const PRIVATE = /^(::ffff:)?(127|10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|^(::1$|f[cd])/; // where proxies usually are
 const QUOTA_FIELDS = ["ratelimit", "ratelimit-policy"];
 const CONNECTION_FIELDS = ["connection", "content-length", "date", "keep-alive", "transfer-encoding"];
 const TIMED_OUT = new Error("timed out");
 
-/** @typedef {http.IncomingMessage & {originalUrl?: string}} Request */
+/** @typedef {http.IncomingMessage & {originalUrl?: string, ip?: string}} Request */
+/** @typedef {Record<string, string | string[] | number | null | undefined>} Attributes */
 /** @typedef {{status: number, fields: http.IncomingHttpHeaders, body: Buffer}} Answer */
 
 /**
@@ -31,7 +34,7 @@ const TIMED_OUT = new Error("timed out");
  * @typedef {object} Options
  * @property {string} domain of the policies
  * @property {string[]} nodes URLs of the nodes' HTTP ports
- * @property {(req: R) => Record<string, string | string[] | number | null | undefined>} [attributes] returns more
+ * @property {(req: R) => Attributes | Promise<Attributes>} [attributes] returns more
  *   attributes of a request, or replaces client_ip, method, path or host; null and undefined set nothing
  * @property {number} [timeout] milliseconds for a verdict, over all nodes; default 1000
  * @property {boolean} [failOpen] whether a request without a verdict is served (the default), or answered 503
@@ -145,21 +148,32 @@ function folded(path) {
  * Returns the attributes of a request with one character for each byte, as fields are written; null if the request
  * could get around a limit or fail the question.
  * @template {Request} R
- * @param {R} req @param {Options<R>} options
+ * @param {R} req @param {Options<R>} options @param {Cluster} cluster
  */
-function describe(req, { attributes, exactPaths }) {
+async function describe(req, { attributes, exactPaths }, cluster) {
   const target = req.originalUrl || req.url || ""; // a mounted router has cut its prefix off req.url
   const path = target.split("?")[0].replace(ORIGIN, "") || "/";
   if (AMBIGUOUS_PATH.test(path)) return null;
+  if (!exactPaths && !cluster.toldOfCapitals && /[A-Z]/.test(path.replace(/%../g, ""))) {
+    cluster.toldOfCapitals = true;
+    cluster.report("paths are checked in lower case: write policies that way, or set exactPaths");
+  }
+  const address = (req.ip === undefined ? req.socket.remoteAddress : req.ip) || ""; // req.ip honours "trust proxy"
   /** @type {Record<string, string>} */
   const values = {
-    client_ip: req.socket.remoteAddress || "",
+    client_ip: address,
     method: req.method || "",
     path: exactPaths ? path : folded(path),
     host: String(req.headers[":authority"] || req.headers.host || ""),
   };
-  for (const [name, value] of Object.entries(attributes ? attributes(req) : {})) {
+  for (const [name, value] of Object.entries(attributes ? await attributes(req) : {})) {
     if (value !== undefined && value !== null) values[name] = Buffer.from(String(value)).toString("latin1");
+  }
+  const forwarded = String(req.headers["x-forwarded-for"] || address);
+  if (!values.client_ip) {
+    cluster.report("the client's address is not known, so all clients share one limit: set client_ip in attributes");
+  } else if (values.client_ip === address && PRIVATE.test(address) && !forwarded.includes(address)) {
+    cluster.report('X-Forwarded-For is ignored, so all clients of the proxy share one limit: set "trust proxy"');
   }
   const whole = Object.values(values).join("");
   return whole.length > MAX_QUESTION || CONTROL.test(whole) ? null : values;
@@ -179,6 +193,7 @@ class Cluster {
     this.failOpen = failOpen;
     this.key = key.trim();
     this.report = onError;
+    this.toldOfCapitals = false;
     this.unlimited = 0; // verdicts so far; Infinity once a limit has applied
   }
 
@@ -252,14 +267,13 @@ class Cluster {
  * Returns middleware that calls next if the policies of a domain allow a request, and otherwise answers it.
  * @template {Request} R
  * @param {Options<R>} options
- * @returns {(req: R, res: http.ServerResponse, next: () => void) => void}
+ * @returns {(req: R, res: http.ServerResponse, next: (error?: unknown) => void) => void}
  */
 function limit(options) {
   const cluster = new Cluster(options);
   return (req, res, next) => {
     if (req.socket.destroyed) return; // the client has left, and its address is no longer known
-    const attributes = describe(req, options);
-    void Promise.resolve(attributes ? cluster.decide(attributes) : MALFORMED).then((answer) => {
+    void describe(req, options, cluster).then((found) => (found ? cluster.decide(found) : MALFORMED)).then((answer) => {
       if (res.headersSent) return; // as by a timeout of another middleware
       if (!answer) return next();
       for (const [name, value = ""] of Object.entries(answer.fields)) {
@@ -272,6 +286,12 @@ function limit(options) {
       if (answer.status === 200) return next();
       res.statusCode = answer.status;
       res.end(answer.body);
+    }, (error) => {
+      if (next.length > 0) return next(error || new Error("weir: attributes has failed"));
+      // A callback without a parameter would serve the request without a limit.
+      cluster.report(`attributes has failed: ${error}`);
+      res.statusCode = 500;
+      res.end();
     });
   };
 }

@@ -2,12 +2,14 @@
 
     app.wsgi_app = Limit(app.wsgi_app, domain="site", nodes=["http://127.0.0.1:7072"])
 
-It is safe for threads. docs/middleware.md of weir is its manual.
+It is safe for threads. Put ProxyFix and CORS middleware around it. Add the service's address to the nodes'
+--trusted-proxies, or they do not accept its client_ip. The package in sdk/python of weir does more, such as ASGI.
 """
 
 import collections
 import contextlib
 import http.client
+import inspect
 import json
 import logging
 import queue
@@ -32,6 +34,7 @@ FIRST_REQUESTS = 20  # if no limit applies to any of them, that is reported
 CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 # Frameworks disagree on paths with a dot segment, a control character, or no slash in front.
 AMBIGUOUS_PATH = re.compile(r"/\.\.?(/|$)|[\x00-\x1f]|^(?!/|\*$)")
+PRIVATE = re.compile(r"(::ffff:)?(127|10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|::1$|f[cd]")  # where proxies usually are
 QUOTA_FIELDS = {"ratelimit", "ratelimit-policy"}
 CONNECTION_FIELDS = {"connection", "content-length", "date", "keep-alive", "transfer-encoding"}
 
@@ -157,6 +160,8 @@ class Limit:
                  attributes: Callable[[WSGIEnvironment], Mapping[str, str | None]] = lambda environ: {},
                  timeout: float = 1.0, fail_open: bool = True, key: str | None = None,
                  tls: ssl.SSLContext | None = None, on_error: Callable[[str], None] | None = None) -> None:
+        if inspect.iscoroutinefunction(app) or inspect.iscoroutinefunction(getattr(app, "__call__", None)):
+            raise TypeError("weir: this is WSGI middleware: for FastAPI and Starlette, use the package weir-client")
         if not domain or not nodes or isinstance(nodes, str) or not timeout > 0:
             raise ValueError("weir: give a domain, a list of nodes and a positive timeout")
         if key and not re.fullmatch(r"[!-~]+", key.strip()):
@@ -198,6 +203,12 @@ class Limit:
             "host": environ.get("HTTP_HOST") or None,
             **{name: text for name, text in self.attributes(environ).items() if text is not None},
         }
+        address = texts["client_ip"]
+        if not address:
+            self.report("the client's address is not known, so all clients share one limit: put ProxyFix around Limit")
+        elif (address == environ.get("REMOTE_ADDR") and PRIVATE.match(address)
+              and address not in environ.get("HTTP_X_FORWARDED_FOR", address)):
+            self.report("X-Forwarded-For is ignored, so the proxy's clients share one limit: put ProxyFix around Limit")
         values = {name: str(text).encode(errors="surrogatepass").decode("latin-1")  # http.client sends Latin-1
                   for name, text in texts.items() if text is not None}
         whole = "".join(values.values())

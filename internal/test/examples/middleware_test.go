@@ -129,6 +129,18 @@ func (s *stage) underAMount(t *testing.T) {
 	service.want(429, "/mount/a?zo%C3%AB")
 	service.want(400, "/mount/a?a%0d%0aWeir-2:%20/")
 	service.want(400, "/mount/a?"+strings.Repeat("a", 40_000))
+
+	// The framework knows the address, or nobody does.
+	service.want(429, "/mount/a", "X-Address: 203.0.113.9")
+	service.want(200, "/mount/a", "X-Address:")
+	service.wantLogged("address is not known")
+	service.want(200, "/mount/a", "X-Forwarded-For: 203.0.113.9")
+	service.wantLogged("X-Forwarded-For is ignored")
+	if s.name == "node" {
+		service.want(500, "/mount/a?%zz") // the promise of attributes is rejected
+		service.want(200, "/mount/getReport")
+		service.wantLogged("in lower case")
+	}
 }
 
 func (s *stage) failures(t *testing.T) {

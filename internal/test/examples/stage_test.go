@@ -44,6 +44,10 @@ const morePolicies = `
     key: []
     limits: [{algorithm: token_bucket, rate: 0/s}]
     response: {status: 401, body: sign in, headers: {x-plan: free, cache-control: private}}
+  - name: by-address
+    match: {client_ip: 203.0.113.9}
+    key: []
+    limits: [{algorithm: token_bucket, rate: 0/s}]
   - name: by-user
     match: {user: zoë}
     key: []

@@ -9,10 +9,11 @@ const limited = limit({
   domain: "site",
   nodes: [process.env.WEIR_NODES],
   timeout: 60000,
-  attributes: (req) => ({ user: decodeURIComponent(req.url.split("?")[1] || "") || null }),
+  attributes: async (req) => ({ user: decodeURIComponent(req.url.split("?")[1] || "") || null }),
 });
 
 const server = http.createServer({ maxHeaderSize: 1 << 20 }, (req, res) => {
+  req.ip = req.headers["x-address"];
   req.originalUrl = req.url;
   req.url = req.url.replace(/^\/[^/]*/, "");
   limited(req, res, () => res.end("hello\n"));

@@ -18,6 +18,7 @@ def mounted(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable
     shift_path_info(environ)
     if "HTTP_X_SCRIPT_NAME" in environ:  # wsgiref drops a client's field SCRIPT_NAME, which gunicorn passes on
         environ["HTTP_SCRIPT_NAME"] = environ["HTTP_X_SCRIPT_NAME"]
+    environ["REMOTE_ADDR"] = environ.get("HTTP_X_ADDRESS", environ["REMOTE_ADDR"])
     return limited(environ, start_response)
 
 
