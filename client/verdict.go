@@ -239,7 +239,7 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 			Allowed: r.GetAllowed(), Policy: r.GetPolicy(), LimitName: r.GetLimitName(),
 			Algorithm: word(r.GetAlgorithm().String(), "ALGORITHM_"),
 			Limit:     r.GetLimit(), Remaining: r.GetRemaining(),
-			Reset: duration(r.GetReset_()), Window: duration(r.GetWindow()), RetryAfter: duration(r.GetRetryAfter()), Wait: duration(r.GetWait()),
+			Reset: duration(r.GetReset_()), Window: window(r.GetWindow()), RetryAfter: duration(r.GetRetryAfter()), Wait: duration(r.GetWait()),
 			Degraded: r.GetDegraded(), DegradedReason: word(r.GetDegradedReason().String(), "DEGRADED_REASON_"),
 			Permit: r.GetPermit(),
 		},
@@ -254,7 +254,7 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 			Allowed: o.GetAllowed(), Policy: o.GetPolicy(), LimitName: o.GetLimitName(),
 			Algorithm: word(o.GetAlgorithm().String(), "ALGORITHM_"),
 			Limit:     o.GetLimit(), Remaining: o.GetRemaining(),
-			Reset: duration(o.GetReset_()), Window: duration(o.GetWindow()), RetryAfter: duration(o.GetRetryAfter()), Wait: duration(o.GetWait()),
+			Reset: duration(o.GetReset_()), Window: window(o.GetWindow()), RetryAfter: duration(o.GetRetryAfter()), Wait: duration(o.GetWait()),
 			Degraded: o.GetDegraded(), DegradedReason: word(o.GetDegradedReason().String(), "DEGRADED_REASON_"),
 			Shadow: o.GetMode() == weirv1.Mode_MODE_SHADOW, Permit: o.GetPermit(),
 		})
@@ -270,6 +270,14 @@ func word(name, prefix string) string {
 		return ""
 	}
 	return strings.ToLower(name)
+}
+
+// window returns a limit's window to the nanosecond. Rounded up further, it would understate the quota of a second.
+func window(seconds float64) time.Duration {
+	if seconds < 0 || seconds > time.Hour.Seconds() {
+		return duration(seconds)
+	}
+	return time.Duration(math.Round(seconds * float64(time.Second)))
 }
 
 // duration returns seconds of the protocol, which are whole microseconds, as a
