@@ -122,6 +122,18 @@ browser: ## the dashboard in Chromium: every page, live updates, the keyboard, W
 frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module of their own
 	cd examples/frameworks && $(GO) test .
 
+.PHONY: sdk
+sdk: ## the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs
+	sdk/build.sh dist/sdk
+
+.PHONY: sdk-test
+sdk-test: build ## install both packages, and run applications with them against real nodes; RUN=flask for some
+	GO='$(GO)' sdk/test/run.sh -k '$(RUN)'
+
+.PHONY: bench-sdk
+bench-sdk: build ## a check from Python and Node.js beside INCR of redis-server
+	GO='$(GO)' sdk/test/run.sh bench
+
 .PHONY: gubernator
 gubernator: ## Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
 	cd internal/test/gubernator && $(GO) test -count=1 -v -run='$(RUN)' . -args $(FLAGS)
@@ -236,7 +248,7 @@ lint-go: ## golangci-lint, also in the modules of tests
 	lint=$$($(GO) tool -modfile=tools/lint/go.mod -n golangci-lint) && for dir in . $(TEST_MODULES); do (cd $$dir && $$lint run) || exit; done
 
 .PHONY: lint-examples
-lint-examples: ## lint the Python and Node.js examples and check their types; needs Debian's flake8, mypy, eslint and node-typescript
+lint-examples: ## lint the Python and Node.js packages and examples, and check their types; .ci/run needs lists the tools
 	internal/test/examples/lint.sh
 
 # A Node.js that is not Debian's does not look for Debian's modules by itself.
@@ -265,7 +277,7 @@ TRIMPATH ?= -trimpath
 PACK = GO='$(GO)' TRIMPATH='$(TRIMPATH)' IMAGE='$(IMAGE)' deploy/release/build.sh
 
 .PHONY: release
-release: ## archives, .deb, .rpm, images, SBOMs and checksums in dist/release/: VERSION=v1.2.3, PLATFORMS=linux/amd64 for some
+release: ## archives, .deb, .rpm, images, client packages, SBOMs and checksums in dist/release/: VERSION=v1.2.3, PLATFORMS=linux/amd64 for some
 	$(PACK) release
 
 # It leaves out -trimpath and keeps Go's own CGO_ENABLED, so that it compiles nothing of weir anew.

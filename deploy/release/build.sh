@@ -143,6 +143,8 @@ release() {
 	trap 'rm -rf "$work"' EXIT
 	out=$work/out
 	mkdir "$out"
+	step "the packages for Python and Node.js"
+	sdk/build.sh "$out" "$version"
 	for platform in $(printf '%s\n' "${platforms[@]}" | sort -u); do
 		os=${platform%/*} arch=${platform#*/}
 		name=weir_${version#v}_${os}_$arch
@@ -160,7 +162,7 @@ release() {
 			docker image rm "weir:$version-$arch" >/dev/null
 		fi
 	done
-	(cd "$out" && sha256sum weir_* >SHA256SUMS)
+	(cd "$out" && sha256sum weir[_-]* >SHA256SUMS)
 
 	rm -rf "dist/release/$version"
 	mv "$out" "dist/release/$version"

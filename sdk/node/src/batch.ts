@@ -1,0 +1,73 @@
+// Concurrent checks share one call.
+
+import { Cluster, OVERLOADED } from "./cluster.js";
+import { BadRequest, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { Json, readVerdict, Verdict } from "./verdict.js";
+
+const MAX_CHECKS = 256;
+const MAX_LENGTH = 256 << 10; // characters, each of up to three bytes; a node reads 1 MiB
+const BUSY = 4; // calls in flight, from which on a new batch waits a millisecond for more checks
+const GRPC_ERRORS: Record<number, typeof WeirError> = { 3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused };
+
+type Result = Verdict | WeirError;
+
+interface Batch {
+  checks: string[];
+  length: number;
+  results: Promise<Result[]>;
+}
+
+/** Collects either checks that are safe to repeat, or checks that are not. */
+export class Batcher {
+  private open?: Batch;
+  private inFlight = 0;
+
+  constructor(private readonly cluster: Cluster, private readonly repeatable: boolean) {}
+
+  async check(check: string): Promise<Verdict> {
+    if (!this.open || this.open.checks.length === MAX_CHECKS || this.open.length + check.length > MAX_LENGTH) {
+      const checks: string[] = [];
+      this.open = { checks, length: 0, results: this.sendSoon(checks) };
+    }
+    this.open.length += check.length;
+    const place = this.open.checks.push(check) - 1;
+    const result = (await this.open.results)[place];
+    if (result instanceof WeirError) throw result;
+    return result;
+  }
+
+  private async sendSoon(checks: string[]): Promise<Result[]> {
+    await (this.inFlight === 0 ? undefined :
+      new Promise((go) => (this.inFlight < BUSY ? setImmediate(go) : setTimeout(go, 1))));
+    if (this.open?.checks === checks) this.open = undefined;
+    const deadline = performance.now() + this.cluster.timeout;
+    this.inFlight++;
+    try {
+      return await this.send(checks, false, deadline);
+    } catch (error) {
+      // One malformed check can make a node refuse the whole batch, which then has had no effect.
+      if (!(error instanceof BadRequest && error.message.startsWith("requests["))) throw error;
+      const alone = checks.map((check) => this.send([check], false, deadline).catch((own: WeirError) => [own]));
+      return (await Promise.all(alone)).flat();
+    } finally {
+      this.inFlight--;
+    }
+  }
+
+  /** Sends checks in one call. */
+  async send(checks: string[], together: boolean, deadline?: number): Promise<Result[]> {
+    const [route, body, expect] = checks.length === 1 ? ["POST /v1/check", checks[0], "allowed"] :
+      ["POST /v1/check/batch", `{"together":${together},"requests":[${checks.join()}]}`, "responses"];
+    const data = await this.cluster.call({ route, body, again: this.repeatable ? body : undefined, expect }, deadline);
+    const items: Json[] = data.responses ?? [data];
+    if (items.length !== checks.length) {
+      throw new UnknownOutcome(`got ${items.length} verdicts for ${checks.length} checks`);
+    }
+    return items.map((item) => (item.error ? this.errorOf(item.error) : readVerdict(item)));
+  }
+
+  private errorOf({ code, field, message }: Json): WeirError {
+    const otherwise = this.repeatable || message.startsWith(OVERLOADED) ? Unavailable : UnknownOutcome;
+    return new (GRPC_ERRORS[code] ?? otherwise)(field ? `${field}: ${message}` : message);
+  }
+}

@@ -1,0 +1,43 @@
+import type { Verdict } from "./verdict.js";
+
+/** The base of this package's errors. */
+export class WeirError extends Error {
+  override name = this.constructor.name;
+}
+
+/** The request is malformed. It never fails open, because a visitor may have caused it. */
+export class BadRequest extends WeirError {}
+
+/** The nodes do not accept the credential, or it lacks the role or the domain. */
+export class Refused extends WeirError {}
+
+/** No node answered in time. */
+export class Unavailable extends WeirError {}
+
+/** A call that is not safe to repeat got no answer. It may have had its effect. */
+export class UnknownOutcome extends Unavailable {}
+
+/** There is no room for a reservation or a permit. */
+export class Denied extends WeirError {
+  constructor(readonly verdict: Verdict) {
+    super(`denied: ${verdict.reason} ${verdict.policy}`.trim());
+  }
+}
+
+export const messageOf = (error: unknown): string => (error instanceof Error && error.message) || String(error);
+
+/** Returns a function that logs each message once a minute, and at most 16 different ones. */
+export function errorLog(): (error: WeirError) => void {
+  const seen = new Set<string>();
+  let until = 0;
+  return ({ message }) => {
+    if (performance.now() >= until) {
+      seen.clear();
+      until = performance.now() + 60_000;
+    }
+    if (!seen.has(message) && seen.size < 16) {
+      seen.add(message);
+      console.warn(`weir: ${message}`);
+    }
+  };
+}

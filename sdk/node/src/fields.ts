@@ -1,0 +1,103 @@
+// A verdict in HTTP, as the Go package httpverdict writes it. sdk/test/cases.json keeps the two equal.
+
+import { limitsOf, LimitStatus, Verdict } from "./verdict.js";
+
+const MAX_LIMITS = 8;
+const MAX_FIELD = 800; // bytes
+const PROBLEM_TYPES = "https://iana.org/assignments/http-problem-types#";
+
+interface Denial {
+  status: number;
+  contentType: string;
+  body: string;
+}
+
+function problem(status: number, type: string, title: string, detail: string, violated: string[] = []): Denial {
+  const body = { type, title, status, detail, "violated-policies": violated.length > 0 ? violated : undefined };
+  return { status, contentType: "application/problem+json", body: `${JSON.stringify(body)}\n` };
+}
+
+const MALFORMED = problem(400, "about:blank", "Bad request", "the path or an attribute of the request is malformed");
+const UNAVAILABLE = problem(503, `${PROBLEM_TYPES}temporary-reduced-capacity`, "Temporarily reduced capacity",
+  "the request cannot be counted at the moment, and its policy admits nothing uncounted");
+
+/** Returns the enforcing limits, with names that are unique in any letter case. */
+function namedLimits(verdict: Verdict): { name: string; status: LimitStatus }[] {
+  const limits = limitsOf(verdict).filter((status) => status.mode !== "shadow");
+  const named = limits.map((status) => {
+    const several = limits.some((other) => other.policy === status.policy && other.limitName !== status.limitName);
+    return { name: several ? `${status.policy}/${status.limitName}` : status.policy, status };
+  });
+  const ordered = [...named].sort((a, b) => a.status.window - b.status.window || a.status.limit - b.status.limit ||
+    Number(a.name > b.name) - Number(a.name < b.name));
+  const seen = new Map<string, number>();
+  for (const limit of ordered) {
+    const number = (seen.get(limit.name.toLowerCase()) ?? 0) + 1;
+    seen.set(limit.name.toLowerCase(), number);
+    if (number > 1) limit.name += `#${number}`;
+  }
+  return named.slice(0, MAX_LIMITS);
+}
+
+const seconds = (time: number) => Math.max(Math.ceil(time - 5e-10), 1);
+const retryAfter = (v: Verdict) => (v.allowed || !v.policy || v.retryAfter < 0 ? 0 : seconds(v.retryAfter));
+
+function policyItem({ algorithm, limit, window }: LimitStatus): string {
+  if (window <= 0) return `;q=${limit}${algorithm === "concurrency" ? ';qu="concurrent-requests"' : ""}`;
+  const quota = limit * (Math.ceil(window) / window);
+  const rounding = quota / (window * 1e9); // the window is rounded to a nanosecond
+  return `;q=${Math.ceil(quota) - quota <= rounding ? Math.ceil(quota) : Math.floor(quota)};w=${Math.ceil(window)}`;
+}
+
+/** Returns the seconds until there is more quota, or 0 if that is not known. */
+function nextQuota(s: LimitStatus): number {
+  if (!s.allowed && s.retryAfter >= 0) return seconds(s.retryAfter);
+  if (s.remaining >= s.limit) return 0;
+  if (s.algorithm === "fixed_window") return seconds(s.reset);
+  if (!s.algorithm.endsWith("_bucket") || s.window <= 0) return 0;
+  return seconds(s.reset - (s.window / s.limit) * (s.limit - s.remaining - 1));
+}
+
+function limitItem(s: LimitStatus, retry: number): string {
+  const time = (name: string, value: number) => (value > 0 && (!retry || value <= retry) ? `;${name}=${value}` : "");
+  const left = Math.max(Math.min(s.remaining, s.limit), 0);
+  const more = nextQuota(s);
+  let window = 0;
+  if (s.algorithm !== "concurrency" && s.limit > 0) {
+    window = s.allowed ? Math.max(more || Math.ceil(s.reset), Math.ceil((s.window * left) / s.limit)) : more;
+  }
+  return `;r=${left}${time("t", more)};a=${left}${time("w", window)}`;
+}
+
+export function fields(verdict: Verdict): [string, string][] {
+  if (verdict.reason === "unavailable") return [["Retry-After", "1"]];
+  const retry = retryAfter(verdict);
+  let [policies, limits] = ["", ""];
+  for (const { name, status } of namedLimits(verdict)) {
+    const item = policies ? `, "${name}"` : `"${name}"`;
+    const longer = [policies + item + policyItem(status), limits + item + limitItem(status, retry)];
+    if (longer.some((value) => value.length > MAX_FIELD)) break;
+    [policies, limits] = longer;
+  }
+  const found: [string, string][] = policies ? [["RateLimit-Policy", policies], ["RateLimit", limits]] : [];
+  if (retry) found.push(["Retry-After", String(retry)]);
+  for (const [name, text] of Object.entries((!verdict.allowed && verdict.response?.headers) || {})) {
+    found.push([name, Buffer.from(text).toString("latin1")]); // servers send each character as one byte
+  }
+  return found;
+}
+
+export function denial(v: Verdict): Denial {
+  if (v.reason === "malformed") return MALFORMED;
+  if (v.reason === "unavailable") return UNAVAILABLE;
+  if (v.response?.body) return v.response;
+  const limit = `limit "${v.limitName}" of policy "${v.policy}"`;
+  let detail = `${limit} has no room: try again in ${retryAfter(v)} s`;
+  if (v.limit === 0) {
+    detail = "requests like this one are not admitted: it will not help to repeat it";
+  } else if (v.retryAfter < 0) {
+    detail = `${limit} admits ${v.limit} at once, less than this request needs: it will not help to repeat it`;
+  }
+  const violated = namedLimits(v).filter(({ status }) => !status.allowed).map(({ name }) => name);
+  return problem(v.response?.status ?? 429, `${PROBLEM_TYPES}quota-exceeded`, "Too many requests", detail, violated);
+}

@@ -1,0 +1,117 @@
+import { createHash } from "node:crypto";
+import { BadRequest } from "./errors.js";
+import type { Json } from "./verdict.js";
+
+const MAX_VALUE = 2048; // bytes of an attribute or a key
+const MAX_ATTRIBUTES = 32;
+const DIGEST_SIZE = 71;
+export const MAX_HITS = 2 ** 32 - 1;
+
+/** An empty value is left out. A list of several values, as of a repeated parameter, is a BadRequest. */
+export type Value = string | readonly string[] | number | bigint | boolean | null | undefined;
+export type Attributes = Readonly<Record<string, Value>>;
+export type Subject = Attributes | Limit;
+export type Algorithm =
+  "token_bucket" | "leaky_bucket" | "fixed_window" | "sliding_window" | "sliding_log" | "concurrency";
+/** The hits of a request, or a number for each cost attribute, in which "" stands for the hits. */
+export type Cost = number | Readonly<Record<string, number>>;
+
+/**
+ * A limit in code, as `new Limit("ann", "10/m")`, by default a sliding window. Limits with the same name and key share
+ * one count, and the default name is made of the algorithm and the rate. For concurrency, "2/m" is two permits that
+ * expire after a minute.
+ */
+export class Limit {
+  constructor(
+    readonly key: Value,
+    readonly rate: string,
+    readonly options: { name?: string; algorithm?: Algorithm; burst?: number } = {},
+  ) {}
+}
+
+const MILLISECONDS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 };
+const RATE = /^(\d+(?:_\d+)*)\/(?:(second|minute|hour|day|week|[smhdw])|((?:\d+(?:ms|[smhdw]))+))$/;
+
+/** Returns the count and the period in milliseconds. */
+export function parseRate(rate: string): [number, number] {
+  const [, count = "", word, duration] = RATE.exec(rate) ?? [];
+  let period = word ? MILLISECONDS[word[0]] : 0;
+  for (const [, number, unit] of duration?.matchAll(/(\d+)(\D+)/g) ?? []) period += Number(number) * MILLISECONDS[unit];
+  if (period > 0) return [Number(count.replaceAll("_", "")), period];
+  throw new BadRequest(`"${rate}" is not a rate: write 10/s, 100/15m or 1000/day, and use a policy for months`);
+}
+
+export function toText(name: string, value: Value): string {
+  if (Array.isArray(value) && value.length <= 1) value = value[0];
+  if (value === null || value === undefined) return "";
+  if (typeof value === "object" || typeof value === "function") {
+    throw new BadRequest(`${name} is an object, a promise or a list: give one string or number`);
+  }
+  if (typeof value === "number" && String(value).includes("e-")) return value.toFixed(12).replace(/\.?0+$/, "");
+  return String(value).replace(/\p{Surrogate}/gu, "\ufffd");
+}
+
+const digest = (data: string | Buffer) => `sha256:${createHash("sha256").update(data).digest("hex")}`;
+const fits = (text: string, most = MAX_VALUE) => Buffer.byteLength(text) <= most;
+
+/** Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply. */
+function shortPath(path: string): string {
+  for (const most of [MAX_VALUE, DIGEST_SIZE]) {
+    path = path.split("/").map((part) => (fits(part, most) ? part : digest(part))).join("/");
+    if (fits(path)) return path;
+  }
+  const raw = Buffer.from(path);
+  const half = (MAX_VALUE - DIGEST_SIZE) >> 1;
+  const [head, tail] = [raw.lastIndexOf("/", half - 1) + 1, raw.indexOf("/", -half)];
+  return `${raw.subarray(0, head)}${digest(raw.subarray(head, tail))}${raw.subarray(tail)}`;
+}
+
+/** Returns the start and the end of a hashed value, which nodes compare with globs. */
+function ends(text: string): string {
+  const raw = Buffer.from(text);
+  const half = (MAX_VALUE - 1) >> 1;
+  const seam = raw.subarray(half, -half).includes("/") ? "/" : "?";
+  return `${raw.subarray(0, half)}${seam}${raw.subarray(-half)}`.replaceAll("\ufffd", "");
+}
+
+/** Refuses a promise, a Map and the like: they have no entries, so no policy would apply. */
+export function entriesOf(attributes: Attributes): [string, string][] {
+  if (Object.prototype.toString.call(attributes) !== "[object Object]") {
+    throw new TypeError("weir: attributes must be a plain object; await a promise first");
+  }
+  return Object.keys(attributes).map((name): [string, string] => [name, toText(name, attributes[name])])
+    .filter(([, text]) => text);
+}
+
+/** Hashes the values that a node would refuse, as the Go package httpattr does. */
+function encodeAttributes(attributes: Attributes): Json {
+  const entries = entriesOf(attributes);
+  for (const entry of entries.filter(([, text]) => !fits(text))) {
+    const [name, text] = entry;
+    entry[1] = name === "path" ? shortPath(text) : digest(text);
+    if (entries.length < MAX_ATTRIBUTES) entries.push([`weir.ends:${name}`.slice(0, 64), ends(text)]);
+  }
+  return Object.fromEntries(entries);
+}
+
+export function encode(domain: string, subject: Subject, hits = 1, flags: Json = {}): string {
+  if (!Number.isInteger(hits) || hits < 1 || hits > MAX_HITS) { // a node would read 0 as 1
+    throw new BadRequest(`hits is ${hits}: give a whole number from 1 to ${MAX_HITS}`);
+  }
+  if (!(subject instanceof Limit)) {
+    return JSON.stringify({ domain, hits, attributes: encodeAttributes(subject), ...flags });
+  }
+  const [count, period] = parseRate(subject.rate);
+  const { algorithm = "sliding_window", name = `${algorithm}:${count}:${period}ms`, burst } = subject.options;
+  const key = toText("the key", subject.key);
+  const limit = { name, key: fits(key) ? key : digest(key), algorithm, count, period: period / 1000, burst };
+  return JSON.stringify({ domain, hits, limit, ...flags });
+}
+
+/** Returns a cost by name, or throws if it has no valid number. */
+export function namedCosts(cost: Cost): Record<string, number> {
+  const costs = typeof cost === "number" ? { "": cost } : { ...cost };
+  const numbers = Object.values(costs);
+  if (numbers.length > 0 && numbers.every((n) => Number.isFinite(n) && n >= 0)) return costs;
+  throw new BadRequest("give a cost as numbers that are not negative");
+}

@@ -1,0 +1,79 @@
+/** An object of a node's JSON. */
+export type Json = Record<string, any>;
+
+/** What one limit says of a request. Times are in seconds. */
+export interface LimitStatus {
+  allowed: boolean;
+  /** It is empty if no limit applied. */
+  policy: string;
+  limitName: string;
+  algorithm: string;
+  limit: number;
+  remaining: number;
+  reset: number;
+  /** It is -1 if the request can never be admitted. */
+  retryAfter: number;
+  /** The time until the request's turn at a leaky bucket. */
+  wait: number;
+  window: number;
+  degraded: boolean;
+  degradedReason: string;
+  mode: "enforce" | "shadow";
+  permit: string;
+}
+
+/** The answer to a request, with the numbers of the deciding limit. */
+export interface Verdict extends LimitStatus {
+  reason: "ok" | "limited" | "no_policy" | "blocked" | "exempt" | "unavailable" | "malformed";
+  policyVersion: number;
+  others: LimitStatus[];
+  by: string;
+  response?: { status: number; contentType: string; body: string; headers: Record<string, string> };
+  reservation: string;
+}
+
+/** What one key used of one limit in a day or month. */
+export interface UsageRow {
+  period: string;
+  policy: string;
+  limitName: string;
+  key: Record<string, string>;
+  client: Record<string, string>;
+  used: number;
+  unit: string;
+  denied: number;
+  /** It is empty if the row is exact. */
+  mark: string;
+  id: string;
+}
+
+/** A customer's rows of the ledger. If lossy is set, counts were lost and rows may be missing. */
+export interface Usage {
+  rows: UsageRow[];
+  lossy: boolean;
+}
+
+export const readStatus = (j: Json): LimitStatus => ({
+  allowed: j.allowed ?? true, policy: j.policy ?? "", limitName: j.limit_name ?? "", algorithm: j.algorithm ?? "",
+  limit: j.limit ?? 0, remaining: j.remaining ?? 0, reset: j.reset ?? 0, retryAfter: j.retry_after ?? 0,
+  wait: j.wait ?? 0, window: j.window ?? 0, degraded: j.degraded ?? false, degradedReason: j.degraded_reason ?? "",
+  mode: j.mode ?? "enforce", permit: j.permit ?? "",
+});
+
+export const readVerdict = (j: Json): Verdict => Object.assign(readStatus(j), {
+  reason: j.reason, policyVersion: j.policy_version ?? 0, others: (j.others ?? []).map(readStatus), by: j.by ?? "",
+  reservation: j.reservation ?? "",
+  response: j.response && {
+    status: j.response.status, contentType: j.response.content_type ?? "", body: j.response.body ?? "",
+    headers: j.response.headers ?? {},
+  },
+});
+
+export const readRow = (j: Json): UsageRow => ({
+  period: j.period, policy: j.policy ?? "", limitName: j.limit_name ?? "", key: j.key ?? {}, client: j.client ?? {},
+  used: Number(j.used ?? 0), unit: j.unit ?? "", denied: Number(j.denied ?? 0), mark: j.mark ?? "", id: j.id ?? "",
+});
+
+export const malformed = (): Verdict => readVerdict({ allowed: false, reason: "malformed", retry_after: -1 });
+
+export const limitsOf = (v: Verdict): LimitStatus[] => [v, ...v.others].filter((status) => status.policy);

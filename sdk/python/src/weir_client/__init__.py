@@ -1,0 +1,13 @@
+"""Client for the weir rate limiter. The modules asgi, wsgi, fastapi, flask and django have its middleware."""
+
+from ._client import AsyncClient, AsyncReservation, Client, Reservation
+from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
+from ._gate import Admission
+from ._request import Attributes, Limit, Request
+from ._verdict import LimitStatus, Usage, UsageRow, Verdict
+
+__all__ = [
+    "Admission", "AsyncClient", "AsyncReservation", "Attributes", "BadRequest", "Client", "Denied", "Limit",
+    "LimitStatus", "Refused", "Request", "Reservation", "Unavailable", "UnknownOutcome", "Usage", "UsageRow",
+    "Verdict", "WeirError",
+]

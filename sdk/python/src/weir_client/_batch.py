@@ -1,0 +1,144 @@
+"""Concurrent checks share one call."""
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable, Sequence
+
+from ._cluster import OVERLOADED, Call, Cluster
+from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
+from ._io import IO, Blocking, Job, Looping
+from ._request import to_json
+from ._verdict import Json, Verdict, read_verdict
+
+MAX_CHECKS = 256
+MAX_BYTES = 512 << 10  # a node reads 1 MiB
+BUSY = 4  # calls in flight, from which on a new batch waits for more checks
+LINGER = 0.001  # seconds of that wait
+
+Result = Verdict | WeirError
+
+
+def read_item(item: Json, repeatable: bool) -> Result:
+    if "error" not in item:
+        return read_verdict(item)
+    error = item["error"]
+    message = f"{error['field']}: {error['message']}" if "field" in error else error["message"]
+    otherwise = Unavailable if repeatable or message.startswith(OVERLOADED) else UnknownOutcome
+    return {3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused}.get(error["code"], otherwise)(message)  # gRPC codes
+
+
+async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bool, deadline: float = 0,
+                 together: bool = False) -> list[Result]:
+    """Sends checks in one call."""
+    if len(checks) == 1:
+        route, body, expect = "POST /v1/check", checks[0], "allowed"
+    else:
+        route, expect = "POST /v1/check/batch", "responses"
+        body = f'{{"together":{to_json(together)},"requests":[{",".join(checks)}]}}'
+    data = await cluster.call(io, Call(route, body, body if repeatable else None, expect), deadline)
+    items = data.get("responses", (data,))
+    if len(items) != len(checks):
+        raise UnknownOutcome(f"got {len(items)} verdicts for {len(checks)} checks")
+    return [read_item(item, repeatable) for item in items]
+
+
+class Batch:
+    def __init__(self, repeatable: bool) -> None:
+        self.repeatable, self.deadline = repeatable, 0.0
+        self.checks: list[str] = []
+        self.size = 0
+        self.results: Sequence[Result] = ()
+        self.wakers: list[Callable[[], object]] = []
+
+    def result(self, place: int) -> Result:
+        return self.results[place] if self.results else UnknownOutcome("the call was interrupted")
+
+
+class Batcher:
+    """Collects the checks of one IO. Checks that are safe to repeat do not share a batch with others."""
+
+    def __init__(self, cluster: Cluster, io: Blocking | Looping, abandon: Callable[[Verdict], Job]) -> None:
+        self.cluster, self.io, self.abandon = cluster, io, abandon
+        self.lock = threading.Lock()  # guards open, its batches and in_flight
+        self.open: dict[bool, Batch] = {}
+        self.in_flight = 0
+
+    async def check(self, check: str, repeatable: bool) -> Verdict:
+        if isinstance(self.io, Looping):
+            batch, result = await self.in_loop(self.io, check, repeatable)
+        else:
+            batch, result = await self.in_thread(check, repeatable)
+        if isinstance(result, Verdict):
+            return result
+        # One malformed check can make a node refuse the whole batch, which then has had no effect.
+        if isinstance(result, BadRequest) and str(result).startswith("requests["):
+            [result] = await decide(self.cluster, self.io, [check], repeatable, batch.deadline)
+            if isinstance(result, Verdict):
+                return result
+        raise type(result)(*result.args)  # each caller gets its own traceback
+
+    async def in_thread(self, check: str, repeatable: bool) -> tuple[Batch, Result]:
+        done = threading.Lock()
+        done.acquire()
+        batch, place = self.join(check, repeatable, done.release)
+        if place == 0:
+            await self.send(batch)
+        else:
+            done.acquire(timeout=2 * self.cluster.timeout)
+        return batch, batch.result(place)
+
+    async def in_loop(self, io: Looping, check: str, repeatable: bool) -> tuple[Batch, Result]:
+        done: asyncio.Future[None] = io.loop.create_future()
+
+        def give_back() -> None:
+            result = batch.result(place)
+            if isinstance(result, Verdict):
+                io.spawn(self.abandon(result))
+
+        def wake() -> None:
+            if done.cancelled():
+                give_back()
+            else:
+                done.set_result(None)
+
+        batch, place = self.join(check, repeatable, wake)
+        if place == 0:
+            io.spawn(self.send(batch))  # in a task of its own, since this caller may be cancelled
+        try:
+            await done
+        except asyncio.CancelledError:
+            if not done.cancelled():
+                give_back()
+            raise
+        return batch, batch.result(place)
+
+    def join(self, check: str, repeatable: bool, wake: Callable[[], object]) -> tuple[Batch, int]:
+        with self.lock:
+            batch = self.open.get(repeatable)
+            if batch is None or len(batch.checks) == MAX_CHECKS or batch.size + len(check) > MAX_BYTES:
+                batch = self.open[repeatable] = Batch(repeatable)
+            batch.checks.append(check)
+            batch.wakers.append(wake)
+            batch.size += len(check)
+            return batch, len(batch.checks) - 1
+
+    async def send(self, batch: Batch) -> None:
+        try:
+            try:
+                if self.in_flight >= BUSY:
+                    await self.io.sleep(LINGER)
+            finally:
+                with self.lock:
+                    self.in_flight += 1
+                    if self.open.get(batch.repeatable) is batch:
+                        del self.open[batch.repeatable]
+            batch.deadline = time.monotonic() + self.cluster.timeout  # a busy event loop must not use up the time
+            batch.results = await decide(self.cluster, self.io, batch.checks, batch.repeatable, batch.deadline)
+        except WeirError as error:
+            batch.results = [error] * len(batch.checks)
+        finally:
+            with self.lock:
+                self.in_flight -= 1
+            for wake in batch.wakers:
+                wake()

@@ -1,0 +1,167 @@
+"""The calls of both clients."""
+
+import asyncio
+import os
+import time
+from collections.abc import Callable, Mapping, Sequence
+from urllib.parse import urlencode
+
+from ._batch import Batcher, Result, decide
+from ._cluster import Call, Cluster
+from ._errors import BadRequest, Denied, Refused, Unavailable, WeirError
+from ._io import IO, Blocking, Looping
+from ._request import Request, Subject, encode, to_json
+from ._verdict import Json, LimitStatus, Usage, UsageRow, Verdict, read_verdict
+
+FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
+MAX_JOBS = 10_000  # in the background; further callers wait for their own
+
+Costs = Mapping[str, float]
+
+
+def cost_number(cost: float) -> float:
+    if not isinstance(cost, (int, float)) or not 0 <= cost < 2**63:
+        raise BadRequest(f"a cost is {cost!r:.40}: give an int or a float that is not negative")
+    return int(cost) if cost == int(cost) else cost  # nodes do not read 40.0 as a whole number
+
+
+def settlement(hits: int | None, costs: Costs | None) -> Json:
+    body: Json = {} if hits is None else {"hits": cost_number(hits)}
+    if costs:
+        body["costs"] = {name: cost_number(cost) for name, cost in costs.items()}
+    if not body:
+        raise BadRequest("give hits or costs")
+    return body
+
+
+class Core:
+    def __init__(self, cluster: Cluster, blocking: bool, domain: str, fail_open: bool,
+                 report: Callable[[WeirError], None]) -> None:
+        self.cluster, self.blocking, self.domain = cluster, blocking, domain
+        self.fail_open, self.report = fail_open, report
+        self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
+        self.unmatched = 0
+
+    def batcher(self) -> Batcher:
+        """Returns the state of this process and event loop. A forked child must not use its parent's."""
+        loop = None if self.blocking else asyncio.get_running_loop()
+        batcher = self.batchers.get(loop)
+        if batcher is None or batcher.io.pid != os.getpid():
+            batcher = Batcher(self.cluster, Looping() if loop else Blocking(), self.abandon)
+            running = {other: kept for other, kept in self.batchers.items() if not (other and other.is_closed())}
+            self.batchers = {**running, loop: batcher}
+        return batcher
+
+    @property
+    def io(self) -> IO:
+        return self.batcher().io
+
+    async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
+        try:
+            verdict = await self.batcher().check(encode(self.domain, subject, hits, flags), not flags.get("reserve"))
+        except (Unavailable, Refused) as error:
+            return self.no_answer(error)
+        if self.unmatched < FIRST_CHECKS and verdict.policy != "_inline":
+            self.watch(verdict)
+        return verdict
+
+    def watch(self, verdict: Verdict) -> None:
+        """Reports a client that limits nothing. Nodes allow all requests of a domain that they do not know."""
+        self.unmatched += 1
+        if verdict.reason != "no_policy" or verdict.others:
+            self.unmatched = FIRST_CHECKS
+        elif self.unmatched == FIRST_CHECKS:
+            self.report(WeirError(f"no policy applied to the first {FIRST_CHECKS} checks: "
+                                  f"check the domain {self.domain} and the names of the attributes"))
+
+    def no_answer(self, error: WeirError) -> Verdict:
+        self.report(type(error)(f"requests {'pass without a limit' if self.fail_open else 'are denied'}: {error}"))
+        return Verdict(allowed=self.fail_open, reason="no_policy" if self.fail_open else "unavailable",
+                       degraded=True, degraded_reason="no_answer")
+
+    async def batch(self, requests: Sequence[Request], together: bool) -> list[Verdict]:
+        checks = [encode(r.domain or self.domain, r.subject, r.hits, {"peek": r.peek}) for r in requests]
+        try:
+            results = await decide(self.cluster, self.io, checks, True, together=together) if checks else []
+        except (Unavailable, Refused) as error:
+            return [self.no_answer(error)] * len(checks)
+        return [self.item(result) for result in results]
+
+    def item(self, result: Result) -> Verdict:
+        if isinstance(result, BadRequest):  # raising it would lose the verdicts and permits of the other requests
+            self.report(result)
+            return Verdict(allowed=False, reason="malformed", retry_after=-1)
+        return result if isinstance(result, Verdict) else self.no_answer(result)
+
+    async def acquire(self, subject: Subject, hits: int, reserve: bool) -> Verdict:
+        verdict = await self.check(subject, hits, reserve=reserve)
+        if not verdict:
+            raise Denied(verdict)
+        await self.await_turn(verdict)
+        return verdict
+
+    async def await_turn(self, verdict: Verdict) -> None:
+        """Sleeps for the wait of a leaky bucket."""
+        if verdict.wait > 0:
+            try:
+                await self.io.sleep(verdict.wait)
+            except BaseException:
+                await self.abandon(verdict)
+                raise
+
+    async def adjust(self, kind: str, subject: Subject, hits: int, idempotency_key: str) -> Verdict:
+        if not idempotency_key:
+            return await self.batcher().check(encode(self.domain, subject, hits, {kind: True}), False)
+        body = encode(self.domain, subject, hits, {kind: True, "idempotency_key": idempotency_key})
+        call = Call("POST /v1/check", body, body, "allowed")
+        return read_verdict(await self.cluster.persist(self.io, call, time.monotonic()))
+
+    async def settle(self, verdict: Verdict, cost: Json, since: float, repeat: bool = False) -> list[LimitStatus]:
+        if not verdict.reservation:
+            return []
+        body = {"reservation": verdict.reservation, **cost}
+        call = Call("POST /v1/settle", to_json(body), to_json({**body, "repeat": True}), sent=repeat)
+        data = await self.cluster.persist(self.io, call, since)
+        return [LimitStatus.from_json(limit) for limit in data.get("limits", ())]
+
+    async def finish(self, verdict: Verdict, cost: Json | None = None) -> None:
+        """Releases permits and settles a cost. It waits for one attempt, and retries go on in the background."""
+        since = time.monotonic()
+
+        async def job() -> None:
+            try:
+                try:
+                    if verdict.permits:
+                        body = to_json({"permits": verdict.permits})
+                        await self.cluster.persist(self.io, Call("POST /v1/release", body, body), since)
+                finally:
+                    if cost:
+                        await self.settle(verdict, cost, since)
+            except WeirError as error:
+                self.report(type(error)(f"a permit was not released, or a cost not settled: {error}"))
+
+        if verdict.permits or cost and verdict.reservation:
+            await (self.io.detach(job(), self.cluster.timeout) if len(self.io.jobs) < MAX_JOBS else job())
+
+    async def abandon(self, verdict: Verdict) -> None:
+        """Gives back what a cancelled caller holds."""
+        await self.finish(verdict, {"hits": 0})
+
+    async def usage(self, customer: str, period: str, by: str) -> Usage:
+        if not customer:
+            raise BadRequest("give a customer: an empty one would match all")
+        usage, query = Usage([], False), {"domain": self.domain, "key": customer, "period": period, "by": by}
+        while True:
+            route = "GET /v1/ledger?" + urlencode({name: value for name, value in query.items() if value})
+            page = await self.cluster.call(self.io, Call(route, "", ""), time.monotonic() + 30)
+            usage.rows += map(UsageRow.from_json, page.get("rows", ()))
+            usage.lossy |= page.get("lossy", False)
+            query["cursor"] = page.get("next_cursor", "")
+            if not query["cursor"]:
+                return usage
+
+    async def close(self) -> None:
+        while self.io.jobs:
+            await self.io.sleep(0.01)
+        for node in self.cluster.nodes:
+            self.io.disconnect(node)

@@ -1,0 +1,49 @@
+"""Errors, and the log that gets those which are not raised."""
+
+import logging
+import time
+
+from ._verdict import Verdict
+
+
+class WeirError(Exception):
+    """The base of this package's errors."""
+
+
+class BadRequest(WeirError, ValueError):
+    """The request is malformed. It never fails open, because a visitor may have caused it."""
+
+
+class Refused(WeirError):
+    """The nodes do not accept the credential, or it lacks the role or the domain."""
+
+
+class Unavailable(WeirError):
+    """No node answered in time."""
+
+
+class UnknownOutcome(Unavailable):
+    """A call that is not safe to repeat got no answer. It may have had its effect."""
+
+
+class Denied(WeirError):
+    """There is no room for a reservation or a permit."""
+
+    def __init__(self, verdict: Verdict) -> None:
+        super().__init__(verdict)
+        self.verdict = verdict
+
+
+class ErrorLog:
+    """Logs each message once a minute, and at most 16 different ones."""
+
+    def __init__(self) -> None:
+        self.seen: set[str] = set()
+        self.until = 0.0
+
+    def __call__(self, error: WeirError) -> None:
+        if time.monotonic() >= self.until:
+            self.seen, self.until = set(), time.monotonic() + 60
+        if str(error) not in self.seen and len(self.seen) < 16:
+            self.seen.add(str(error))
+            logging.getLogger("weir").warning("weir: %s", error)

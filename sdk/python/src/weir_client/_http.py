@@ -1,0 +1,88 @@
+"""The address of a node, and as much of HTTP/1.1 as its answers need. asyncio has no HTTP client of its own."""
+
+import re
+import ssl
+from urllib.parse import urlsplit
+
+MAX_ANSWER = 9 << 20  # bytes; the body of a node's answer has at most 8 MiB
+STATUS = re.compile(rb"http/1\.[01] (\d{3})")
+LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,10})")
+CHUNK = re.compile(rb"([0-9a-fA-F]{1,8})[^\r]*\r\n")
+
+
+class Node:
+    """A node's address and health. Times are those of time.monotonic."""
+
+    def __init__(self, url: str, key: str, tls: ssl.SSLContext | None, plaintext_key: bool) -> None:
+        if not re.fullmatch(r"https?://([\w.-]+|\[[\da-fA-F:.]+\])(:\d+)?/?", url, re.ASCII):
+            raise ValueError(f"weir: {url!r} is not the URL of a node: write one as http://127.0.0.1:7072")
+        parts = urlsplit(url)
+        self.url, self.host = url, parts.hostname or ""
+        self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        self.port = parts.port or (443 if self.tls else 80)
+        if not re.fullmatch(r"[!-~]*", key):
+            raise ValueError("weir: the key is not one word of ASCII")
+        if key and not (self.tls or plaintext_key or re.fullmatch(r"localhost|::1|127(\.\d+){3}", self.host)):
+            raise ValueError(f"weir: a key is not sent to {url} without TLS: use https://, or set plaintext_key")
+        self.fields = f"Host: {parts.netloc}\r\nContent-Type: application/json\r\n"
+        if key:
+            self.fields += f"Authorization: Bearer {key}\r\n"
+        self.paused_until = 0.0  # after it has refused a call for overload
+        self.timeouts = 0  # in a row
+        self.next_probe = 0.0
+
+    def message(self, route: str, body: str) -> bytes:
+        return f"{route} HTTP/1.1\r\n{self.fields}Content-Length: {len(body)}\r\n\r\n{body}".encode("ascii")
+
+
+class Answer:
+    """An answer that arrives in parts."""
+
+    def __init__(self) -> None:
+        self.status = 0
+        self.body = bytearray()
+        self.reusable = False  # whether the connection can take another request
+        self.length: int | None = None  # None if the body comes in chunks
+        self.unread = bytearray()
+
+    def feed(self, data: bytes) -> bool:
+        """Takes the next bytes, and reports whether the answer is complete."""
+        if not data:
+            raise ConnectionError("the connection was closed")
+        if len(self.unread) + len(self.body) + len(data) > MAX_ANSWER:
+            raise ConnectionError("the answer is too long")
+        self.unread += data
+        if not self.status and not self.read_head():
+            return False
+        if self.length is None:
+            return self.read_chunks()
+        if len(self.unread) < self.length:
+            return False
+        self.body = self.unread
+        return True
+
+    def read_head(self) -> bool:
+        if not b"HTTP/".startswith(self.unread[:5]):
+            raise ConnectionError("the answer is not HTTP/1: use the node's HTTP port")
+        end = self.unread.find(b"\r\n\r\n")
+        if end < 0:
+            return False
+        head = self.unread[:end].lower()
+        del self.unread[:end + 4]
+        status, length = STATUS.match(head), LENGTH.search(head)
+        if not status or not (length or b"\r\ntransfer-encoding: chunked" in head):
+            raise ConnectionError("the answer is not a node's: check the port, and whether it needs https://")
+        self.status, self.length = int(status[1]), int(length[1]) if length else None
+        self.reusable = head.startswith(b"http/1.1") and b"\r\nconnection: close" not in head
+        return True
+
+    def read_chunks(self) -> bool:
+        while chunk := CHUNK.match(self.unread):
+            start, size = chunk.end(), int(chunk[1], 16)
+            if size == 0:
+                return self.unread.endswith(b"\r\n\r\n")
+            if len(self.unread) < start + size + 2:
+                break
+            self.body += self.unread[start:start + size]
+            del self.unread[:start + size + 2]
+        return False

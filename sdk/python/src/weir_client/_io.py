@@ -1,0 +1,226 @@
+"""Waiting and connections, with threads and with asyncio.
+
+The rest of the package is written once, as coroutines over an IO. The coroutines of Blocking never suspend, so that
+run() completes them without an event loop.
+"""
+
+import asyncio
+import concurrent.futures as futures
+import os
+import select
+import socket
+import threading
+import time
+from abc import ABC, abstractmethod
+from collections import defaultdict, deque
+from collections.abc import Coroutine
+from typing import Any, TypeVar, cast
+
+from ._http import Answer, Node
+
+T = TypeVar("T")
+Job = Coroutine[Any, Any, None]
+
+MAX_IDLE = 64  # connections to one node
+IDLE_TIME = 30  # seconds; nodes and load balancers close idle connections later than this
+
+
+def run(coroutine: Coroutine[Any, Any, T]) -> T:
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        return cast(T, stop.value)
+    coroutine.close()
+    raise TypeError("weir: an async hook needs AsyncClient and the ASGI middleware")
+
+
+def time_left(deadline: float) -> float:
+    left = deadline - time.monotonic()
+    if left <= 0:
+        raise TimeoutError
+    return left
+
+
+class Connection(ABC):
+    idle_since = 0.0
+
+    @abstractmethod
+    async def exchange(self, message: bytes, deadline: float) -> Answer:
+        """Sends a request and reads its answer, or raises OSError."""
+
+    @abstractmethod
+    def alive(self) -> bool:
+        """Reports whether the node has kept the idle connection open."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """Closes the socket without sending anything, since a parent process may still use it."""
+
+
+class IO(ABC):
+    """The connections and background jobs of one client in one process and event loop."""
+
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self.idle: defaultdict[Node, deque[Connection]] = defaultdict(deque)
+        self.jobs: set[Any] = set()
+
+    def take(self, node: Node) -> Connection | None:
+        while True:
+            try:
+                connection = self.idle[node].pop()
+            except IndexError:
+                return None
+            if time.monotonic() < connection.idle_since + IDLE_TIME and connection.alive():
+                return connection
+            connection.close()
+
+    def keep(self, node: Node, connection: Connection, reusable: bool) -> None:
+        if reusable and len(self.idle[node]) < MAX_IDLE:
+            connection.idle_since = time.monotonic()
+            self.idle[node].append(connection)
+        else:
+            connection.close()
+
+    def disconnect(self, node: Node) -> None:
+        while connection := self.take(node):
+            connection.close()
+
+    @abstractmethod
+    async def connect(self, node: Node, deadline: float) -> Connection:
+        """Opens a connection, or raises OSError."""
+
+    @abstractmethod
+    async def sleep(self, seconds: float) -> None:
+        """Waits."""
+
+    @abstractmethod
+    async def detach(self, job: Job, patience: float) -> None:
+        """Runs a job in the background, and waits for it at most patience seconds."""
+
+
+class Socket(Connection):
+    def __init__(self, node: Node, deadline: float) -> None:
+        self.sock = socket.create_connection((node.host, node.port), time_left(deadline))
+        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if node.tls:
+            self.sock = node.tls.wrap_socket(self.sock, server_hostname=node.host)
+
+    async def exchange(self, message: bytes, deadline: float) -> Answer:
+        answer = Answer()
+        self.sock.settimeout(time_left(deadline))
+        self.sock.sendall(message)
+        while True:
+            self.sock.settimeout(time_left(deadline))
+            if answer.feed(self.sock.recv(65536)):
+                return answer
+
+    def alive(self) -> bool:
+        if not hasattr(select, "poll"):  # Windows; elsewhere select fails for descriptors above 1023
+            return not select.select([self.sock], [], [], 0)[0]
+        poll = select.poll()
+        poll.register(self.sock, select.POLLIN)
+        return not poll.poll(0)
+
+    def close(self) -> None:
+        self.sock.close()
+
+
+class Blocking(IO):
+    def __init__(self) -> None:
+        super().__init__()
+        self.workers = futures.ThreadPoolExecutor(64, "weir")
+
+    async def connect(self, node: Node, deadline: float) -> Connection:
+        result: futures.Future[Socket] = futures.Future()
+
+        def dial() -> None:
+            try:
+                result.set_result(Socket(node, deadline))
+            except OSError as error:
+                result.set_exception(error)
+
+        try:
+            threading.Thread(target=dial, daemon=True).start()  # a socket's timeout does not cover DNS
+        except RuntimeError:  # the interpreter is exiting
+            dial()
+        return result.result(time_left(deadline))
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    async def detach(self, job: Job, patience: float) -> None:
+        try:
+            future = self.workers.submit(lambda: run(job))
+        except RuntimeError:  # the interpreter is exiting
+            return await job
+        self.jobs.add(future)
+        future.add_done_callback(self.jobs.discard)
+        futures.wait([future], patience)
+
+
+class Stream(Connection, asyncio.BufferedProtocol):
+    transport: asyncio.Transport
+
+    def __init__(self) -> None:
+        self.buffer = memoryview(bytearray(16384))
+        self.answer = Answer()
+        self.waiter: asyncio.Future[Answer] | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast(asyncio.Transport, transport)
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self.buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        try:
+            if self.waiter is None or self.waiter.done():
+                self.close()
+            elif self.answer.feed(bytes(self.buffer[:nbytes])):
+                self.waiter.set_result(self.answer)
+        except OSError as error:
+            self.connection_lost(error)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if self.waiter and not self.waiter.done():
+            self.waiter.set_exception(exc or ConnectionError("the connection was closed"))
+
+    async def exchange(self, message: bytes, deadline: float) -> Answer:
+        loop = asyncio.get_running_loop()
+        timer = loop.call_later(time_left(deadline), self.connection_lost, TimeoutError())
+        self.answer, self.waiter = Answer(), loop.create_future()
+        try:
+            self.transport.write(message)
+            return await self.waiter
+        finally:
+            timer.cancel()
+
+    def alive(self) -> bool:
+        return not self.transport.is_closing()
+
+    def close(self) -> None:
+        if self.alive():
+            self.transport.abort()
+
+
+class Looping(IO):
+    def __init__(self) -> None:
+        super().__init__()
+        self.loop = asyncio.get_running_loop()
+
+    async def connect(self, node: Node, deadline: float) -> Connection:
+        async with asyncio.timeout(time_left(deadline)):
+            return (await self.loop.create_connection(Stream, node.host, node.port, ssl=node.tls))[1]
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    def spawn(self, job: Job) -> asyncio.Task[None]:
+        task = self.loop.create_task(job)
+        self.jobs.add(task)
+        task.add_done_callback(self.jobs.discard)
+        return task
+
+    async def detach(self, job: Job, patience: float) -> None:
+        await asyncio.wait([self.spawn(job)], timeout=patience)

@@ -1,0 +1,139 @@
+"""Requests and their JSON."""
+
+import functools
+import hashlib
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import KW_ONLY, dataclass
+from decimal import Decimal
+from typing import Literal
+from uuid import UUID
+
+from ._errors import BadRequest
+from ._verdict import Json
+
+MAX_VALUE = 2048  # bytes of an attribute or a key
+MAX_ATTRIBUTES = 32
+MAX_HITS = 2**32 - 1
+
+Value = str | bytes | int | float | Decimal | UUID | None
+Attributes = Mapping[str, Value]
+Algorithm = Literal["token_bucket", "leaky_bucket", "fixed_window", "sliding_window", "sliding_log", "concurrency"]
+
+MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000}
+RATE = re.compile(r"(\d+(?:_\d+)*)/(?:(second|minute|hour|day|week|[smhdw])|((?:\d+(?:ms|[smhdw]))+))", re.ASCII)
+
+to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+
+
+@dataclass
+class Limit:
+    """A limit in code, as Limit("ann", "10/m"). Limits with the same name and key share one count.
+
+    The default name is made of the algorithm and the rate. For concurrency, "2/m" is two permits that expire after
+    a minute.
+    """
+
+    key: Value
+    rate: str
+    _: KW_ONLY
+    name: str = ""
+    algorithm: Algorithm = "sliding_window"
+    burst: int = 0
+
+
+Subject = Attributes | Limit
+
+
+@dataclass
+class Request:
+    """One request of a batch. Without a domain, it has the client's."""
+
+    subject: Subject
+    hits: int = 1
+    peek: bool = False
+    domain: str = ""
+
+
+@functools.lru_cache(maxsize=256)
+def parse_rate(rate: str) -> tuple[int, int]:
+    """Returns the count and the period in milliseconds."""
+    found = RATE.fullmatch(rate)
+    if found:
+        parts = [("1", found[2][0])] if found[2] else re.findall(r"(\d+)(\D+)", found[3])
+        period = sum(int(number) * MILLISECONDS[unit] for number, unit in parts)
+        if period > 0:
+            return int(found[1]), period
+    raise BadRequest(f"{rate!r:.60} is not a rate: write 10/s, 100/15m or 1000/day, and use a policy for months")
+
+
+def to_bytes(name: str, value: Value) -> bytes:
+    if isinstance(value, str):
+        return value.encode(errors="surrogatepass")
+    if value is None or isinstance(value, bytes):
+        return value or b""
+    if isinstance(value, (int, UUID)):
+        return str(value).lower().encode()  # True is "true", as in policies
+    if isinstance(value, (float, Decimal)):
+        return format(Decimal(str(value)).normalize(), "f").encode()
+    raise TypeError(f"weir: {name} is a {type(value).__name__}: give a string or a number")
+
+
+def digest(raw: bytes) -> bytes:
+    return b"sha256:" + hashlib.sha256(raw).hexdigest().encode()
+
+
+def is_value(raw: bytes) -> bool:
+    return len(raw) <= MAX_VALUE and (raw.isascii() or raw.decode(errors="ignore").encode() == raw)
+
+
+def short_path(raw: bytes) -> bytes:
+    """Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply."""
+    size = len(digest(b""))
+    for most in (MAX_VALUE, size):
+        raw = b"/".join(part if len(part) <= most and is_value(part) else digest(part) for part in raw.split(b"/"))
+        if len(raw) <= MAX_VALUE:
+            return raw
+    half = (MAX_VALUE - size) // 2
+    head, tail = raw.rindex(b"/", 0, half) + 1, raw.index(b"/", -half)
+    return raw[:head] + digest(raw[head:tail]) + raw[tail:]
+
+
+def ends(raw: bytes) -> str:
+    """Returns the start and the end of a hashed value, which nodes compare with globs."""
+    raw, half = re.sub("[\udc80-\udcff]+", "?", raw.decode(errors="surrogateescape")).encode(), (MAX_VALUE - 1) // 2
+    if len(raw) > MAX_VALUE:
+        raw = raw[:half] + (b"/" if b"/" in raw[half:-half] else b"?") + raw[-half:]
+    return raw.decode(errors="ignore")
+
+
+def encode_attributes(attributes: Attributes) -> dict[str, str]:
+    """Leaves out empty values, and hashes those that a node would refuse, as the Go package httpattr does."""
+    values, hashed = {}, []
+    for name, value in attributes.items():
+        raw = to_bytes(name, value)
+        if not is_value(raw):
+            hashed.append((f"weir.ends:{name}"[:64], ends(raw)))
+            raw = short_path(raw) if name == "path" else digest(raw)
+        if raw:
+            values[name] = raw.decode()
+    values.update(hashed[:max(MAX_ATTRIBUTES - len(values), 0)])
+    return values
+
+
+def encode(domain: str, subject: Subject, hits: int, flags: Json) -> str:
+    if not isinstance(hits, int) or not 1 <= hits <= MAX_HITS:  # a node would read 0 as 1
+        raise BadRequest(f"hits is {hits!r:.40}: give a whole number from 1 to {MAX_HITS}")
+    body: Json = {"domain": domain, "hits": hits, **flags}
+    if isinstance(subject, Limit):
+        count, period = parse_rate(subject.rate)
+        key = to_bytes("the key", subject.key)
+        body["limit"] = {
+            "name": subject.name or f"{subject.algorithm}:{count}:{period}ms",
+            "key": (key if is_value(key) else digest(key)).decode(),
+            "algorithm": subject.algorithm, "count": count, "period": period / 1000, "burst": subject.burst,
+        }
+    else:
+        body["attributes"] = encode_attributes(subject)
+    return to_json(body)

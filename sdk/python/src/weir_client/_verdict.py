@@ -1,0 +1,87 @@
+"""What nodes answer. Times are in seconds."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+Json = dict[str, Any]
+
+
+@dataclass
+class Record:
+    @classmethod
+    def from_json(cls, data: Json) -> Self:
+        try:
+            return cls(**data)
+        except TypeError:  # a newer node has sent a field that this package does not know
+            return cls(**{name: value for name, value in data.items() if name in cls.__dataclass_fields__})
+
+
+@dataclass
+class LimitStatus(Record):
+    """What one limit says of a request. retry_after is -1 if the request can never be admitted."""
+
+    allowed: bool = True
+    policy: str = ""
+    limit_name: str = ""
+    algorithm: str = ""
+    limit: int = 0
+    remaining: int = 0
+    reset: float = 0
+    retry_after: float = 0
+    wait: float = 0
+    window: float = 0
+    degraded: bool = False
+    degraded_reason: str = ""
+    mode: str = "enforce"
+    permit: str = field(default="", repr=False)
+
+
+@dataclass
+class Verdict(LimitStatus):
+    """The answer to a request, with the numbers of the deciding limit. It is true if the request is allowed."""
+
+    reason: str = ""
+    policy_version: int = 0
+    others: Sequence[LimitStatus] = ()
+    by: str = ""
+    response: Mapping[str, Any] | None = None
+    reservation: str = field(default="", repr=False)
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+    @property
+    def permits(self) -> list[str]:
+        """The places that the request holds in concurrency limits."""
+        return [status.permit for status in (self, *self.others) if status.permit]
+
+
+def read_verdict(data: Json) -> Verdict:
+    verdict = Verdict.from_json(data)
+    verdict.others = [LimitStatus.from_json(other) for other in data.get("others", ())]
+    return verdict
+
+
+@dataclass
+class UsageRow(Record):
+    """What one key used of one limit in a day or month. mark is empty if the row is exact."""
+
+    period: str = ""
+    policy: str = ""
+    limit_name: str = ""
+    key: Mapping[str, str] = field(default_factory=dict)
+    client: Mapping[str, str] = field(default_factory=dict)
+    used: int = 0
+    unit: str = ""
+    denied: int = 0
+    mark: str = ""
+    id: str = ""
+
+
+@dataclass
+class Usage:
+    """A customer's rows of the ledger. If lossy is set, counts were lost and rows may be missing."""
+
+    rows: list[UsageRow]
+    lossy: bool

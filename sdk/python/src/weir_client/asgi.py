@@ -1,0 +1,106 @@
+"""ASGI middleware, for FastAPI, Starlette and others: app.add_middleware(Limiter(client))."""
+
+import copy
+from collections.abc import Awaitable, Callable, Iterable, MutableMapping
+from typing import Any
+
+from ._fields import denial
+from ._gate import Admission, Gate, Seen
+
+Scope = MutableMapping[str, Any]
+Message = MutableMapping[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+App = Callable[[Scope, Receive, Send], Awaitable[None]]
+
+
+def header(scope: Scope, name: str) -> str:
+    """Returns the first value of a request header, as Starlette does, or ""."""
+    wanted = name.lower().encode()
+    return next((str(value, "latin-1") for field, value in scope["headers"] if field == wanted), "")
+
+
+def _seen(scope: Scope) -> Seen:
+    root, path = scope.get("root_path", ""), scope["path"]
+    if not (path + "/").startswith(root + "/"):  # older servers and routers cut the prefix off
+        path = root + path
+    address = (scope.get("client") or [""])[0] or ""
+    return Seen(address, scope.get("method", "GET"), path, header(scope, "host"), header(scope, "x-forwarded-for"))
+
+
+def _encoded(fields: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
+    return [(name.lower().encode(), value.encode("latin-1")) for name, value in fields]
+
+
+def _with_cors(inner: Any, response: App) -> App:
+    """Wraps a denial in the application's CORSMiddleware, if that comes after this middleware."""
+    for _ in range(64):
+        if type(inner).__name__ == "CORSMiddleware":
+            cors = copy.copy(inner)
+            cors.app, response = response, cors
+            break
+        inner = getattr(inner, "app", None)
+    return response
+
+
+def _watched(send: Send, admission: Admission) -> Send:
+    last = "http.response.body"
+
+    async def watched(message: Message) -> None:
+        nonlocal last
+        if message["type"] in ("http.response.start", "http.response.trailers"):
+            headers = list(message.get("headers", ()))
+            admission._respond(message.get("status", admission._status),
+                               ((str(name, "latin-1"), str(value, "latin-1")) for name, value in headers))
+            message = {**message, "headers": headers + _encoded(admission.fields if "status" in message else ())}
+            if message.get("trailers"):
+                last = "http.response.trailers"
+        if message["type"] == last and not (message.get("more_body") or message.get("more_trailers")):
+            await admission._end()  # before the client can send its next request
+        await send(message)
+
+    return watched
+
+
+class Limiter(Gate[Scope]):
+    """Wraps an ASGI application. Hooks get the scope, and handlers find their Admission in request.state.weir."""
+
+    blocking = False
+
+    def __call__(self, app: App) -> App:
+        async def limited(scope: Scope, receive: Receive, send: Send) -> None:
+            if scope["type"] in ("http", "websocket"):
+                await self._serve(app, scope, receive, send)
+            else:
+                await app(scope, receive, send)
+
+        setattr(limited, "app", app)  # for _with_cors of a limiter further out
+        return limited
+
+    async def _serve(self, app: App, scope: Scope, receive: Receive, send: Send) -> None:
+        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, _seen(scope))
+        left = False
+
+        async def listen() -> Message:
+            nonlocal left
+            message = await receive()
+            left = left or message["type"].endswith(".disconnect")
+            return message
+
+        async def deny(scope: Scope, receive: Receive, send: Send) -> None:
+            status, content_type, body = denial(admission.verdict)
+            headers = _encoded([("content-type", content_type), ("content-length", str(len(body)))])
+            await send({"type": "http.response.start", "status": status, "headers": headers})
+            await send({"type": "http.response.body", "body": body})
+
+        if not admission.verdict:
+            if scope["type"] == "websocket":
+                return await send({"type": "websocket.close", "code": 1013})  # the server answers 403
+            app = _with_cors(app, await self.own_denial(scope, admission.verdict) or deny)
+        try:
+            await app(scope, listen, _watched(send, admission))
+        except Exception:
+            await admission._end(failed=not left and scope["type"] == "http")
+            raise
+        finally:
+            await admission._end()

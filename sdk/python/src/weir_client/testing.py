@@ -1,0 +1,33 @@
+"""A real node for the tests of an application."""
+
+import contextlib
+import os
+import re
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+
+@contextlib.contextmanager
+def serve(policies: str | Path | None = None, *, binary: str = "weir", args: Sequence[str] = ()) -> Iterator[str]:
+    """Runs `weir serve` on free ports, and yields its URL once it is ready.
+
+    policies is a file or folder, and args are further flags. The WEIR_ variables of this process are ignored.
+    """
+    ports = [f"--{name}-addr=127.0.0.1:0" for name in ("grpc", "http", "peer", "gossip")]
+    command = [binary, "serve", *ports, *(["--policies", str(policies)] if policies else []), *args]
+    env = {name: value for name, value in os.environ.items() if not name.startswith("WEIR_")}
+    with tempfile.TemporaryDirectory() as folder:
+        log = Path(folder, "log")
+        with log.open("ab") as output, subprocess.Popen(command, env=env, stdout=output, stderr=output) as process:
+            try:
+                deadline = time.monotonic() + 60
+                while not (ready := re.search(rb"(?ms), HTTP (\S+),.*^ready$", log.read_bytes())):
+                    if process.poll() is not None or time.monotonic() > deadline:
+                        raise RuntimeError(f"{binary} serve did not become ready: {log.read_text('utf-8')}")
+                    time.sleep(0.01)
+                yield f"http://{ready[1].decode()}"
+            finally:
+                process.kill()

@@ -1,0 +1,186 @@
+// The Node.js client. test_client.py starts the nodes and the relay of conftest.py, and names them in STAGE.
+/* global Request, Response */
+"use strict";
+
+const assert = require("node:assert/strict");
+const { randomUUID } = require("node:crypto");
+const { once } = require("node:events");
+const { readFileSync } = require("node:fs");
+const http = require("node:http");
+const { test } = require("node:test");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { inspect } = require("node:util");
+const { BadRequest, Client, Denied, Limit, middleware, RateLimitStore, Refused, UnknownOutcome, withLimit } =
+  require("weir-client");
+const { serve } = require("weir-client/testing");
+
+const { node, relay, secure, dead } = JSON.parse(process.env.STAGE);
+const newBudget = () => ({ user: randomUUID(), path: "/budget" });
+const setFaults = (...faults) => fetch(relay, { method: "PUT", body: JSON.stringify(faults) }).then((r) => r.text());
+const calls = () => fetch(relay).then((response) => response.json());
+
+function connect(nodes, options) {
+  const errors = [];
+  const onError = (error) => errors.push(error.message);
+  return Object.assign(new Client({ nodes, domain: "site", timeout: 10000, onError, ...options }), { errors });
+}
+
+async function eventually(holds) {
+  for (const deadline = Date.now() + 20000; !(await holds()); await sleep(20)) assert(Date.now() < deadline, holds);
+}
+
+async function listening(handler, use) {
+  const server = http.createServer(handler).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  try {
+    await use(`http://127.0.0.1:${server.address().port}`);
+  } finally {
+    server.close().closeAllConnections();
+  }
+}
+
+test("a limit in code", async () => {
+  const [weir, key] = [connect(node), randomUUID()];
+  for (const [rate, allowed] of [["2/m", true], ["2/minute", true], ["2/60s", false], ["2/h", true]]) {
+    assert.equal((await weir.limit(key, rate)).allowed, allowed, rate);
+  }
+  for (const odd of ["\ud800", "é".repeat(3000)]) assert.equal((await weir.limit(odd, "1_000/1h30m")).window, 5400);
+  for (const bad of [[key, "2/month"], [key, "1/0s"], [null, "1/s"], [{}, "1/s"], [key, "1/s", { hits: NaN }]]) {
+    await assert.rejects(weir.limit(...bad), BadRequest);
+  }
+  await assert.rejects(weir.check(Promise.resolve({})), /await a promise/);
+});
+
+test("costs and usage", async () => {
+  const [weir, budget] = [connect(node), newBudget()];
+  const reservation = await weir.reserve({ ...budget, tokens: 70 });
+  await assert.rejects(weir.reserve(budget, { hits: 70 }), Denied);
+  for (let i = 0; i < 2; i++) assert.equal((await reservation.settle({ tokens: 40 }))[0].remaining, 60);
+  await (await weir.reserve(budget, { hits: 50 })).cancel();
+  assert.equal((await weir.report(budget, { hits: 10 })).remaining, 50);
+  assert.equal((await weir.refund(budget, { hits: 5 })).remaining, 55);
+  assert.equal((await weir.usage(budget.user)).rows.reduce((sum, row) => sum + row.used, 0), 45);
+});
+
+test("batches", async () => {
+  const [weir, subject] = [connect(node), newBudget()];
+  await weir.batch([{ subject }, { subject: { path: "/closed/a" } }], { together: true });
+  const verdicts = await weir.batch([...Array(500).fill({ subject }), { subject: { ...subject, tokens: "many" } }]);
+  assert.deepEqual([99, 100, 500].map((i) => verdicts[i].reason), ["ok", "limited", "malformed"]);
+});
+
+test("concurrent checks share a batch that a bad check does not fail", async () => {
+  await setFaults();
+  const [weir, budget] = [connect(relay), newBudget()];
+  const verdicts = await Promise.all(Array.from({ length: 50 }, () => weir.check(budget)));
+  assert(verdicts.every((verdict, i) => verdict.remaining === 99 - i));
+  assert.equal((await calls()).length, 1);
+  const [good, bad] = await Promise.allSettled([weir.check(budget), weir.limit("a", "1/s", { algorithm: "none" })]);
+  assert(good.value.remaining === 49 && bad.reason instanceof BadRequest);
+});
+
+for (const fault of ["breaks", "drips", "foreign", "overloaded", "cut off"]) {
+  test(`checks leave a node: ${fault}`, async () => {
+    await setFaults(fault);
+    const weir = connect([dead, relay, node], { timeout: 2000, failOpen: false });
+    for (let i = 0; i < 3; i++) assert((await weir.check(newBudget())).allowed);
+    assert.equal((await calls()).length, 1);
+  });
+}
+
+test("only safe calls are repeated", async () => {
+  await setFaults("breaks", "breaks", "breaks", "", "", "breaks");
+  const [weir, budget] = [connect(relay), newBudget()];
+  await assert.rejects(connect([relay, node]).report(budget), UnknownOutcome);
+  await assert.rejects(connect([relay, node], { failOpen: false }).reserve(budget, { hits: 2 }), Denied);
+  await weir.report(budget, { hits: 4, idempotencyKey: "a" });
+  await (await weir.reserve(budget, { hits: 50 })).settle(8);
+  assert.deepEqual((await calls()).slice(-2).map((call) => call.repeat), [undefined, true]);
+  assert.equal((await weir.peek(budget)).remaining, 100 - 1 - 2 - 4 - 8);
+});
+
+test("overload pauses, and the connection is kept", async () => {
+  await setFaults("overloaded");
+  const [weir, began] = [connect(relay), Date.now()];
+  for (const reason of ["no_answer", ""]) assert.equal((await weir.check(newBudget())).degradedReason, reason);
+  assert(Date.now() - began >= 45);
+  assert.equal(new Set((await calls()).map((call) => call.port)).size, 1);
+});
+
+test("a silent node is skipped and found again", async () => {
+  await setFaults(...Array(20).fill("drips"));
+  const weir = connect(relay, { timeout: 100 });
+  for (let i = 0; i < 20; i++) assert((await weir.check(newBudget())).allowed);
+  assert((await calls()).length < 10);
+  assert.match(weir.errors[0], /pass without a limit.*timed out/);
+  await setFaults();
+  await eventually(async () => (await weir.check(newBudget())).reason === "ok");
+});
+
+test("permits are released after an error or an abort", async () => {
+  const [weir, slot] = [connect(relay), new Limit(randomUUID(), "1/h", { algorithm: "concurrency" })];
+  await assert.rejects(weir.withPermit(slot, () => weir.withPermit(slot, assert.fail)), Denied);
+  await setFaults("slow");
+  const caller = new AbortController();
+  const call = weir.withPermit(slot, assert.fail, { signal: caller.signal });
+  caller.abort();
+  await assert.rejects(call, { name: "AbortError" });
+  await eventually(async () => (await calls()).some((sent) => sent.permits) && (await weir.peek(slot)).allowed);
+});
+
+test("TLS and keys", async () => {
+  const [url, ca, key] = secure;
+  const tls = { ca: readFileSync(ca) };
+  assert.equal((await connect(url, { key, tls }).check(newBudget())).remaining, 99);
+  await assert.rejects(connect(url, { key: "wrong", tls }).report(newBudget()), Refused);
+  await assert.rejects(connect(url, { key }).report(newBudget()), /certificate/);
+  assert.throws(() => connect("http://weir.invalid", { key }), /without TLS/);
+  assert(!inspect(connect(url, { key }), { depth: 9 }).includes(key.trim()));
+});
+
+test("the store of express-rate-limit", async () => {
+  const store = new RateLimitStore(connect(node), { prefix: randomUUID() });
+  store.init({ windowMs: 3e10 });
+  for (const hits of [1, 2, 3]) assert.equal((await store.increment("a")).totalHits, hits);
+  await store.decrement("a");
+  const { totalHits, resetTime } = await store.get("a");
+  assert(totalHits === 2 && resetTime > new Date());
+  await store.resetKey("a");
+  assert.equal(await store.get("a"), undefined);
+  assert.equal((await new RateLimitStore(connect(dead)).increment("a")).totalHits, 1);
+  await assert.rejects(new RateLimitStore(connect(dead, { failOpen: false })).increment("a"));
+});
+
+test("what would leave requests unlimited is reported", async () => {
+  const weir = connect(node);
+  assert.throws(() => middleware(weir, { max: 5 }), /max is not an option/);
+  const limit = middleware(weir, { skip: async (req) => assert.notEqual(req.url, "/fails") });
+  await listening((req, res) => limit(req, res, () => res.end()), async (url) => {
+    await fetch(`${url}/getReport`, { headers: { "X-Forwarded-For": "203.0.113.7" } });
+    assert.equal((await fetch(`${url}/OWN/`)).status, 402);
+    assert.equal((await fetch(`${url}/fails`)).status, 500);
+  });
+  const handler = withLimit(weir, { rate: "1/h", name: randomUUID() }, () => Response.redirect("http://shop.example"));
+  for (const status of [302, 429]) assert.equal((await handler(new Request("http://shop.example"))).status, status);
+  for (const text of ["policy capitals was not applied", "X-Forwarded-For is ignored", "address is not known"]) {
+    await eventually(() => weir.errors.join().includes(text));
+  }
+  const typo = connect(node, { domain: "typo" });
+  for (let i = 0; i < 30; i++) await typo.check(newBudget());
+  assert(typo.errors.length === 1 && typo.errors[0].includes("domain typo"));
+});
+
+test("a client that leaves is not refunded, and a later cost is settled", async () => {
+  const [weir, budget, caller] = [connect(node), newBudget(), new AbortController()];
+  const limit = middleware(weir, { attributes: () => budget, hits: () => 30, counts: (status) => status === 401 });
+  await listening((req, res) => limit(req, res, () => {
+    res.on("close", () => setTimeout(req.weir.setCost, 20, 60));
+    caller.abort();
+  }), (url) => assert.rejects(fetch(url, { signal: caller.signal })));
+  await eventually(async () => (await weir.peek(budget)).remaining === 40);
+});
+
+test("the fixture says why a node does not start", async () => {
+  await assert.rejects(serve({ policies: "missing.yaml" }), /missing.yaml/);
+  await assert.rejects(serve({ binary: "./missing" }), /ENOENT/);
+});

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Builds both packages, installs them outside the checkout, and tests them against bin/weir.
+#
+#   run.sh [ARGUMENTS OF PYTEST]
+#   run.sh bench                   compares their latency with that of a Redis INCR
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+python=${PYTHON:-/usr/bin/python3} # Debian's modules are installed for this one
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$root"
+NODE_TYPES=$(sdk/node-types.sh)
+"${GO:-go}" build -o dist/sdk-test/goapp ./sdk/test/testdata/goapp
+
+# The packages are built from a clone of the working tree, so a file that git ignores cannot get into them.
+mkdir "$work/origin"
+git ls-files -z -co --exclude-standard sdk LICENSE | xargs -0 cp --parents -t "$work/origin"
+git -C "$work/origin" init --quiet
+git -C "$work/origin" add .
+git -C "$work/origin" -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet -m test
+git clone --quiet "file://$work/origin" "$work/clone"
+ln -s "$root/dist" "$work/clone/dist"
+"$work/clone/sdk/build.sh" "$work/packages"
+
+install() { "$python" -m pip install --quiet --root-user-action=ignore --no-index --no-build-isolation --target "$@"; }
+install "$work/from-wheel" "$work"/packages/*.whl
+install "$work/from-git" "git+file://$work/origin#subdirectory=sdk/python"
+diff -r -x __pycache__ "$work"/from-{wheel,git}/weir_client
+
+cp -R sdk/test "$work/test"
+cd "$work/test"
+echo '{}' >package.json
+npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz
+
+export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel NODE_PATH=/usr/share/nodejs NODE_TYPES
+unset "${!WEIR_@}"
+if [[ ${1:-} == bench ]]; then "$python" bench.py; else "$python" -m pytest --quiet --tb=short "$@"; fi

@@ -1,0 +1,249 @@
+"""Both Python clients. The last tests run those of the Node.js package against the same nodes."""
+
+import asyncio
+import json
+import os
+import ssl
+import subprocess
+import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from stage import eventually, free_address
+from weir_client import AsyncClient, BadRequest, Client, Denied, Limit, Refused, Request, UnknownOutcome, asgi, wsgi
+from weir_client.testing import serve
+
+
+class Awaited:
+    """Gives an AsyncClient and its reservations the methods of the synchronous ones."""
+
+    def __init__(self, target, run):
+        self.target, self.run = target, run
+
+    def __getattr__(self, name):
+        def call(*args, **options):
+            result = self.run(getattr(self.target, name)(*args, **options))
+            return Awaited(result, self.run) if name == "reserve" else result
+
+        return call
+
+
+@pytest.fixture(params=["threads", "asyncio"])
+def connect(request):
+    def connect(*nodes, **options):
+        errors = []
+        options = {"domain": "site", "timeout": 10, "on_error": errors.append, **options}
+        threads = request.param == "threads"
+        client = Client(nodes, **options) if threads else Awaited(AsyncClient(nodes, **options), runner.run)
+        client.errors = errors
+        clients.append(client)
+        return client
+
+    clients = []
+    with asyncio.Runner() as runner:
+        yield connect
+        for client in clients:
+            client.close()
+
+
+@pytest.fixture
+def budget():
+    return {"user": uuid.uuid4().hex, "path": "/budget"}
+
+
+def test_limit_in_code(connect, node):
+    weir, key = connect(node), uuid.uuid4()
+    assert [bool(weir.limit(key, rate)) for rate in ("2/m", "2/minute", "2/60s", "2/h")] == [True, True, False, True]
+    assert weir.limit("\ud800" * 3000, "1_000/1h30m").window == 5400
+    for bad in [(key, "2/month"), (key, "2/M"), (key, "0.5/s"), (key, "1/0s"), (None, "1/s"), (key, "1/s", 0)]:
+        with pytest.raises(BadRequest):
+            weir.limit(*bad)
+    with pytest.raises(TypeError, match="user is a dict"):
+        weir.check({"user": {}})
+
+
+def test_costs_and_usage(connect, node, budget):
+    weir = connect(node)
+    reservation = weir.reserve(budget | {"tokens": 70.0})
+    with pytest.raises(Denied):
+        weir.reserve(budget, 70)
+    assert [reservation.settle(costs={"tokens": 40.0})[0].remaining for _ in range(2)] == [60, 60]
+    weir.reserve(budget, 50).cancel()
+    assert weir.report(budget, 10).remaining == 50
+    assert weir.refund(budget, 5).remaining == 55
+    rows = weir.usage(budget["user"]).rows
+    assert (sum(row.used for row in rows), sum(row.denied for row in rows)) == (45, 1)
+
+
+def test_batch(connect, node, budget):
+    weir = connect(node)
+    assert not all(weir.batch([Request(budget), Request({"path": "/closed/a"})], together=True))
+    verdicts = weir.batch([Request(budget)] * 500 + [Request(budget | {"tokens": "many"})])
+    assert [v.reason for v in verdicts] == ["ok"] * 100 + ["limited"] * 400 + ["malformed"]
+
+
+@pytest.mark.parametrize("fault", ["breaks", "drips", "foreign", "overloaded"])
+def test_a_check_fails_over_and_stays(connect, node, relay, budget, fault):
+    relay.faults = [fault]
+    weir = connect("http://" + free_address(), relay.url, node, timeout=2)
+    assert [weir.check(budget).reason for _ in range(3)] == ["ok"] * 3
+    assert len(relay.calls) == 1
+
+
+def test_a_node_that_is_cut_off_is_left(connect, node, relay, budget):
+    relay.faults = ["cut off"] * 2
+    weir = connect(relay.url, node)
+    assert [weir.check(budget).degraded_reason for _ in range(2)] == ["own_right", ""]
+
+
+def test_only_safe_calls_are_repeated(connect, node, relay, budget):
+    relay.faults = ["breaks", "breaks", "breaks", "", "", "breaks"]
+    with pytest.raises(UnknownOutcome):
+        connect(relay.url, node).report(budget, 1)
+    with pytest.raises(Denied):
+        connect(relay.url, node, fail_open=False).reserve(budget, 2)
+    weir = connect(relay.url)
+    weir.report(budget, 4, idempotency_key="a")
+    weir.reserve(budget, 50).settle(8)
+    assert [call.get("repeat") for call in relay.calls[-2:]] == [None, True]
+    assert weir.peek(budget).remaining == 100 - 1 - 2 - 4 - 8
+
+
+def test_overload_pauses_and_the_connection_is_kept(connect, relay, budget):
+    relay.faults = ["overloaded"]
+    weir, began = connect(relay.url), time.monotonic()
+    assert [weir.check(budget).degraded_reason for _ in range(2)] == ["no_answer", ""]
+    assert time.monotonic() - began >= 0.05
+    assert len({call["port"] for call in relay.calls}) == 1
+
+
+def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
+    relay.faults = ["drips"] * 20
+    weir = connect(relay.url, timeout=0.1)
+    assert all(weir.check(budget) for _ in range(20)) and len(relay.calls) < 10
+    assert "pass without a limit" in str(weir.errors[0])
+    relay.faults = []
+    eventually(lambda: weir.check(budget).reason, "ok")
+
+
+def test_tls_and_keys(connect, secure, budget):
+    url, ca, key = secure
+    tls = ssl.create_default_context(cafile=ca)
+    weir = connect(url, key=key, tls=tls)
+    assert [weir.check(budget).remaining for _ in range(2)] == [99, 98]
+    with pytest.raises(Refused):
+        connect(url, key="wrong", tls=tls).report(budget, 1)
+    for address, cause in [(url, "verify"), (url.replace("https", "http"), "no node answered")]:
+        weir = connect(address, key=key, fail_open=False)
+        assert weir.check(budget).reason == "unavailable" and cause in str(weir.errors)
+    with pytest.raises(ValueError, match="without TLS"):
+        connect("http://weir.invalid", key=key)
+
+
+def test_an_unknown_domain_is_reported(connect, node, budget):
+    weir = connect(node, domain="typo")
+    assert all(weir.check(budget) for _ in range(30))
+    assert len(weir.errors) == 1 and "domain typo" in str(weir.errors)
+
+
+def test_threads_share_batches(relay, budget):
+    relay.faults = ["slow"] * 20
+    with Client(relay.url, domain="site", timeout=10) as weir, ThreadPoolExecutor(100) as pool:
+        assert sorted(v.remaining for v in pool.map(weir.check, [budget] * 100)) == list(range(100))
+    assert len(relay.calls) < 100
+
+
+def test_tasks_share_a_batch_that_a_bad_check_does_not_fail(relay, budget):
+    weir = AsyncClient(relay.url, domain="site", timeout=10)
+
+    async def gather(subjects):
+        return await asyncio.gather(*map(weir.check, subjects), return_exceptions=True)
+
+    assert [v.remaining for v in asyncio.run(gather([budget] * 50))] == list(range(99, 49, -1))
+    assert len(relay.calls) == 1
+    for i, subject in enumerate([{"a b": 1}, {f"a{i}": 1 for i in range(40)}, Limit("a", "1/s", algorithm="none"),
+                                 Limit("a", "1/s", burst=-1), {"\ud800": 1}]):
+        good, bad = asyncio.run(gather([budget, subject]))  # each in another event loop
+        assert good.remaining == 49 - i and isinstance(bad, BadRequest), subject
+
+
+def test_permits_are_released_after_an_error_or_a_cancellation(node, relay):
+    slot, weir = Limit(uuid.uuid4(), "1/h", algorithm="concurrency"), Client(node, domain="site", timeout=10)
+    with pytest.raises(Denied), weir.permit(slot), weir.permit(slot):
+        pass
+
+    async def cancel():
+        async with AsyncClient(relay.url, domain="site", timeout=10) as other:
+            for relay.faults in (["slow"], []):  # during the check, and during the work
+                with pytest.raises(TimeoutError):
+                    async with asyncio.timeout(0.1), other.permit(slot):
+                        await asyncio.sleep(10)
+                await other.close()
+
+    asyncio.run(cancel())
+    assert weir.peek(slot) and sum("permits" in call for call in relay.calls) == 2
+
+
+def test_a_forked_child_has_its_own_connection(relay, budget):
+    weir = Client(relay.url, domain="site", timeout=10)
+    weir.check(budget)
+    child = os.fork()
+    if child == 0:
+        try:
+            weir.check(budget)
+        finally:
+            os._exit(0)
+    os.waitpid(child, 0)
+    assert weir.check(budget).remaining == 97
+    first, forked, last = (call["port"] for call in relay.calls)
+    assert first == last != forked
+
+
+@pytest.mark.parametrize("environ, message", [
+    ({"REMOTE_ADDR": ""}, "address is not known"),
+    ({"REMOTE_ADDR": "10.0.0.1", "HTTP_X_FORWARDED_FOR": "203.0.113.7"}, "X-Forwarded-For is ignored"),
+])
+def test_a_doubtful_address_is_limited_and_logged(node, caplog, environ, message):
+    limiter = wsgi.Limiter(Client(node, domain="site", timeout=10), "1/h", name=uuid.uuid4().hex)
+    app, statuses = limiter(lambda environ, start: start("200 OK", [])), []
+    for _ in range(2):
+        app({"REQUEST_METHOD": "GET", **environ}, lambda status, *rest: statuses.append(status[:3]))
+    assert statuses == ["200", "429"] and caplog.text.count(message) == 1
+
+
+def test_asgi_trailers_and_websockets(node, budget):
+    sent = []
+
+    async def send(message):
+        sent.append(message["type"])
+
+    async def app(scope, receive, send):
+        await send({"type": "http.response.start", "status": 200, "trailers": True})
+        await send({"type": "http.response.body"})
+        await send({"type": "http.response.trailers", "headers": [(b"x-cost", b"100")]})
+
+    limiter = asgi.Limiter(AsyncClient(node, domain="site", timeout=10), attributes=lambda scope: budget,
+                           cost_fields={"": "X-Cost"})
+    for kind in ("http", "websocket"):
+        asyncio.run(limiter(app)({"type": kind, "path": "/", "headers": []}, None, send))
+    assert sent[3:] == ["websocket.close"]
+
+
+def test_the_fixture_says_why_a_node_does_not_start():
+    with pytest.raises(RuntimeError, match="missing.yaml"), serve("missing.yaml"):
+        pass
+
+
+def test_node_client(node, relay, secure):
+    stage = {"node": node, "relay": relay.url, "secure": secure, "dead": "http://" + free_address()}
+    subprocess.run(["node", "client.test.cjs"], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=120)
+
+
+def test_node_types_and_es_module():
+    options = {"strict": True, "module": "node16", "target": "es2022", "skipLibCheck": True, "types": ["node"],
+               "typeRoots": [os.environ["NODE_TYPES"]]}
+    with open("tsconfig.json", "w") as config:
+        json.dump({"compilerOptions": options, "files": ["testdata/consumer.mts"]}, config)
+    subprocess.run(["tsc"], check=True)
+    assert subprocess.check_output(["node", "testdata/consumer.mjs"], timeout=60) == b"9\n"

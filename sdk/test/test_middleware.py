@@ -1,0 +1,187 @@
+"""Every middleware, in a real server, against three nodes. The last tests kill the nodes.
+
+Each case of cases.json is a list of requests by one user. A request has its target (get), its headers (send), the
+verdict's reason, and the expected status, fields and body. left is what the limit has left once it is settled.
+"""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import sys
+import threading
+import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from stage import eventually, free_address, get, opened, running
+from weir_client import Client
+
+CASES = json.loads(Path("cases.json").read_text("utf-8"))
+FRAMEWORKS = ["fastapi", "flask", "django", "express"]
+PACKAGES = [*FRAMEWORKS, "wsgi", "fetch"]
+ALL = [*PACKAGES, "go", "proxy"]
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    addresses = [{name: free_address() for name in ("grpc", "http", "peer", "gossip")} for _ in range(3)]
+    flags = "serve --policies=policies.yaml --bootstrap-expect=3 --check-timeout=5s --forward-timeout=2s".split()
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(running(["weir", *flags, f"--node-id=n{i}", "--join", addresses[0]["gossip"],
+                                              "--data-dir", tmp_path_factory.mktemp("node"),
+                                              *(f"--{name}-addr={address}" for name, address in own.items())]))
+                 for i, own in enumerate(addresses)]
+        for own in addresses:
+            eventually(lambda: get(own["http"], "/readyz").status, 200)
+        urls = ",".join("http://" + own["http"] for own in addresses)
+        yield SimpleNamespace(nodes=nodes, urls=urls, grpc=",".join(own["grpc"] for own in addresses),
+                              client=Client(urls, domain="site", timeout=10, fail_open=False))
+
+
+@pytest.fixture(scope="module")
+def apps(cluster):
+    at = {name: free_address() for name in [*ALL, "upstream"]}
+    commands = {
+        "fastapi": f"{sys.executable} -m uvicorn --factory apps:fastapi --port {at['fastapi'].split(':')[1]}",
+        **{name: f"{sys.executable} -m gunicorn --preload --workers 2 --bind {at[name]} apps:{name}()"
+           for name in ("flask", "django", "wsgi")},
+        **{name: f"node apps.cjs {name} {at[name]}" for name in ("express", "fetch")},
+        **{name: f"goapp {at[name]}" for name in ("go", "upstream")},
+        "proxy": f"weir proxy --listen {at['proxy']} --upstream http://{at['upstream']} --addr {cluster.grpc} "
+                 "--domain site --timeout 10s --no-answer closed --trusted-proxies loopback "
+                 "--attribute user=header:X-User --attribute tokens=header:X-Estimate "
+                 "--count-status 200,4xx --cost-field X-Cost --cost-field tokens=X-Tokens",
+    }
+    with contextlib.ExitStack() as stack:
+        for name, command in commands.items():
+            env = {**os.environ, "NODES": {"go": cluster.grpc, "upstream": ""}.get(name, cluster.urls)}
+            stop = signal.SIGINT if "gunicorn" in command else signal.SIGKILL  # gunicorn must stop its workers
+            stack.enter_context(running(command.split(), stop, cwd="testdata", env=env))
+        for address in at.values():
+            eventually(lambda: get(address, "/other").status, 200)
+        yield at
+
+
+@pytest.fixture
+def user():
+    return {"X-User": uuid.uuid4().hex}
+
+
+def left(cluster, user, target):
+    return cluster.client.peek({"user": user["X-User"], "path": target.partition("?")[0]}).remaining
+
+
+def expand(text):
+    return text.replace("<long>", "a" * 3000).replace("<deep>", "/a" * 1500)
+
+
+def matches(got, want):
+    if got is None or want is None:
+        return got == want
+    return re.fullmatch(re.escape(want).replace("<n>", r"\d+").replace("<any>", ".*"), got, re.DOTALL)
+
+
+@pytest.mark.parametrize("app", ALL)
+@pytest.mark.parametrize("case", CASES)
+def test_case(cluster, apps, app, case, user):
+    for step in CASES[case]:
+        headers = {name: expand(value) for name, value in step.get("send", {}).items()}
+        response = get(apps[app], expand(step["get"]), user | headers)
+        assert response.status == step["status"], step
+        if response.status != 500:
+            assert (response.text == "served") == (step["verdict"] in ("ok", "no_policy")), step
+            assert ("RateLimit" in response.headers) == (step["verdict"] in ("ok", "limited")), step
+        for name, want in step.get("fields", {}).items():
+            assert matches(response.getheader(name), want), (name, response.getheader(name))
+        assert matches(response.text, step.get("body", "<any>"))
+        if "left" in step:
+            eventually(lambda: left(cluster, user, step["get"]), step["left"])
+
+
+def test_all_count_a_long_key_in_one_bucket(apps, user):
+    statuses = [get(apps[app], "/two", {"X-User": user["X-User"] * 100}).status for app in ALL]
+    assert statuses == [200] * 2 + [429] * (len(ALL) - 2)
+
+
+@pytest.mark.parametrize("app", ALL)
+def test_a_stream_holds_its_permit_until_the_client_leaves(cluster, apps, app, user):
+    with opened(apps[app], "/slot?endless=1", user) as response:
+        assert response.read(12) == b"served" * 2
+        assert get(apps[app], "/slot", user).status == 429
+    eventually(lambda: left(cluster, user, "/slot"), 1)
+
+
+@pytest.mark.parametrize("app", ALL)
+def test_a_leaky_bucket_delays(apps, app, user):
+    began = time.monotonic()
+    assert [get(apps[app], "/shaped", user).status for _ in range(2)] == [200, 200]
+    assert time.monotonic() - began > 0.19
+
+
+@pytest.mark.parametrize("app", PACKAGES)
+def test_verdict_and_skip(apps, app, user):
+    assert get(apps[app], "/budget", user).getheader("X-Remaining") == "99"
+    assert get(apps[app], "/health").status == 200
+
+
+@pytest.mark.parametrize("app", FRAMEWORKS)
+def test_cors_fields_reach_a_denial(apps, app):
+    response = get(apps[app], "/closed/a", {"Origin": "https://shop.example"})
+    assert (response.status, response.getheader("Access-Control-Allow-Origin")) == (429, "*")
+
+
+@pytest.mark.parametrize("app", FRAMEWORKS)
+def test_routes_count_separately_by_network(apps, app):
+    for target, address, status in [
+        ("/route", "2001:db8::1", 200),
+        ("/route", "2001:db8::5:0:0:2", 429),
+        ("/route", "2001:db8:0:1::1", 200),
+        ("/route2", "2001:db8::1", 200),
+        ("/route2", "2001:db8::1", 418),
+    ]:
+        response = get(apps[app], target, {"X-Forwarded-For": address})
+        assert response.status == status, (target, address)
+        assert status == 418 or ";r=0" in response.getheader("RateLimit")
+
+
+def test_a_node_is_killed(cluster, apps, user):
+    assert [get(apps["go"], "/two", user).status for _ in range(2)] == [200, 200]
+    subjects = [{"user": uuid.uuid4(), "path": "/budget"} for _ in range(20)]
+    reservations = [cluster.client.reserve(subject, 60) for subject in subjects]
+    done = threading.Event()
+
+    def traffic(app):
+        statuses = []
+        while not done.wait(0.02):
+            statuses.append(get(apps[app], "/closed/a").status)
+        return statuses
+
+    with ThreadPoolExecutor(len(ALL)) as pool:
+        results = pool.map(traffic, ALL)
+        try:
+            time.sleep(1)  # the counts reach their replicas
+            cluster.nodes[0].kill()
+            for reservation in reservations:
+                reservation.settle(25)
+            eventually(lambda: {cluster.client.peek(subject).remaining for subject in subjects}, {75})
+            eventually(lambda: {get(apps[app], "/two", user).status for app in ALL}, {429})
+        finally:
+            done.set()
+    for app, statuses in zip(ALL, results):
+        assert set(statuses) - {503} == {429}, app
+        assert get(apps[app], "/other").status == 200, app
+
+
+@pytest.mark.parametrize("app", ALL)
+def test_no_node_is_left(cluster, apps, app):
+    for node in cluster.nodes:
+        node.kill()
+        node.wait()
+    response = get(apps[app], "/other")
+    assert (response.status, response.getheader("Retry-After")) == (503, "1")
+    assert json.loads(response.text)["title"] == "Temporarily reduced capacity"
