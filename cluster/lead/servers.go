@@ -1,8 +1,10 @@
 package lead
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/ring"
@@ -38,13 +40,17 @@ type Servers struct {
 	Voters  int  // 1, 3 or 5
 	Durable bool // the leader keeps a data directory
 
-	gone absences
+	gone   absences
+	silent absences // also counts nodes that gossip reports and that do not answer
 }
 
 // Next returns the most urgent change, if there is one. Each change must be made on the
 // configuration that the one before it gave.
 func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 	s.gone.note(now, v)
+	answering := *v
+	answering.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return !n.Answers })
+	s.silent.note(now, &answering)
 	for i := range v.Nodes {
 		if n := &v.Nodes[i]; v.server(n.ID) < 0 && n.PeerAddr != "" && n.Agrees {
 			return Change{Server: ring.Server{ID: n.ID, Addr: n.PeerAddr}, Why: "new node"}, true
@@ -62,13 +68,13 @@ func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 }
 
 // nextVoter returns the next step to the number of voters: an odd one, reached two at a time by
-// the oldest servers that can vote. A voter that is gone for long is replaced, not just removed:
-// without a successor it is still wanted back.
+// the oldest servers that can vote. A silent voter is replaced. Without a successor it is still wanted back,
+// unless two of five are silent: the other three then survive one more failure by themselves.
 func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 	var ready []ring.Server // to vote, oldest first
 	var dead *ring.Server
 	var followers []ring.Server // that vote and are up
-	voters := 0
+	voters, silent := 0, 0
 	for i, server := range v.Servers {
 		n := v.find(server.ID)
 		switch {
@@ -77,17 +83,21 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 			if n != nil && n.Answers && isUp(v.Table, n) && server.ID != v.Self {
 				followers = append(followers, server)
 			}
-			if dead == nil && s.gone.givenUp(now, server.ID) {
-				dead = &v.Servers[i]
+			if since, is := s.silent[server.ID]; is && now-since >= replaceAfter {
+				dead = cmp.Or(dead, &v.Servers[i])
+				silent++
 			}
-		case n != nil && n.Durable && isUp(v.Table, n):
+		case n != nil && n.Answers && n.Durable && isUp(v.Table, n):
 			ready = append(ready, server)
 		}
 	}
 	switch {
 	case voters == 1 && !s.Durable:
 		return Change{}, false // the others could not replace what the leader forgets with its process
-	case dead != nil && (voters > s.Voters || voters%2 == 0):
+	case dead != nil && (voters > s.Voters || voters%2 == 0 || silent == 2 && voters == 5 && len(ready) == 0):
+		if !s.gone.givenUp(now, dead.ID) {
+			return demote(*dead, "it is silent"), true
+		}
 		return Change{Server: *dead, Remove: true, Why: "voter replaced"}, true
 	case voters == s.Voters+1 && len(followers) == s.Voters && isUp(v.Table, v.find(v.Self)):
 		return demote(followers[len(followers)-1], "a voter is back beside its successor"), true

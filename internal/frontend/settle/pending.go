@@ -89,6 +89,21 @@ func Pending(list *weirv1.ListMembersResponse, table *weirv1.GetTableResponse, l
 	return what
 }
 
+// PendingVoters returns a sentence if one more failure would cost the quorum although three members are up. It
+// accepts a single voter, which a setting may ask for.
+func PendingVoters(list *weirv1.ListMembersResponse, table *weirv1.GetTableResponse) []string {
+	voters := 0
+	for _, m := range slices.Concat(list.GetMembers(), list.GetOthers()) {
+		if m.GetRaftSuffrage() == "voter" {
+			voters++
+		}
+	}
+	if list.GetLeader() == "" || list.GetQuorumWarning() == "" || voters < 2 || CountUp(table) < 3 {
+		return nil
+	}
+	return []string{list.GetQuorumWarning()}
+}
+
 func partitions(n int) string {
 	if n == 1 {
 		return "1 partition"
