@@ -67,7 +67,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	}
 	p.changed(i)
 	l.Step(status, &sl.state, &m, at, 0, false)
-	status.Cold = sl.gen&startedCold != 0
+	status.Cold = sl.gen&startedCold != 0 || p.provisional && p.row.coldAt(c.Rule, at)
 	if sl.until > at {
 		status.Block(sl.until - at)
 	}

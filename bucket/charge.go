@@ -82,7 +82,7 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 	} else if !p.stepHeld(status, sl, l, &m, at, n, take && !blocked) {
 		return false
 	}
-	status.Cold = sl.gen&startedCold != 0
+	status.Cold = sl.gen&startedCold != 0 || p.provisional && p.row.coldAt(rule, at)
 	if blocked {
 		status.Block(sl.until - at)
 	} else if take && status.Allowed {

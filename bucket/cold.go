@@ -1,6 +1,10 @@
 package bucket
 
-import "github.com/weir-io/weir/bucket/limit"
+import (
+	"time"
+
+	"github.com/weir-io/weir/bucket/limit"
+)
 
 // A ColdStart says what an unknown key counts as used when a partition has lost keys.
 type ColdStart uint8
@@ -35,7 +39,13 @@ func (r *Rule) remembers(lost, now int64) bool {
 }
 
 // misses reports whether the rule is cold at now because of a loss at a time.
-func (r *Rule) misses(lost, now int64) bool { return lost > r.WarmSince && r.remembers(lost, now) }
+func (r *Rule) misses(lost, now int64) bool { return !r.warmAfter(lost, now) && r.remembers(lost, now) }
+
+// warmAfter reports whether the rule became warm after a loss. If that time lies far in the future, the clock that
+// dated the loss is behind, and the order of the two is unknown.
+func (r *Rule) warmAfter(lost, now int64) bool {
+	return lost <= r.WarmSince && r.WarmSince-now < int64(time.Hour)
+}
 
 // lost returns when the partition last lost keys of a rule, 0 if it never did.
 func (r *row) lost(rule *Rule) int64 {

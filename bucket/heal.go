@@ -33,9 +33,13 @@ func (s *Store) Base(status *Status, now int64, c *Charge, n int64) Generation {
 	i := p.find(c.Bucket())
 	if i < 0 {
 		var st limit.State
-		s.start(p, &st, rule, now) // without memory the key counts as fresh
+		if !s.start(p, &st, rule, now) { // full memory must not make a cold key look unused
+			m = s.memory(p, &rule.Limit, rule.coldHits(), true)
+			m.Heap = &limit.Heap{Budget: limit.NewBudget(math.MaxInt64)}
+			rule.Limit.Step(status, &st, &m, p.row.cold, rule.coldHits(), true)
+		}
 		rule.Limit.Step(status, &st, &m, now, n, false)
-		rule.Limit.Clear(&st, &p.heap.Arena)
+		rule.Limit.Clear(&st, &m.Arena)
 		return 0
 	}
 	sl := &p.slots[i]

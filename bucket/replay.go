@@ -22,18 +22,25 @@ var ErrKnown = errors.New("the partition knows its buckets")
 // The error wraps ErrNoRoom if memory has no room for all buckets. Then the partition has a
 // part of them and is cold still; a further copy adds what is missing.
 func (s *Store) Replay(now int64, partition int, from *Store) (buckets int, err error) {
-	return s.add(now, partition, from, true)
+	return s.add(now, partition, from, replayEnd{last: true})
 }
 
 // Resume is [Store.Replay] for a copy that lacks counts, and leaves the partition cold: a further copy may bring
 // the buckets that this one lacks. If the header of the other store names a loss, the partition is cold
 // since that one. The caller must then give it no other copy that was made after that loss.
 func (s *Store) Resume(now int64, partition int, from *Store) (buckets int, err error) {
-	return s.add(now, partition, from, false)
+	return s.add(now, partition, from, replayEnd{})
+}
+
+// A replayEnd says what becomes of a partition's header once it has the buckets of a copy.
+type replayEnd struct {
+	last        bool  // the partition is cold no more
+	provisional bool  // the header stays as it is
+	base        int64 // the Gap of a copy that was cold itself
 }
 
 // add gives a partition the buckets of a copy, which may be the last one that it takes.
-func (s *Store) add(now int64, partition int, from *Store, last bool) (buckets int, err error) {
+func (s *Store) add(now int64, partition int, from *Store, end replayEnd) (buckets int, err error) {
 	now = limit.Clamp(now)
 	p, source := &s.partitions[partition], &from.partitions[partition]
 	gap := from.Header(now, partition).Lost()
@@ -61,7 +68,7 @@ func (s *Store) add(now int64, partition int, from *Store, last bool) (buckets i
 			return buckets, fmt.Errorf("replay partition %d: %w", partition, err)
 		}
 	}
-	return buckets, s.endReplay(now, p, gap, still, last)
+	return buckets, s.endReplay(now, p, gap, still, end)
 }
 
 // A coldBucket is a bucket that had begun cold when it was copied.
@@ -155,17 +162,19 @@ func (s *Store) amend(p *partition, i int, of *Limit, was *limit.State, at int64
 // endReplay makes the partition one that knows its buckets, if the copy is the last. Those that began cold and are
 // not in the copy had used nothing, unless their rule distrusts copies or the copy lacks keys that
 // were lost at gap. The buckets in still keep the suppositions that they have from the copy.
-func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket, last bool) error {
+func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket, end replayEnd) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.replayable(); err != nil {
 		return err
 	}
 	at := p.time(now)
-	if last {
-		p.row.replayed, p.row.gap = true, gap
-	} else if gap != 0 {
+	if end.last {
+		p.row.replayed = true
+		p.setGap(gap)
+	} else if gap != 0 && !end.provisional {
 		p.row.cold = min(p.row.cold, gap)
+		p.setGap(end.base)
 	}
 	for i := range p.slots {
 		sl := &p.slots[i]

@@ -57,7 +57,9 @@ type Header struct {
 	Time      int64 // when the header was read
 	ColdSince int64 // when keys may have been lost; 0 = none was
 	Replayed  bool  // a cold copy gave them back: see Replay
-	Gap       int64 // if Replayed: when keys were lost that the copy lacked too; 0 = none was
+	// Gap is, if Replayed, when keys were lost that the copy lacked too. Otherwise it is the time of the copy that
+	// the counts provisionally rest on. It is 0 if there is no such loss or copy.
+	Gap int64
 }
 
 // Lost returns when the partition last lost keys that no copy gave back, 0 if it never did.
@@ -91,7 +93,7 @@ func (s *Store) SetHeader(partition int, h Header) {
 		p.pinAll()
 	}
 	p.row.begin, p.row.cold, p.row.replayed = max(p.row.begin, limit.Clamp(h.Time)), limit.Clamp(h.ColdSince), h.Replayed
-	p.row.gap = limit.Clamp(h.Gap)
+	p.setGap(limit.Clamp(h.Gap))
 }
 
 // slew is how many nanoseconds pass until an offset has shrunk by one: 500 ppm.

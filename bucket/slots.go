@@ -42,15 +42,16 @@ const resetHold = int64(10e9)
 // All fields but seen, rules, commons and budget are guarded by mu, and all methods but touch and
 // sweepAll are called with mu held. It fills whole cache lines, so that partitions share none.
 type partition struct {
-	mu      sync.Mutex
-	slots   []slot
-	seen    atomic.Pointer[touchable] // stored under mu; nil without slots
-	rules   *rules
-	live    int32          // slots in use
-	hand    int32          // the next slot that sweep looks at
-	state   PartitionState // whether charges may decide
-	catches bool           // capture is on
-	shifted bool           // the partition's time is not the caller's
+	mu          sync.Mutex
+	slots       []slot
+	seen        atomic.Pointer[touchable] // stored under mu; nil without slots
+	rules       *rules
+	live        int32          // slots in use
+	hand        int32          // the next slot that sweep looks at
+	state       PartitionState // whether charges may decide
+	catches     bool           // capture is on
+	shifted     bool           // the partition's time is not the caller's
+	provisional bool           // the counts rest on a copy that may not be the newest: see Merge
 
 	// A warm charge needs nothing from here on, unless changes are captured.
 	capture capture
@@ -269,6 +270,7 @@ func (p *partition) clear() {
 	p.heap.Budget.Release(p.bytes())
 	p.slots, p.live, p.hand, p.heap.Arena = nil, 0, 0, limit.Arena{}
 	p.capture, p.catches, p.row, p.shifted = capture{}, false, row{}, false
+	p.provisional = false
 	p.seen.Store(nil)
 	p.books = books{}
 }

@@ -81,10 +81,10 @@ func (s *Store) coldRule(p *partition, i int, rule *Rule, at int64) *Rule {
 	current := p.rules.get(sl.rule).rule
 	sup := p.row.supposed(current)
 	switch {
-	case sup.at <= rule.WarmSince && sup.hits > 0 && current.remembers(sup.at, at):
+	case rule.warmAfter(sup.at, at) && sup.hits > 0 && current.remembers(sup.at, at):
 		s.amend(p, i, &current.Limit, new(limit.State), at)
 		return rule
-	case sup.at <= rule.WarmSince || current.Version < rule.AfreshSince ||
+	case rule.warmAfter(sup.at, at) || current.Version < rule.AfreshSince ||
 		current.Limit.Count != 0 && at >= current.Limit.Forgets(sup.at):
 		sl.gen &^= startedCold
 		p.changed(i)
