@@ -35,10 +35,12 @@ func (n *Node) Quarantined(id string) []string {
 // Kinds returns, by node id, the kinds of log entries that the other members knew at their last
 // answer. A member that never answered this node is left out.
 func (n *Node) Kinds() map[string]uint64 {
-	kinds := map[string]uint64{}
-	for _, m := range n.Table().Members {
-		if p := n.peer(m.ID); p != nil && p.State().Agrees {
-			kinds[m.ID] = p.State().Kinds
+	kinds, t := map[string]uint64{}, n.Table()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for id, p := range n.peers {
+		if s := p.State(); s.Agrees && (t.Find(id) >= 0 || len(t.Members) == 0) { // the founders are no members yet
+			kinds[id] = s.Kinds
 		}
 	}
 	return kinds

@@ -28,6 +28,7 @@ type Snapshot struct {
 	secret  Secret
 	key     sipKey
 	macKey  sipKey
+	inline  sipKey                     // hashes the keys of inline limits
 	domains map[string]*domainPolicies // without "*"
 	global  *domainPolicies            // "*", nil for none
 	forks   map[string]*fork           // rollouts by domain, nil for none
@@ -68,7 +69,7 @@ func CompileWarm(
 	docs = slices.Clone(docs)
 	slices.SortStableFunc(docs, func(a, b *document.Document) int { return cmp.Compare(a.Domain, b.Domain) })
 	s = &Snapshot{
-		Version: version, warm: warm, secret: secret, key: secret.key(), macKey: secret.key(),
+		Version: version, warm: warm, secret: secret, key: secret.key(), macKey: secret.key(), inline: secret.key(),
 		domains: make(map[string]*domainPolicies, len(docs)),
 	}
 	count := 0

@@ -134,7 +134,9 @@ func (s *Store) activateAll() {
 // activate puts the policies of a state in force if they are newer.
 func (s *Store) activate(st *state.State) {
 	if force := s.force.Load(); force.State.Version == 0 && st.Version == 0 && st.Founded() {
-		s.force.Store(force.WithMAC(st.Identity.Secret))
+		s.force.Store(force.Founded(st))
+		broadcast.Notify(s.unsaved)
+		s.news.Send()
 	}
 	if st.Version <= s.triedVersion() {
 		return

@@ -88,6 +88,11 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if refused := s.checkFollowed(ctx, &change); refused.Err() != nil { // the dry run has named the domains
 		return refused, nil
 	}
+	if change.Principals == nil { // the first policy version must not reset inline counts
+		if err := s.pinInlineHash(ctx); err != nil {
+			return Result{}, err
+		}
+	}
 	s.labelClients(&change)
 	entry, err := change.Entry()
 	if err == nil {
@@ -226,6 +231,11 @@ func (s *Store) wait(ctx context.Context, f func() error) error {
 func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epoch, err error) {
 	if !s.Leading() {
 		return 0, fmt.Errorf("change the table: %w", s.notLeader())
+	}
+	if len(s.applied.Load().Table.Members) == 0 {
+		if err := s.pinInlineHash(ctx); err != nil {
+			return 0, err
+		}
 	}
 	entry, err := state.TableEntry(c)
 	if err == nil {

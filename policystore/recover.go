@@ -170,18 +170,8 @@ func (s *Survivor) begin() error {
 	st, was := *s.State, s.State.Table
 	_, st.Identity.Recovery = lineage.Split(lineage.Next(st.Identity.Name(), binary.BigEndian.Uint32(token[:])))
 	st.Index = max(st.Index, uint64(was.Epoch)) + recoveryGap
-	// This process owns all rows. The node's next one takes them over, as after any restart.
-	self := ring.Member{ID: s.NodeID}
-	if i := was.Find(s.NodeID); i >= 0 {
-		self = was.Members[i]
-	}
-	self.Boot, self.State = ring.Boot(s.dir.Boot()), ring.Up
-	change := &ring.Change{MembersEpoch: was.MembersEpoch, Members: []ring.Member{self}}
-	for p, row := range was.Rows {
-		change.Rows = append(change.Rows, ring.RowChange{Partition: p, From: row.Epoch, Replica: ring.None, Target: ring.None})
-	}
 	var err error
-	if st.Table, _, err = was.Apply(ring.Epoch(st.Index), change); err != nil {
+	if st.Table, err = soleOwner(was, s.dir, ring.Epoch(st.Index)); err != nil {
 		return err
 	}
 	recordOffline(&st, "cluster.recover", s.NodeID)
@@ -190,6 +180,22 @@ func (s *Survivor) begin() error {
 		return err
 	}
 	return s.dir.BeginRecovery(raw)
+}
+
+// soleOwner returns the table, at an epoch, whose only member is the process that holds a directory. The node's next
+// process takes all partitions over, as after any restart.
+func soleOwner(was *ring.Table, dir *datadir.Dir, epoch ring.Epoch) (*ring.Table, error) {
+	self := ring.Member{ID: dir.NodeID()}
+	if i := was.Find(self.ID); i >= 0 {
+		self = was.Members[i]
+	}
+	self.Boot, self.State = ring.Boot(dir.Boot()), ring.Up
+	change := &ring.Change{MembersEpoch: was.MembersEpoch, Members: []ring.Member{self}}
+	for p, row := range was.Rows {
+		change.Rows = append(change.Rows, ring.RowChange{Partition: p, From: row.Epoch, Replica: ring.None, Target: ring.None})
+	}
+	t, _, err := was.Apply(epoch, change)
+	return t, err
 }
 
 // finishRecovery replaces log and bundle by the state of a recovery that has begun, if one has. It may be

@@ -20,14 +20,19 @@ const restoredAddr = "127.0.0.1:7071"
 // Restore makes a new data directory that of a cluster of one, which goes on from a saved
 // state: same id, same secret, same policies with their history, but no principals. Its log continues behind
 // index, so that nothing written for the cluster is newer than what it will write. The
-// members of the saved table count as silent once the node runs, and lose their partitions to
-// it.
+// members of the saved table are dropped.
 func Restore(path, nodeID string, st *state.State, index ring.Epoch) error {
 	return RestoreSealed(path, nodeID, st, index, nil)
 }
 
 // RestoreSealed is Restore with data keys, which may be nil.
-func RestoreSealed(path, nodeID string, st *state.State, index ring.Epoch, keys *seal.Keys) (err error) {
+func RestoreSealed(path, nodeID string, st *state.State, index ring.Epoch, keys *seal.Keys) error {
+	return RestoreWithPrincipals(path, nodeID, st.WithoutPrincipals(), index, keys)
+}
+
+// RestoreWithPrincipals is RestoreSealed that keeps the principals of the state. API keys that were revoked after
+// the state was saved are valid again.
+func RestoreWithPrincipals(path, nodeID string, st *state.State, index ring.Epoch, keys *seal.Keys) (err error) {
 	if !st.Founded() {
 		return errors.New("the saved state names no cluster")
 	}
@@ -42,8 +47,11 @@ func RestoreSealed(path, nodeID string, st *state.State, index ring.Epoch, keys 
 	if err := dir.SetNodeID(nodeID); err != nil {
 		return err
 	}
-	restored := *st.WithoutPrincipals()
+	restored := *st
 	restored.Index = max(st.Index, uint64(index)) + 1
+	if restored.Table, err = soleOwner(st.Table, dir, ring.Epoch(restored.Index)); err != nil {
+		return err
+	}
 	recordOffline(&restored, "cluster.restore", nodeID)
 	if err := writeSnapshot(dir, nodeID, &restored); err != nil {
 		return err

@@ -182,6 +182,7 @@ type Store struct {
 	news        broadcast.Broadcast         // any of the above or raft's leader changed
 
 	tables    chan *ring.Table // from the state machine to deliver; closed by Close
+	restored  bool             // see Restored
 	recompile chan struct{}    // applied has other policies; closed by Close
 	unsaved   chan struct{}    // the directory lags; closed when deliver and activate ended
 	watch     chan raft.Observation
@@ -373,7 +374,13 @@ func (s *Store) State() *state.State { return s.force.Load().Newest(s.applied.Lo
 
 // Settled reports whether the newest policies that were applied are in force, or have
 // failed to compile.
-func (s *Store) Settled() bool { return s.triedVersion() >= s.applied.Load().Version }
+func (s *Store) Settled() bool {
+	st := s.applied.Load()
+	if st.InlineHash != state.InlineUnpinned && s.force.Load().State.InlineHash != st.InlineHash && st.Version == 0 {
+		return false
+	}
+	return s.triedVersion() >= st.Version
+}
 
 // ClusterID returns the cluster's id, empty before the first entry was applied here,
 // now or by an earlier process of the data directory.

@@ -36,7 +36,7 @@ func (s *Store) startVotes(fresh bool, mark *raftdisk.Mark) (func() raftnet.Trus
 		}
 		s.log.Info("raft's log began empty: this node does not vote before it has caught up or founded a cluster")
 	case mark.Restored():
-		meanwhile = raftnet.Restored
+		meanwhile, s.restored = raftnet.Restored, true
 		s.log.Warn("raft's log was copied or restored from a backup: until it has caught up, this node votes only if all voters answer",
 			"if_a_voter_is_lost_remove", mark.RestoredFile())
 	default:
@@ -54,3 +54,7 @@ func (s *Store) startVotes(fresh bool, mark *raftdisk.Mark) (func() raftnet.Trus
 func (s *Store) keepVotes() error {
 	return errors.Join(s.cfg.Dir.SetVotes(true), raftdisk.CaughtUp(s.cfg.Dir.RaftFolder()))
 }
+
+// Restored reports whether this process has found its data directory copied or restored from a backup. It is valid
+// after Start.
+func (s *Store) Restored() bool { return s.restored }

@@ -83,10 +83,10 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 // documents: nodes have one hash at one version, also while one of them holds a document back or
 // ends an emergency a moment later than the others.
 func (b *builder) finish(s *policy.Snapshot, hash string) {
-	named := *s
+	named := s.WithInlineSecret(b.to.InlineSecret())
 	named.Version, named.Hash = b.to.Version, hash
 	named.Lacking = b.now.lacking()
-	b.now.Snapshot = &named
+	b.now.Snapshot = named
 }
 
 // documentIn returns the document of a domain, nil if there is none.

@@ -40,12 +40,21 @@ func Empty() (*Set, error) {
 	return &Set{State: state.New(), Snapshot: snapshot, current: snapshot}, nil
 }
 
-// WithMAC returns a set without policies whose MACs rest on the cluster's secret. Its keys, those of inline limits, are
-// still hashed without one, since released nodes and their stored counts do so until the first version.
+// WithMAC returns a set without policies whose MACs rest on the cluster's secret. The hashes of keys stay as they are.
 func (set *Set) WithMAC(secret policy.Secret) *Set {
 	next := *set
 	next.Snapshot = set.Snapshot.WithMAC(secret)
 	return &next
+}
+
+// Founded returns the set of a founded cluster that has no policy version yet.
+func (set *Set) Founded(st *state.State) *Set {
+	next, pinned := set.WithMAC(st.Identity.Secret), *set.State
+	if pinned.InlineHash == state.InlineUnpinned { // a log that is replayed may be behind the last-good bundle
+		pinned.InlineHash = st.InlineHash
+		next.State, next.Snapshot = &pinned, next.Snapshot.WithInlineSecret(st.InlineSecret())
+	}
+	return next
 }
 
 // Newest returns the applied state, or that of the set if it is newer. It is newer after a restart,

@@ -21,6 +21,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/boltfile"
 	"github.com/weir-io/weir/policystore/datadir"
@@ -59,9 +60,23 @@ type Bolt struct {
 
 // StoreLogs appends entries and moves the mark to the last one.
 func (b Bolt) StoreLogs(logs []*raft.Log) error {
-	err := b.BoltStore.StoreLogs(logs)
+	err := b.withReserve(func() error { return b.BoltStore.StoreLogs(logs) })
 	if err == nil && len(logs) > 0 && b.Mark != nil {
 		b.Mark.move(logs[len(logs)-1].Index)
+	}
+	return err
+}
+
+// Set stores a value, such as the term or the vote.
+func (b Bolt) Set(key, value []byte) error {
+	return b.withReserve(func() error { return b.BoltStore.Set(key, value) })
+}
+
+// withReserve runs a write. If the disk is full, it frees the directory's reserve and tries once more.
+func (b Bolt) withReserve(write func() error) error {
+	err := write()
+	if atomicfile.DiskFull(err) && b.Dir != nil && b.Dir.FreeReserve() {
+		return write()
 	}
 	return err
 }

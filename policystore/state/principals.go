@@ -19,8 +19,7 @@ const maxPrincipalChanges = 256
 // noPrincipals are the principals of a new state.
 var noPrincipals = &auth.Table{}
 
-// WithoutPrincipals returns the state as a backup holds it. Principals that came back from a backup would
-// bring back the keys that were revoked since.
+// WithoutPrincipals returns the state of a cluster that has never had principals.
 func (st *State) WithoutPrincipals() *State {
 	bare := *st
 	bare.Principals, bare.principalChanges = noPrincipals, nil

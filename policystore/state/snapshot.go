@@ -40,6 +40,7 @@ const (
 	recordList      = 8  // a list as JSON, by domain and name
 	recordEmergency = 9  // a StoredEmergency, by name
 	recordRollout   = 10 // a StoredRollout, by domain
+	recordInline    = 15 // a PinInlineHash, unless none was pinned
 	recordWarm      = 16 // a Warm, by domain
 	recordAudit     = 19 // a StoredAudit
 	recordCallers   = 20 // a StoredPrincipals, unless there never were any
@@ -75,6 +76,9 @@ func (st *State) Encode() ([]byte, error) {
 	}
 	if st.Founded() {
 		message(recordIdentity, &weirv1.InitCluster{ClusterId: st.Identity.Name(), Secret: st.Identity.Secret[:]})
+	}
+	if st.InlineHash != InlineUnpinned {
+		message(recordInline, st.InlineHash.proto())
 	}
 	for _, d := range st.Domains {
 		message(recordDomain, d.proto())
@@ -246,6 +250,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 			return err
 		}
 		st.putRollout(r)
+	case recordInline:
+		return st.addInlineHash(payload)
 	case recordWarm:
 		return st.addWarm(payload)
 	case recordCallers:

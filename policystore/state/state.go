@@ -30,6 +30,7 @@ const (
 type State struct {
 	Index       uint64 // of the newest entry
 	Identity    Identity
+	InlineHash  InlineHash
 	Version     bucket.PolicyVersion      // of the policies; rises by one with each change that is made
 	Domains     []*Domain                 // sorted by name, those that were emptied too
 	History     []*Revision               // the newest is the last
@@ -90,6 +91,8 @@ func (st *State) apply(at Position, entry []byte, c *weirv1.Command) (*State, Re
 	switch kind := c.GetKind().(type) {
 	case *weirv1.Command_Init:
 		return &next, next.initCluster(kind.Init)
+	case *weirv1.Command_PinInlineHash:
+		return &next, next.pinInlineHash(kind.PinInlineHash)
 	case *weirv1.Command_Policies:
 		return &next, next.changePolicies(originOf(c.GetOrigin()), kind.Policies)
 	case *weirv1.Command_Records:

@@ -271,7 +271,11 @@ func (Row_State) EnumDescriptor() ([]byte, []int) {
 type ExportSnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partition whose counts are wanted, below 1024. Unset: policies, history, clients and lists.
-	Partition     *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// Include the principals, with the hashes of their keys.
+	Principals bool `protobuf:"varint,2,opt,name=principals,proto3" json:"principals,omitempty"`
+	// Also send each value encrypted, if the node has a data key.
+	Encrypted     bool `protobuf:"varint,3,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -313,11 +317,27 @@ func (x *ExportSnapshotRequest) GetPartition() uint32 {
 	return 0
 }
 
+func (x *ExportSnapshotRequest) GetPrincipals() bool {
+	if x != nil {
+		return x.Principals
+	}
+	return false
+}
+
+func (x *ExportSnapshotRequest) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
 // A piece of a part of a backup.
 type ExportSnapshotResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of a partition: one chunk, as a snapshot stores it. Otherwise the next bytes of the snapshot's state.
-	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// The same chunk, or the next bytes of the state, as an encrypted snapshot stores it.
+	Encrypted     []byte `protobuf:"bytes,2,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +375,13 @@ func (*ExportSnapshotResponse) Descriptor() ([]byte, []int) {
 func (x *ExportSnapshotResponse) GetData() []byte {
 	if x != nil {
 		return x.Data
+	}
+	return nil
+}
+
+func (x *ExportSnapshotResponse) GetEncrypted() []byte {
+	if x != nil {
+		return x.Encrypted
 	}
 	return nil
 }
@@ -4756,13 +4783,18 @@ var File_weir_v1_admin_proto protoreflect.FileDescriptor
 
 const file_weir_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x13weir/v1/admin.proto\x12\aweir.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15weir/v1/limiter.proto\x1a\x15weir/v1/rollout.proto\"H\n" +
+	"\x13weir/v1/admin.proto\x12\aweir.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15weir/v1/limiter.proto\x1a\x15weir/v1/rollout.proto\"\x86\x01\n" +
 	"\x15ExportSnapshotRequest\x12!\n" +
-	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01B\f\n" +
+	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12\x1e\n" +
 	"\n" +
-	"_partition\",\n" +
+	"principals\x18\x02 \x01(\bR\n" +
+	"principals\x12\x1c\n" +
+	"\tencrypted\x18\x03 \x01(\bR\tencryptedB\f\n" +
+	"\n" +
+	"_partition\"J\n" +
 	"\x16ExportSnapshotResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xbe\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1c\n" +
+	"\tencrypted\x18\x02 \x01(\fR\tencrypted\"\xbe\x01\n" +
 	"\bDocument\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +

@@ -376,7 +376,9 @@ type AskCopies struct {
 	// The sender expects counts back soon.
 	Busy bool `protobuf:"varint,3,opt,name=busy,proto3" json:"busy,omitempty"`
 	// The copies to send, from their offsets on; without data.
-	Fetch         []*CopyPiece `protobuf:"bytes,4,rep,name=fetch,proto3" json:"fetch,omitempty"`
+	Fetch []*CopyPiece `protobuf:"bytes,4,rep,name=fetch,proto3" json:"fetch,omitempty"`
+	// The sender is still reading its data directory, and offers its copies afterwards.
+	Loading       bool `protobuf:"varint,5,opt,name=loading,proto3" json:"loading,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -439,6 +441,13 @@ func (x *AskCopies) GetFetch() []*CopyPiece {
 	return nil
 }
 
+func (x *AskCopies) GetLoading() bool {
+	if x != nil {
+		return x.Loading
+	}
+	return false
+}
+
 // Offers the copies that the sender has of the receiver's cold partitions.
 type OfferCopies struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -447,7 +456,9 @@ type OfferCopies struct {
 	// All copies of them.
 	Offers []*CopyStamp `protobuf:"bytes,2,rep,name=offers,proto3" json:"offers,omitempty"`
 	// Parts of the copies that were asked for.
-	Pieces        []*CopyPiece `protobuf:"bytes,3,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	Pieces []*CopyPiece `protobuf:"bytes,3,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	// The sender's data directory was copied or restored, so it may once have had newer copies.
+	Restored      bool `protobuf:"varint,4,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -501,6 +512,13 @@ func (x *OfferCopies) GetPieces() []*CopyPiece {
 		return x.Pieces
 	}
 	return nil
+}
+
+func (x *OfferCopies) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
 }
 
 // Identifies a copy of a partition.
@@ -2117,16 +2135,18 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"ask_copies\x18\x14 \x01(\v2\x12.weir.v1.AskCopiesH\x00R\taskCopies\x129\n" +
 	"\foffer_copies\x18\x15 \x01(\v2\x14.weir.v1.OfferCopiesH\x00R\vofferCopiesB\x06\n" +
-	"\x04kind\"s\n" +
+	"\x04kind\"\x8d\x01\n" +
 	"\tAskCopies\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04cold\x18\x02 \x03(\x06R\x04cold\x12\x12\n" +
 	"\x04busy\x18\x03 \x01(\bR\x04busy\x12(\n" +
-	"\x05fetch\x18\x04 \x03(\v2\x12.weir.v1.CopyPieceR\x05fetch\"y\n" +
+	"\x05fetch\x18\x04 \x03(\v2\x12.weir.v1.CopyPieceR\x05fetch\x12\x18\n" +
+	"\aloading\x18\x05 \x01(\bR\aloading\"\x95\x01\n" +
 	"\vOfferCopies\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\x06R\x04rows\x12*\n" +
 	"\x06offers\x18\x02 \x03(\v2\x12.weir.v1.CopyStampR\x06offers\x12*\n" +
-	"\x06pieces\x18\x03 \x03(\v2\x12.weir.v1.CopyPieceR\x06pieces\"\xfd\x01\n" +
+	"\x06pieces\x18\x03 \x03(\v2\x12.weir.v1.CopyPieceR\x06pieces\x12\x1a\n" +
+	"\brestored\x18\x04 \x01(\bR\brestored\"\xfd\x01\n" +
 	"\tCopyStamp\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1f\n" +
 	"\vowner_since\x18\x02 \x01(\x04R\n" +

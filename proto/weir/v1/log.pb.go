@@ -111,7 +111,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{22, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23, 0}
 }
 
 // One entry of the replicated log.
@@ -130,6 +130,7 @@ type Command struct {
 	//	*Command_MoveRollout
 	//	*Command_Principals
 	//	*Command_Warm
+	//	*Command_PinInlineHash
 	//	*Command_Note
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of an entry of any kind: its record in the audit log. Unset: it has none.
@@ -258,6 +259,15 @@ func (x *Command) GetWarm() *Warm {
 	return nil
 }
 
+func (x *Command) GetPinInlineHash() *PinInlineHash {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_PinInlineHash); ok {
+			return x.PinInlineHash
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetNote() *AuditNote {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_Note); ok {
@@ -330,6 +340,11 @@ type Command_Warm struct {
 	Warm *Warm `protobuf:"bytes,13,opt,name=warm,proto3,oneof"`
 }
 
+type Command_PinInlineHash struct {
+	// Fixes how the keys of inline limits are hashed.
+	PinInlineHash *PinInlineHash `protobuf:"bytes,12,opt,name=pin_inline_hash,json=pinInlineHash,proto3,oneof"`
+}
+
 type Command_Note struct {
 	// Only adds a record to the audit log.
 	Note *AuditNote `protobuf:"bytes,9,opt,name=note,proto3,oneof"`
@@ -352,6 +367,8 @@ func (*Command_MoveRollout) isCommand_Kind() {}
 func (*Command_Principals) isCommand_Kind() {}
 
 func (*Command_Warm) isCommand_Kind() {}
+
+func (*Command_PinInlineHash) isCommand_Kind() {}
 
 func (*Command_Note) isCommand_Kind() {}
 
@@ -465,6 +482,52 @@ func (x *Origin) GetAddress() string {
 	return ""
 }
 
+// Fixes how the keys of inline limits are hashed. Only the first one counts, and only before policy version 1.
+type PinInlineHash struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// They are hashed with the cluster's secret.
+	Keyed         bool `protobuf:"varint,1,opt,name=keyed,proto3" json:"keyed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PinInlineHash) Reset() {
+	*x = PinInlineHash{}
+	mi := &file_weir_v1_log_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PinInlineHash) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PinInlineHash) ProtoMessage() {}
+
+func (x *PinInlineHash) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PinInlineHash.ProtoReflect.Descriptor instead.
+func (*PinInlineHash) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PinInlineHash) GetKeyed() bool {
+	if x != nil {
+		return x.Keyed
+	}
+	return false
+}
+
 // Names the cluster.
 type InitCluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -478,7 +541,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_weir_v1_log_proto_msgTypes[2]
+	mi := &file_weir_v1_log_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +553,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[2]
+	mi := &file_weir_v1_log_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +566,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -538,7 +601,7 @@ type ChangePolicies struct {
 
 func (x *ChangePolicies) Reset() {
 	*x = ChangePolicies{}
-	mi := &file_weir_v1_log_proto_msgTypes[3]
+	mi := &file_weir_v1_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +613,7 @@ func (x *ChangePolicies) String() string {
 func (*ChangePolicies) ProtoMessage() {}
 
 func (x *ChangePolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[3]
+	mi := &file_weir_v1_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +626,7 @@ func (x *ChangePolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePolicies.ProtoReflect.Descriptor instead.
 func (*ChangePolicies) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ChangePolicies) GetDocuments() []*StoredDocument {
@@ -607,7 +670,7 @@ type Warm struct {
 
 func (x *Warm) Reset() {
 	*x = Warm{}
-	mi := &file_weir_v1_log_proto_msgTypes[4]
+	mi := &file_weir_v1_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +682,7 @@ func (x *Warm) String() string {
 func (*Warm) ProtoMessage() {}
 
 func (x *Warm) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[4]
+	mi := &file_weir_v1_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +695,7 @@ func (x *Warm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warm.ProtoReflect.Descriptor instead.
 func (*Warm) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Warm) GetDomain() string {
@@ -662,7 +725,7 @@ type StartRollout struct {
 
 func (x *StartRollout) Reset() {
 	*x = StartRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[5]
+	mi := &file_weir_v1_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +737,7 @@ func (x *StartRollout) String() string {
 func (*StartRollout) ProtoMessage() {}
 
 func (x *StartRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[5]
+	mi := &file_weir_v1_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +750,7 @@ func (x *StartRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRollout.ProtoReflect.Descriptor instead.
 func (*StartRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StartRollout) GetPolicies() *ChangePolicies {
@@ -717,7 +780,7 @@ type MoveRollout struct {
 
 func (x *MoveRollout) Reset() {
 	*x = MoveRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[6]
+	mi := &file_weir_v1_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +792,7 @@ func (x *MoveRollout) String() string {
 func (*MoveRollout) ProtoMessage() {}
 
 func (x *MoveRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[6]
+	mi := &file_weir_v1_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +805,7 @@ func (x *MoveRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRollout.ProtoReflect.Descriptor instead.
 func (*MoveRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MoveRollout) GetMove() RolloutMove {
@@ -774,7 +837,7 @@ type StoredRollout struct {
 
 func (x *StoredRollout) Reset() {
 	*x = StoredRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[7]
+	mi := &file_weir_v1_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +849,7 @@ func (x *StoredRollout) String() string {
 func (*StoredRollout) ProtoMessage() {}
 
 func (x *StoredRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[7]
+	mi := &file_weir_v1_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +862,7 @@ func (x *StoredRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRollout.ProtoReflect.Descriptor instead.
 func (*StoredRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StoredRollout) GetRollout() *Rollout {
@@ -840,7 +903,7 @@ type ChangeEmergency struct {
 
 func (x *ChangeEmergency) Reset() {
 	*x = ChangeEmergency{}
-	mi := &file_weir_v1_log_proto_msgTypes[8]
+	mi := &file_weir_v1_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +915,7 @@ func (x *ChangeEmergency) String() string {
 func (*ChangeEmergency) ProtoMessage() {}
 
 func (x *ChangeEmergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[8]
+	mi := &file_weir_v1_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +928,7 @@ func (x *ChangeEmergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeEmergency.ProtoReflect.Descriptor instead.
 func (*ChangeEmergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ChangeEmergency) GetName() string {
@@ -909,7 +972,7 @@ type StoredEmergency struct {
 
 func (x *StoredEmergency) Reset() {
 	*x = StoredEmergency{}
-	mi := &file_weir_v1_log_proto_msgTypes[9]
+	mi := &file_weir_v1_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +984,7 @@ func (x *StoredEmergency) String() string {
 func (*StoredEmergency) ProtoMessage() {}
 
 func (x *StoredEmergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[9]
+	mi := &file_weir_v1_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +997,7 @@ func (x *StoredEmergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEmergency.ProtoReflect.Descriptor instead.
 func (*StoredEmergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StoredEmergency) GetEmergency() *Emergency {
@@ -962,7 +1025,7 @@ type ChangeRecords struct {
 
 func (x *ChangeRecords) Reset() {
 	*x = ChangeRecords{}
-	mi := &file_weir_v1_log_proto_msgTypes[10]
+	mi := &file_weir_v1_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1037,7 @@ func (x *ChangeRecords) String() string {
 func (*ChangeRecords) ProtoMessage() {}
 
 func (x *ChangeRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[10]
+	mi := &file_weir_v1_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1050,7 @@ func (x *ChangeRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecords.ProtoReflect.Descriptor instead.
 func (*ChangeRecords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeRecords) GetChanges() []*RecordChange {
@@ -1024,7 +1087,7 @@ type ChangePrincipals struct {
 
 func (x *ChangePrincipals) Reset() {
 	*x = ChangePrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1099,7 @@ func (x *ChangePrincipals) String() string {
 func (*ChangePrincipals) ProtoMessage() {}
 
 func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1112,7 @@ func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePrincipals.ProtoReflect.Descriptor instead.
 func (*ChangePrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangePrincipals) GetOrigin() *Origin {
@@ -1134,7 +1197,7 @@ type StoredPrincipals struct {
 
 func (x *StoredPrincipals) Reset() {
 	*x = StoredPrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1209,7 @@ func (x *StoredPrincipals) String() string {
 func (*StoredPrincipals) ProtoMessage() {}
 
 func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1222,7 @@ func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipals.ProtoReflect.Descriptor instead.
 func (*StoredPrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StoredPrincipals) GetVersion() uint64 {
@@ -1218,7 +1281,7 @@ type StoredPrincipal struct {
 
 func (x *StoredPrincipal) Reset() {
 	*x = StoredPrincipal{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1293,7 @@ func (x *StoredPrincipal) String() string {
 func (*StoredPrincipal) ProtoMessage() {}
 
 func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1306,7 @@ func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipal.ProtoReflect.Descriptor instead.
 func (*StoredPrincipal) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredPrincipal) GetName() string {
@@ -1307,7 +1370,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1319,7 +1382,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1332,7 +1395,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoredKey) GetId() string {
@@ -1402,7 +1465,7 @@ type StoredDocument struct {
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1477,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1490,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -1520,7 +1583,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1595,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1608,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -1577,7 +1640,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1652,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1665,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -1639,7 +1702,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1714,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1727,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -1698,7 +1761,7 @@ type StoredTable struct {
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1773,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1786,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -1775,7 +1838,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1850,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1863,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -1857,7 +1920,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +1932,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +1945,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -1941,7 +2004,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2016,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1966,7 +2029,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -2020,7 +2083,7 @@ type AuditNote struct {
 
 func (x *AuditNote) Reset() {
 	*x = AuditNote{}
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2032,7 +2095,7 @@ func (x *AuditNote) String() string {
 func (*AuditNote) ProtoMessage() {}
 
 func (x *AuditNote) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +2108,7 @@ func (x *AuditNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditNote.ProtoReflect.Descriptor instead.
 func (*AuditNote) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 // The audit record of an entry, in the leader's words. The state machine adds index, outcome and hashes.
@@ -2081,7 +2144,7 @@ type AuditWords struct {
 
 func (x *AuditWords) Reset() {
 	*x = AuditWords{}
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2156,7 @@ func (x *AuditWords) String() string {
 func (*AuditWords) ProtoMessage() {}
 
 func (x *AuditWords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2169,7 @@ func (x *AuditWords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditWords.ProtoReflect.Descriptor instead.
 func (*AuditWords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AuditWords) GetChangeId() []byte {
@@ -2210,7 +2273,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2285,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2298,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AuditHead) GetAsOf() uint64 {
@@ -2281,7 +2344,7 @@ type StoredAudit struct {
 
 func (x *StoredAudit) Reset() {
 	*x = StoredAudit{}
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2356,7 @@ func (x *StoredAudit) String() string {
 func (*StoredAudit) ProtoMessage() {}
 
 func (x *StoredAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2369,7 @@ func (x *StoredAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAudit.ProtoReflect.Descriptor instead.
 func (*StoredAudit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StoredAudit) GetHead() *AuditHead {
@@ -2334,7 +2397,7 @@ var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xe9\x04\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xab\x05\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -2346,7 +2409,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"principals\x18\b \x01(\v2\x19.weir.v1.ChangePrincipalsH\x00R\n" +
 	"principals\x12#\n" +
-	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12(\n" +
+	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12@\n" +
+	"\x0fpin_inline_hash\x18\f \x01(\v2\x16.weir.v1.PinInlineHashH\x00R\rpinInlineHash\x12(\n" +
 	"\x04note\x18\t \x01(\v2\x12.weir.v1.AuditNoteH\x00R\x04note\x12)\n" +
 	"\x05audit\x18\x0e \x01(\v2\x13.weir.v1.AuditWordsR\x05audit\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
@@ -2364,7 +2428,9 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"credential\x18\a \x01(\tR\n" +
 	"credential\x12\x18\n" +
 	"\aaddress\x18\b \x01(\tR\aaddressB\r\n" +
-	"\v_if_version\"D\n" +
+	"\v_if_version\"%\n" +
+	"\rPinInlineHash\x12\x14\n" +
+	"\x05keyed\x18\x01 \x01(\bR\x05keyed\"D\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -2536,87 +2602,89 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
 	(*Origin)(nil),             // 2: weir.v1.Origin
-	(*InitCluster)(nil),        // 3: weir.v1.InitCluster
-	(*ChangePolicies)(nil),     // 4: weir.v1.ChangePolicies
-	(*Warm)(nil),               // 5: weir.v1.Warm
-	(*StartRollout)(nil),       // 6: weir.v1.StartRollout
-	(*MoveRollout)(nil),        // 7: weir.v1.MoveRollout
-	(*StoredRollout)(nil),      // 8: weir.v1.StoredRollout
-	(*ChangeEmergency)(nil),    // 9: weir.v1.ChangeEmergency
-	(*StoredEmergency)(nil),    // 10: weir.v1.StoredEmergency
-	(*ChangeRecords)(nil),      // 11: weir.v1.ChangeRecords
-	(*ChangePrincipals)(nil),   // 12: weir.v1.ChangePrincipals
-	(*StoredPrincipals)(nil),   // 13: weir.v1.StoredPrincipals
-	(*StoredPrincipal)(nil),    // 14: weir.v1.StoredPrincipal
-	(*StoredKey)(nil),          // 15: weir.v1.StoredKey
-	(*StoredDocument)(nil),     // 16: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 17: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 18: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 19: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 20: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 21: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 22: weir.v1.RowChange
-	(*CommandResult)(nil),      // 23: weir.v1.CommandResult
-	(*AuditNote)(nil),          // 24: weir.v1.AuditNote
-	(*AuditWords)(nil),         // 25: weir.v1.AuditWords
-	(*AuditHead)(nil),          // 26: weir.v1.AuditHead
-	(*StoredAudit)(nil),        // 27: weir.v1.StoredAudit
-	(*RolloutTerms)(nil),       // 28: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 29: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 30: weir.v1.Rollout
-	(*Emergency)(nil),          // 31: weir.v1.Emergency
-	(*RecordChange)(nil),       // 32: weir.v1.RecordChange
-	(*Revision)(nil),           // 33: weir.v1.Revision
-	(*Member)(nil),             // 34: weir.v1.Member
-	(*Row)(nil),                // 35: weir.v1.Row
+	(*PinInlineHash)(nil),      // 3: weir.v1.PinInlineHash
+	(*InitCluster)(nil),        // 4: weir.v1.InitCluster
+	(*ChangePolicies)(nil),     // 5: weir.v1.ChangePolicies
+	(*Warm)(nil),               // 6: weir.v1.Warm
+	(*StartRollout)(nil),       // 7: weir.v1.StartRollout
+	(*MoveRollout)(nil),        // 8: weir.v1.MoveRollout
+	(*StoredRollout)(nil),      // 9: weir.v1.StoredRollout
+	(*ChangeEmergency)(nil),    // 10: weir.v1.ChangeEmergency
+	(*StoredEmergency)(nil),    // 11: weir.v1.StoredEmergency
+	(*ChangeRecords)(nil),      // 12: weir.v1.ChangeRecords
+	(*ChangePrincipals)(nil),   // 13: weir.v1.ChangePrincipals
+	(*StoredPrincipals)(nil),   // 14: weir.v1.StoredPrincipals
+	(*StoredPrincipal)(nil),    // 15: weir.v1.StoredPrincipal
+	(*StoredKey)(nil),          // 16: weir.v1.StoredKey
+	(*StoredDocument)(nil),     // 17: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 18: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 19: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 20: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 21: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 22: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 23: weir.v1.RowChange
+	(*CommandResult)(nil),      // 24: weir.v1.CommandResult
+	(*AuditNote)(nil),          // 25: weir.v1.AuditNote
+	(*AuditWords)(nil),         // 26: weir.v1.AuditWords
+	(*AuditHead)(nil),          // 27: weir.v1.AuditHead
+	(*StoredAudit)(nil),        // 28: weir.v1.StoredAudit
+	(*RolloutTerms)(nil),       // 29: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 30: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 31: weir.v1.Rollout
+	(*Emergency)(nil),          // 32: weir.v1.Emergency
+	(*RecordChange)(nil),       // 33: weir.v1.RecordChange
+	(*Revision)(nil),           // 34: weir.v1.Revision
+	(*Member)(nil),             // 35: weir.v1.Member
+	(*Row)(nil),                // 36: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
-	3,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
-	4,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	21, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
-	11, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
-	9,  // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
-	6,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
-	7,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
-	12, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
-	5,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
-	24, // 9: weir.v1.Command.note:type_name -> weir.v1.AuditNote
-	25, // 10: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
-	2,  // 11: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	16, // 12: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	4,  // 13: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	28, // 14: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	29, // 15: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	30, // 16: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	30, // 17: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	16, // 18: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	16, // 19: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	31, // 20: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	16, // 21: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	32, // 22: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	2,  // 23: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	14, // 24: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	15, // 25: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	15, // 26: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	16, // 27: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	33, // 28: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	34, // 29: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	35, // 30: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	34, // 31: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	22, // 32: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 33: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	26, // 34: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
-	26, // 35: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	4,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
+	5,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
+	22, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	12, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
+	10, // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
+	7,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
+	8,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
+	13, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
+	6,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
+	3,  // 9: weir.v1.Command.pin_inline_hash:type_name -> weir.v1.PinInlineHash
+	25, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
+	26, // 11: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	2,  // 12: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	17, // 13: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	5,  // 14: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	29, // 15: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	30, // 16: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	31, // 17: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	31, // 18: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	17, // 19: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	17, // 20: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	32, // 21: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	17, // 22: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	33, // 23: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	2,  // 24: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	15, // 25: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	16, // 26: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	16, // 27: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	17, // 28: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	34, // 29: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	35, // 30: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	36, // 31: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	35, // 32: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	23, // 33: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 34: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	27, // 35: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	27, // 36: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -2636,6 +2704,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_MoveRollout)(nil),
 		(*Command_Principals)(nil),
 		(*Command_Warm)(nil),
+		(*Command_PinInlineHash)(nil),
 		(*Command_Note)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
@@ -2645,7 +2714,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
