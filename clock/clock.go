@@ -177,6 +177,14 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	return set
 }
 
+// Advance moves the time forward at once, for a process that knows of a later time than the wall clock shows.
+// [System.Follow] then treats the wall clock as one that was set back.
+func (s *System) Advance(by time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.jump(s.pace.Load(), s.look().mono, max(by, 0))
+}
+
 // jump moves the time forward at once. s.mu is held.
 func (s *System) jump(p *pace, mono, by time.Duration) *pace {
 	next := line{mono: mono, now: p.at(mono) + int64(by), gain: p.after.gain}

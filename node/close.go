@@ -50,7 +50,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		spans.Go(func() { n.watching.Finish(ctx) })
 	}
 	if n.member != nil {
-		errs = append(errs, stopped("the snapshots", n.storage.Finish(ctx)))
+		errs = append(errs, stopped("the copies of counts", n.storage.Finish(ctx)))
 		errs = append(errs, stopped("the log", n.member.Close()))
 	}
 	spans.Wait()

@@ -100,6 +100,13 @@ type Config struct {
 	// SnapshotInterval lies between two rounds that copy what changed, to DataDir and to Snapshot;
 	// a crash of all nodes loses what was admitted since the last one. At least 1s.
 	SnapshotInterval time.Duration `yaml:"snapshot_interval"`
+	// CountsWait is how long a node stays unready after a stop of all nodes, while nodes that have the only current
+	// copies of some counts are missing. If it is too low, their keys are cold until they start. If it is too high,
+	// nodes that are lost delay all checks. The default is 1m.
+	CountsWait time.Duration `yaml:"counts_wait"`
+	// ExpectedMembers is a file with the ids of the nodes that the cluster should have. A member that is down and
+	// not in the file is removed at once. If it is empty, such a member is removed after ten minutes.
+	ExpectedMembers string `yaml:"expected_members"`
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `yaml:"log_level"`
 	LogFormat string `yaml:"log_format"`
@@ -201,6 +208,7 @@ func Default() Config {
 		TrustedProxies: httpattr.Loopback, Voters: 3, InlineLimits: true, RESPDomain: "redis", BucketMemory: 1 << 30, RequestMemory: 256 << 20,
 		CheckTimeout: 500 * time.Millisecond, ForwardTimeout: 250 * time.Millisecond,
 		SnapshotInterval: minSnapshotInterval,
+		CountsWait:       time.Minute,
 		Watch:            true, WatchRate: defaultWatchRate, WatchMemory: defaultWatchMemory, KeyNames: true,
 		LogLevel: "info", LogFormat: "text",
 	}

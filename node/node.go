@@ -89,6 +89,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.wg.Go(func() { n.member.Run(run) })
+	n.wg.Go(func() { n.storage.Run(run) })
 	n.wg.Go(func() { n.security.Run(run) })
 	n.wg.Go(func() { n.watching.Run(run) })
 	n.wg.Go(func() { n.sources.Run(run) })

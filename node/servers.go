@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/rollout"
+	"github.com/weir-io/weir/snapshot"
 )
 
 // A service is the gRPC, HTTP or Redis server.
@@ -95,10 +96,14 @@ func (n *Node) makeAdmin() {
 	n.rollouts = rollout.New(rollout.Config{
 		Store: m.Store, Members: m.Cluster, Meter: n.limiter.Meter(), Clock: n.cfg.Clock, Logger: n.log,
 	})
+	var encrypter admin.Encrypter
+	if n.storage.Keys != nil {
+		encrypter = snapshot.Encrypter{Keys: n.storage.Keys}
+	}
 	n.admin = admin.New(admin.Config{
 		NodeID: n.ID(), Limiter: n.limiter, Rollouts: n.rollouts, Regulator: m.Regulator,
 		Policies: m.Store, Log: m.Store, Snapshot: m.Store.Policies,
-		Members: m.Cluster, Table: m.Cluster.Table, Export: m.Cluster.Export, Cold: m.Cluster.Cold,
+		Members: m.Cluster, Table: m.Cluster.Table, Export: m.Cluster.Export, Encrypter: encrypter, Cold: m.Cluster.Cold,
 		RotateGossipKeys: n.security.RotateGossipKeys, Recorder: n.security.Recorder,
 		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed,
 		Clock: n.cfg.Clock, Shed: &n.shed,

@@ -57,6 +57,7 @@ func (n *Node) storageConfig() storage.Config {
 	return storage.Config{
 		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, DataKey: c.DataKey, NoLocalCopy: c.NoLocalCopy,
 		Snapshot: c.Snapshot, SnapshotPasswordFile: c.SnapshotPasswordFile, SnapshotInterval: c.SnapshotInterval,
+		CountsWait:   c.CountsWait,
 		BucketMemory: c.BucketMemory,
 	}
 }
@@ -77,6 +78,7 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 	c := &n.cfg
 	return member.Config{
 		Env: n.env(), BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
+		ExpectedMembers: c.ExpectedMembers,
 		Store: policystore.Config{
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
 			Audit: n.security.Audit, TerseAudit: c.DataKey != "", ClientLabel: n.watching.ClientLabel,

@@ -87,6 +87,9 @@ func (c *Config) Validate() error {
 	if _, err := location.Parse(c.Snapshot); err != nil {
 		bad("snapshot", "%v", err)
 	}
+	if c.CountsWait < 0 {
+		bad("counts-wait", "%v is negative: give a duration like 1m", c.CountsWait)
+	}
 	if c.SnapshotInterval < minSnapshotInterval {
 		bad("snapshot-interval", "%v is too short: give at least %v", c.SnapshotInterval, minSnapshotInterval)
 	}

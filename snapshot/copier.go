@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/ring"
+	"github.com/weir-io/weir/snapshot/chunk"
 )
 
 // Config configures a Copier.
@@ -25,6 +27,8 @@ type Config struct {
 	// State returns a number that changes with the policies and the identity of the cluster, and a
 	// function that encodes them. The number is 0 if another node copies them.
 	State func() (version uint64, encode func() ([]byte, error))
+	// Merger takes the copies that are read. If it is nil, the Copier replays them into Buckets itself.
+	Merger Merger
 	// Interval lies between the beginnings of two rounds that copy what changed; rounds that
 	// take long have longer intervals. Too low costs CPU, too high loses more at a total stop.
 	// Default 1s.
@@ -32,6 +36,15 @@ type Config struct {
 	Clock    clock.Clock
 	Metrics  prometheus.Registerer // nil = none
 	Log      *slog.Logger
+}
+
+// A Merger compares the snapshot of a partition with its other copies, and gives the partition the newest.
+type Merger interface {
+	// NeedsSnapshot reports whether the snapshot of a partition is still to be read or merged. It is not replaced
+	// meanwhile.
+	NeedsSnapshot(partition int) bool
+	// Offer takes the chunks of a partition, the oldest first. There are none if the store has no usable copy.
+	Offer(row Row, chunks []*chunk.Chunk)
 }
 
 // A Row is a partition that this process owns.
@@ -73,7 +86,8 @@ type Copier struct {
 	scratch  *bucket.Store // for replays, nil before the first
 	state    storedState
 	complain complaint
-	reported bool // see reportSealed
+	unsaved  error // see Unsaved
+	reported bool  // see reportSealed
 }
 
 // New returns a Copier that does nothing yet.
@@ -110,11 +124,15 @@ func (c *Copier) Close(ctx context.Context) error {
 		c.cold() // settles the partitions that came last
 		// Those that had lost counts are copied only after their replay, which may use up the time.
 		if err := cmp.Or(c.saveState(ctx), c.copyRows(ctx), c.replay(ctx), c.copyRows(ctx), c.unsettled()); err != nil {
+			c.unsaved = err
 			c.log.Warn("the last changes are missing from the snapshot", "err", err, "lag", c.Lag().Round(time.Second))
 		}
 	}
 	return c.cfg.Store.Close()
 }
+
+// Unsaved returns, after Close, why the last changes are missing from the store, or nil if they are not.
+func (c *Copier) Unsaved() error { return c.unsaved }
 
 // Lag returns the age of the oldest change that the store may lack.
 func (c *Copier) Lag() time.Duration { return c.metrics.lagging(time.Now()) }
@@ -171,13 +189,21 @@ func (c *Copier) round(ctx context.Context) (took time.Duration, err error) {
 	err = c.replay(ctx)
 	began := time.Now()
 	if err = cmp.Or(err, c.saveState(ctx), c.copyRows(ctx), c.tend(ctx)); err == nil {
-		c.metrics.copied(met)
+		if !slices.ContainsFunc(c.owned, c.merging) {
+			c.metrics.copied(met)
+		}
 		c.reportSealed()
 	}
 	if ctx.Err() == nil {
 		c.complain.about(err)
 	}
 	return time.Since(began), err
+}
+
+// merging reports whether a partition is not copied yet because the Merger works on its snapshot.
+func (c *Copier) merging(o Row) bool {
+	r := &c.rows[o.Partition]
+	return r.offered && !r.settled
 }
 
 func (c *Copier) source() *source {

@@ -67,7 +67,10 @@ func (c *Copier) replay(ctx context.Context) error {
 // settle replays or refuses what was read of a partition. From then on the partition is copied.
 func (c *Copier) settle(r *recalled, done *replayed) {
 	buckets, err := 0, r.err
-	if len(r.chunks) > 0 {
+	if c.cfg.Merger != nil {
+		c.cfg.Merger.Offer(r.Row, r.chunks)
+		c.rows[r.Partition].offered = true
+	} else if len(r.chunks) > 0 {
 		buckets, err = c.replayRow(r)
 	}
 	switch {
@@ -84,7 +87,7 @@ func (c *Copier) settle(r *recalled, done *replayed) {
 	default:
 		done.absent++
 	}
-	c.rows[r.Partition].settled = true
+	c.rows[r.Partition].settled = c.cfg.Merger == nil
 }
 
 // A replayed is what one call of replay did.
@@ -98,7 +101,10 @@ func (r *replayed) report(log *slog.Logger, began time.Time) {
 		log.Warn("snapshots of partitions are refused: their keys start as cold_start says", "partitions", r.refused, "example", r.example)
 	}
 	if r.partitions+r.absent > 0 {
-		log.Info("snapshot replayed", "partitions", r.partitions, "buckets", r.buckets, "without_snapshot", r.absent, "took", time.Since(began).Round(time.Millisecond))
+		if r.buckets > 0 { // a Merger counts them itself
+			log = log.With("buckets", r.buckets)
+		}
+		log.Info("snapshot replayed", "partitions", r.partitions, "without_snapshot", r.absent, "took", time.Since(began).Round(time.Millisecond))
 	}
 }
 
@@ -113,11 +119,15 @@ func (c *Copier) cold() []recalled {
 			continue
 		}
 		h := c.cfg.Buckets.Header(now, o.Partition)
-		if h.ColdSince == 0 || h.Replayed {
+		needed := h.ColdSince != 0 && !h.Replayed
+		if c.cfg.Merger != nil {
+			needed = c.cfg.Merger.NeedsSnapshot(o.Partition)
+		}
+		if !needed {
 			r.settled = true
 			continue
 		}
-		if c.cfg.Buckets.State(o.Partition) == bucket.Serving && r.lock.err == nil {
+		if c.cfg.Buckets.State(o.Partition) == bucket.Serving && r.lock.err == nil && !r.offered {
 			cold = append(cold, recalled{Row: o, busy: c.cfg.Buckets.Live(o.Partition), lost: h.ColdSince})
 		}
 	}
@@ -129,7 +139,7 @@ func (c *Copier) cold() []recalled {
 func (c *Copier) unsettled() error {
 	for _, o := range c.owned {
 		if !c.rows[o.Partition].settled {
-			return fmt.Errorf("partition %d was stopped for a hand-over before its replay", o.Partition)
+			return fmt.Errorf("partition %d has not taken its snapshot yet", o.Partition)
 		}
 	}
 	return nil
@@ -143,7 +153,7 @@ func (c *Copier) read(ctx context.Context, row *recalled) ([]*chunk.Chunk, error
 		return nil, err
 	}
 	switch last := chunks[len(chunks)-1]; {
-	case last.ID.Since >= row.Since:
+	case last.ID.Since >= row.Since && (c.cfg.Merger == nil || last.Time >= row.lost): // else the log was restored
 		return nil, errLater
 	case last.Time > c.cfg.Clock.Now()+maxAhead:
 		return nil, errFuture

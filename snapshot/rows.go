@@ -18,6 +18,7 @@ type row struct {
 	since   ring.Epoch // of the ownership that the copy belongs to; 0 = not owned
 	met     int64      // when the Copier learnt of that ownership
 	settled bool       // it was not cold, or was replayed, or there is nothing to replay
+	offered bool       // the Merger has got its copy
 	lock    lock
 
 	id         chunk.ID // of the last chunk

@@ -29,6 +29,23 @@ type sealedStore struct {
 
 func purposeOf(group, name string) string { return "snapshot " + group + "/" + name }
 
+// An Encrypter encrypts values for a writer of snapshots that has no data key.
+type Encrypter struct{ Keys *seal.Keys }
+
+// State returns the encoded state of a cluster as an encrypted snapshot stores it.
+func (e Encrypter) State(cluster string, state []byte) []byte {
+	return e.Keys.Seal(purposeOf(clusterGroup(cluster), stateName), state)
+}
+
+// Chunk returns an encoded chunk as an encrypted snapshot stores it.
+func (e Encrypter) Chunk(encoded []byte) ([]byte, error) {
+	c, err := chunk.Read(encoded)
+	if err != nil {
+		return nil, err
+	}
+	return e.Keys.Seal(purposeOf(rowGroup(c.Cluster, c.Partition), c.ID.String()), encoded), nil
+}
+
 func (s *sealedStore) Put(ctx context.Context, values []Value) error {
 	if s.keys != nil {
 		values = slices.Clone(values)

@@ -103,6 +103,8 @@ type Config struct {
 	Followed func(ctx context.Context, domains []string) error
 	// RotateGossipKeys gives all members a new gossip key, and returns their ids; nil = there is no gossip.
 	RotateGossipKeys func(context.Context) ([]string, error)
+	// Encrypter encrypts exports with the data key; nil = the node has none.
+	Encrypter Encrypter
 	// Export passes the counts of a partition to send, as the chunks of a snapshot; nil = nothing is exported.
 	Export func(ctx context.Context, partition int, send func(chunk []byte) error) error
 	// Cold returns in how many partitions a member supposes lost counts, nil if it does not say; nil = none says.

@@ -19,10 +19,25 @@ const (
 	stateBytes = 1 << 20 // of the policies in one message
 )
 
+// An Encrypter returns the parts of a backup as an encrypted snapshot stores them.
+type Encrypter interface {
+	State(cluster string, encoded []byte) []byte
+	Chunk(encoded []byte) ([]byte, error)
+}
+
 // ExportSnapshot sends one part of a backup: the counts of a partition, or all that raft's log holds.
 func (a *Admin) ExportSnapshot(in *weirv1.ExportSnapshotRequest, out grpc.ServerStreamingServer[weirv1.ExportSnapshotResponse]) error {
 	defer a.exports.Add(-1)
-	send := func(data []byte) error { return out.Send(&weirv1.ExportSnapshotResponse{Data: data}) }
+	encrypt := in.GetEncrypted() && a.cfg.Encrypter != nil
+	sendChunk := func(data []byte) (err error) {
+		r := &weirv1.ExportSnapshotResponse{Data: data}
+		if encrypt {
+			if r.Encrypted, err = a.cfg.Encrypter.Chunk(data); err != nil {
+				return status.Errorf(codes.Internal, "encrypt partition %d: %v", in.GetPartition(), err)
+			}
+		}
+		return out.Send(r)
+	}
 	switch {
 	case a.exports.Add(1) > maxExports:
 		a.cfg.Shed.Add(shed.Streams)
@@ -32,18 +47,29 @@ func (a *Admin) ExportSnapshot(in *weirv1.ExportSnapshotRequest, out grpc.Server
 	case in.GetPartition() >= bucket.Partitions:
 		return status.Errorf(codes.InvalidArgument, "partition %d is not below %d", in.GetPartition(), bucket.Partitions)
 	case in.Partition != nil:
-		return a.cfg.Export(out.Context(), int(in.GetPartition()), send)
+		return a.cfg.Export(out.Context(), int(in.GetPartition()), sendChunk)
 	}
 	st := a.cfg.Policies.State()
 	if !st.Founded() {
 		return status.Error(codes.Unavailable, "this node has not joined a cluster yet")
 	}
-	data, err := st.WithoutPrincipals().Encode()
+	if !in.GetPrincipals() {
+		st = st.WithoutPrincipals()
+	}
+	data, err := st.Encode()
 	if err != nil {
 		return status.Errorf(codes.Internal, "encode the policies: %v", err)
 	}
 	for part := range slices.Chunk(data, stateBytes) {
-		if err := send(part); err != nil {
+		if err := out.Send(&weirv1.ExportSnapshotResponse{Data: part}); err != nil {
+			return err
+		}
+	}
+	if !encrypt {
+		return nil
+	}
+	for part := range slices.Chunk(a.cfg.Encrypter.State(st.Identity.Cluster, data), stateBytes) {
+		if err := out.Send(&weirv1.ExportSnapshotResponse{Encrypted: part}); err != nil {
 			return err
 		}
 	}

@@ -49,6 +49,8 @@ const (
 	noRecall             mutant = "copies of partitions that started cold are not handed in"
 	roundTripNotMeasured mutant = "waits do not follow the round trip"
 	heardUntilSilent     mutant = "an owner counts as heard until it is declared silent"
+	firstCopyIsCurrent   mutant = "the first copy ends the cold state"
+	baseForgotten        mutant = "a newer copy merged without the older one"
 )
 
 // mutants lists every mutant.
@@ -56,7 +58,7 @@ var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
 	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
-	noRecall, roundTripNotMeasured, heardUntilSilent,
+	noRecall, roundTripNotMeasured, heardUntilSilent, firstCopyIsCurrent, baseForgotten,
 }
 
 // message breaks what a node sends, and reports whether it is sent.
@@ -119,6 +121,16 @@ func (m mutant) frame(n *node, f *wire.Frame, moment *route.Moment) {
 		}
 	}
 	view.Table, moment.View = &table, &view
+}
+
+// merge breaks how a partition takes a copy.
+func (m mutant) merge(merge *bucket.Merge) {
+	if m == firstCopyIsCurrent {
+		merge.Provisional = 0
+	}
+	if m == baseForgotten {
+		merge.Base = nil
+	}
 }
 
 // evict breaks a key in whose partition a new key has found no room.

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/storage/recall"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -28,6 +29,7 @@ type node struct {
 	w         *world
 	self      event.Process
 	core      *core.Node
+	recall    *recall.Machine
 	store     *store
 	published *core.Published
 	view      *route.View
@@ -74,7 +76,7 @@ func (w *world) start(id string) *node {
 	n.routing = route.Config{Stores: route.Stores{Own: n.store.Store, Overlay: overlay.New(n.store.Store, cmp.Or(w.cfg.Overlay, 1<<26))}, Hop: hop}
 	n.core = core.New(n.self, w.cfg.Timings, n.store, n.routing.Overlay)
 	if w.cfg.Broken != noRecall {
-		n.core.Recall(n.store)
+		n.recall = n.core.Recall(n.store)
 	}
 	n.published = n.core.Published(n.clock())
 	if i := slices.IndexFunc(w.nodes, func(o *node) bool { return o.self.ID == id }); i >= 0 {

@@ -7,7 +7,7 @@ type loss struct {
 	left     int // the count before
 	lost     int
 	supposed int
-	stale    bool // the new owner was a replica out of sync and had the key: a replay leaves it as it is
+	stale    bool // the new owner was a replica out of sync and had the key: a copy adds what it missed
 }
 
 // heldBy reports whether a node's store has hits of the key. A rule that supposes nothing shows that.
@@ -17,27 +17,18 @@ func (k *key) heldBy(n *node) bool {
 	return plain.countAt(n) > 0
 }
 
-// Replay implements recall.Store.
-func (s *store) Replay(now int64, p int, from *bucket.Store) (buckets int, err error) {
-	return s.account(now, p, from, s.Store.Replay)
-}
-
-// Resume implements recall.Store.
-func (s *store) Resume(now int64, p int, from *bucket.Store) (buckets int, err error) {
-	return s.account(now, p, from, s.Store.Resume)
-}
-
-// account adds a copy to a partition, and enters that in the ledger.
-func (s *store) account(now int64, p int, from *bucket.Store, add func(int64, int, *bucket.Store) (int, error)) (buckets int, err error) {
-	n, row := s.node, &s.node.w.ledger[p]
+// Merge merges a copy for package recall, and enters it in the ledger.
+func (s *store) Merge(now int64, p int, m bucket.Merge) (buckets int, err error) {
+	n, row, from := s.node, &s.node.w.ledger[p], m.From
+	s.broken().merge(&m)
 	if row.owner != n || row.gone {
-		return add(now, p, from)
+		return s.Store.Merge(now, p, m)
 	}
 	before := make([]int, len(row.keys))
 	for i, k := range row.keys {
 		before[i] = k.countAt(n)
 	}
-	buckets, err = add(now, p, from)
+	buckets, err = s.Store.Merge(now, p, m)
 	row.header = s.Header(0, p)
 	for i, k := range row.keys {
 		if err != nil { // full memory has taken a part of the copy
@@ -45,7 +36,11 @@ func (s *store) account(now int64, p int, from *bucket.Store, add func(int64, in
 			k.lost, k.supposed = k.lost+max(-change, 0), k.supposed+max(change, 0)
 			continue
 		}
-		k.replay(k.countIn(from, now), from.Header(0, p).ColdSince != 0)
+		if k.loss.stale || k.loss == (loss{}) && m.Base != nil {
+			k.mend(k.countAt(n) - before[i])
+		} else {
+			k.replay(k.countIn(from, now), from.Header(0, p).ColdSince != 0)
+		}
 		if err := n.w.checkCount(k); err != nil {
 			n.w.fail("after a replay: %w", err)
 		}
@@ -57,13 +52,19 @@ func (s *store) account(now int64, p int, from *bucket.Store, add func(int64, in
 	return buckets, err
 }
 
+// mend notes that a newer copy has given lost hits back to a key that its owner knew. It does not raise what the
+// owner may count, so a hit that comes back twice fails the run.
+func (k *key) mend(hits int) {
+	allowed := k.ceiling()
+	k.lost -= min(max(hits, 0), k.lost)
+	k.overdrawn += max(min(len(k.exact)+k.open, allowed)-k.ceiling(), 0)
+}
+
 // replay notes that a copy's count has replaced what was supposed of the key. Only what the copy lacks stays
 // lost. supposes says that the copy has suppositions of an earlier loss.
 func (k *key) replay(copied int, supposes bool) {
 	was, allowed := k.loss, k.ceiling()
-	if k.loss = (loss{}); was.stale {
-		return
-	}
+	k.loss = loss{}
 	k.lost += max(was.left-copied, 0) - was.lost
 	k.overdrawn += max(min(len(k.exact)+k.open, allowed)-k.ceiling(), 0)
 	if copied > 0 { // the keys of the load distrust copies: one that a copy lacks stays as it was supposed

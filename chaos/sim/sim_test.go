@@ -78,7 +78,7 @@ func trials() []trial {
 			if nodes := map[string]int{"one-node": 1, "two-nodes": 2}[name]; nodes != 0 {
 				cfg.Nodes, cfg.Voters = nodes, 1
 			}
-			if name == "side" || name == "recall" || name == "silences" { // they judge verdicts alone, and by the second
+			if slices.Contains([]string{"side", "recall", "silences", "total-stop", "stale-replica"}, name) { // they judge verdicts alone, and by the second
 				cfg.Nodes, cfg.Drift, cfg.Every = 5, 0, 0
 			}
 			if name == "far" { // it judges the defaults
@@ -106,6 +106,8 @@ func trials() []trial {
 	add("windows", runWindows)
 	add("side", runSide)
 	add("recall", runRecall)
+	add("total-stop", runTotalStop)
+	add("stale-replica", runStaleReplica)
 	add("silences", runSilences)
 	add("stopped", runStopped)
 	add("removal", runRemoval)
@@ -209,7 +211,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		overlayForgotten: "split", askedIsOwner: "split", planOfAnOldTerm: "re-elected",
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
 		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped", noRecall: "recall",
-		roundTripNotMeasured: "far", heardUntilSilent: "silences",
+		roundTripNotMeasured: "far", heardUntilSilent: "silences", firstCopyIsCurrent: "total-stop", baseForgotten: "stale-replica",
 	}
 	all := trials()
 	for _, m := range mutants {

@@ -1,6 +1,9 @@
 package control
 
-import "github.com/weir-io/weir/internal/storage/recall"
+import (
+	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/ring"
+)
 
 // Copies is what a process knows of copies of partitions, for the writer of its local copy.
 type Copies struct{ plane *Plane }
@@ -29,6 +32,34 @@ func (c Copies) Busy() bool {
 	return c.plane.recall.Busy(c.plane.Now())
 }
 
+// Configure sets the options of the node when it starts.
+func (c Copies) Configure(o recall.Options) {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	c.plane.recall.Configure(o)
+}
+
+// Awaited returns the ids of the absent nodes whose copies are waited for while [Copies.Busy] is true.
+func (c Copies) Awaited() []string {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	return c.plane.recall.Awaited()
+}
+
+// NeedsSnapshot reports whether the snapshot of a partition is still to be read or merged.
+func (c Copies) NeedsSnapshot(partition int) bool {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	return c.plane.recall.NeedsSnapshot(partition)
+}
+
+// Snapshot takes the snapshot's copy of a partition that this process owns since an epoch, or nil if there is none.
+func (c Copies) Snapshot(partition int, since ring.Epoch, stored *recall.Copy) {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	c.plane.recall.Snapshot(c.plane.Now(), partition, since, stored)
+}
+
 // Spares returns the copies that wait for their owners.
 func (c Copies) Spares() []recall.Copy {
 	c.plane.mu.Lock()
@@ -46,6 +77,27 @@ func (c Copies) Held(partition int) (s recall.Stamp, ok bool) {
 	return recall.Stamp{Partition: partition, Since: h.Since, AsOf: h.AsOf, Header: p.cfg.Store.Header(now.Now, partition)}, ok
 }
 
+// mergeCopies runs the jobs of package recall until the plane closes. They run outside mu, so that pings and
+// renewals of leases do not wait for them.
+func (p *Plane) mergeCopies() {
+	for p.ctx.Err() == nil {
+		p.mu.Lock()
+		job := p.recall.NextJob()
+		p.mu.Unlock()
+		if job == nil {
+			select {
+			case <-p.jobs:
+			case <-p.ctx.Done():
+			}
+			continue
+		}
+		job.Run(p.cfg.Clock.Now())
+		p.mu.Lock()
+		p.recall.Finish(job)
+		p.mu.Unlock()
+	}
+}
+
 // logRecalledLocked tells operators of the counts that have come back and of those that have not, once no
 // more are expected. mu is held.
 func (p *Plane) logRecalledLocked() {
@@ -59,6 +111,9 @@ func (p *Plane) logRecalledLocked() {
 	p.recalled, p.unlogged = is, 0
 	if is.Restored > was.Restored {
 		p.log.Info("cold partitions have taken copies of their counts", "copies", is.Restored-was.Restored, "buckets", is.Buckets-was.Buckets)
+	}
+	if is.Future > was.Future {
+		p.log.Warn("copies of counts are not used while their time lies in the future: check the clock of this machine", "partitions", is.Future-was.Future)
 	}
 	if is.Refused > was.Refused {
 		p.log.Warn("copies of cold partitions are refused: they are damaged, or bucket_memory has no room for them", "copies", is.Refused-was.Refused)

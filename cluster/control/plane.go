@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/clock"
@@ -67,6 +68,7 @@ type Plane struct {
 	noRoom rate.Sometimes   // logs that a copy found no memory
 
 	recall   *recall.Machine // guarded by mu: core's
+	jobs     chan struct{}   // wakes mergeCopies
 	recalled recall.Stats    // guarded by mu: what was logged of it
 	unlogged int             // guarded by mu: partitions that have started cold since then
 
@@ -88,14 +90,18 @@ func New(cfg Config) (*Plane, error) {
 	}
 	p := &Plane{cfg: cfg, log: cfg.Logger, start: time.Now(), peers: map[string]*peer{}, noRoom: rate.Sometimes{Interval: time.Minute}}
 	p.core = core.New(cfg.Self, cfg.Timings, replicated(cfg.Store), cfg.Overlay)
-	p.recall = p.core.Recall(cfg.Store)
+	p.recall, p.jobs = p.core.Recall(cfg.Store), make(chan struct{}, 1)
+	p.recall.DeferJobs()
 	p.published.Store(p.core.Published(event.Time{}))
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p, nil
 }
 
-// Start starts the goroutine that ticks the machines.
-func (p *Plane) Start() { p.wg.Go(p.run) }
+// Start starts the goroutines that tick the machines and merge copies.
+func (p *Plane) Start() {
+	p.wg.Go(p.run)
+	p.wg.Go(p.mergeCopies)
+}
 
 // Finish prepares the end of the process. It sends the owners all hits that were admitted on rights, and
 // accepts no further hand-over. It waits, for finishTime at most, until the hits are counted and the rows
@@ -231,6 +237,9 @@ func (p *Plane) step(ev core.Event) {
 	p.tracer.note(began, p, l)
 	p.logLosses(before, p.core.Rows().Stats())
 	p.logRecalledLocked()
+	if p.recall.NextJob() != nil {
+		broadcast.Notify(p.jobs)
+	}
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
 	}

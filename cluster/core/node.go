@@ -220,7 +220,7 @@ func (n *Node) receive(now event.Time, r Received) {
 		n.holder.Answered(m.Number, m.Epoch)
 		l := n.holder.Lease()
 		if l.Good(now, &n.t) && now.Since(l.Sent) < handOverAge+3*n.t.RoundTrip && len(m.HandOver) > 0 {
-			n.flush(n.rows.HandOver(now, m.HandOver))
+			n.flush(n.rows.HandOver(now, n.movable(m.HandOver)))
 		}
 	case *Confirm:
 		n.send(r.From, &Confirmed{Round: m.Round, Term: n.raft.Term})

@@ -1,7 +1,10 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/ring"
 )
@@ -22,8 +25,19 @@ func (n *Node) applyRows(now event.Time, t *ring.Table) {
 	for h := range n.rows.Abandoned(now, t) {
 		n.recall.Abandon(now, recall.Stamp{Partition: h.Partition, Since: h.Since, AsOf: h.AsOf})
 	}
+	for h := range n.rows.Behind(now, t) {
+		n.recall.TakeOver(now, recall.Stamp{Partition: h.Partition, Since: h.Since, AsOf: h.AsOf})
+	}
 	n.rows.Apply(now, t)
 	n.ask(n.recall.Apply(now, t))
+}
+
+// movable returns the named rows without those whose counts are on their way to this process.
+func (n *Node) movable(named []rows.RowAt) []rows.RowAt {
+	if n.recall == nil {
+		return named
+	}
+	return slices.DeleteFunc(slices.Clone(named), func(r rows.RowAt) bool { return n.recall.Expects(r.Partition) })
 }
 
 func (n *Node) tickRecall(now event.Time, t Tick) {

@@ -13,11 +13,11 @@ import (
 const maxCopies = 2 * ring.Partitions
 
 func toAsk(a *recall.Ask) *weirv1.AskCopies {
-	return &weirv1.AskCopies{Epoch: uint64(a.Epoch), Cold: a.Cold[:], Busy: a.Busy, Fetch: each(a.Fetch, toPiece)}
+	return &weirv1.AskCopies{Epoch: uint64(a.Epoch), Cold: a.Cold[:], Busy: a.Busy, Loading: a.Loading, Fetch: each(a.Fetch, toPiece)}
 }
 
 func toAnswer(a *recall.Answer) *weirv1.OfferCopies {
-	return &weirv1.OfferCopies{Rows: a.Rows[:], Offers: each(a.Offers, toStamp), Pieces: each(a.Pieces, toPiece)}
+	return &weirv1.OfferCopies{Rows: a.Rows[:], Offers: each(a.Offers, toStamp), Pieces: each(a.Pieces, toPiece), Restored: a.Restored}
 }
 
 func toPiece(p recall.Piece) *weirv1.CopyPiece {
@@ -32,7 +32,7 @@ func toStamp(s recall.Stamp) *weirv1.CopyStamp {
 }
 
 func fromAsk(in *weirv1.AskCopies) (a *recall.Ask, err error) {
-	a = &recall.Ask{Epoch: ring.Epoch(in.GetEpoch()), Busy: in.GetBusy()}
+	a = &recall.Ask{Epoch: ring.Epoch(in.GetEpoch()), Busy: in.GetBusy(), Loading: in.GetLoading()}
 	if a.Cold, err = fromSet(in.GetCold()); err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func fromAsk(in *weirv1.AskCopies) (a *recall.Ask, err error) {
 }
 
 func fromAnswer(in *weirv1.OfferCopies) (a *recall.Answer, err error) {
-	a = new(recall.Answer)
+	a = &recall.Answer{Restored: in.GetRestored()}
 	if a.Rows, err = fromSet(in.GetRows()); err != nil {
 		return nil, err
 	}

@@ -50,3 +50,27 @@ func (m *Machine) Abandoned(now event.Time, t *ring.Table) iter.Seq[Held] {
 		}
 	}
 }
+
+// handed reports whether a table that makes this process the owner of a row completes a hand-over. If the last owner
+// is not the replica, its cut may have been taken back.
+func (m *Machine) handed(t *ring.Table, p int) bool {
+	r := &m.rows[p]
+	return r.whole != 0 && process(t, t.Rows[p].Replica) == r.stream.from
+}
+
+// Behind yields the rows that a table gives this process by force, and whose last owner may have admitted more than
+// a moment's hits after the last flush. That is so if the flush is older than a fail-over takes: the link may have
+// failed before the owner did.
+func (m *Machine) Behind(now event.Time, t *ring.Table) iter.Seq[Held] {
+	return func(yield func(Held) bool) {
+		for p := range m.rows {
+			if m.rows[p].role != shadow || process(t, t.Rows[p].Owner) != m.self || m.handed(t, p) {
+				continue
+			}
+			h, ok := m.Held(now, p)
+			if ok && (!m.fresh(p) || now.Now-h.AsOf > int64(m.t.Wait+2*m.t.Sync)) && !yield(h) {
+				return
+			}
+		}
+	}
+}

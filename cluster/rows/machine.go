@@ -98,7 +98,7 @@ type receiver struct {
 	at     int64
 	number uint64
 	failed int64 // monotonic time since which the row is sent again and again; 0 = it is not
-	cold   int64 // since when the row is cold by the last header that it was sent; 0 = it is not
+	cold   loss  // by the last header that it was sent
 }
 
 // Stats counts what became of rows since the process began.
@@ -177,17 +177,21 @@ var row0 row
 func (m *Machine) own(now event.Time, p int, first bool) {
 	r := &m.rows[p]
 	m.keepTime(now, p)
-	handed := r.whole != 0 && process(m.table, m.table.Rows[p].Replica) == r.stream.from // else the cut may have been taken back
 	switch {
 	case first:
 		m.stats.Born++
 		m.store.Clear(p)
-	case r.role == shadow && (handed || r.filled && m.fresh(p)):
+	case r.role == shadow && (m.handed(m.table, p) || r.filled && m.fresh(p)):
 		m.stats.Warm++
 	default:
 		m.stats.Cold++
 		h := m.store.Header(now.Now, p)
-		h.ColdSince, h.Replayed = h.Time, false
+		h.ColdSince, h.Replayed, h.Gap = h.Time, false, 0
+		if held, ok := m.Held(now, p); ok {
+			h.Gap = held.AsOf
+		} else if buckets, _ := m.store.Digest(p, h.Time); buckets > 0 {
+			h.Gap = h.Time // no copy has this time: the age of the buckets is unknown
+		}
 		m.store.SetHeader(p, h)
 	}
 	m.leave(p)

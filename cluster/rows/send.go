@@ -212,16 +212,16 @@ func (m *Machine) frame(now event.Time, p, i, most int) (f Frame, more bool) {
 	if c.phase == waiting {
 		m.store.Capture(p, i, true)
 		f.Begin, f.Keep, f.Header, f.Offset = true, c.keep, m.store.Header(now.Now, p), m.store.Offset(now.Now, p)
-		c.phase, c.keep, c.cold = filling, false, coldSince(f.Header)
+		c.phase, c.keep, c.cold = filling, false, lossOf(f.Header)
 	}
 	var h bucket.Header // read first, so that the changes have all buckets of a replay
-	if c.cold != 0 {
+	if c.cold != (loss{}) {
 		h = m.store.Header(now.Now, p)
 	}
 	m.changes, more = m.store.Changes(now.Now, p, i, m.changes[:0], most)
 	f.Entries = append(f.Entries, m.changes...)
-	if coldSince(h) != c.cold && !more {
-		f.Header, c.cold = h, coldSince(h)
+	if lossOf(h) != c.cold && !more {
+		f.Header, c.cold = h, lossOf(h)
 	}
 	if c.phase == filling && !more {
 		c.phase, c.number, f.Filled = filled, c.link.number+1, true
@@ -229,12 +229,14 @@ func (m *Machine) frame(now event.Time, p, i, most int) (f Frame, more bool) {
 	return f, more
 }
 
-// coldSince returns when a row lost the counts that it waits for, 0 if it waits for none.
-func coldSince(h bucket.Header) int64 {
+// A loss says since when a row waits for its counts, and which copy it uses meanwhile. It is zero if the row does not wait.
+type loss struct{ since, base int64 }
+
+func lossOf(h bucket.Header) loss {
 	if h.Replayed {
-		return 0
+		return loss{}
 	}
-	return h.ColdSince
+	return loss{h.ColdSince, h.Gap}
 }
 
 // Acked handles an acknowledgement from a process. Each flush has one, in order. If one is missing,

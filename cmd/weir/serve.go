@@ -64,6 +64,7 @@ type serveCmd struct {
 	Advertise       string   `group:"cluster" env:"WEIR_ADVERTISE" placeholder:"HOST" help:"Host at which other nodes reach this one; default: the bound address, or the first private one (${env})."`
 	Zone            string   `group:"cluster" env:"WEIR_ZONE" placeholder:"NAME" help:"Failure zone of the node; replicas are placed in another zone if there is one (${env})."`
 	Voters          int      `group:"cluster" env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote in leader elections: 1, 3 or 5 (default ${default}, ${env})."`
+	ExpectedMembers string   `group:"cluster" env:"WEIR_EXPECTED_MEMBERS" placeholder:"FILE" help:"File of node ids; a member that is down and not in it is removed at once (${env})."`
 
 	TrustedProxies httpattr.Proxies `group:"checks" env:"WEIR_TRUSTED_PROXIES" default:"loopback" placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For (default ${default}, ${env})."`
 	GeoDB          []string         `group:"checks" name:"geo-db" env:"WEIR_GEO_DB" placeholder:"FILE" help:"Databases (.mmdb) that say where clients are, for policies that name geo.country, geo.continent or geo.asn (${env})."`
@@ -87,6 +88,7 @@ type serveCmd struct {
 type snapshotSettings struct {
 	Snapshot             string        `group:"snapshots" env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where copies of counts and policies are kept outside the nodes: file:DIR or redis://HOST:PORT/DB; default: nowhere (${env})."`
 	SnapshotPasswordFile string        `group:"snapshots" env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of that Redis server (${env})."`
+	CountsWait           time.Duration `group:"snapshots" env:"WEIR_COUNTS_WAIT" default:"1m" placeholder:"TIME" help:"After a stop of all nodes, how long to stay unready for missing nodes that have counts (default ${default}, ${env})."`
 	SnapshotInterval     time.Duration `group:"snapshots" env:"WEIR_SNAPSHOT_INTERVAL" default:"1s" placeholder:"TIME" help:"Time between two copies of what changed (default ${default}, ${env})."`
 	NoLocalCopy          bool          `group:"snapshots" env:"WEIR_NO_LOCAL_COPY" help:"Keep no copy of counts in the data directory (${env})."`
 }
@@ -192,6 +194,7 @@ func (c *serveCmd) config() node.Config {
 	cfg.RESPAddr, cfg.RESPDomain = c.RESPAddr, c.RESPDomain
 	cfg.EnvoyHeaders, cfg.EnvoyCountRefused = c.EnvoyHeaders, c.EnvoyCountRefused
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval
+	cfg.CountsWait, cfg.ExpectedMembers = c.CountsWait, c.ExpectedMembers
 	cfg.NoLocalCopy = c.NoLocalCopy
 	cfg.LogLevel, cfg.LogFormat = c.LogLevel, c.LogFormat
 	c.fillSecurity(&cfg)

@@ -35,6 +35,16 @@ func TestValuesRender(t *testing.T) {
 	}
 }
 
+func TestExpectedMembersAreThePods(t *testing.T) {
+	t.Parallel()
+	list := rendered(t, valuesOf("plain", "replicas: 4"))
+	name := only[*appsv1.StatefulSet](t, list).Name
+	_, ids, _ := strings.Cut(only[*corev1.ConfigMap](t, list).Data["members"], "\n")
+	if want := []string{name + "-0", name + "-1", name + "-2", name + "-3"}; !slices.Equal(strings.Fields(ids), want) {
+		t.Errorf("the expected members are %q, want %v", ids, want)
+	}
+}
+
 func checkSelects(t *testing.T, who string, selector, of map[string]string) {
 	t.Helper()
 	if len(selector) == 0 || !labels.SelectorFromSet(selector).Matches(labels.Set(of)) {

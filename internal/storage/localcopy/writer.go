@@ -1,14 +1,13 @@
 package localcopy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -40,8 +39,6 @@ type Config struct {
 	Buckets *bucket.Store
 	Node    Node
 	Now     func() int64 // decision time
-	// HasSnapshot says that cold partitions can read a snapshot. Outdated copies in the file then give way to it.
-	HasSnapshot bool
 	// MaxBytes is how much of the file is read into memory at most.
 	MaxBytes int64
 	// Interval lies between the beginnings of two rounds; rounds that take long have longer intervals.
@@ -55,7 +52,7 @@ const (
 	maxPause   = 15 * time.Second // between two rounds, however long they take
 	retryPause = 5 * time.Second  // after a round that failed
 	fullPause  = time.Minute      // after a round that filled the disk, which raft's log needs too
-	stallTime  = 30 * time.Second // for reading the file, and for one round
+	stallTime  = 30 * time.Second // for one read of the file, and for one round
 	closeTime  = 8 * time.Second  // for the last round
 	killTime   = time.Second      // for a round that is under way, if no last one is wanted
 )
@@ -70,7 +67,8 @@ type Writer struct {
 	copied atomic.Pointer[time.Time] // when the last round began that ended well
 	bytes  atomic.Int64              // of the file
 
-	out output // only the goroutine of Start uses it
+	failed error  // of the newest round; Close reads it after done is closed
+	out    output // only the goroutine of Start uses it
 }
 
 // New returns a Writer that does nothing yet.
@@ -93,10 +91,10 @@ func (w *Writer) Start() {
 }
 
 // Close writes what has changed since the last round, unless ctx has ended. It waits for the disk until ctx
-// ends, and for closeTime at most. A copy that stays incomplete is logged.
-func (w *Writer) Close(ctx context.Context) {
+// ends, and for closeTime at most. It returns an error if the last changes were to be written, and are not.
+func (w *Writer) Close(ctx context.Context) error {
 	if w.done == nil {
-		return
+		return nil
 	}
 	last, patience := ctx.Err() == nil, closeTime
 	w.stop <- last
@@ -105,11 +103,17 @@ func (w *Writer) Close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	var err error
 	select {
 	case <-w.done:
+		err = w.failed
 	case <-ctx.Done():
-		w.log.Warn("the last changes are missing from the local copy of counts: the disk is too slow", "lag", w.Lag().Round(time.Second))
+		err = errors.New("the disk is too slow")
 	}
+	if err == nil || !last {
+		return nil
+	}
+	return fmt.Errorf("the counts of the last %v are not saved in %s, which keeps the earlier ones: %w", w.Lag().Round(time.Second), w.cfg.Path, err)
 }
 
 // Lag returns the age of the oldest change that the file may lack.
@@ -121,13 +125,10 @@ func (w *Writer) load() bool {
 		w.log.Warn("the local copy of counts takes long to read: the node starts without it, and adds it later")
 		w.cfg.Node.Loaded(nil)
 	})
-	copies, err := w.read()
+	copies, err := w.cfg.read(func() { slow.Reset(stallTime) })
 	slow.Stop()
 	for i := range copies {
 		copies[i].Outdated = copies[i].Outdated || err != nil
-	}
-	if w.cfg.HasSnapshot {
-		copies = slices.DeleteFunc(copies, func(c recall.Copy) bool { return c.Outdated })
 	}
 	w.cfg.Node.Loaded(copies)
 	switch {
@@ -140,8 +141,20 @@ func (w *Writer) load() bool {
 	return true
 }
 
-func (w *Writer) read() ([]recall.Copy, error) {
-	f, err := os.Open(w.cfg.Path)
+// A watchedReader calls progress after each read.
+type watchedReader struct {
+	io.Reader
+	progress func()
+}
+
+func (r watchedReader) Read(b []byte) (int, error) {
+	defer r.progress()
+	return r.Reader.Read(b)
+}
+
+// read returns the copies in the file, and calls progress whenever the disk has answered.
+func (c *Config) read(progress func()) ([]recall.Copy, error) {
+	f, err := os.Open(c.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -153,9 +166,9 @@ func (w *Writer) read() ([]recall.Copy, error) {
 	if err != nil {
 		return nil, err
 	}
-	copies, err := read(w.cfg.Keys.Reader(seal.Counts, f), min(info.Size(), w.cfg.MaxBytes), w.cfg.Cluster())
-	if err == nil && info.Size() > w.cfg.MaxBytes {
-		err = fmt.Errorf("it has %d bytes, and at most %d are read: was bucket_memory lowered?", info.Size(), w.cfg.MaxBytes)
+	copies, err := read(c.Keys.Reader(seal.Counts, watchedReader{f, progress}), min(info.Size(), c.MaxBytes), c.Cluster())
+	if err == nil && info.Size() > c.MaxBytes {
+		err = fmt.Errorf("it has %d bytes, and at most %d are read: was bucket_memory lowered?", info.Size(), c.MaxBytes)
 	}
 	return copies, err
 }
@@ -188,7 +201,11 @@ func (w *Writer) round(last bool) time.Duration {
 	defer stalled.Stop()
 	err := w.out.write(last)
 	took := time.Since(began) // waiting for the disk costs no processor time
-	if err = cmp.Or(err, w.out.commit()); err != nil {
+	if err == nil {           // an incomplete file must not replace the last good one
+		err = w.out.commit()
+	}
+	w.failed = err
+	if err != nil {
 		return w.fail(err)
 	}
 	w.copied.Store(&began)
@@ -196,16 +213,14 @@ func (w *Writer) round(last bool) time.Duration {
 	return max(w.cfg.Interval-time.Since(began), min((costShare-1)*took, maxPause))
 }
 
-// fail gives the present file up, and returns the pause until the next attempt.
+// fail stops writing to the present file, which stays as the last good copy, and returns the pause until the next attempt.
 func (w *Writer) fail(err error) time.Duration {
 	w.out.abandon()
 	if !atomicfile.DiskFull(err) {
 		w.log.Warn("the local copy of counts is not written; checks are not affected", "err", err)
 		return retryPause
 	}
-	w.log.Warn("the disk is full, so the local copy of counts is removed: make room; checks are not affected",
-		"err", errors.Join(err, Remove(w.cfg.Path)))
-	w.bytes.Store(0)
+	w.log.Warn("the disk is full, so the local copy of counts falls behind: make room; checks are not affected", "err", err)
 	return fullPause
 }
 

@@ -3,11 +3,13 @@ package localcopy
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -93,7 +95,9 @@ func TestOnlyAnOrderlyStopCompletesTheCopy(t *testing.T) {
 		if killed {
 			cancel()
 		}
-		n.Close(ctx)
+		if err := n.Close(ctx); err != nil {
+			t.Error(err)
+		}
 		cancel()
 		wantLoaded(t, path, want...)
 	}
@@ -212,7 +216,9 @@ func TestFileOfANewerReleaseIsLeftAlone(t *testing.T) {
 	}
 	n := newNode(path, "c1", 1)
 	n.Start()
-	n.Close(t.Context())
+	if err := n.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
 	if got, _ := os.ReadFile(path); string(got) != content || !strings.Contains(n.log.String(), "format 99") {
 		t.Errorf("the file has %q; log: %s", got, &n.log)
 	}
@@ -245,9 +251,24 @@ func TestCopiesThatLackCountsAreOutdated(t *testing.T) {
 		if next.load(); len(next.spares) != 1 || !next.spares[0].Outdated {
 			t.Errorf("%s: %+v, want one outdated copy", name, next.spares)
 		}
-		next.cfg.HasSnapshot = true
-		if next.load(); len(next.spares) != 0 {
-			t.Errorf("%s: %+v, want no copy beside a snapshot", name, next.spares)
-		}
 	}
+}
+
+func TestFullDiskKeepsTheLastCopy(t *testing.T) {
+	if _, err := os.Stat("/dev/full"); err != nil {
+		t.Skip("this system has no device that is always full")
+	}
+	path := newPath(t)
+	first := newNode(path, "c1", 1)
+	take(first.store, 0, 100)
+	first.round(true)
+	if err := os.Symlink("/dev/full", path+unfinished); err != nil {
+		t.Fatal(err)
+	}
+	n := newNode(path, "c1", 2)
+	n.Start()
+	if err := n.Close(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("Close = %v, want an error for the full disk", err)
+	}
+	wantLoaded(t, path, 100)
 }

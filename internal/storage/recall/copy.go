@@ -1,8 +1,6 @@
 package recall
 
 import (
-	"cmp"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/ring"
 )
@@ -32,14 +30,3 @@ func NewCopy(s Stamp, buckets []byte) Copy {
 
 // cold reports whether a partition has lost counts that it has not got back.
 func cold(h bucket.Header) bool { return h.ColdSince != 0 && !h.Replayed }
-
-// newer orders the copies of one partition, the one that is to be replayed first.
-func newer(a, b Stamp) int {
-	outdated := func(s Stamp) int {
-		if s.Outdated {
-			return 1
-		}
-		return 0
-	}
-	return cmp.Or(cmp.Compare(b.Since, a.Since), outdated(a)-outdated(b), cmp.Compare(b.AsOf, a.AsOf))
-}

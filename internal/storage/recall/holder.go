@@ -35,7 +35,7 @@ func needed(held []*spare) []*spare {
 	slices.SortStableFunc(held, func(a, b *spare) int { return newer(a.Stamp, b.Stamp) })
 	base := held[0]
 	for _, older := range held {
-		if cold(base.Header) && older.Since < base.Since && older.Header.ColdSince < base.Header.ColdSince {
+		if base.continues(older.Stamp) {
 			base = older
 		}
 	}
@@ -53,7 +53,7 @@ func (m *Machine) Loaded(now event.Time, copies []Copy) {
 	for _, r := range m.rows {
 		r.began = now.Mono
 	}
-	m.loading, m.busy = false, len(m.rows) > 0
+	m.loading, m.busy, m.loadedAt, m.restarted = false, len(m.rows) > 0, now.Mono, len(copies) > 0
 }
 
 // Spares returns the copies that are held.
@@ -69,12 +69,15 @@ func (m *Machine) Spares() (copies []Copy) {
 // Asked takes an Ask and returns the answer, nil if there is nothing to say.
 func (m *Machine) Asked(now event.Time, from event.Process, a *Ask) *Answer {
 	if p := m.peer(from); p != nil {
-		p.busy, p.askedAt = a.Busy, now.Mono
+		if p.loading {
+			p.met = now.Mono
+		}
+		p.busy, p.loading, p.epoch, p.askedAt = a.Busy, a.Loading, a.Epoch, now.Mono
 	}
 	if m.loading {
 		return nil
 	}
-	var answer Answer
+	answer := Answer{Restored: m.opts.Restored}
 	for p, held := range m.spares {
 		if owner := m.table.Owner(p); owner == nil || !from.Is(owner) || m.table.Rows[p].Since > a.Epoch {
 			continue
@@ -94,19 +97,28 @@ func (m *Machine) Asked(now event.Time, from event.Process, a *Ask) *Answer {
 	if answer.Rows.Empty() {
 		return nil
 	}
-	answer.Pieces = m.pieces(a.Fetch, m.most(from))
+	answer.Pieces = m.pieces(a.Fetch, maxSent)
 	return &answer
+}
+
+// spare returns the buckets of a copy, or nil if it is not held.
+func (m *Machine) spare(of Stamp) []byte {
+	for _, s := range m.spares[of.Partition] {
+		if s.Stamp == of {
+			return s.Buckets
+		}
+	}
+	return nil
 }
 
 // pieces returns the wanted parts of copies, with room bytes at most.
 func (m *Machine) pieces(wanted []Piece, room int) (pieces []Piece) {
 	for _, w := range wanted {
-		held := m.spares[w.Of.Partition]
-		i := slices.IndexFunc(held, func(s *spare) bool { return s.Stamp == w.Of })
-		if i < 0 || room == 0 || w.Offset >= w.Of.Size {
+		buckets := m.spare(w.Of)
+		if room == 0 || w.Offset >= len(buckets) {
 			continue
 		}
-		rest := held[i].Buckets[w.Offset:]
+		rest := buckets[w.Offset:]
 		w.Data = rest[:min(len(rest), room)]
 		pieces, room = append(pieces, w), room-len(w.Data)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// Patience is how long an owner that is offered a copy waits for members that have not answered. They may
-// have a newer one. The partition's keys stay cold meanwhile.
+// Patience is how long an owner waits for the offers of a live node, or of a snapshot that makes no progress,
+// before it merges the copies of the others.
 const Patience = 3 * time.Second
 
 const (
@@ -30,17 +30,29 @@ type Store interface {
 	Resume(now int64, partition int, from *bucket.Store) (buckets int, err error)
 }
 
+// Options describe the node that a Machine works for.
+type Options struct {
+	// Wait is how long a node that has restarted stays busy for absent nodes that have the only current copies.
+	Wait time.Duration
+	// Snapshots says that [Machine.Snapshot] is called for each partition that starts cold.
+	Snapshots bool
+	// Restored says that the data directory was copied or restored.
+	Restored bool
+}
+
 // Stats counts what became of cold partitions since the process began.
 type Stats struct {
 	Restored uint64 // copies that cold partitions have taken
 	Buckets  uint64 // in their copies
 	Refused  uint64 // copies that were malformed, or found no memory
+	Future   uint64 // partitions that were offered a copy whose time lies in the future
 }
 
 // A Machine is one node's part in giving counts back.
 type Machine struct {
 	self  event.Process
 	store Store
+	opts  Options
 	table *ring.Table
 	alive []event.Process // other processes that answer pings
 	peers []*peer         // this process, then those of alive that take part
@@ -50,23 +62,39 @@ type Machine struct {
 	loading bool
 	listed  int64 // monotonic time at which a table first named this process; 0 = none has
 
-	rows    []*row // that this process owns and that are cold, by partition
-	busy    bool
-	retry   int64         // monotonic time at which copies that found no memory are tried again; 0 = they are not
-	scratch *bucket.Store // that copies are read into; nil while no row is cold
+	loadedAt  int64 // monotonic time at which the data directory was read
+	restarted bool  // the data directory had copies
+
+	placements  [ring.Partitions][]placement // the oldest first
+	absent      []string                     // ids of the members that do not answer pings
+	allAnswered ring.Set                     // the partitions for which every member has answered
+
+	rows       []*row // by partition
+	behind     []Copy // given to TakeOver since the last table
+	busy       bool
+	awaited    []string // ids of the absent nodes for which it is busy, sorted
+	retry      int64    // monotonic time at which copies that found no memory are tried again; 0 = they are not
+	snapshotAt int64    // monotonic time at which a snapshot was last read
+
+	deferred bool     // the caller runs the jobs
+	scratch  *scratch // nil while there is no row
 }
 
 // A peer is a process that may hold copies and own cold partitions. Times are monotonic.
 type peer struct {
 	process event.Process
+	met     int64 // since when it can be expected to answer
 	due     int64 // of the next Ask to it
 	fetched int64 // when it was asked for pieces that have not come; 0 = it was not
 
-	busy    bool // as its newest Ask says
+	busy    bool       // as its newest Ask says
+	loading bool       // likewise
+	epoch   ring.Epoch // likewise
 	askedAt int64
 
 	rows       ring.Set // of its newest Answer
 	offers     []Stamp  // likewise
+	restored   bool     // likewise
 	answeredAt int64
 }
 
@@ -78,14 +106,40 @@ func New(self event.Process, store Store) *Machine {
 // Stats returns what became of cold partitions so far.
 func (m *Machine) Stats() Stats { return m.stats }
 
+// Configure sets the options when the node starts.
+func (m *Machine) Configure(o Options) {
+	m.opts = o
+	for _, r := range m.rows {
+		r.snapshotDue = o.Snapshots
+	}
+}
+
 // Busy reports whether counts are about to come back, to this node or to one that it reaches.
 func (m *Machine) Busy(now event.Time) bool {
-	if m.listed != 0 && now.Mono-m.listed < int64(takeOver) && m.orphaned() {
-		return true
-	}
-	return m.loading || m.busy || slices.ContainsFunc(m.peers[1:], func(p *peer) bool {
-		return p.busy && now.Mono-p.askedAt < int64(believed)
+	starting := m.starting(now)
+	return m.loading || m.busy || starting && m.orphaned() || slices.ContainsFunc(m.peers[1:], func(p *peer) bool {
+		unheard := starting && m.restarted && p.epoch < m.table.MembersEpoch // it may just have got cold partitions
+		return unheard || p.busy && now.Mono-p.askedAt < int64(believed)
 	})
+}
+
+// starting reports whether partitions may still belong to processes that ended before this one began.
+func (m *Machine) starting(now event.Time) bool {
+	return m.listed != 0 && now.Mono-max(m.listed, m.loadedAt) < int64(takeOver)
+}
+
+// Awaited returns the ids of the absent nodes for whose copies a busy machine waits. If only its peers wait, it
+// returns all absent members.
+func (m *Machine) Awaited() []string {
+	if m.busy || m.loading {
+		return m.awaited
+	}
+	return m.absent
+}
+
+// lives reports whether a process of another node answers pings.
+func (m *Machine) lives(id string) bool {
+	return slices.ContainsFunc(m.alive, func(p event.Process) bool { return p.ID == id })
 }
 
 // peer returns the peer of a process, nil if it takes no part.
@@ -96,18 +150,19 @@ func (m *Machine) peer(process event.Process) *peer {
 	return nil
 }
 
-// most returns how many bytes of pieces an Answer between this process and another may have.
-func (m *Machine) most(other event.Process) int {
-	if other == m.self {
-		return maxLocal
-	}
-	return maxSent
+// Abandon keeps a copy of a partition that the store is about to lose.
+func (m *Machine) Abandon(now event.Time, s Stamp) { m.Keep(m.export(now, s)) }
+
+// TakeOver records the counts of a replica that the next table makes the owner, and that may have missed hits. The
+// difference to the last owner's copy is what it has missed.
+func (m *Machine) TakeOver(now event.Time, s Stamp) {
+	s.Outdated = true
+	m.behind = append(m.behind, m.export(now, s))
 }
 
-// Abandon keeps a copy of a partition that the store is about to lose.
-func (m *Machine) Abandon(now event.Time, s Stamp) {
+func (m *Machine) export(now event.Time, s Stamp) Copy {
 	s.Header = m.store.Header(now.Now, s.Partition)
-	m.Keep(NewCopy(s, slices.Concat(m.store.Export(now.Now, s.Partition)...)))
+	return NewCopy(s, slices.Concat(m.store.Export(now.Now, s.Partition)...))
 }
 
 // Apply takes up a table that the store has followed already, and returns what is to be sent.
@@ -124,12 +179,15 @@ func (m *Machine) Apply(now event.Time, t *ring.Table) []Send {
 		}
 		if i, found := find(known, p); found && known[i].since == since {
 			m.rows = append(m.rows, known[i])
-		} else if since != before.Rows[p].Since && cold(m.store.Header(now.Now, p)) {
-			m.rows = append(m.rows, &row{partition: p, since: since, began: now.Mono})
-			for _, peer := range m.peers {
-				peer.rows.Remove(p)
-				peer.due = 0
-			}
+		} else if since != before.Rows[p].Since {
+			m.open(now, p)
+		}
+	}
+	m.behind = nil
+	m.remember(before, t)
+	if t.MembersEpoch != before.MembersEpoch {
+		for _, peer := range m.peers {
+			peer.due = 0
 		}
 	}
 	return m.act(now)
@@ -142,7 +200,7 @@ func (m *Machine) Tick(now event.Time, alive, able []event.Process) []Send {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p.process != m.self && !slices.Contains(able, p.process) })
 	for _, process := range able {
 		if m.peer(process) == nil {
-			m.peers = append(m.peers, &peer{process: process})
+			m.peers = append(m.peers, &peer{process: process, met: now.Mono})
 		}
 	}
 	for _, p := range m.peers {
@@ -156,9 +214,6 @@ func (m *Machine) Tick(now event.Time, alive, able []event.Process) []Send {
 			r.noRoom = false
 		}
 	}
-	if m.busy {
-		m.peers[0].due, m.peers[0].fetched = 0, 0 // its own copies come with each tick
-	}
 	m.expire(now, alive)
 	return m.act(now)
 }
@@ -169,25 +224,25 @@ func (m *Machine) Answered(now event.Time, from event.Process, a *Answer) []Send
 	if p == nil {
 		return nil
 	}
-	p.rows, p.offers, p.answeredAt = a.Rows, a.Offers, now.Mono
+	p.rows, p.offers, p.restored, p.answeredAt = a.Rows, a.Offers, a.Restored, now.Mono
 	for _, piece := range a.Pieces {
-		if i, found := find(m.rows, piece.Of.Partition); found && m.rows[i].take(piece) && from != m.self {
+		if i, found := find(m.rows, piece.Of.Partition); found && m.rows[i].take(piece) {
 			p.fetched = 0
 		}
 	}
 	return m.act(now)
 }
 
-// act replays the copies that have come, and returns the asks that are due.
+// act merges the copies that have come, and returns the asks that are due.
 func (m *Machine) act(now event.Time) (sends []Send) {
 	was := m.busy
 	m.advance(now)
-	ask := Ask{Epoch: m.table.Epoch, Busy: m.busy}
+	ask := Ask{Epoch: m.table.Epoch, Busy: m.busy || m.starting(now) && m.orphaned(), Loading: m.loading}
 	for _, r := range m.rows {
 		ask.Cold.Add(r.partition)
 	}
 	every := askEvery
-	if m.busy {
+	if ask.Busy || m.loading {
 		every = askBusy
 	}
 	for _, p := range m.peers {
@@ -210,7 +265,7 @@ func (m *Machine) act(now event.Time) (sends []Send) {
 
 // wanted returns the next pieces that a peer is to send.
 func (m *Machine) wanted(p *peer) (fetch []Piece) {
-	room := m.most(p.process)
+	room := maxSent
 	for _, r := range m.rows {
 		if c := r.chosen; c != nil && c.from == p && len(c.Buckets) < c.Size && room > 0 {
 			fetch, room = append(fetch, Piece{Of: c.Stamp, Offset: len(c.Buckets)}), room-(c.Size-len(c.Buckets))

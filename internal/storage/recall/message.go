@@ -5,12 +5,13 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// An Ask says which partitions of its sender are cold. It knows the counts of its others.
+// An Ask says for which partitions its sender wants copies. It knows the counts of its others.
 type Ask struct {
-	Epoch ring.Epoch // of the sender's table
-	Cold  ring.Set
-	Busy  bool    // the sender expects counts back soon
-	Fetch []Piece // without data: the copies to send, from their offsets on
+	Epoch   ring.Epoch // of the sender's table
+	Cold    ring.Set
+	Busy    bool    // the sender expects counts back soon
+	Loading bool    // the sender is still reading its data directory
+	Fetch   []Piece // without data: the copies to send, from their offsets on
 }
 
 // An Answer answers an Ask that names cold partitions.
@@ -18,6 +19,8 @@ type Answer struct {
 	Rows   ring.Set // those of them that the sender knows to be the receiver's: it has no further copy of them
 	Offers []Stamp
 	Pieces []Piece
+	// Restored says that the sender's data directory was copied or restored, so it may once have had newer copies.
+	Restored bool
 }
 
 // A Piece is a part of a copy's buckets.
@@ -36,8 +39,5 @@ type Send struct {
 // MaxSize is the size of the largest copy that is offered or fetched, in bytes.
 const MaxSize = 1 << 30
 
-// How many bytes of pieces an Answer has at most. Their replay holds the control plane up.
-const (
-	maxSent  = 256 << 10 // to another node
-	maxLocal = 8 << 20   // to this process
-)
+// maxSent is how many bytes of pieces an Answer has at most. Renewals of leases wait behind it.
+const maxSent = 256 << 10

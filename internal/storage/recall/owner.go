@@ -2,8 +2,6 @@ package recall
 
 import (
 	"cmp"
-	"errors"
-	"math"
 	"slices"
 	"time"
 
@@ -12,24 +10,38 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// maxAhead is how far the clock that stamped a copy may have been ahead of this node's.
-const maxAhead = time.Minute
+// MaxAhead is how far the clock that stamped a copy may have been ahead of this node's.
+const MaxAhead = time.Minute
 
-// A row is a cold partition that this process owns. Times are monotonic.
+// A row is a partition that this process owns, and that is cold or may get a newer copy.
 type row struct {
 	partition int
 	since     ring.Epoch // at which this process became the owner
-	began     int64
-	offered   int64   // when the first copy was offered; 0 = none is
-	chosen    *offer  // the copy that is being fetched; nil = none
-	spent     []Stamp // copies that were malformed, or have left the row cold
-	noRoom    bool    // memory had no room for the last copy
+	began     int64      // monotonic time
+	lostHere  bool       // the loss came with this ownership, so it is later than all copies, whatever their clocks said
+	warm      bool       // it was taken over as complete, so only its last owner's copy can add to it
+
+	merged   *offer // the newest copy that it has taken for its present loss; nil = none
+	mergedAt int64  // monotonic time of the last merge
+	base     *Copy  // the copy that its counts rest on; nil = none, or an unknown one
+	baseAsOf int64  // the time of that copy, also if it is unknown
+
+	snapshotDue bool   // the snapshot is still to be read
+	hasSnapshot bool   // it was read, and had a copy
+	snapshot    *offer // that copy
+
+	expects bool    // an answer or a copy is on its way
+	chosen  *offer  // the copy that is being fetched or merged; nil = none
+	job     *Job    // merges chosen
+	spent   []Stamp // copies that were malformed, or have left the row cold since an earlier loss
+	noRoom  bool    // memory had no room for the last copy
+	future  bool    // a copy from the future was counted
 }
 
-// An offer is a copy that a peer holds, with as much of its buckets as has come.
+// An offer is a copy with as much of its buckets as has come.
 type offer struct {
 	Copy
-	from *peer
+	from *peer // nil if no node offers it
 }
 
 func find(rows []*row, partition int) (place int, found bool) {
@@ -46,9 +58,65 @@ func (r *row) take(p Piece) bool {
 	return true
 }
 
-// advance takes each cold row as far as it can go, and forgets those that are cold no more.
+// open begins to look for copies of a partition that this process has just got, if it may lack counts.
+func (m *Machine) open(now event.Time, partition int) {
+	h := m.store.Header(now.Now, partition)
+	i := slices.IndexFunc(m.behind, func(c Copy) bool { return c.Partition == partition })
+	if i < 0 && !cold(h) {
+		return
+	}
+	r := &row{
+		partition: partition, since: m.table.Rows[partition].Since, began: now.Mono, baseAsOf: h.Gap,
+		lostHere: h.ColdSince == h.Time, warm: !cold(h), snapshotDue: m.opts.Snapshots && cold(h),
+	}
+	if i >= 0 && (r.warm || r.lostHere) {
+		r.merged = &offer{Copy: m.behind[i]}
+		r.base, r.baseAsOf = &r.merged.Copy, r.merged.AsOf
+		if !r.warm {
+			m.Keep(*r.base) // for the next owner
+		}
+	}
+	m.rows = append(m.rows, r)
+	for _, peer := range m.peers {
+		peer.rows.Remove(partition)
+		peer.due = 0
+	}
+}
+
+// Expects reports whether counts of a partition are on their way. It should not be handed over meanwhile.
+func (m *Machine) Expects(partition int) bool {
+	i, found := find(m.rows, partition)
+	return found && m.rows[i].expects
+}
+
+// NeedsSnapshot reports whether the snapshot of a partition is still to be read or merged. It must not be replaced
+// meanwhile.
+func (m *Machine) NeedsSnapshot(partition int) bool {
+	i, found := find(m.rows, partition)
+	return found && (m.rows[i].snapshotDue || m.rows[i].snapshot != nil)
+}
+
+// Snapshot takes what the snapshot has of a partition that this process owns since an epoch. c is nil if it has
+// no usable copy.
+func (m *Machine) Snapshot(now event.Time, partition int, since ring.Epoch, c *Copy) {
+	m.snapshotAt = now.Mono
+	i, found := find(m.rows, partition)
+	if !found || m.rows[i].since != since {
+		return
+	}
+	r := m.rows[i]
+	r.snapshotDue = false
+	if c != nil {
+		r.hasSnapshot, r.snapshot = true, &offer{Copy: *c}
+		r.snapshot.Since = min(c.Since, since-1) // a log that was restored uses epochs a second time
+	}
+}
+
+// advance takes each row as far as it can go, and forgets those that can get no better copy.
 func (m *Machine) advance(now event.Time) {
-	if m.busy = false; len(m.rows) == 0 {
+	m.busy, m.awaited = false, nil
+	m.countAnswers()
+	if len(m.rows) == 0 {
 		m.scratch = nil
 		return
 	}
@@ -60,99 +128,126 @@ func (m *Machine) advance(now event.Time) {
 			}
 		}
 	}
-	inReach, all := m.answered()
 	var left []*row
 	for i, r := range m.rows {
-		h := m.store.Header(now.Now, r.partition)
-		if !cold(h) { // a snapshot came first
-			continue
+		if r.job != nil || m.advanceRow(now, r, offers[i]) {
+			left = append(left, r)
+			m.busy = m.busy || r.expects
 		}
-		allAnswered := all.Has(r.partition)
-		r.choose(now, r.usable(now, h, offers[i], allAnswered), allAnswered)
-		if r.chosen != nil && len(r.chosen.Buckets) == r.chosen.Size && m.replay(now, r) {
-			continue
-		}
-		left = append(left, r)
-		m.busy = m.busy || r.offered != 0 || !inReach.Has(r.partition) && now.Mono-r.began < int64(Patience)
 	}
-	m.rows = left
+	slices.Sort(m.awaited)
+	m.rows, m.awaited = left, slices.Compact(m.awaited)
+	m.busy = m.busy || len(m.awaited) > 0
 }
 
-// answered returns the partitions about which all peers have answered, and those about which no member is missing
-// either. Members of an earlier release have nothing to say.
-func (m *Machine) answered() (inReach, all ring.Set) {
-	inReach = m.peers[0].rows
+// countAnswers updates absent and allAnswered. Members of an earlier release have nothing to say.
+func (m *Machine) countAnswers() {
+	m.absent, m.allAnswered = nil, m.peers[0].rows
 	for _, p := range m.peers[1:] {
-		inReach = inReach.And(p.rows)
+		m.allAnswered = m.allAnswered.And(p.rows)
 	}
 	for _, member := range m.table.Members {
-		if member.ID != m.self.ID && !slices.ContainsFunc(m.alive, func(p event.Process) bool { return p.ID == member.ID }) {
-			return inReach, ring.Set{}
+		if member.ID != m.self.ID && !m.lives(member.ID) {
+			m.absent, m.allAnswered = append(m.absent, member.ID), ring.Set{}
 		}
 	}
-	return inReach, inReach
 }
 
-// usable returns the offers that the row, whose header is h, can replay. A copy that was made after the row's
-// loss has hits that the row has too. An outdated one would keep its buckets from the copy of a missing member.
-func (r *row) usable(now event.Time, h bucket.Header, offers []*offer, allAnswered bool) []*offer {
-	return slices.DeleteFunc(offers, func(o *offer) bool {
-		return o.Since >= r.since || o.Header.ColdSince >= h.ColdSince || o.AsOf > now.Now+int64(maxAhead) ||
-			o.Outdated && !allAnswered || r.noRoom || slices.Contains(r.spent, o.Stamp)
+// advanceRow fetches or merges the next copy of a row, and reports whether the row is still needed.
+func (m *Machine) advanceRow(now event.Time, r *row, offers []*offer) bool {
+	r.expects = true
+	if m.answersDue(now, r) {
+		return true
+	}
+	h := m.store.Header(now.Now, r.partition)
+	if r.snapshot != nil {
+		offers = append(offers, r.snapshot)
+	}
+	offers = slices.DeleteFunc(offers, func(o *offer) bool { return !m.usable(now, r, h, o) })
+	best := r.newest(offers)
+	s := m.standingOf(r, cmp.Or(best, &offer{}))
+	// A copy that was cold itself must not keep out the counts from before its own loss.
+	accept := best != nil && cold(h) && (s.current || slices.ContainsFunc(offers, func(o *offer) bool { return best.continues(o.Stamp) }))
+	if i := slices.IndexFunc(offers, r.restsOn); i >= 0 && r.base == nil && offers[i] != best {
+		best, accept = offers[i], false // an earlier owner merged it, and the difference to it is needed
+	}
+	if !r.noRoom && (accept || best != r.merged) {
+		m.fetch(now, r, best, accept)
+		return true
+	}
+	r.expects, r.chosen, r.snapshot = false, nil, nil
+	lostAtStart := m.restarted && (r.lostHere || h.ColdSince >= now.Now-now.Mono)
+	if cold(h) && lostAtStart && now.Mono-m.listed < int64(m.opts.Wait) {
+		m.awaited = append(m.awaited, s.awaited...)
+	}
+	if now.Mono-max(r.began, r.mergedAt) > int64(keepOffered) {
+		r.release()
+		return cold(h)
+	}
+	return cold(h) || !s.final
+}
+
+// release frees the buckets that a row keeps, and remembers what it has merged. Of a later copy and the row, each
+// bucket then keeps the higher count.
+func (r *row) release() {
+	if r.merged != nil {
+		r.spent = append(r.spent, r.merged.Stamp)
+	}
+	r.merged, r.base = nil, nil
+}
+
+// answersDue reports whether the snapshot or a live node is about to say what it has of a row.
+func (m *Machine) answersDue(now event.Time, r *row) bool {
+	recent := func(t int64) bool { return now.Mono-max(t, r.began) < int64(Patience) }
+	return m.loading || r.snapshotDue && recent(m.snapshotAt) || slices.ContainsFunc(m.peers, func(p *peer) bool {
+		return !p.rows.Has(r.partition) && recent(p.met)
 	})
 }
 
-// choose picks the copy to fetch, once all members have answered or Patience is over. It picks again if that
-// copy is not on offer any more.
-func (r *row) choose(now event.Time, offers []*offer, allAnswered bool) {
-	if c := r.chosen; c != nil && !slices.ContainsFunc(offers, func(o *offer) bool { return o.Stamp == c.Stamp && o.from == c.from }) {
-		r.chosen = nil
-	}
-	if len(offers) == 0 {
-		r.offered = 0
-		return
-	}
-	r.offered = cmp.Or(r.offered, max(now.Mono, 1))
-	if r.chosen == nil && (allAnswered || now.Mono-r.offered >= int64(Patience)) {
-		r.chosen = slices.MinFunc(offers, func(a, b *offer) int { return newer(a.Stamp, b.Stamp) })
-	}
-}
-
-// replay gives a row the copy that it has fetched, and reports whether it has its counts back. A copy that lacks
-// counts leaves it cold. A row that is stopped for a hand-over keeps the copy for later.
-func (m *Machine) replay(now event.Time, r *row) bool {
-	if m.scratch == nil {
-		m.scratch = bucket.NewStore(bucket.Config{Memory: math.MaxInt64 / 2})
-	}
-	defer m.scratch.Clear(r.partition)
-	c, add := r.chosen, m.store.Replay
-	complete := !c.Outdated && !cold(c.Header)
-	if !complete {
-		add = m.store.Resume
-	}
-	if err := load(m.scratch, c.Copy); err != nil {
-		m.stats.Refused++
-		r.spent, r.chosen = append(r.spent, c.Stamp), nil
+// usable reports whether a row, whose header is h, can merge an offer.
+func (m *Machine) usable(now event.Time, r *row, h bucket.Header, o *offer) bool {
+	switch {
+	case o.Since >= r.since, slices.Contains(r.spent, o.Stamp):
+		return false
+	case o.AsOf > now.Now+int64(MaxAhead):
+		if !r.future {
+			r.future = true
+			m.stats.Future++
+		}
+		return false
+	case r.warm:
+		return o.Since == r.base.Since && o.AsOf > r.baseAsOf
+	case !r.lostHere && !o.precedes(h):
 		return false
 	}
-	buckets, err := add(now.Now, r.partition, m.scratch)
-	switch {
-	case err == nil:
-		m.stats.Restored++
-		m.stats.Buckets += uint64(buckets)
-		r.spent, r.chosen = append(r.spent, c.Stamp), nil
-	case errors.Is(err, bucket.ErrNoRoom):
-		m.stats.Refused++
-		r.noRoom, r.chosen = true, nil
-	}
-	return err == nil && complete
+	// An outdated copy is the last resort, since strict keys would be admitted by its counts.
+	return !o.Outdated || r.restsOn(o) || m.allAnswered.Has(r.partition)
 }
 
-// load makes a copy the partition of a store. An outdated one does not tell when the counts that it lacks were lost.
-func load(into *bucket.Store, c Copy) error {
-	into.SetState(c.Partition, bucket.Shadow)
-	if !c.Outdated {
-		into.SetHeader(c.Partition, c.Header)
+// restsOn reports whether an offer is the copy that the row's counts rest on.
+func (r *row) restsOn(o *offer) bool { return r.baseAsOf != 0 && o.AsOf == r.baseAsOf }
+
+// newest returns the newest of the offers and the merged copy, or nil if there is none.
+func (r *row) newest(offers []*offer) *offer {
+	best := r.merged
+	for _, o := range offers {
+		if best == nil || newer(o.Stamp, best.Stamp) < 0 {
+			best = o
+		}
 	}
-	return into.Import(c.Partition, c.Buckets)
+	return best
+}
+
+// fetch gets the buckets of a copy, and merges it once all have come.
+func (m *Machine) fetch(now event.Time, r *row, o *offer, accept bool) {
+	if c := r.chosen; c == nil || c.Stamp != o.Stamp || c.from != o.from {
+		r.chosen = o
+	}
+	c := r.chosen
+	if c.from == m.peers[0] && c.Buckets == nil {
+		c.Buckets = m.spare(c.Stamp)
+	}
+	if len(c.Buckets) == c.Size {
+		m.merge(now, r, accept)
+	}
 }

@@ -25,10 +25,14 @@ var monthly = &bucket.Rule{
 
 // take charges a key, and returns how much of its quota it has used.
 func take(s *bucket.Store, key uint64, hits int64) int64 {
+	return quota - takeAt(s, origin, key, hits).Remaining
+}
+
+func takeAt(s *bucket.Store, now int64, key uint64, hits int64) bucket.Status {
 	h := (key + 1) * 0x9e3779b97f4a7c15
 	var status [1]bucket.Status
-	s.Take(origin, []bucket.Charge{{Hash: bucket.Hash{Hi: h, Lo: h*bucket.Partitions + partition}, Rule: monthly, Hits: hits}}, status[:])
-	return quota - status[0].Remaining
+	s.Take(now, []bucket.Charge{{Hash: bucket.Hash{Hi: h, Lo: h*bucket.Partitions + partition}, Rule: monthly, Hits: hits}}, status[:])
+	return status[0]
 }
 
 // copyOf returns a copy of the partition in which some keys were charged, after a loss at coldSince.
@@ -36,7 +40,7 @@ func copyOf(since ring.Epoch, asOf, coldSince int64, keys uint64, hits int64) re
 	s, h := bucket.NewStore(bucket.Config{Memory: 1 << 30}), bucket.Header{ColdSince: coldSince}
 	s.SetHeader(partition, h)
 	for k := range keys {
-		take(s, k, hits)
+		takeAt(s, origin-100+10*int64(since)+asOf%10, k, hits)
 	}
 	return recall.NewCopy(recall.Stamp{Partition: partition, Since: since, AsOf: asOf, Header: h}, slices.Concat(s.Export(origin, partition)...))
 }
@@ -136,19 +140,86 @@ func TestTheNewestCopyIsReplayed(t *testing.T) {
 	}
 }
 
-func TestOwnerWaitsForMembersThatAreAway(t *testing.T) {
-	for away, want := range map[time.Duration]int64{recall.Patience - time.Second: 30, recall.Patience + time.Second: 20} {
-		w := newWorld(1 << 20)
-		w.machines[b].Keep(copyOf(4, 1, 0, 1, 20))
-		w.machines[c].Keep(copyOf(4, 2, 0, 1, 30))
-		w.away[c] = true
-		w.run(away)
-		if busy := w.machines[b].Busy(w.now); busy != (away < recall.Patience) {
-			t.Errorf("after %v without c, b takes the cluster for busy: %v", away, busy)
+func (w *world) wantCold(t *testing.T, want bool) {
+	t.Helper()
+	if got := takeAt(w.store, origin, 0, 0).Cold; got != want {
+		t.Errorf("the verdict says cold: %v, want %v", got, want)
+	}
+}
+
+func TestNewerCopyWinsWheneverItComes(t *testing.T) {
+	for name, meanwhile := range map[string]func(*world){
+		"at the same owner": func(*world) {},
+		"at the next owner": func(w *world) {
+			next := *w.table
+			next.Epoch, next.Rows[partition].Owner, next.Rows[partition].Since = 10, 1, 10
+			for _, p := range everyone {
+				w.machines[p].Apply(w.now, &next)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(1 << 20)
+			w.machines[b].Keep(copyOf(3, 1, 0, 2, 20))
+			w.machines[c].Keep(copyOf(4, 2, 0, 3, 30))
+			w.away[c] = true
+			w.run(time.Minute)
+			take(w.store, 0, 5)
+			w.wantUsed(t, 0, 25)
+			w.wantCold(t, true)
+			meanwhile(w)
+			w.away[c] = false
+			w.run(2 * time.Second)
+			for key, want := range []int64{35, 30, 30, 0} {
+				w.wantUsed(t, uint64(key), want)
+			}
+			w.wantCold(t, false)
+		})
+	}
+}
+
+func TestSnapshotIsOneCopyAmongOthers(t *testing.T) {
+	for name, tt := range map[string]struct {
+		snapshot recall.Copy
+		want     int64
+	}{
+		"older":                     {copyOf(4, 1, 0, 1, 10), 25},
+		"newer":                     {copyOf(4, 3, 0, 1, 30), 35},
+		"of a later owner":          {copyOf(5, 1, 0, 1, 30), 35},
+		"newer than a restored log": {copyOf(9, 3, 0, 1, 30), 35},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(1 << 20)
+			owner := w.machines[a]
+			owner.Configure(recall.Options{Snapshots: true})
+			owner.Keep(copyOf(4, 2, 0, 1, 20))
+			w.run(2 * recall.Patience) // the snapshot's store is down
+			take(w.store, 0, 5)
+			w.wantCold(t, true)
+			owner.Snapshot(w.now, partition, 9, &tt.snapshot)
+			w.run(time.Second)
+			w.wantUsed(t, 0, tt.want)
+			w.wantCold(t, false)
+			if owner.NeedsSnapshot(partition) {
+				t.Error("the snapshot is never written again")
+			}
+		})
+	}
+}
+
+func TestRestartedNodeWaitsForMissingCounts(t *testing.T) {
+	w := newWorld(1 << 20)
+	w.machines[a].Configure(recall.Options{Wait: time.Minute})
+	w.machines[a].Loaded(w.now, []recall.Copy{copyOf(3, 1, 0, 1, 20)})
+	w.away[c] = true
+	w.run(59 * time.Second)
+	for _, p := range []event.Process{a, b} {
+		if m := w.machines[p]; !m.Busy(w.now) || !slices.Equal(m.Awaited(), []string{"c"}) {
+			t.Errorf("%v is busy: %v, for %v; want it to wait for c", p, m.Busy(w.now), m.Awaited())
 		}
-		w.away[c] = false
-		w.run(2 * time.Second)
-		w.wantUsed(t, 0, want)
+	}
+	if w.run(2 * time.Second); w.machines[a].Busy(w.now) || w.machines[b].Busy(w.now) {
+		t.Error("a node is still busy after the wait")
 	}
 }
 

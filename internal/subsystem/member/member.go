@@ -10,8 +10,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/weir-io/weir/adapt"
 	"github.com/weir-io/weir/bucket"
@@ -36,6 +40,8 @@ type Config struct {
 	Cluster cluster.Config
 
 	BucketMemory int64
+	// ExpectedMembers is the file with the ids of the nodes that the cluster should have, or "".
+	ExpectedMembers string
 	// System is the clock that Run keeps in step with the other members. It is nil if the node was given a clock.
 	System *clock.System
 	// InlineDomain returns the name of a domain that has no document, or "" if it is not known.
@@ -56,13 +62,17 @@ type Member struct {
 	draining atomic.Bool           // Leave has been called
 	recalled atomic.Bool           // the counts that were expected at the start have come back
 	former   atomic.Pointer[error] // set if the cluster was recovered without this node
+	waiting  rate.Sometimes        // logs whose counts are waited for
 	marking  sync.WaitGroup        // the goroutine of met
 }
 
 // Open reads the log and builds the cluster on it. The listener of cfg.Cluster is bound and not started. It belongs
 // to the Member unless Open fails.
 func Open(cfg Config) (*Member, error) {
-	m := &Member{Self: cfg.Cluster.Self, cfg: cfg}
+	m := &Member{Self: cfg.Cluster.Self, cfg: cfg, waiting: rate.Sometimes{Interval: 10 * time.Second}}
+	if _, err := readExpected(cfg.ExpectedMembers); err != nil {
+		return nil, err
+	}
 	if err := m.loadStore(); err != nil {
 		return nil, err
 	}
@@ -140,6 +150,9 @@ func (m *Member) Run(ctx context.Context) {
 	wg.Go(func() { m.Regulator.Run(ctx) })
 	wg.Go(func() { m.tendMemory(ctx) })
 	wg.Go(func() { subsystem.Every(ctx, followEvery, m.followDistance) })
+	if m.cfg.ExpectedMembers != "" {
+		wg.Go(func() { m.followExpected(ctx) })
+	}
 	if m.cfg.System != nil {
 		wg.Go(func() { subsystem.Every(ctx, followEvery, func() { m.followClock(m.cfg.System) }) })
 	}
@@ -166,12 +179,24 @@ func (m *Member) CountsBack() error {
 	}
 	listed := m.Cluster.Ready() == nil // first: the partitions that the table gives this node are known then
 	if m.Cluster.Copies().Busy() {
-		return errRecalling
+		return m.whyRecalling()
 	}
 	if listed {
 		m.recalled.Store(true)
 	}
 	return nil
+}
+
+// whyRecalling names the nodes whose counts are waited for, if there are any, and logs them now and then.
+func (m *Member) whyRecalling() error {
+	ids := strings.Join(m.Cluster.Copies().Awaited(), ", ")
+	if ids == "" {
+		return errRecalling
+	}
+	m.waiting.Do(func() {
+		m.cfg.Log.Info("waiting for nodes that have counts of the last run, for counts_wait at most", "nodes", ids)
+	})
+	return fmt.Errorf("waiting for the counts of %s: start what is missing, or wait until counts_wait has passed", ids)
 }
 
 // Close closes the log and the peer listener. The caller closes m.Cluster first, and can save the final counts

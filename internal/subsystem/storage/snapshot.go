@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-io/weir/cluster/control"
+	"github.com/weir-io/weir/internal/storage/localcopy"
+	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/snapshot/chunk"
 	"github.com/weir-io/weir/snapshot/location"
 )
 
@@ -36,13 +40,14 @@ func (s *Storage) openSnapshots(m *member.Member) error {
 	store = snapshot.Sealed(store, s.Keys, at.String())
 	s.snapshots, err = snapshot.New(snapshot.Config{
 		Store: store, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Interval: s.cfg.SnapshotInterval,
-		Owned: func() []snapshot.Row { return owned(m) },
+		Merger: merger{m.Cluster.Copies()},
+		Owned:  func() []snapshot.Row { return owned(m) },
 		State: func() (uint64, func() ([]byte, error)) {
 			st := m.Store.State()
 			if !m.Store.Leading() || !st.Founded() {
 				return 0, nil
 			}
-			return st.Index, st.WithoutPrincipals().Encode
+			return st.Index, st.Encode
 		},
 		Clock: s.cfg.Clock, Metrics: s.cfg.Metrics, Log: s.cfg.Log,
 	})
@@ -53,12 +58,23 @@ func (s *Storage) openSnapshots(m *member.Member) error {
 	return nil
 }
 
-// owned returns the partitions that this process owns. It names none while the nodes' own copies come back
-// at the start: a partition takes one replay, and the snapshot may be older.
+// A merger hands snapshots to the control plane, which compares them with the nodes' own copies.
+type merger struct{ control.Copies }
+
+// Offer implements [snapshot.Merger].
+func (m merger) Offer(row snapshot.Row, chunks []*chunk.Chunk) {
+	var stored *recall.Copy
+	if len(chunks) > 0 {
+		stored = new(localcopy.FromChunks(chunks))
+	}
+	m.Snapshot(row.Partition, row.Since, stored)
+}
+
+// owned returns the partitions that this process owns.
 func owned(m *member.Member) []snapshot.Row {
 	t := m.Cluster.Table()
 	self := t.Find(m.Self.ID)
-	if self < 0 || t.Members[self].Boot != m.Self.Boot || !m.Draining() && m.CountsBack() != nil {
+	if self < 0 || t.Members[self].Boot != m.Self.Boot {
 		return nil
 	}
 	var rows []snapshot.Row

@@ -5,12 +5,14 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/localcopy"
+	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/policystore/datadir"
@@ -24,7 +26,7 @@ type Config struct {
 	NodeID, DataDir, DataKey       string
 	NoLocalCopy                    bool
 	Snapshot, SnapshotPasswordFile string
-	SnapshotInterval               time.Duration
+	SnapshotInterval, CountsWait   time.Duration
 	BucketMemory                   int64
 }
 
@@ -34,6 +36,7 @@ type Storage struct {
 	Keys *seal.Keys   // nil if nothing is encrypted
 
 	cfg       Config
+	member    *member.Member    // set by Attach
 	snapshots *snapshot.Copier  // nil if none are written
 	localCopy *localcopy.Writer // nil if none is kept
 }
@@ -80,6 +83,7 @@ func (s *Storage) keepsLocalCopy() bool { return s.Dir != nil && !s.cfg.NoLocalC
 
 // Attach prepares the copies of the member's counts. The member then waits for the local copy before it is ready.
 func (s *Storage) Attach(m *member.Member) error {
+	s.member = m
 	if err := s.openSnapshots(m); err != nil {
 		return err
 	}
@@ -89,8 +93,8 @@ func (s *Storage) Attach(m *member.Member) error {
 	copies := m.Cluster.Copies()
 	copies.Await()
 	s.localCopy = localcopy.New(localcopy.Config{
-		Path: s.Dir.CountsFile(), Keys: s.Keys, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Node: copies,
-		MaxBytes: 4*s.cfg.BucketMemory + 64<<20, Interval: s.cfg.SnapshotInterval, HasSnapshot: s.cfg.Snapshot != "",
+		Path: s.Dir.CountsFile(), Keys: s.Keys, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Node: clockCheck{copies, m, s.cfg.Env},
+		MaxBytes: 4*s.cfg.BucketMemory + 64<<20, Interval: s.cfg.SnapshotInterval,
 		Now: s.cfg.Clock.Now, Logger: s.cfg.Log,
 	})
 	return s.cfg.Metrics.Register(s.localCopy)
@@ -99,6 +103,9 @@ func (s *Storage) Attach(m *member.Member) error {
 // Start begins to read and write the copies. If the local copy is turned off, Start removes its file, because a later
 // start would take that for a recent copy.
 func (s *Storage) Start() {
+	s.member.Cluster.Copies().Configure(recall.Options{
+		Wait: s.cfg.CountsWait, Snapshots: s.snapshots != nil, Restored: s.member.Store.Restored(),
+	})
 	if s.localCopy != nil {
 		s.localCopy.Start()
 	} else if s.Dir != nil {
@@ -111,18 +118,40 @@ func (s *Storage) Start() {
 	}
 }
 
+// reserveEvery is how often a node looks whether raft has used its reserve of disk space.
+const reserveEvery = time.Minute
+
+// Run keeps disk space reserved for raft's log until ctx ends.
+func (s *Storage) Run(ctx context.Context) {
+	if s.Dir == nil {
+		return
+	}
+	reserve := func() {
+		if err := s.Dir.Reserve(); err != nil {
+			s.cfg.Log.Warn("no disk space is reserved for raft's log: make room in the data directory", "err", err)
+		}
+	}
+	reserve()
+	subsystem.Every(ctx, reserveEvery, reserve)
+}
+
 // Finish writes the last changes to both copies, until ctx ends, and stops copying. It is called once no count can
-// change any more, and while the log is still open.
+// change any more, and while the log is still open. It returns an error if the local copy stays incomplete, or the
+// snapshot of a node that has no local copy.
 func (s *Storage) Finish(ctx context.Context) error {
 	var wg sync.WaitGroup
-	defer wg.Wait()
+	var local, outside error
 	if s.localCopy != nil {
-		wg.Go(func() { s.localCopy.Close(ctx) })
+		wg.Go(func() { local = s.localCopy.Close(ctx) })
 	}
-	if s.snapshots == nil {
-		return nil
+	if s.snapshots != nil {
+		outside = s.snapshots.Close(ctx)
+		if s.localCopy == nil && s.snapshots.Unsaved() != nil {
+			outside = fmt.Errorf("the last counts are not saved in the snapshot: %w", s.snapshots.Unsaved())
+		}
 	}
-	return s.snapshots.Close(ctx)
+	wg.Wait()
+	return errors.Join(local, outside)
 }
 
 // Close unlocks the data directory.

@@ -146,6 +146,7 @@ func (c *reopened) launch(id string) *node.Node {
 	cfg := nodetest.Config(c.t, id)
 	cfg.DataDir, cfg.Clock, cfg.Join = filepath.Join(c.dir, id), c, c.seeds
 	cfg.DataKey = c.key
+	cfg.CountsWait = 0 // the node "new" does not come back
 	if c.caller.key != "" {
 		cfg.Auth = "on"
 	}

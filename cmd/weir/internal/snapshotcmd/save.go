@@ -23,18 +23,21 @@ import (
 type saveCmd struct {
 	nodes.Flags
 	snapshotFlags
-	To string `required:"" placeholder:"PLACE" help:"Where to copy it."`
+	To    string `required:"" placeholder:"PLACE" help:"Where to copy it."`
+	Plain bool   `help:"Do not encrypt the backup, although there is a data key."`
+
+	encrypted bool // the backup is encrypted
 }
 
 // Help is shown by --help.
 func (saveCmd) Help() string {
-	return `Backs up policies, history, clients, lists and counts.
+	return `Backs up policies, history, clients, lists, principals and counts.
 
 With --addr on the command line, it reads them from a running cluster. --to must be a place without a snapshot of that cluster.
 
 With --from, it copies the snapshot that the nodes write, whether they run or not. --from defaults to their setting in the environment or the --config file. Partitions that cannot be used are left out, and the command exits 1 then.
 
-The copy holds the secret that spreads keys over the cluster: keep it as you keep the data directories. With --data-key it is encrypted.
+The copy holds the secret that spreads keys over the cluster, and the hashes of API keys: protect it like a data directory. If the cluster has a data key, the backup is encrypted with that key, or with --data-key if you give one. You need the key to verify or restore it.
 
 Examples:
 
@@ -50,11 +53,12 @@ func (c *saveCmd) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 	if typed("addr") && typed("from") {
 		return console.Usage("--addr and --from exclude each other: give the running cluster or the snapshot")
 	}
-	to, err := c.open("to", c.To)
+	to, err := c.open("to", c.To, c.Plain)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
+	c.encrypted = c.keys != nil && !c.Plain
 	save := c.copy
 	if typed("addr") {
 		save = c.export
@@ -64,10 +68,15 @@ func (c *saveCmd) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 		return err
 	}
 	if s.JSON {
-		return errors.Join(s.PrintJSON(map[string]any{"cluster": id, "counts": countsOf(&sum)}), refusal(&sum))
+		return errors.Join(s.PrintJSON(map[string]any{"cluster": id, "counts": countsOf(&sum), "encrypted": c.encrypted}), refusal(&sum))
 	}
 	s.Printf("cluster   %s\n", id)
 	printCounts(s, &sum)
+	if c.encrypted {
+		s.Printf("the backup is encrypted: keep a copy of the data key, which a restore needs\n")
+	} else {
+		s.Printf("the backup is not encrypted\n")
+	}
 	return refusal(&sum)
 }
 
@@ -97,14 +106,18 @@ func (c *saveCmd) export(ctx context.Context, to snapshot.Store) (cluster string
 		if err != nil {
 			return nil, err
 		}
-		cluster, sum, failed = c.write(ctx, s, to, slices.Concat(parts...))
+		cluster, sum, failed = c.write(ctx, s, to, parts)
 		return nil, nil
-	}, &weirv1.ExportSnapshotRequest{})
+	}, &weirv1.ExportSnapshotRequest{Principals: true, Encrypted: c.keys == nil && !c.Plain})
 	return cluster, sum, errors.Join(err, failed)
 }
 
 // write saves the counts of a running cluster, and then its encoded state.
-func (c *saveCmd) write(ctx context.Context, s nodes.Service, to snapshot.Store, encoded []byte) (cluster string, sum snapshot.Summary, err error) {
+func (c *saveCmd) write(ctx context.Context, s nodes.Service, to snapshot.Store, parts []*part) (cluster string, sum snapshot.Summary, err error) {
+	var encoded, encrypted []byte
+	for _, p := range parts {
+		encoded, encrypted = append(encoded, p.GetData()...), append(encrypted, p.GetEncrypted()...)
+	}
 	st, err := state.Decode(encoded)
 	if err != nil {
 		return "", sum, fmt.Errorf("policies of the cluster: %w", err)
@@ -112,10 +125,20 @@ func (c *saveCmd) write(ctx context.Context, s nodes.Service, to snapshot.Store,
 	if cluster = st.Identity.Cluster; c.Cluster != "" && c.Cluster != cluster {
 		return "", sum, fmt.Errorf("--cluster: the node at --addr is of cluster %s, not %s", cluster, c.Cluster)
 	}
+	byNode := &nodeEncrypted{Store: to, cluster: cluster}
+	if encrypted != nil {
+		byNode.expect(encoded, encrypted)
+		to, c.encrypted = byNode, true
+	}
 	sum, err = snapshot.Save(ctx, to, cluster, encoded, func(ctx context.Context, partition int) ([][]byte, error) {
-		chunks, err := exported(ctx, s, &weirv1.ExportSnapshotRequest{Partition: new(uint32(partition))})
+		parts, err := exported(ctx, s, &weirv1.ExportSnapshotRequest{Partition: new(uint32(partition)), Encrypted: encrypted != nil})
 		if err != nil {
 			return nil, fmt.Errorf("read the counts: %s: nothing usable was saved; see weir cluster members", status.Convert(err).Message())
+		}
+		var chunks [][]byte
+		for _, p := range parts {
+			byNode.expect(p.GetData(), p.GetEncrypted())
+			chunks = append(chunks, p.GetData())
 		}
 		return chunks, nil
 	})
@@ -131,8 +154,10 @@ const (
 	exportPause    = 200 * time.Millisecond
 )
 
+type part = weirv1.ExportSnapshotResponse
+
 // exported returns the messages of one part of a backup.
-func exported(ctx context.Context, s nodes.Service, in *weirv1.ExportSnapshotRequest) (parts [][]byte, err error) {
+func exported(ctx context.Context, s nodes.Service, in *weirv1.ExportSnapshotRequest) (parts []*part, err error) {
 	for tries := exportPatience / exportPause; ; tries-- {
 		if parts, err = exportedOnce(ctx, s, in); status.Code(err) != codes.Unavailable || tries == 0 {
 			return parts, err
@@ -145,12 +170,12 @@ func exported(ctx context.Context, s nodes.Service, in *weirv1.ExportSnapshotReq
 	}
 }
 
-func exportedOnce(ctx context.Context, s nodes.Service, in *weirv1.ExportSnapshotRequest) (parts [][]byte, err error) {
+func exportedOnce(ctx context.Context, s nodes.Service, in *weirv1.ExportSnapshotRequest) (parts []*part, err error) {
 	stream, err := s.ExportSnapshot(ctx, in)
 	for err == nil {
-		var next *weirv1.ExportSnapshotResponse
+		var next *part
 		if next, err = stream.Recv(); err == nil {
-			parts = append(parts, next.GetData())
+			parts = append(parts, next)
 		}
 	}
 	if errors.Is(err, io.EOF) {

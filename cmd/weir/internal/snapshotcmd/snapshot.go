@@ -37,8 +37,8 @@ type snapshotFlags struct {
 	keys *seal.Keys // of DataKey, once a place is open
 }
 
-// open opens a place.
-func (f *snapshotFlags) open(flag, text string) (snapshot.Store, error) {
+// open opens a place. With plain, what is written there is not encrypted.
+func (f *snapshotFlags) open(flag, text string, plain bool) (snapshot.Store, error) {
 	at, err := location.Parse(text)
 	if err != nil {
 		return nil, console.Usage("--%s: %w", flag, err)
@@ -57,6 +57,9 @@ func (f *snapshotFlags) open(flag, text string) (snapshot.Store, error) {
 	if store == nil {
 		return nil, console.Usage("--%s is empty: give file:DIR or redis://HOST:PORT/DB", flag)
 	}
+	if plain {
+		return store, nil
+	}
 	return snapshot.Sealed(store, f.keys, at.String()), nil
 }
 
@@ -66,7 +69,7 @@ func (f *snapshotFlags) source() (snapshot.Store, error) {
 		return nil, console.Usage("no snapshot is named: give --from with the place that the nodes write to, or their settings as --config; " +
 			"if they run without --snapshot, make one with weir snapshot save --addr NODE --to file:DIR")
 	}
-	return f.open("from", f.From)
+	return f.open("from", f.From, false)
 }
 
 // find opens the place and settles the cluster: the one that was given, or the only one.

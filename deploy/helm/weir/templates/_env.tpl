@@ -16,6 +16,7 @@
 - {name: WEIR_RESP_ADDR, value: ":6379"}
 {{- end }}
 - {name: WEIR_JOIN, value: "{{ include "weir.nodesHost" . }}:7946"}
+- {name: WEIR_EXPECTED_MEMBERS, value: /etc/weir/settings/members}
 - {name: WEIR_VOTERS, value: "{{ .Values.voters }}"}
 {{- with .Values.trustedProxies }}
 - {name: WEIR_TRUSTED_PROXIES, value: {{ join "," . | quote }}}

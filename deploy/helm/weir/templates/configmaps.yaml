@@ -1,4 +1,4 @@
-# bootstrap_expect is here and not in the pod's template, so that scaling restarts no pod.
+# bootstrap_expect and the members are here and not in the pod's template, so that scaling restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -6,6 +6,11 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "weir.labels" . | nindent 4 }}
 data:
+  members: |
+    # The leader removes a node that is down and not listed here.
+    {{- range until (int .Values.replicas) }}
+    {{ include "weir.name" $ }}-{{ . }}
+    {{- end }}
   weir.yaml: |
     bootstrap_expect: {{ .Values.replicas }}
     {{- toYaml .Values.settings | nindent 4 }}

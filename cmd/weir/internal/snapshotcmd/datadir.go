@@ -1,0 +1,99 @@
+package snapshotcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/storage/localcopy"
+	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/datadir"
+	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/snapshot/chunk"
+)
+
+// begin makes the data directory of a cluster's first node.
+func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapshot.Store, st *savedState) error {
+	cluster := st.Identity.Cluster
+	copies, sum, err := readCopies(ctx, store, cluster)
+	if err != nil {
+		return err
+	}
+	if c.NoPrincipals {
+		st.State = st.WithoutPrincipals()
+	}
+	if !c.DryRun {
+		if err := policystore.RestoreWithPrincipals(c.DataDir, c.NodeID, st.State, sum.Epoch, c.keys); err != nil {
+			return err
+		}
+		if err := c.writeCopies(cluster, copies); err != nil {
+			return fmt.Errorf("write the counts: %w: remove %s and try again", err, c.DataDir)
+		}
+	}
+	principals := st.Principals.Version > 0
+	if principals {
+		s.Warn("principals come back as they were at the backup, so API keys that were revoked since then are valid again: " +
+			"revoke them once more, or restore with --no-principals")
+	}
+	if s.JSON {
+		return s.PrintJSON(map[string]any{
+			"cluster": cluster, "policy_version": st.Version, "counts": countsOf(&sum), "principals": principals, "dry_run": c.DryRun,
+		})
+	}
+	s.Printf("cluster   %s\npolicies  version %d, %d domains\n", cluster, st.Version, len(st.Documents))
+	printCounts(s, &sum)
+	if !c.DryRun {
+		s.Printf("%s is the data directory of node %s now: start it with --data-dir %s\n", c.DataDir, c.NodeID, c.DataDir)
+	}
+	if !principals {
+		s.Printf("no principals are restored: if the cluster uses credentials, run weir auth bootstrap and make its keys anew\n")
+	}
+	return nil
+}
+
+// offerCounts puts the counts of a snapshot beside those in the data directory of a stopped node.
+func (c *restoreCmd) offerCounts(ctx context.Context, s *console.Streams, store snapshot.Store, cluster string) error {
+	copies, sum, err := readCopies(ctx, store, cluster)
+	if err == nil && !c.DryRun {
+		err = c.writeCopies(cluster, copies)
+	}
+	if err != nil {
+		return err
+	}
+	if s.JSON {
+		return errors.Join(s.PrintJSON(map[string]any{"cluster": cluster, "counts": countsOf(&sum), "dry_run": c.DryRun}), refusal(&sum))
+	}
+	printCounts(s, &sum)
+	if !c.DryRun {
+		s.Printf("at its next start, the node uses these counts for the partitions of which it finds no newer copy\n")
+	}
+	return refusal(&sum)
+}
+
+// readCopies returns the usable partitions of a snapshot.
+func readCopies(ctx context.Context, store snapshot.Store, cluster string) (copies []recall.Copy, sum snapshot.Summary, err error) {
+	var mu sync.Mutex // guards copies
+	sum, err = snapshot.Chunks(ctx, store, cluster, func(chunks []*chunk.Chunk) error {
+		mu.Lock()
+		defer mu.Unlock()
+		copies = append(copies, localcopy.FromChunks(chunks))
+		return nil
+	})
+	return copies, sum, err
+}
+
+// writeCopies adds copies to the local copy of the data directory, which must belong to their cluster.
+func (c *restoreCmd) writeCopies(cluster string, copies []recall.Copy) (err error) {
+	dir, err := datadir.OpenExistingSealed(c.DataDir, c.keys)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Close()) }()
+	if dir.ClusterID() != cluster {
+		return fmt.Errorf("--data-dir: %s belongs to cluster %q, and the snapshot to %q", c.DataDir, dir.ClusterID(), cluster)
+	}
+	return localcopy.Restore(dir.CountsFile(), cluster, copies, c.keys)
+}
