@@ -98,8 +98,14 @@ DRILL ?=
 .PHONY: drills
 drills: ## total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
 	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
-	$(GO) test ./internal/test/drill -count=1 -v -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
+	$(GO) test ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
+
+KEYS ?= 1000000
+
+.PHONY: drill-keys
+drill-keys: build ## restart and move KEYS keys on three nodes
+	$(GO) test ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(KEYS)
 
 TURNS ?= 320
 

@@ -106,6 +106,18 @@ func TestTotalStopWithOneNodeLost(t *testing.T) {
 	poll.Eventually(t, "the counts to come back", func() error { return exact(nodes[1]) })
 }
 
+func TestTotalStopWithOneOfTwoLost(t *testing.T) {
+	nodes := newCluster(t, 2)
+	nodes[0].Args = append(nodes[0].Args, "--bootstrap-expect", "1")
+	start(nodes...)
+	sharing(nodes...)
+	chargeCustomers(nodes[0])
+	copiedLocally(nodes...)
+	process.Stop(syscall.SIGKILL, nodes...)
+	start(nodes[0])
+	must(t, exact(nodes[0]))
+}
+
 // Of five nodes, the two without a vote stand still until the others own their partitions.
 func TestCountsComeBackAfterAPause(t *testing.T) {
 	nodes := newCluster(t, 5, "--no-local-copy")
@@ -132,7 +144,7 @@ func TestCountsComeBackAfterAPause(t *testing.T) {
 	t.Logf("the counts are back %v after the pause", time.Since(began))
 }
 
-// A file that is damaged, or a disk that is full or hangs, costs the copy and no check.
+// A file that is damaged, or a disk that is full or hangs, costs no check. A full disk keeps the last copy.
 func TestDiskOfTheLocalCopy(t *testing.T) {
 	n := newCluster(t, 1)[0]
 	disk := volume.Mount(t, n.Dir)
@@ -166,8 +178,9 @@ func TestDiskOfTheLocalCopy(t *testing.T) {
 	churn()
 	warned("the disk is full")
 	churn()
+	must(t, n.Signal(syscall.SIGTERM))
+	n.exits("are not saved")
 	free()
-	process.Stop(syscall.SIGTERM, n)
 	start(n)
 	must(t, exact(n))
 
@@ -199,7 +212,7 @@ func TestBackupOfARunningCluster(t *testing.T) {
 
 // Three of five nodes restart while the other two are down. They have handed partitions to those two just before.
 func TestCountsOutlastASecondLoss(t *testing.T) {
-	nodes := newCluster(t, 5)
+	nodes := newCluster(t, 5, "--counts-wait", "0s")
 	for _, n := range nodes[:3] {
 		n.Args = append(n.Args, "--bootstrap-expect", "3")
 	}

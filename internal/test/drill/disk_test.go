@@ -3,6 +3,8 @@ package drill
 import (
 	"crypto/rand"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -42,6 +44,16 @@ func TestFullDiskOfAFollower(t *testing.T) {
 	diskOfAVoter(t, "follower", 5*time.Second, (*volume.Volume).Fill)
 }
 
+func TestRaftHasRoomOnAFullDisk(t *testing.T) {
+	n := newCluster(t, 1)[0]
+	disk := volume.Mount(t, n.Dir)
+	start(n)
+	copiedLocally(n)
+	disk.Fill()
+	must(t, n.apply(bulky()))
+	must(t, n.ready())
+}
+
 // diskOfAVoter breaks the disk of a voter in a state of raft. A change through it must be answered in time.
 func diskOfAVoter(t *testing.T, state string, answer time.Duration, fault func(*volume.Volume) (repair func())) {
 	nodes := newCluster(t, 4)
@@ -62,6 +74,7 @@ func diskOfAVoter(t *testing.T, state string, answer time.Duration, fault func(*
 	}))
 	victim, others := voters[at], slices.Delete(slices.Clone(voters), at, at+1)
 
+	must(t, os.Remove(filepath.Join(victim.Dir, "reserve"))) // as if raft had used it up
 	repair := fault(volumes[at])
 	document := bulky()
 	began, done := time.Now(), poll.Promised(t, answer)
