@@ -207,7 +207,8 @@ func TestRedisIsDown(t *testing.T) {
 	n.applied(shop())
 	usedReplay.has(n, 20)
 	use(n, 12)
-	process.Stop(syscall.SIGTERM, n)
+	must(t, n.Signal(syscall.SIGTERM))
+	n.exits("not saved in the snapshot")
 
 	start(n)
 	usedReplay.has(n, 10)
