@@ -177,3 +177,21 @@ func TestNoticesComeOnceInAWindow(t *testing.T) {
 		b = b.successor()
 	}
 }
+
+func TestLedgerTakesANewerCopy(t *testing.T) {
+	lost := newBooks(t)
+	lost.do(Ask, 10, nil)
+	old, live := lost.successor(), lost.successor()
+	lost.do(Ask, 20, nil)
+	lost.do(Ask, 99, nil)
+	lost.now += int64(24 * time.Hour)
+	lost.do(Ask, 7, nil)
+	live.do(Ask, 5, nil)
+	live.now = lost.now
+	for _, base := range []*Store{old.Store, lost.Store, nil} {
+		if _, err := live.Merge(live.now, 0, Merge{From: lost.Store, Base: base}); err != nil {
+			t.Fatal(err)
+		}
+		live.want("a merge", "35/1 7/0 | 35/1 7/0")
+	}
+}

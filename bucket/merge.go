@@ -63,7 +63,11 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 		if cold && (i < 0 || p.awaitsCopy(&p.slots[i])) {
 			continue
 		}
-		if !s.mend(p.version(i), base.version(base.find(newer.bucket)), from.version(j), at) {
+		mend := s.mend
+		if from.version(j).limitRule().kind() != 0 {
+			mend, p.books.examined, p.books.notified = s.mendRecord, false, false
+		}
+		if !mend(p.version(i), base.version(base.find(newer.bucket)), from.version(j), at) {
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
 		}
 	}
@@ -138,6 +142,25 @@ func (s *Store) mend(live, base, newer version, at int64) bool {
 		l.GiveBack(&live.state, place, live.last, -missed)
 	}
 	return l.Report(&live.state, place, live.last, max(missed, 0))
+}
+
+// mendRecord is mend for a record of the ledger.
+func (s *Store) mendRecord(live, base, newer version, at int64) bool {
+	switch {
+	case live.slot == nil:
+		var e entry
+		if newer.in.copyOut(&e, newer.slot, at, nil); e.rule != nil {
+			e.rule = s.Intern(e.rule)
+			return live.in.replace(&e, nil, at)
+		}
+	case base.in == live.in:
+		live.in.mergeRecord(live.place, newer.slot, nil)
+	case base.slot == nil, newer.beganCold() && !base.beganCold():
+		live.in.mergeRecord(live.place, newer.slot, new(limit.State))
+	case newer.last >= base.last:
+		live.in.mergeRecord(live.place, newer.slot, &base.state)
+	}
+	return true
 }
 
 // setGap sets the Gap of the partition's header, after its other fields.
