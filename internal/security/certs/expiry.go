@@ -57,9 +57,9 @@ func (s *Store) expiringAuthority(of *atomic.Pointer[anchors]) *x509.Certificate
 	return slices.MinFunc(slices.Collect(maps.Values(used)), byExpiry)
 }
 
-// Uses returns a function for each file, which gives the validity of its certificate in use that expires first. The
+// Validities returns a function for each file, which gives the validity of its certificate in use that expires first. The
 // keys are node and ca, and public and client_ca if those files are given.
-func (s *Store) Uses() map[string]func() Validity {
+func (s *Store) Validities() map[string]func() Validity {
 	uses := map[string]func() Validity{}
 	for _, source := range s.sources {
 		uses[source.use] = func() Validity {
@@ -108,4 +108,13 @@ func (s *Store) logExpiry(of *source) {
 		s.cfg.Logger.Error("a certificate in use has expired: new connections fail", "use", of.use, "file", of.files[0].path, "err", err)
 	}
 	of.expired = err != nil
+}
+
+// Uses is [Store.Validities] for the ends alone.
+func (s *Store) Uses() map[string]func() time.Time {
+	ends := map[string]func() time.Time{}
+	for use, validity := range s.Validities() {
+		ends[use] = func() time.Time { return validity().NotAfter }
+	}
+	return ends
 }

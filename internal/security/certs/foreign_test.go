@@ -143,11 +143,11 @@ func TestOnlyCertificatesInUseExpire(t *testing.T) {
 		concat(t, c.CA, spare.Files.Cert, ofClients.Files.Cert, ca.Files.Cert)
 		concat(t, c.Own.Cert, c.Own.Cert, spare.Files.Cert)
 	})
-	if got := s.Uses()["ca"]().Lifetime(); got != 101*time.Hour || s.Expired() != nil {
+	if got := s.Validities()["ca"]().Lifetime(); got != 101*time.Hour || s.Expired() != nil {
 		t.Errorf("beside spare authorities: a lifetime of %v, and %v", got, s.Expired())
 	}
 	must(s.dial(t, trusting(ca), must(ofClients.IssueClient("shop", aDay()))))
-	if got := s.Uses()["ca"]().Lifetime(); got != 51*time.Hour {
+	if got := s.Validities()["ca"]().Lifetime(); got != 51*time.Hour {
 		t.Errorf("with a client of another authority: a lifetime of %v", got)
 	}
 	now.Store(int64(30 * time.Hour))

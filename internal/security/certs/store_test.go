@@ -162,7 +162,7 @@ func TestClientsOfAListener(t *testing.T) {
 	if text := must(io.ReadAll(r.Body)); r.StatusCode != http.StatusBadRequest || !bytes.Contains(text, []byte("https://")) {
 		t.Errorf("plaintext HTTP: %s %q", r.Status, text)
 	}
-	if uses := s.Uses(); len(uses) != 4 || !uses["public"]().NotAfter.Equal(leaf(s.cfg.Public).NotAfter) {
+	if uses := s.Validities(); len(uses) != 4 || !uses["public"]().NotAfter.Equal(leaf(s.cfg.Public).NotAfter) {
 		t.Errorf("uses are %v", uses)
 	}
 }
@@ -218,7 +218,7 @@ func TestRotation(t *testing.T) {
 	concat(t, s.cfg.CA, old.Files.Cert, next.Files.Cert)
 	s.settle()
 	s.wantShown(t, "after its authority", trusting(next), leaf(renewed))
-	if got := s.Uses()["node"]().NotAfter; !got.Equal(leaf(renewed).NotAfter) {
+	if got := s.Validities()["node"]().NotAfter; !got.Equal(leaf(renewed).NotAfter) {
 		t.Errorf("the certificate is said to expire at %v", got)
 	}
 	ofNext := must(s.dial(t, trusting(next), must(next.IssueClient("shop", aDay()))))

@@ -26,7 +26,7 @@ func (s *Security) openCerts() (err error) {
 	if _, err := s.CertifiedID(s.cfg.NodeID); err != nil {
 		return err
 	}
-	for use, validity := range s.Certs.Uses() {
+	for use, validity := range s.Certs.Validities() {
 		labels := prometheus.Labels{"use": use}
 		end := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "weir_certificate_not_after_seconds", ConstLabels: labels,
