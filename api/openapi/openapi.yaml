@@ -1214,6 +1214,7 @@ components:
         missing: {type: array, items: {type: string}, description: The members that did not; their checks are missing.}
         looked_at: {type: number, description: "The share of checks that was looked at. Below 1, counts are scaled up from a sample."}
         keys: {type: array, items: {$ref: "#/components/schemas/TopKey"}, description: The keys.}
+        since: {type: string, format: date-time, description: Set if a member has started within the window. It has forgotten the keys and values of earlier checks.}
     TopKey:
       description: One key of one policy.
       type: object
@@ -1263,6 +1264,7 @@ components:
         looked_at: {type: number, description: "The share of checks that was looked at. Below 1, counts are scaled up from a sample."}
         rows: {type: array, items: {$ref: "#/components/schemas/UsageRow"}, description: The rows.}
         distinct: {type: integer, minimum: 0, description: How many different values there were; an estimate for attributes.}
+        since: {type: string, format: date-time, description: Set if a member has started within the window. It has forgotten the keys and values of earlier checks.}
     UsageRow:
       description: The checks with one value.
       type: object

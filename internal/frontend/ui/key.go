@@ -8,7 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -22,16 +26,18 @@ type keyView struct {
 	LeftOut     int       // policies that Contenders lacks
 	Retry       time.Time // when the next check is allowed; zero if it is now, or never
 
-	Blocking blocking
-	Done     string     // the action that led here
-	Problem  string     // why an action has failed
-	Form     url.Values // what the user sent with it
+	Blocking   blocking
+	Overriding overriding
+	Done       string     // the action that led here
+	Problem    string     // why an action has failed
+	Form       url.Values // what the user sent with it
 }
 
 // A keyLimit is the state of a key in one limit.
 type keyLimit struct {
 	*weirv1.LimitStatus
 	Owner, Algorithm string
+	Unit             string // is empty for hits
 	Shadow           bool
 	Used             uint64
 	Again, Fresh     time.Time // when a hit fits, and when nothing is used; zero for never
@@ -63,7 +69,11 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Attributes)) {
 		attributes = append(attributes, &weirv1.Attribute{Key: name, Value: s.Attributes[name]})
 	}
-	if s.Uncounted == "" {
+	if s.hash != nil {
+		found, err := q.cfg.Limiter.InspectHash(ctx, s.policy, *s.hash)
+		q.optional(err)
+		v.Limits = keyLimitsOf(q, found)
+	} else if s.Uncounted == "" {
 		found, err := q.cfg.Admin.InspectKey(ctx, &weirv1.InspectKeyRequest{Domain: s.In, Attributes: attributes, Policy: s.Policy})
 		if err != nil {
 			s.Uncounted = sentence(errorOf(err).Error())
@@ -79,9 +89,20 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 		v.findContenders()
 	}
 	if !q.Live {
-		v.Blocking = blockingOf(q, s)
+		v.Blocking, v.Overriding = blockingOf(q, s), overridingOf(q, s)
 	}
 	return v, nil
+}
+
+func keyLimitsOf(q *request, found limiter.Inspection) (limits []keyLimit) {
+	for i := range found.Limits {
+		status := new(weirv1.LimitStatus)
+		q.optional(proto.Unmarshal(codec.AppendLimitStatus(nil, &found.Limits[i], found.At), status))
+		l := keyLimitOf(&weirv1.BucketStatus{Status: status}, q.Now())
+		l.Unit = found.Limits[i].Limit.Cost.Attribute
+		limits = append(limits, l)
+	}
+	return limits
 }
 
 func keyLimitOf(b *weirv1.BucketStatus, now time.Time) keyLimit {

@@ -69,6 +69,9 @@ func resetKey(ctx context.Context, q *request, s *subject) error {
 	if refused := q.cfg.Gate.Check(); refused != nil {
 		return refused
 	}
+	if s.hash != nil {
+		return q.cfg.Limiter.ResetHash(ctx, s.policy, *s.hash)
+	}
 	limits, err := q.cfg.Limiter.Reset(ctx, s.request(), s.Policy)
 	if err == nil && len(limits) == 0 {
 		return cannot("the policy has no limit to reset")
@@ -119,7 +122,7 @@ func blockingOf(q *request, s *subject) blocking {
 		}
 		before := len(b.Blocks)
 		for _, domain := range domains {
-			b.Blocks = append(b.Blocks, blocksIn(table.GetList(domain, blockList(domain, name)), name, s.Key[name], now)...)
+			b.Blocks = append(b.Blocks, blocksIn(table.GetList(domain, blockList(domain, name)), name, s.value(name), now)...)
 		}
 		if len(b.Blocks) > before {
 			continue
@@ -127,7 +130,7 @@ func blockingOf(q *request, s *subject) blocking {
 		if why := whyUnblockable(s, name, table, now); why != "" {
 			b.Refusals = append(b.Refusals, why)
 		} else {
-			b.Values[name] = s.Key[name]
+			b.Values[name] = s.value(name)
 		}
 	}
 	if len(b.Values)+len(b.Refusals)+len(b.Blocks) == 0 {
@@ -157,12 +160,12 @@ func blocksIn(list *records.List, attribute, value string, now int64) (blocks []
 // whyUnblockable says why an entry for one attribute of a key would block too little or too much, or would change
 // what others have written. It returns "" if none of that is so.
 func whyUnblockable(s *subject, attribute string, table *records.Table, now int64) string {
-	value, steps, name := s.Key[attribute], s.part(attribute).Canon.String(), blockList(s.In, attribute)
+	value, steps, name := s.value(attribute), s.part(attribute).Canon.String(), blockList(s.In, attribute)
 	normal, invalid := records.NormalValue(attribute, value)
 	_, noNetwork := netip.ParsePrefix(value)
 	switch {
 	case label.Hashed(value):
-		return "A list needs the whole value of " + attribute + ", not its hash."
+		return "A list needs the whole value of " + attribute + ", not its hash. Search for the value under Customers."
 	case slices.ContainsFunc(strings.Fields(steps), func(step string) bool { return !strings.HasPrefix(step, "ipv") }):
 		return fmt.Sprintf("The policy spells %s by [%s], but a list compares values as they are sent. A block would miss other spellings.", attribute, steps)
 	case invalid != nil:

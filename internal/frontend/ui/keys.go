@@ -23,6 +23,7 @@ func keyPages() []*page {
 		one("GET "+keyPath, inspect, loadKey),
 		one("GET "+keyPath+"/with", inspect, addAttribute),
 		one("POST "+keyPath+"/reset", "POST /v1/keys/reset", changeKey("reset", resetKey)),
+		one("POST "+keyPath+"/override", "POST /v1/clients", changeKey("override", overrideKey)),
 		one("POST "+keyPath+"/block", change, changeKey("block", blockKey)),
 		one("POST "+keyPath+"/unblock", change, changeKey("unblock", unblockKey)),
 	}
@@ -109,5 +110,6 @@ func loadKeys(ctx context.Context, q *request) (any, error) {
 	q.optional(err) // with watching off, a key can still be looked up
 	q.missing(top.GetMissing())
 	sampled(q, top.GetLookedAt())
+	q.countedSince(top.GetSince())
 	return &topKeys{suggest(ctx, q), in.GetBy() == "denied", top.GetKeys(), moreRanks(q, len(top.GetKeys()), limit)}, nil
 }

@@ -53,10 +53,17 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 		into(ctx, &alerts, q.cfg.Watch.ListAlerts, &weirv1.ListAlertsRequest{}),
 	)
 	q.missing(stats.GetMissing())
+	q.missing(keys.GetMissing())
+	q.countedSince(keys.GetSince())
 	return &overview{
 		Rates: ratesOf(minute, q.Now()), Totals: stats.GetTotals(), Checks: rateChart(stats, q.Now()), Latency: latencyChart(stats),
 		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(), Alerts: firingOf(alerts),
 		Accuracy: stats.GetAccuracy(), Alarms: openAlarms(ctx, q, domain),
 		Rollouts: slices.DeleteFunc(rollouts.GetRollouts(), func(r *weirv1.Rollout) bool { return r.GetState() != weirv1.Rollout_STATE_RUNNING }),
 	}, nil
+}
+
+// Exact reports whether the lack of wrong verdicts says something: none was degraded, and most samples were verified.
+func (o *overview) Exact() bool {
+	return o.Accuracy.GetJudged() > o.Accuracy.GetLeftOut() && o.Totals.GetDegraded() == 0
 }

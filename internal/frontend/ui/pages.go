@@ -34,6 +34,7 @@ var (
 var sections = []struct{ name, icon string }{
 	{"Overview", "M3 12h4l3-8 4 16 3-8h4"},
 	{"Policies", "M4 6h9m4 0h3M4 12h3m4 0h9M4 18h11m4 0h1M15 4v4M9 10v4m8 2v4"},
+	{"Customers", "M17 10.5a6.5 6.5 0 1 1-13 0 6.5 6.5 0 0 1 13 0M15.5 15.5L21 21"},
 	{"Keys", "M12 12a4 4 0 1 0-8 0 4 4 0 0 0 8 0h9v4m-4-4v3"},
 	{"Violations", "M5.6 5.6l12.8 12.8M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0"},
 	{"Security", "M12 3l8 3v6c0 4-3 7.5-8 9-5-1.5-8-5-8-9V6z"},
@@ -52,6 +53,7 @@ func allPages() []*page {
 		clusterPages(),
 		accessPages(),
 		auditPages(),
+		customerPages(),
 		keyPages(),
 		violationPages(),
 		securityPages(),

@@ -51,6 +51,9 @@ func loadPolicy(ctx context.Context, q *request) (any, error) {
 		into(ctx, &denied, q.cfg.Watch.GetTopKeys, top("denied", policyKeys)),
 	)
 	q.missing(stats.GetMissing())
+	q.missing(busiest.GetMissing())
+	q.missing(denied.GetMissing())
+	q.countedSince(busiest.GetSince())
 	keys := busiest.GetKeys()
 	d := &policyPage{
 		Name: name, Chart: rateChart(stats, q.Now(), q.versionEvents(ctx)...), Totals: stats.GetTotals(),

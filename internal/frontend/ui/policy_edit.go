@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -42,7 +43,8 @@ type changeForm struct {
 	Version uint64 // the change is refused if the domain has changed after it
 	Reason  string
 	Change  *changeView // the plan; nil if there is nothing to apply
-	Same    bool        // the change would leave the text as it is
+	Impacts []impact
+	Same    bool // the change would leave the text as it is
 
 	Refusal  string
 	Problems []textProblem
@@ -152,14 +154,35 @@ func postEditor(ctx context.Context, q *request) (any, error) {
 			DryRun:    dryRun, IfVersion: &form.Version, Actor: policyActor, ChangeReason: form.Reason,
 		})
 	}
-	if !form.plan(ctx, q, form.Text, change) || q.r.PostFormValue("step") != "apply" {
+	step := q.r.PostFormValue("step")
+	if !form.plan(ctx, q, form.Text, change) || step != "apply" && step != "rollout" {
 		return form, nil
 	}
 	if q.r.PostFormValue("planned") != form.Planned {
 		form.Refusal = "You changed the text after the plan. Read the new plan, then apply."
 		return form, nil
 	}
+	if step == "rollout" {
+		return form.rollOut(ctx, q), nil
+	}
 	return form.apply(ctx, q, change), nil
+}
+
+// rolloutStep is how long a stage of a rollout from the editor lasts.
+const rolloutStep = 5 * time.Minute
+
+// rollOut is apply for a change that is to reach the keys in stages.
+func (f *changeForm) rollOut(ctx context.Context, q *request) any {
+	_, err := q.cfg.Admin.StartRollout(ctx, &weirv1.StartRolloutRequest{
+		Documents: []*weirv1.Document{{Domain: q.PathDomain(), Text: f.Text}},
+		StepNanos: int64(rolloutStep), IfVersion: &f.Version, Actor: policyActor, ChangeReason: f.Reason,
+	})
+	if err != nil {
+		f.refuse(ctx, q, err)
+		return f
+	}
+	q.redirect(policyPath(q.PathDomain()))
+	return nil
 }
 
 func loadRollback(ctx context.Context, q *request) (any, error) {
@@ -221,6 +244,7 @@ func (f *changeForm) plan(ctx context.Context, q *request, text string, change c
 	}
 	if f.Same = newest == nil && len(planned.GetPlan()) == 0; !f.Same {
 		f.Change = changeViewOf(planned.GetPlan(), planned.GetWarnings(), diffOf(newest.GetText(), text, 0))
+		f.Impacts = impactsOf(ctx, q, text, planned.GetPlan())
 	}
 	return !f.Same
 }

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -46,6 +45,9 @@ var periodWords = map[time.Duration]string{
 func limitWords(l document.Limit) string {
 	n := l.Numbers
 	words := count(uint64(n.Count))
+	if l.Cost.Attribute != "" {
+		words += " " + l.Cost.Attribute
+	}
 	_, written, _ := strings.Cut(l.Rate, "/")
 	switch {
 	case n.Algorithm == bucket.Concurrency:
@@ -67,7 +69,7 @@ func limitWords(l document.Limit) string {
 		words += ", evenly spaced"
 	}
 	if n.Block > 0 {
-		words += fmt.Sprintf(", then blocked for %v", n.Block)
+		words += ", then blocked for " + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(n.Block.String())
 	}
 	return words
 }

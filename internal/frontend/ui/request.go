@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
@@ -36,6 +37,9 @@ type request struct {
 	Status  int
 	// Live is set while the page is loaded for its stream, which needs its live regions alone.
 	Live bool
+	// Since is the time from which the top keys and values of the page are complete; zero if they cover the window.
+	Since   time.Time
+	partial bool // a member or a service did not answer
 }
 
 func (d *Dashboard) newRequest(w http.ResponseWriter, r *http.Request, p *page) *request {
@@ -76,6 +80,23 @@ func (q *request) MayIn(call, domain string) bool {
 // Unwatched reports whether the node counts nothing, so that an empty table says nothing about the traffic.
 func (q *request) Unwatched() bool { return q.cfg.Watch.Off() }
 
+// Unknown returns what an empty table says if its data is missing, and "" if there really was nothing.
+func (q *request) Unknown() string {
+	switch {
+	case q.Unwatched():
+		return "Nothing is counted."
+	case q.partial:
+		return "This is unknown, because some answers are missing."
+	}
+	return ""
+}
+
+func (q *request) countedSince(since *timestamppb.Timestamp) {
+	if since != nil {
+		q.Since = since.AsTime()
+	}
+}
+
 // Now returns the node's time.
 func (q *request) Now() time.Time { return time.Unix(0, q.cfg.Clock.Now()) }
 
@@ -89,6 +110,7 @@ func (q *request) notice(text string) {
 // optional turns the error of a part that the page can do without into a notice.
 func (q *request) optional(err error) {
 	if err != nil {
+		q.partial = true
 		q.notice(sentence(errorOf(err).Error()))
 	}
 }
@@ -96,6 +118,7 @@ func (q *request) optional(err error) {
 // missing tells of members that did not answer.
 func (q *request) missing(members []string) {
 	if len(members) > 0 {
+		q.partial = true
 		q.notice("No answer from " + strings.Join(members, ", ") + ": checks that were asked there are missing.")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
@@ -44,6 +45,11 @@ type subject struct {
 	Uncounted  string            // why its limits cannot be shown or reset
 
 	spec *document.Policy // nil if no such policy is in force
+
+	whole  map[string]string      // has the values that are known behind the hashes of Key
+	search string                 // is the parameter that has revealed one of them
+	hash   *bucket.Hash           // is set if only this leads to the key's buckets
+	policy *policy.CompiledPolicy // is that of hash
 }
 
 // keyViolations is how many violations a key's page shows.
@@ -76,9 +82,50 @@ func subjectOf(ctx context.Context, q *request) (*subject, error) {
 	}
 	given := s.spell()
 	s.findViolations(ctx, q)
-	s.makeRequest(given)
+	s.makeRequest(s.reveal(newRevealer(q), given))
 	s.Uncounted = cmp.Or(s.Unasked, s.whyUncounted(snapshot, q.cfg.Limiter.Facts()))
+	if s.Unasked != "" && s.spec != nil && len(s.spec.Limits) > 0 && !slices.ContainsFunc(snapshot.Policies, s.countsApart) {
+		s.policy = snapshot.Policies[slices.IndexFunc(snapshot.Policies, func(p *policy.CompiledPolicy) bool { return p.Spec() == s.spec })]
+		if s.hash = keyHash(ctx, q, s.policy, s.Key); s.hash != nil {
+			s.Uncounted = ""
+		}
+	}
 	return s, nil
+}
+
+// reveal replaces the hashes among some values by what they stand for, as far as that is known.
+func (s *subject) reveal(r *revealer, given map[string]string) map[string]string {
+	s.whole = map[string]string{}
+	for name, shown := range given {
+		if value := r.value(s.In, name, shown); value != shown {
+			if given[name], s.whole[name] = value, value; value == r.searched {
+				s.search = r.q.Query.Get(searchParameter)
+			}
+		}
+	}
+	return given
+}
+
+// value returns that of an attribute of the key, or its hash if only that is known.
+func (s *subject) value(name string) string { return cmp.Or(s.whole[name], s.Key[name]) }
+
+// Shown returns the hash of a value that was revealed, and any other value as it is.
+func (s *subject) Shown(value string) string {
+	for name, whole := range s.whole {
+		if value == whole {
+			return s.Key[name]
+		}
+	}
+	return value
+}
+
+// ShownAttributes returns the attributes of the request without the values that were revealed.
+func (s *subject) ShownAttributes() map[string]string {
+	shown := map[string]string{}
+	for name, value := range s.Attributes {
+		shown[name] = s.Shown(value)
+	}
+	return shown
 }
 
 // attributesOf returns the parameters that begin with a prefix and have a value.
@@ -177,9 +224,7 @@ func (s *subject) findViolations(ctx context.Context, q *request) {
 	q.missing(list.GetMissing())
 	labels := map[string]string{}
 	for name, value := range s.Key {
-		if labels[name] = value; !label.Hashed(value) {
-			labels[name] = q.cfg.Watch.Label(name, value)
-		}
+		labels[name] = q.labelOf(name, value)
 	}
 	for _, v := range list.GetViolations() {
 		if len(s.Violations) < keyViolations && maps.Equal(v.GetKey(), labels) {
@@ -204,7 +249,7 @@ func (s *subject) makeRequest(given map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if label.Hashed(given[name]) {
 			s.Unasked = "Only a hash of " + name + " is kept, since the value is secret or too long. " +
-				"Limits cannot be found or reset by a hash: look the key up with its whole value."
+				"Search for the whole value under Customers."
 		}
 		if known := s.Attributes[name]; known == "" || s.part(name).Spell(known) != s.Key[name] {
 			s.Attributes[name] = given[name]
@@ -230,7 +275,7 @@ func (s *subject) whyUncounted(snapshot *policy.Snapshot, facts policy.Facts) st
 	var r policy.Reader
 	r.Load(snapshot, facts, s.In, s.request().Attributes)
 	for i := range s.spec.Key {
-		if part := &s.spec.Key[i]; string(r.AppendPart(nil, part)) != s.Key[part.Attribute] {
+		if part := &s.spec.Key[i]; string(r.AppendPart(nil, part)) != s.value(part.Attribute) {
 			return "The attributes below do not give this value of " + part.Attribute +
 				", which weir derives or spells itself. Add those of a request that has it."
 		}
@@ -266,6 +311,9 @@ func (s *subject) request() limiter.Request {
 // Query returns the parameters that name the subject, without one added attribute.
 func (s *subject) Query(without string) string {
 	query := url.Values{"domain": {s.Domain}, "policy": {s.Policy}}
+	if s.search != "" {
+		query.Set(searchParameter, s.search)
+	}
 	for name, value := range s.Added {
 		if name != without {
 			query.Set(addedPrefix+name, value)

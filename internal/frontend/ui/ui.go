@@ -63,7 +63,7 @@ type Dashboard struct {
 	mux    *http.ServeMux
 	pages  []*page
 	tabs   tabs
-	blocks sync.Mutex // held while a key is being blocked
+	blocks sync.Mutex // held while a key is being blocked or overridden
 
 	comparisons chan struct{} // has a token for each page that compares documents
 }

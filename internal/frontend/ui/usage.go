@@ -100,6 +100,7 @@ func loadUsage(ctx context.Context, q *request) (any, error) {
 	lookedAt := 1.0
 	for _, t := range v.Tables {
 		q.missing(t.GetMissing())
+		q.countedSince(t.GetSince())
 		lookedAt = min(lookedAt, cmp.Or(t.GetLookedAt(), 1))
 	}
 	sampled(q, lookedAt)

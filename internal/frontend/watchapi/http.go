@@ -2,8 +2,11 @@ package watchapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -94,7 +97,19 @@ func (s *Service) usageHTTP(w http.ResponseWriter, r *http.Request) {
 // WriteCSV answers with usage as a file. The field Weir-Missing names the members that did not answer.
 func WriteCSV(w http.ResponseWriter, usage *weirv1.GetUsageResponse) {
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-	w.Header().Set("Content-Disposition", `attachment; filename="usage.csv"`)
+	name := "usage" // a browser keeps the name, and no header
+	if rows := len(usage.GetRows()); usage.GetDistinct() > uint64(rows) {
+		name += fmt.Sprintf("-top-%d-of-%d", rows, usage.GetDistinct())
+		w.Header().Set("Weir-Distinct", strconv.FormatUint(usage.GetDistinct(), 10))
+	}
+	if share := usage.GetLookedAt(); share > 0 && share < 1 {
+		name += "-sampled"
+		w.Header().Set("Weir-Looked-At", strconv.FormatFloat(share, 'f', -1, 64))
+	}
+	if since := usage.GetSince(); since != nil {
+		w.Header().Set("Weir-Since", since.AsTime().Format(time.RFC3339))
+	}
+	w.Header().Set("Content-Disposition", `attachment; filename="`+name+`.csv"`)
 	if missing := usage.GetMissing(); len(missing) > 0 {
 		w.Header().Set("Weir-Missing", strings.Join(missing, ", "))
 	}

@@ -10,8 +10,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attack/incidents"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/audit"
@@ -61,6 +66,8 @@ func New(cfg Config) *Service {
 	s.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	forgetTopic.Handle(cfg.Members, s.answerForget)
+	started := timestamppb.New(time.Unix(0, cfg.Clock.Now()).Truncate(time.Second))
+	startTopic.Handle(cfg.Members, func(context.Context, *emptypb.Empty) (*timestamppb.Timestamp, error) { return started, nil })
 	return s
 }
 
@@ -126,7 +133,7 @@ func (s *Service) GetTopKeys(ctx context.Context, in *weirv1.GetTopKeysRequest) 
 	if err := validNames(in.GetDomain(), in.GetPolicy()); err != nil {
 		return nil, err
 	}
-	return answer(ctx, s, in, s.cfg.Usage.TopKeys)
+	return answer(ctx, s, in, s.topKeys)
 }
 
 // exact are the things besides attributes that usage is counted by.
@@ -137,7 +144,7 @@ func (s *Service) GetUsage(ctx context.Context, in *weirv1.GetUsageRequest) (*we
 	if err := validNames(in.GetDomain(), ""); err != nil {
 		return nil, err
 	}
-	by, part := cmp.Or(in.GetBy(), exact[0]), s.cfg.Usage.ByAttribute
+	by, part := cmp.Or(in.GetBy(), exact[0]), s.topValues
 	switch watched := s.Attributes(); {
 	case slices.Contains(exact, strings.ToLower(by)):
 		by, part = strings.ToLower(by), s.cfg.Stats.Usage
@@ -158,6 +165,14 @@ func (s *Service) ListViolations(ctx context.Context, in *weirv1.ListViolationsR
 		return nil, err
 	}
 	return answer(ctx, s, in, s.cfg.Violations.List)
+}
+
+// KeyHash is [violations.Tracker.KeyHash].
+func (s *Service) KeyHash(ctx context.Context, in *weirv1.ListViolationsRequest, key map[string]string) (bucket.Hash, bool) {
+	if s.Off() {
+		return bucket.Hash{}, false
+	}
+	return s.cfg.Violations.KeyHash(ctx, in, key)
 }
 
 // GetCost returns CPU time, memory and money by domain.

@@ -204,11 +204,13 @@ func TestKeyPages(t *testing.T) {
 		for policy, attribute := range map[string]string{"secret": "api_key=hunter2", "user": "user=" + strings.Repeat("é", 150)} {
 			page := s.denied(policy, attribute)
 			name, value, _ := strings.Cut(attribute, "=")
-			if strings.Contains(page, value) || strings.Contains(page, `method="post" action="/ui/keys`) {
-				s.Fatalf("the page of a hash shows the value or offers a change:\n%s", page)
+			if strings.Contains(page, value) || strings.Contains(page, `method="post" action="/ui/keys/one/block`) {
+				s.Fatalf("the page of a hash shows the value or offers a block:\n%s", page)
 			}
 			_, query, _ := strings.Cut(s.find(page, `class="key" href="([^"]*)"`), "?")
-			s.page("/ui/keys/one/reset?"+query, url.Values{}, http.StatusConflict, "Only a hash")
+			s.page("/ui/keys/one/reset?"+query, url.Values{}, http.StatusOK, "was reset", "0 of 1")
+			s.next(keysOK, attribute)
+			s.page("/ui/keys/one/reset?domain=shop&policy=secret&key.api_key=%23000000000000", url.Values{}, http.StatusConflict, "Only a hash")
 			s.page("/ui/keys/one/block?"+query, keysBlock(name), http.StatusConflict, "not its hash")
 			whole := s.page(one+policy+"&value="+url.QueryEscape(value), nil, http.StatusOK, `data-test="violation"`, "1 of 1")
 			s.page(s.action(whole, "reset"), url.Values{}, http.StatusOK)

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -172,6 +173,16 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 
 // idOf returns a text that sorts as its hash does.
 func idOf(h bucket.Hash) string { return fmt.Sprintf("%016x%016x", h.Hi, h.Lo) }
+
+// KeyHash returns the hash of the key of one of a policy's rows, or nil if the policy has lost the row's limit.
+func KeyHash(p *policy.CompiledPolicy, row *weirv1.LedgerRow) *bucket.Hash {
+	var h bucket.Hash
+	i := slices.IndexFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Name == row.GetLimitName() })
+	if _, err := fmt.Sscanf(row.GetId(), "%16x%16x", &h.Hi, &h.Lo); err != nil || i < 0 {
+		return nil
+	}
+	return new(h.Xor(p.Limits[i].Rule.Hash))
+}
 
 // Forget erases, at this node, the keys and the clients' records from the names in which an attribute has a label.
 // domains is nil for all. It returns how many names it has changed, and an error if a partition was moving.

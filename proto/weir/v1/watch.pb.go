@@ -570,7 +570,9 @@ type GetTopKeysResponse struct {
 	// The share of checks that was looked at. Below 1, counts are scaled up from a sample.
 	LookedAt float64 `protobuf:"fixed64,3,opt,name=looked_at,json=lookedAt,proto3" json:"looked_at,omitempty"`
 	// The keys.
-	Keys          []*TopKey `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []*TopKey `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Set if a member has started within the window. It has forgotten the keys and values of earlier checks.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -629,6 +631,13 @@ func (x *GetTopKeysResponse) GetLookedAt() float64 {
 func (x *GetTopKeysResponse) GetKeys() []*TopKey {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *GetTopKeysResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
 	}
 	return nil
 }
@@ -818,7 +827,9 @@ type GetUsageResponse struct {
 	// The rows.
 	Rows []*UsageRow `protobuf:"bytes,4,rep,name=rows,proto3" json:"rows,omitempty"`
 	// How many different values there were; an estimate for attributes.
-	Distinct      uint64 `protobuf:"varint,5,opt,name=distinct,proto3" json:"distinct,omitempty"`
+	Distinct uint64 `protobuf:"varint,5,opt,name=distinct,proto3" json:"distinct,omitempty"`
+	// Set if a member has started within the window. It has forgotten the keys and values of earlier checks.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -886,6 +897,13 @@ func (x *GetUsageResponse) GetDistinct() uint64 {
 		return x.Distinct
 	}
 	return 0
+}
+
+func (x *GetUsageResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
 }
 
 // The checks with one value.
@@ -2219,12 +2237,13 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06window\x18\x02 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x03 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x04 \x01(\tR\x06policy\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x86\x01\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xb8\x01\n" +
 	"\x12GetTopKeysResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x1b\n" +
 	"\tlooked_at\x18\x03 \x01(\x01R\blookedAt\x12#\n" +
-	"\x04keys\x18\x04 \x03(\v2\x0f.weir.v1.TopKeyR\x04keys\"\xf6\x01\n" +
+	"\x04keys\x18\x04 \x03(\v2\x0f.weir.v1.TopKeyR\x04keys\x120\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xf6\x01\n" +
 	"\x06TopKey\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12*\n" +
@@ -2240,13 +2259,14 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x03 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xa2\x01\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xd4\x01\n" +
 	"\x10GetUsageResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x1b\n" +
 	"\tlooked_at\x18\x03 \x01(\x01R\blookedAt\x12%\n" +
 	"\x04rows\x18\x04 \x03(\v2\x11.weir.v1.UsageRowR\x04rows\x12\x1a\n" +
-	"\bdistinct\x18\x05 \x01(\x04R\bdistinct\"f\n" +
+	"\bdistinct\x18\x05 \x01(\x04R\bdistinct\x120\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"f\n" +
 	"\bUsageRow\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\tR\x05value\x12\x16\n" +
 	"\x06checks\x18\x02 \x01(\x04R\x06checks\x12\x16\n" +
@@ -2431,47 +2451,49 @@ var file_weir_v1_watch_proto_depIdxs = []int32{
 	2,  // 3: weir.v1.GetStatsResponse.accuracy:type_name -> weir.v1.Accuracy
 	29, // 4: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
 	7,  // 5: weir.v1.GetTopKeysResponse.keys:type_name -> weir.v1.TopKey
-	25, // 6: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
-	10, // 7: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
-	29, // 8: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
-	13, // 9: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
-	29, // 10: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
-	29, // 11: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
-	26, // 12: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
-	27, // 13: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
-	13, // 14: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
-	20, // 15: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
-	20, // 16: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
-	29, // 17: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
-	23, // 18: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
-	24, // 19: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
-	30, // 20: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
-	28, // 21: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
-	29, // 22: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	29, // 23: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
-	0,  // 24: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
-	5,  // 25: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
-	8,  // 26: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
-	31, // 27: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
-	11, // 28: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	14, // 29: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	16, // 30: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	18, // 31: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	21, // 32: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 33: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	6,  // 34: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	9,  // 35: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	32, // 36: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
-	12, // 37: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	15, // 38: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	17, // 39: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	19, // 40: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	22, // 41: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	33, // [33:42] is the sub-list for method output_type
-	24, // [24:33] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	29, // 6: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
+	25, // 7: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
+	10, // 8: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
+	29, // 9: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
+	29, // 10: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
+	13, // 11: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
+	29, // 12: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
+	29, // 13: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
+	26, // 14: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
+	27, // 15: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
+	13, // 16: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
+	20, // 17: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
+	20, // 18: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
+	29, // 19: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
+	23, // 20: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
+	24, // 21: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
+	30, // 22: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
+	28, // 23: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
+	29, // 24: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	29, // 25: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
+	0,  // 26: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
+	5,  // 27: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
+	8,  // 28: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
+	31, // 29: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
+	11, // 30: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	14, // 31: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	16, // 32: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	18, // 33: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	21, // 34: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 35: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	6,  // 36: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	9,  // 37: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	32, // 38: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
+	12, // 39: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	15, // 40: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	17, // 41: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	19, // 42: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	22, // 43: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	35, // [35:44] is the sub-list for method output_type
+	26, // [26:35] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_watch_proto_init() }

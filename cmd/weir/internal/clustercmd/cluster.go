@@ -68,7 +68,7 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	all := body.OfMembers(r)
 	members := slices.Concat(all.Members, all.Others)
-	t := console.Table{Head: []string{"NODE", "STATE", "GRPC", "HTTP", "PEER", "ZONE", "OWNS", "SHADOWS", "RAFT", "SKEW", "VERSION"}}
+	t := console.Table{Head: []string{"NODE", "STATE", "GRPC", "HTTP", "PEER", "ZONE", "OWNS", "REPLICAS", "RAFT", "SKEW", "VERSION"}}
 	for _, j := range members {
 		name := j.NodeID
 		if j.Leader {
@@ -171,7 +171,7 @@ func (c *tableCmd) Run(ctx context.Context, s *console.Streams) error {
 	if s.JSON {
 		return s.PrintJSON(map[string]any{"epoch": r.GetEpoch(), "members": nodes, "rows": rows})
 	}
-	t := console.Table{Head: []string{"NODE", "STATE", "OWNS", "SHARE", "SHADOWS", "MOVING TO IT", "FILLING", "LAG"}}
+	t := console.Table{Head: []string{"NODE", "STATE", "OWNS", "SHARE", "REPLICAS", "MOVING TO IT", "FILLING", "LAG"}}
 	for _, n := range nodes {
 		filling, lag := "?", "?"
 		if n.Filling != nil && n.Lag != nil {

@@ -62,7 +62,7 @@ func printAlerts(s *console.Streams, r *weirv1.ListAlertsResponse) {
 		s.Note("the node has just started, and knows no state of the alerts yet: ask again in a few seconds")
 		return
 	}
-	s.Printf("\njudged by %s at %s\n", r.GetJudge(), timeText(r.GetJudged()))
+	s.Printf("\nevaluated by %s at %s\n", r.GetJudge(), timeText(r.GetJudged()))
 	for _, url := range runbooks {
 		s.Printf("runbook: %s\n", url)
 	}

@@ -28,7 +28,7 @@ B      info      firing  \x1b[2J, since 1970-01-01T00:00:00Z
 RECEIVER  TYPE     WAITING  FAILURE
 bot       webhook        2  a\nb
 
-judged by n1 at 1970-01-01T00:00:00Z
+evaluated by n1 at 1970-01-01T00:00:00Z
 runbook: #A
 runbook: #B
 `

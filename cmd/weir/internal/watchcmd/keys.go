@@ -28,7 +28,7 @@ type topCmd struct {
 
 // Help is shown by --help.
 func (topCmd) Help() string {
-	return `Prints the top keys of all nodes. ERROR says how far the count that --by names may be off. DENIED of a shadow policy is what it would have denied. A value that begins with # is the hash of a secret.
+	return `Prints the top keys of all nodes. MARGIN says how far the count that --by names may be off. DENIED of a shadow policy is what it would have denied. A value that begins with # is the hash of a secret.
 
 Examples:
 
@@ -58,7 +58,8 @@ func (c *topCmd) Run(ctx context.Context, s *console.Streams) error {
 			what, cmp.Or(c.Window, "10m"), filtered("domain", c.Domain, "policy", c.Policy))
 		return nil
 	}
-	t := console.Table{Head: []string{"POLICY", "MODE", "CHECKS", "DENIED", "ERROR", "KEY"}}
+	noteSince(s, r.GetSince())
+	t := console.Table{Head: []string{"POLICY", "MODE", "CHECKS", "DENIED", "MARGIN", "KEY"}}
 	for _, k := range r.GetKeys() {
 		t.Add(k.GetDomain()+"/"+k.GetPolicy(), k.GetMode(), console.Grouped(k.GetChecks()), console.Grouped(k.GetDenied()),
 			console.Grouped(k.GetError()), keyText(k.GetKey()))

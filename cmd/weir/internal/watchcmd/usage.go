@@ -26,7 +26,7 @@ type Usage struct {
 
 // Help is shown by --help.
 func (Usage) Help() string {
-	return `With --period, --customer or --policy, prints exactly what the keys of metered policies have used. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. ERROR says how far CHECKS may be off.
+	return `With --period, --customer or --policy, prints exactly what the keys of metered policies have used. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. MARGIN says how far CHECKS may be off.
 
 Examples:
 
@@ -58,19 +58,20 @@ func (c *Usage) Run(ctx context.Context, s *console.Streams) error {
 	if len(rows) == 0 {
 		c.noteEmpty(s)
 	}
+	if r.GetDistinct() > uint64(len(rows)) {
+		defer s.Note("%d of about %s different values: --limit shows more", len(rows), console.Grouped(r.GetDistinct()))
+	}
+	noteSince(s, r.GetSince())
 	if c.Format == "csv" {
 		return render.UsageCSV(s.Out, r)
 	}
 	if len(rows) > 0 {
-		t := console.Table{Head: []string{"CHECKS", "DENIED", "SHARE", "ERROR", strings.ToUpper(c.By)}, TextLast: true}
+		t := console.Table{Head: []string{"CHECKS", "DENIED", "SHARE", "MARGIN", strings.ToUpper(c.By)}, TextLast: true}
 		for _, row := range rows {
 			t.Add(console.Grouped(row.GetChecks()), console.Grouped(row.GetDenied()), percent(row.GetDenied(), row.GetChecks()),
 				console.Grouped(row.GetError()), row.GetValue())
 		}
 		t.Print(s.Out, "")
-	}
-	if r.GetDistinct() > uint64(len(rows)) {
-		s.Note("%d of about %s different values: --limit shows more", len(rows), console.Grouped(r.GetDistinct()))
 	}
 	return nil
 }

@@ -71,6 +71,12 @@ func warnSampled(s *console.Streams, lookedAt float64) {
 	}
 }
 
+func noteSince(s *console.Streams, since *timestamppb.Timestamp) {
+	if since != nil {
+		s.Note("counts are complete only since %s, when a node started", timeText(since))
+	}
+}
+
 // filtered describes the filters that are set, from pairs of a flag's name and its value.
 func filtered(pairs ...string) string {
 	var set []string

@@ -47,8 +47,9 @@ type Spec struct {
 type Chart struct {
 	Title  string
 	Lines  []Line
-	YTicks []string // from the top to 0, evenly spaced
-	XTicks []string // from left to right, evenly spaced, in UTC
+	YTicks []string  // from the top to 0, evenly spaced
+	XTicks []string  // from left to right, in UTC
+	XAt    []float64 // where they stand, in hundredths of the width
 	Marks  []Mark
 	Rows   []Row
 }
@@ -84,8 +85,8 @@ func New(s Spec) *Chart {
 	span := time.Duration(points-1) * s.Step
 	for i := range ticks + 1 {
 		c.YTicks = append(c.YTicks, s.Format(top*float64(ticks-i)/ticks))
-		c.XTicks = append(c.XTicks, clockTime(s.Start.Add(span/ticks*time.Duration(i)), span))
 	}
+	c.placeTicks(s.Start, span)
 	for _, series := range s.Series {
 		c.Lines = append(c.Lines, lineOf(series, top))
 	}
@@ -104,6 +105,24 @@ func New(s Spec) *Chart {
 		c.Rows = append(c.Rows, row)
 	}
 	return c
+}
+
+const day = 24 * time.Hour
+
+// tickSteps are the round distances between the ticks of a time axis.
+var tickSteps = []time.Duration{
+	time.Second, 5 * time.Second, 15 * time.Second, time.Minute, 2 * time.Minute, 15 * time.Minute, time.Hour, 6 * time.Hour, day, 2 * day, 7 * day,
+}
+
+// placeTicks labels up to six round times.
+func (c *Chart) placeTicks(start time.Time, span time.Duration) {
+	step := span / 5
+	if i, _ := slices.BinarySearch(tickSteps, step); i < len(tickSteps) {
+		step = tickSteps[i]
+	}
+	for at := start.Add(step - 1).Truncate(step); span > 0 && at.Sub(start) <= span; at = at.Add(step) {
+		c.XTicks, c.XAt = append(c.XTicks, clockTime(at, span)), append(c.XAt, math.Round(1000*float64(at.Sub(start))/float64(span))/10)
+	}
 }
 
 // lineOf draws a series. It leaves out the points within a level stretch.
@@ -147,6 +166,8 @@ func roundUp(v float64) float64 {
 // clockTime writes a time as precisely as a chart of some span needs it.
 func clockTime(t time.Time, span time.Duration) string {
 	switch {
+	case span > 14*day:
+		return t.UTC().Format("Jan 2")
 	case span > 48*time.Hour:
 		return t.UTC().Format("Jan 2 15h")
 	case span > 20*time.Minute:

@@ -1,0 +1,113 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/minheap"
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const customersPath = Path + "customers"
+
+func customerPages() []*page {
+	one := func(method string, load func(context.Context, *request) (any, error)) *page {
+		return &page{pattern: method + " " + customersPath, title: "Customers", section: "Customers", call: "GET /v1/ledger", template: "customers", load: load}
+	}
+	return []*page{one("GET", loadCustomers), one("POST", postSearch)}
+}
+
+type customersView struct {
+	suggestions
+	customer // is empty without a search
+	Limits   []*customerLimit
+	Unknown  int // keys that the list of the fullest limits lacks, because their state is unknown
+}
+
+func validSearch(text string) error {
+	if len(text) > bounds.MaxValue || !utf8.ValidString(text) {
+		return watch.Invalid("value", "a value is UTF-8 of at most %d bytes", bounds.MaxValue)
+	}
+	return nil
+}
+
+func postSearch(_ context.Context, q *request) (any, error) {
+	form, err := q.smallForm()
+	text, sealed := strings.TrimSpace(form.Get("value")), ""
+	if err = cmp.Or(err, validSearch(text)); err == nil && text != "" {
+		sealed, err = q.sealSearch(withoutAttribute(q, text))
+	}
+	if err == nil {
+		q.redirect(address(customersPath, url.Values{}, []string{searchParameter, sealed, "domain", strings.TrimSpace(form.Get("domain"))}))
+	}
+	return nil, err
+}
+
+// withoutAttribute returns the value of a text that was copied from a page as NAME=VALUE, and any other text as it is.
+func withoutAttribute(q *request, text string) string {
+	name, value, _ := strings.Cut(text, "=")
+	for _, p := range q.cfg.Policies().Policies {
+		for _, part := range p.Spec().Key {
+			if part.Attribute == name && value != "" {
+				return value
+			}
+		}
+	}
+	return text
+}
+
+func loadCustomers(ctx context.Context, q *request) (any, error) {
+	text, err := q.searched()
+	text = cmp.Or(text, q.Query.Get("value"))
+	if err := cmp.Or(err, validSearch(text)); err != nil {
+		return nil, err
+	}
+	keys, err := newKeyCollector(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	v := &customersView{suggestions: suggest(ctx, q)}
+	if text != "" {
+		v.customer = findCustomer(ctx, keys, text)
+		v.Limits = keys.limits(ctx)
+		v.hideSecret(q, v.Limits)
+		return v, nil
+	}
+	for _, domain := range keys.domains(metered) {
+		addHeaviest(ctx, keys, domain)
+	}
+	keys.addTop(ctx, watch.Hour, usualRanks, func(map[string]string) bool { return true })
+	v.Limits = slices.DeleteFunc(keys.limits(ctx), func(l *customerLimit) bool {
+		if l.LimitStatus == nil {
+			v.Unknown++
+		}
+		return l.Used == 0
+	})
+	v.Limits = v.Limits[:min(len(v.Limits), usualRanks)]
+	return v, nil
+}
+
+// addHeaviest notes the keys that have used the most of each metered limit in this month.
+func addHeaviest(ctx context.Context, keys *keyCollector, domain string) {
+	heaviest := map[[2]string]*minheap.Heap[*weirv1.LedgerRow]{}
+	for row := range ledgerRows(ctx, keys.q, &weirv1.GetLedgerRequest{Domain: domain, Period: keys.q.Now().UTC().Format("2006-01")}) {
+		limit := [2]string{row.GetPolicy(), row.GetLimitName()}
+		if heaviest[limit] == nil {
+			heaviest[limit] = &minheap.Heap[*weirv1.LedgerRow]{Less: func(a, b **weirv1.LedgerRow) bool { return (*a).GetUsed() < (*b).GetUsed() }}
+		}
+		if heaviest[limit].Push(row); heaviest[limit].Len() > usualRanks {
+			heaviest[limit].Pop()
+		}
+	}
+	for _, rows := range heaviest {
+		for rows.Len() > 0 {
+			keys.addRow(domain, rows.Pop())
+		}
+	}
+}

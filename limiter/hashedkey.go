@@ -1,0 +1,58 @@
+package limiter
+
+import (
+	"context"
+	"slices"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+)
+
+// InspectHash is [Limiter.Inspect] for a key of a policy of which only the hash is known.
+func (l *Limiter) InspectHash(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) (Inspection, error) {
+	var b Batch
+	if err := l.findHash(ctx, &b, p, key); err != nil {
+		return Inspection{}, err
+	}
+	b.decide(ctx, l)
+	if err := b.decision.Items[0].Err; err != nil {
+		return Inspection{}, undecided(err)
+	}
+	return Inspection{Limits: b.limits, Version: b.Version, At: b.At}, nil
+}
+
+// ResetHash is [Limiter.Reset] for a key of a policy of which only the hash is known.
+func (l *Limiter) ResetHash(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) error {
+	var b Batch
+	if err := l.findHash(ctx, &b, p, key); err != nil {
+		return err
+	}
+	for i := range b.decision.Charges {
+		b.decision.Charges[i].Hits = 0
+	}
+	if err := l.resetRecorded(ctx, p.Domain, &b); err != nil {
+		return err
+	}
+	return nil
+}
+
+// findHash appends the charges of a key, as a peek, to b.
+func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPolicy, key bucket.Hash) *Error {
+	if _, refused := Confine(auth.CallerOf(ctx), p.Domain); refused != nil {
+		return refused
+	}
+	if len(p.Limits) == 0 {
+		return &Error{Code: InvalidArgument, Field: "policy", Message: "it is unlimited, so it has no buckets"}
+	}
+	limits := slices.Clone(p.Limits)
+	for i := range limits {
+		rule := limits[i].Rule.With(limits[i].Rule.Limit)
+		rule.Yields = true // the key may have the numbers of a client's record
+		limits[i].Rule = rule
+	}
+	b.begin(l.policies().Version, l.clock.Now())
+	b.choice.Winners = []policy.Winner{{Policy: p, Limits: limits, Hash: key, Shadow: p.Mode == document.Shadow}}
+	return b.charge(&Request{Domain: p.Domain}, nil, true, false)
+}
