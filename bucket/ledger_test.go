@@ -195,3 +195,20 @@ func TestLedgerTakesANewerCopy(t *testing.T) {
 		live.want("a merge", "35/1 7/0 | 35/1 7/0")
 	}
 }
+
+func TestFullStoreAppliesOnce(t *testing.T) {
+	b := newBooks(t)
+	b.do(Ask, 10, nil)
+	var status [1]Status
+	for i := uint64(1); status[0].Degraded == 0; i++ {
+		b.Take(b.now, []Charge{{Hash: Hash{Hi: 7, Lo: i << 20}, Rule: b.rule, Hits: 1}}, status[:])
+	}
+	for i := range uint64(20_000) { // whatever room is left for records
+		b.do(Report, 0, &Extra{Once: 2 + i})
+	}
+	for range 2 {
+		if got := b.do(Report, 5, &Extra{Once: 1}); got.Remaining != 85 {
+			t.Errorf("got %+v, want 85 left", got)
+		}
+	}
+}

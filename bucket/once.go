@@ -12,6 +12,8 @@ type Extra struct {
 	Once uint64
 	// Name, unless it is empty, says what the bucket stands for in the ledger. It has at most MaxName bytes.
 	Name string
+	// Unheeded is set if a member may ignore Once, so the charge must not be sent twice. It stays in this node.
+	Unheeded bool
 }
 
 // AppliedDomain is the [Rule.Domain] of the records by which a store knows what it has applied once.
@@ -45,13 +47,15 @@ func (s *Store) applies(p *partition, now int64, c *Charge) bool {
 		return true
 	}
 	id := recordID{of: c.Bucket().Xor(Hash{Lo: c.Extra.Once}), kind: appliedRecord}
-	if i := p.find(id.hash()); i >= 0 && p.slots[i].until > now {
+	if i := p.find(id.hash()); i >= 0 && p.slots[i].until > now || s.unrecorded.has(id.hash()) {
 		return false
 	}
 	until := now + int64(s.appliedTime())
 	if i := p.record(id, AppliedDomain, now, until); i >= 0 {
 		p.slots[i].until = until // an expired one may not have been freed yet
 		p.rewrite(i, now, limit.State{})
+	} else {
+		s.unrecorded.add(id.hash())
 	}
 	return true
 }
@@ -64,6 +68,8 @@ type Deferred struct {
 	// With Once, the hits of the tally are reported or returned as Intent says, unless that was done before.
 	Extra
 	Intent Intent
+	// LostSince, unless it is 0, is the time from which the node had no room for some bookings of the partition.
+	LostSince int64
 }
 
 // addDeferred does what a tally leaves to the owner, and reports whether its hits are still to be added. now is the
@@ -74,8 +80,11 @@ func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 	for _, cell := range t.Cells {
 		c.Hits += int64(cell.Val)
 	}
+	if d.LostSince != 0 {
+		p.recordLoss(Loss{min(d.LostSince, now) - lossMargin, now})
+	}
 	if c.Day != 0 && d.Once == 0 {
-		p.book(now, c, usedRecord, d.Used)
+		p.book(now, c, usedRecord, max(d.Used, -p.refundable(c)))
 		p.book(now, c, deniedRecord, d.Denied)
 		p.book(now, c, degradedRecord, 1)
 	}
@@ -83,9 +92,9 @@ func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 		return false
 	}
 	status := Status{Allowed: true}
-	if c.Intent == Return {
-		s.adjustIn(&status, p, c.Bucket(), now, c)
-	}
+	// The cells of a tally would fill a token bucket only up to its burst, and a report may go beyond that.
+	drains := c.Rule.Limit.Algorithm == TokenBucket || c.Rule.Limit.Algorithm == LeakyBucket
+	adjusted := (c.Intent == Return || drains) && s.adjustIn(&status, p, c.Bucket(), now, c)
 	p.bookTaken(&status, now, c)
-	return c.Intent == Report
+	return c.Intent == Report && !adjusted
 }

@@ -40,6 +40,7 @@ type Store struct {
 	commons  commons
 
 	ledgerClosed atomic.Bool
+	unrecorded   recentSet // has the charges that were applied once while memory had no room for a record
 }
 
 // NewStore returns an empty store.

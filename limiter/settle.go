@@ -49,6 +49,9 @@ func (l *Limiter) Settlement(ctx context.Context, reservation []byte, costs map[
 	if repeat && len(charges) > 0 && (charges[0].Extra == nil || !l.Repeatable()) {
 		return nil, ErrMayApplyTwice
 	}
+	if len(charges) > 0 && charges[0].Extra != nil { // all charges share it
+		charges[0].Extra.Unheeded = !l.Repeatable()
+	}
 	final, bad := finalCosts(charges, costs)
 	if bad != nil {
 		return nil, bad

@@ -29,6 +29,9 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 	d := p.deferrals[key]
 	if d == nil {
 		if !o.budget.Reserve(deferredBytes) {
+			if c.Extra == nil && p.deferrals[deferral{}] == nil { // one such tally a partition needs no room
+				o.addDeferred(deferral{}, bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{LostSince: max(now, 1)}})
+			}
 			return false, false
 		}
 		d = &bucket.Deferred{Day: c.Day, Extra: bucket.Extra{Once: extra.Once}, Intent: c.Intent}
@@ -36,11 +39,7 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 		if extra.Once != 0 && c.Hits > 0 {
 			t.Cells = []limit.Cell{{At: limit.Clamp(now), Val: uint64(c.Hits)}}
 		}
-		if p.deferrals == nil {
-			p.deferrals = map[deferral]*bucket.Deferred{}
-		}
-		p.deferrals[key], p.deferred = d, append(p.deferred, t)
-		o.unsent[place/64].Or(1 << (place % 64))
+		o.addDeferred(key, t)
 	}
 	d.Used, d.Denied = d.Used+used, d.Denied+denied
 	if d.Name == "" && o.budget.Reserve(int64(len(extra.Name))) {
@@ -49,10 +48,25 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 	return d.Name == "" && c.Day != 0, true
 }
 
+// addDeferred adds a tally to its partition, whose mu is held.
+func (o *Overlay) addDeferred(key deferral, t bucket.Tally) {
+	place := t.Hash.Partition()
+	p := &o.partitions[place]
+	if p.deferrals == nil {
+		p.deferrals = map[deferral]*bucket.Deferred{}
+	}
+	p.deferrals[key], p.deferred = t.Deferred, append(p.deferred, t)
+	o.unsent[place/64].Or(1 << (place % 64))
+}
+
 // closeDeferred moves deferred tallies to those of a chunk, as far as it has room. mu is held.
 func (p *partition) closeDeferred(tallies []bucket.Tally) []bucket.Tally {
 	n := min(len(p.deferred), MaxTallies-len(tallies))
 	for _, t := range p.deferred[:n] {
+		if t.Deferred.LostSince != 0 {
+			delete(p.deferrals, deferral{})
+			continue
+		}
 		delete(p.deferrals, deferral{t.Hash.Xor(t.Rule.Hash), t.Deferred.Day, t.Deferred.Once})
 		p.heap.Budget.Release(deferredBytes + int64(len(t.Deferred.Name)))
 	}

@@ -32,6 +32,7 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 			if d := t.Deferred; d != nil {
 				tally.Deferred = &weirv1.Deferred{
 					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
+					LostSinceNanos: d.LostSince,
 				}
 			}
 			for _, cell := range t.Cells {
@@ -75,7 +76,7 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 			}
 			if d := t.GetDeferred(); d != nil {
 				tally.Deferred = &bucket.Deferred{
-					Day: int32(min(d.GetDay(), bucket.MaxDay)), Used: d.GetUsed(), Denied: d.GetDenied(),
+					Day: int32(min(d.GetDay(), bucket.MaxDay)), Used: d.GetUsed(), Denied: d.GetDenied(), LostSince: d.GetLostSinceNanos(),
 					Extra: bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName())}, Intent: bucket.Intent(d.GetIntent()),
 				}
 			}

@@ -46,7 +46,7 @@ func (b *Batch) fallBack(i int) {
 	member, via := ring.None, wire.OnRights
 	switch next {
 	case byBridge:
-		if !p.reached && (!p.doubtful || p.kind != wire.Refund || charges[0].Extra != nil) {
+		if !p.reached && (!p.doubtful || p.kind != wire.Refund || charges[0].Extra != nil && !charges[0].Extra.Unheeded) {
 			member, via = b.bridge(p, &charges[0]), wire.PassOn
 		}
 		if member != ring.None { // by its table the partitions may have several owners

@@ -43,6 +43,8 @@ func overridingOf(q *request, s *subject) (o overriding) {
 		return overriding{Refusal: "Only the limits of a domain's own policies can be overridden here."}
 	case id == "":
 		return overriding{Refusal: "Overrides are kept for each " + q.cfg.Policies().ClientAttribute(s.In) + ", which is not a part of this key."}
+	case s.part(q.cfg.Policies().ClientAttribute(s.In)).Canon.String() != "":
+		return overriding{Refusal: "The policy normalises this value, but a record has it as it is sent. Use weir clients put."}
 	case label.Hashed(id):
 		return overriding{Refusal: "An override needs the whole value, not its hash. Search for the value under Customers."}
 	}

@@ -63,7 +63,7 @@ func TestEveryPage(t *testing.T) {
 	})
 	for _, want := range []string{
 		"/ui/policies/web-shop/per-", "/ui/keys/one", "/ui/violations", "/ui/security", "/ui/usage", "/ui/cluster", "/ui/access", "/ui/audit",
-		"/ui/alerts",
+		"/ui/alerts", "/ui/customers",
 	} {
 		if !slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, want) }) {
 			t.Errorf("no link leads to %s", want)

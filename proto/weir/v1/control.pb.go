@@ -1924,9 +1924,11 @@ type Deferred struct {
 	// As in ItemCharge.
 	Name []byte `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// As in ItemCharge.
-	Intent        uint32 `protobuf:"varint,6,opt,name=intent,proto3" json:"intent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Intent uint32 `protobuf:"varint,6,opt,name=intent,proto3" json:"intent,omitempty"`
+	// From when on the sender had no room for some bookings, in nanoseconds since the Unix epoch; 0 if it had.
+	LostSinceNanos int64 `protobuf:"varint,7,opt,name=lost_since_nanos,json=lostSinceNanos,proto3" json:"lost_since_nanos,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Deferred) Reset() {
@@ -1997,6 +1999,13 @@ func (x *Deferred) GetName() []byte {
 func (x *Deferred) GetIntent() uint32 {
 	if x != nil {
 		return x.Intent
+	}
+	return 0
+}
+
+func (x *Deferred) GetLostSinceNanos() int64 {
+	if x != nil {
+		return x.LostSinceNanos
 	}
 	return 0
 }
@@ -2252,14 +2261,15 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"ages_nanos\x18\x05 \x03(\x12R\tagesNanos\x12\x16\n" +
 	"\x06values\x18\x06 \x03(\x04R\x06values\x12\x12\n" +
 	"\x04debt\x18\a \x01(\x03R\x04debt\x12-\n" +
-	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\x88\x01\n" +
+	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\xb2\x01\n" +
 	"\bDeferred\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x12R\x04used\x12\x16\n" +
 	"\x06denied\x18\x03 \x01(\x03R\x06denied\x12\x12\n" +
 	"\x04once\x18\x04 \x01(\x04R\x04once\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\fR\x04name\x12\x16\n" +
-	"\x06intent\x18\x06 \x01(\rR\x06intent\":\n" +
+	"\x06intent\x18\x06 \x01(\rR\x06intent\x12(\n" +
+	"\x10lost_since_nanos\x18\a \x01(\x03R\x0elostSinceNanos\":\n" +
 	"\tDelivered\x12-\n" +
 	"\aresults\x18\x01 \x03(\v2\x13.weir.v1.HealResultR\aresults\"X\n" +
 	"\n" +

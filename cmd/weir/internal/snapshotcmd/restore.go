@@ -154,6 +154,7 @@ func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store sn
 		return err
 	}
 	plan := []string{fmt.Sprintf("%s hits are added to %s buckets; %s buckets of permits are left out", console.Grouped(sum.Hits), console.Grouped(sum.Buckets), console.Grouped(sum.Permits))}
+	plan = append(plan, "the ledger of metered policies is left out: only a restore with --data-dir brings it back")
 	for _, why := range slices.Sorted(maps.Keys(sum.Refused)) {
 		plan = append(plan, fmt.Sprintf("%d partitions are left out: %s", sum.Refused[why], why))
 	}

@@ -1,0 +1,35 @@
+package overlay_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/overlay"
+)
+
+func TestDeferredReachesTheOwner(t *testing.T) {
+	noon := time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
+	now, r := noon.UnixNano(), ruleOf(bucket.TokenBucket, 100, time.Hour)
+	r.Meter = bucket.Meter{Days: 62, Months: 13}
+	metered := &bucket.Charge{Rule: r, Hits: 10, Day: bucket.DayOf(noon)}
+	all := bucket.LedgerQuery{Domain: r.Domain, To: bucket.MaxDay, Match: func(string) bool { return true }}
+	healed := func(memory int64, c *bucket.Charge, used int64) *bucket.Store {
+		owner, o := newStore(), overlay.New(newStore(), memory)
+		take(owner, now, metered)
+		o.Defer(now, c, used, 0)
+		deliver(t, o, owner, now)
+		return owner
+	}
+
+	owner := healed(1<<20, &bucket.Charge{Rule: r, Hits: 490, Intent: bucket.Report, Extra: &bucket.Extra{Once: 1}}, 0)
+	if got := take(owner, now, hits(r, 1)); got.RetryAfter < 4*time.Hour {
+		t.Errorf("a report has lost its debt: %+v", got)
+	}
+	if rows, _, _ := healed(1<<20, metered, -1000).Ledger(now, 0, all); len(rows) != 1 || rows[0].Used != 0 {
+		t.Errorf("a refund of more than was used leaves %+v", rows)
+	}
+	if _, losses, _ := healed(1, metered, 5).Ledger(now, 0, all); len(losses) != 1 || losses[0].From > now {
+		t.Errorf("a booking without room leaves the losses %+v", losses)
+	}
+}
