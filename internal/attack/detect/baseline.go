@@ -17,6 +17,8 @@ const (
 	loginRate = iota - 1 // attempts a second
 	assetShare
 	wrongShare // not found or refused
+	errorShare
+	failedLoginRate
 	figureCount
 )
 
@@ -58,57 +60,63 @@ func (b *baseline) at(now int64) float64 {
 
 // Bounds of what is learned.
 const (
-	maxTargets = 1000
-	maxHabits  = 256
-	habitSlack = 20 * minute // by how much a job may be early or late
+	maxTargets  = 1000
+	maxHabits   = 256
+	learnLag    = 2           // rounds that wait to be learned, since they may be the start of a flood
+	leastRounds = 5           // that must be learned before any alarm
+	habitSlack  = 20 * minute // by how much a job may be early or late
 )
 
 // usual is all that a Detector has learned.
 type usual struct {
-	Began   int64                 `json:"began"`
-	Domain  [figureCount]baseline `json:"domain"`
-	Bare    map[string]float64    `json:"bare"`    // requests a second of bare clients by shape; "" is all
-	Dressed float64               `json:"dressed"` // requests a second of the other clients
-	Seconds float64               `json:"seconds"` // that Bare and Dressed rest on
-	Habits  []habit               `json:"habits"`
+	Began      int64                 `json:"began"`
+	Domain     [figureCount]baseline `json:"domain"`
+	Strangers  rates                 `json:"bare"`    // requests a second of strangers by shape; "" is all
+	Recognised float64               `json:"dressed"` // requests a second of the other clients
+	Folders    rates                 `json:"folders"` // the same by top folder
+	Seconds    float64               `json:"seconds"` // that these rates rest on
+	Habits     []habit               `json:"habits"`
 }
 
-func (u *usual) rateOfClient(now int64) float64 {
-	return u.Domain[requestRate].at(now) / max(u.Domain[clientCount].at(now), 1)
-}
+func (u *usual) ready() bool { return u.Domain[requestRate].Lately.Count >= leastRounds }
 
-// pagesOfClient returns about how many different pages an ordinary client asks for at a time.
-func (u *usual) pagesOfClient(now int64) float64 {
-	return max(u.Domain[pathCount].at(now)/max(u.Domain[clientCount].at(now), 1), 1)
-}
-
-// learnTargets takes the hits of some seconds into the rates of bare clients.
+// learnTargets takes the hits of some seconds into the rates.
 func (u *usual) learnTargets(hits []*hit, seconds float64) {
-	counts, dressed := map[string]float64{}, 0.0
+	strangers, folders, recognised := rates{}, rates{}, 0.0
 	for _, h := range hits {
-		switch {
+		switch rate := h.weight / seconds; {
 		case h.named:
-		case !h.from.bare():
-			dressed += h.weight
-		case !h.path.asset:
-			counts[""] += h.weight
-			counts[h.path.shape] += h.weightIf(h.path.shape != "")
+		case !h.from.stranger():
+			recognised += rate
+			folders[h.path.top] += rate
+		case !h.path.file:
+			strangers[""] += rate
+			strangers[h.path.shape] += h.weightIf(h.path.shape != "") / seconds
 		}
 	}
 	u.Seconds = min(u.Seconds+seconds, float64(6*hour/second))
 	part := min(seconds/u.Seconds, 1)
-	u.Dressed += (dressed/seconds - u.Dressed) * part
-	for target, rate := range u.Bare {
-		if u.Bare[target] = rate * (1 - part); rate*float64(day/second) < 1 {
-			delete(u.Bare, target)
+	u.Recognised += (recognised - u.Recognised) * part
+	u.Strangers.blend(strangers, part)
+	u.Folders.blend(folders, part)
+}
+
+// rates are requests a second by target.
+type rates map[string]float64
+
+// blend replaces a part of each rate by the latest one, and drops the rarest targets.
+func (r rates) blend(latest rates, part float64) {
+	for target, rate := range r {
+		if r[target] = rate * (1 - part); rate*float64(day/second) < 1 {
+			delete(r, target)
 		}
 	}
-	for target, count := range counts {
-		u.Bare[target] += count / seconds * part
+	for target, rate := range latest {
+		r[target] += rate * part
 	}
-	if len(u.Bare) > maxTargets {
-		least := slices.Sorted(maps.Values(u.Bare))[len(u.Bare)-maxTargets*3/4]
-		maps.DeleteFunc(u.Bare, func(_ string, rate float64) bool { return rate <= least })
+	if len(r) > maxTargets {
+		least := slices.Sorted(maps.Values(r))[len(r)-maxTargets*3/4]
+		maps.DeleteFunc(r, func(_ string, rate float64) bool { return rate <= least })
 	}
 }
 

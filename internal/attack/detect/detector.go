@@ -6,14 +6,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/internal/attack/rules"
 	"github.com/weir-io/weir/internal/attribute/useragent"
 )
 
 // Round is the time between two judgements.
 const Round = 10 * time.Second
 
-// horizon is how long hits are kept if memory allows.
-const horizon = 2 * hour
+const (
+	horizon    = 2 * hour   // how long hits are kept if memory allows
+	retryTime  = 5 * minute // how long clients catch up after an outage
+	firstRound = 2          // its number; a new source must not seem to have been in the round before
+	meetRounds = 3          // in which a new Detector meets the regular clients
+)
 
 // About how many bytes a thing takes, with its places in maps and lists and without its texts.
 const (
@@ -32,8 +37,9 @@ type Config struct {
 
 // A Detector finds the attacks on one domain.
 type Detector struct {
-	cfg Config
-	now int64 // of the latest hit or step
+	cfg   Config
+	rules []rules.Rule
+	now   int64 // of the latest hit or step
 
 	history []*hit // in order; without those that an incident named when they came
 	sources map[key]*source
@@ -47,8 +53,8 @@ type Detector struct {
 	stepped int64     // when the last one was
 	active  []*source // in this round
 	tally   tally
-	figures figures // of the last round
-	unusual float64 // the model's score of them
+	pending []figures // of the rounds that are not learned yet
+	unusual float64   // the model's score of this round
 	outage  struct{ first, last int64 }
 
 	usual    usual
@@ -66,8 +72,19 @@ type Detector struct {
 func New(cfg Config) *Detector {
 	cfg.Memory = cmp.Or(cfg.Memory, 256<<20)
 	return &Detector{
-		cfg: cfg, sources: map[key]*source{}, routes: map[string]*route{}, agents: map[string]*agent{}, rounds: 2,
-		usual: usual{Bare: map[string]float64{}}, model: newModel(), claims: map[key]*incident{}, quiet: map[key]int64{},
+		cfg: cfg, sources: map[key]*source{}, routes: map[string]*route{}, agents: map[string]*agent{},
+		rounds: firstRound, rules: rules.With(nil),
+		usual: usual{Strangers: rates{}, Folders: rates{}}, model: newModel(), claims: map[key]*incident{}, quiet: map[key]int64{},
+	}
+}
+
+// Tune sets a domain's changes of the rules, as [rules.With] takes them. The incidents of a rule that is off end.
+func (d *Detector) Tune(changes map[string]float64) {
+	d.rules = rules.With(changes)
+	for _, c := range slices.Clone(d.open) {
+		if on, ok := changes[c.Rule]; ok && on == 0 {
+			d.end(c)
+		}
 	}
 }
 
@@ -92,7 +109,7 @@ func (d *Detector) Add(e *Event) {
 		keys = append(keys, key{attribute: cmp.Or(e.UserAttribute, User), user: e.User})
 	}
 	h.named = d.claim(h, keys)
-	if d.tally.add(h, keys, e.Denied); h.named {
+	if d.tally.add(h, keys); h.named {
 		return
 	}
 	for i, k := range keys {
@@ -105,6 +122,9 @@ func (d *Detector) Add(e *Event) {
 		}
 		if i == 0 {
 			h.from = s
+		}
+		if i > 0 && !k.net.IsValid() {
+			h.moved = s.first < d.sources[keys[i-1]].first
 		}
 		if s.add(h, d.rounds) {
 			d.active = append(d.active, s)
@@ -130,9 +150,10 @@ func (d *Detector) hitOf(e *Event) *hit {
 	h := &hit{
 		at: d.now, weight: float64(max(e.Weight, 1)), path: r, agent: a, user: hashOf(e.User), query: e.Query, status: e.Status,
 		writes: !slices.Contains([]string{"", "GET", "HEAD", "OPTIONS"}, e.Method),
+		denied: e.Denied, withinLimit: e.WithinLimit, internal: r.probe || e.private(),
 	}
 	h.bot = a.class == useragent.Bot && !e.Impostor && !h.writes
-	h.login = r.login && (h.writes || e.Method == "" || h.refused())
+	h.login = r.login && (h.writes || e.Method == "" || h.refused() && h.user != 0) && (!r.token || h.refused())
 	return h
 }
 
@@ -141,10 +162,15 @@ func (d *Detector) hitOf(e *Event) *hit {
 func (d *Detector) Step(now time.Time) []Incident {
 	d.now = max(d.now, now.UnixNano())
 	adjacent := d.now-d.stepped < 2*round
-	d.figures = d.tally.figures()
-	p := pointOf(&d.figures, &d.usual, d.now)
-	d.unusual = d.model.score(&p)
-	d.noteOutage()
+	latest := d.tally.figures()
+	p := pointOf(&latest, &d.usual, d.now)
+	d.unusual, d.pending = d.model.score(&p), append(d.pending, latest)
+	d.model.learn(&p)
+	if !d.usual.ready() || latest[requestRate] < 2*d.usual.Domain[requestRate].at(d.now)+1 {
+		d.calmRound()
+	} else if d.failing() && d.now-d.outage.last < retryTime {
+		d.outage.last = d.now
+	}
 
 	// Networks come first, so that one of them is one incident, and not one for each of its addresses.
 	slices.SortStableFunc(d.active, func(a, b *source) int { return a.key.net.Bits() - b.key.net.Bits() })
@@ -161,14 +187,13 @@ func (d *Detector) Step(now time.Time) []Incident {
 		d.follow(c, d.now)
 	}
 
-	alarm := slices.ContainsFunc(d.open, func(c *incident) bool { return c.Severity != Info })
-	if !alarm && d.usual.Began != 0 {
-		for i, value := range d.figures {
-			if d.tally.requests > 0 || i < modelled {
+	if len(d.pending) > learnLag {
+		for i, value := range d.pending[0] {
+			if d.usual.Began != 0 && (d.pending[0][requestRate] > 0 || i < modelled) {
 				d.usual.Domain[i].add(d.now, value)
 			}
 		}
-		d.model.learn(&p)
+		d.pending = d.pending[1:]
 	}
 	// Targets are learned late, so that an incident has time to name the start of its attack.
 	d.learn(d.now-min(20*minute, (d.now-d.usual.Began)/2), 3*round)
@@ -185,17 +210,24 @@ func (d *Detector) Step(now time.Time) []Incident {
 	return found
 }
 
-// noteOutage notes a round in which the servers failed much, unless a surge of requests came first.
-func (d *Detector) noteOutage() {
-	t := &d.tally
-	switch {
-	case t.failing < max(t.requests/3, 3):
-	case d.now-d.outage.last < 5*minute:
+// calmRound draws conclusions from a round without a surge. Errors in it are an outage, and not the work of a flood.
+// If the Detector has just begun or taken over, the clients in it are the regular ones, at their usual pace.
+func (d *Detector) calmRound() {
+	if d.failing() {
+		if d.now-d.outage.last >= retryTime {
+			d.outage.first = d.now
+		}
 		d.outage.last = d.now
-	case d.figures[requestRate] < 3*d.usual.Domain[requestRate].at(d.now)+1:
-		d.outage.first, d.outage.last = d.now, d.now
+	}
+	if d.rounds < firstRound+meetRounds {
+		for _, s := range d.active {
+			s.regular, s.pace = true, max(s.pace, s.now)
+		}
 	}
 }
+
+// failing reports whether the backend has failed a third of this round's requests.
+func (d *Detector) failing() bool { return d.tally.failing >= max(d.tally.requests/3, 3) }
 
 // learn takes the hits before a time into the baseline of targets, if they span at least some time.
 func (d *Detector) learn(before, least int64) {

@@ -32,47 +32,69 @@ type hit struct {
 	writes bool // the method is not GET, HEAD or OPTIONS
 	login  bool // an attempt to log in
 	bot    bool // of a declared bot that only reads, and is not known to be an impostor
-	named  bool // by an incident, so nothing is learned from it
+	named  bool // by an alarm, so nothing is learned from it
+	moved  bool // its user was known before its network was
+
+	denied, withinLimit, internal bool
 }
 
-func (h *hit) refused() bool { return h.status == 401 || h.status == 403 || h.status == 422 }
-func (h *hit) missing() bool { return h.status == 404 || h.status == 410 }
+func (h *hit) refused() bool    { return h.status == 401 || h.status == 403 || h.status == 422 }
+func (h *hit) identified() bool { return h.user != 0 && !h.login && h.status != 401 }
+
+// wrong reports whether a request was refused or not found. Without a status, a path that scanners try counts.
+func (h *hit) wrong() bool {
+	return h.refused() || h.status == 404 || h.status == 410 || h.status == 0 && h.path.secret
+}
+
+// page identifies the path and the query. It is 0 for an asset.
+func (h *hit) page() int64 {
+	if h.path.asset {
+		return 0
+	}
+	return int64(h.path.hash)<<31 ^ int64(h.query) + 1
+}
 
 // A route is a path and what its spelling tells.
 type route struct {
-	text  string
-	shape string // text, or its start and a star if it ends in an id or lies deep
-	hash  uint32
-	id    int64 // its last number, or -1
-	asset bool  // a file that browsers load with a page
-	login bool
-	form  bool // that is meant for people
-	probe bool // where monitors ask
-	bulk  bool // where jobs ask
-	used  int64
+	text   string
+	shape  string // text, or its start and a star if it ends in an id or lies deep
+	hash   uint32
+	top    string // its first folder
+	file   bool   // an asset, a piece of media or a download
+	asset  bool   // a file that browsers load with a page
+	login  bool
+	form   bool // that is meant for people
+	probe  bool // where monitors ask
+	token  bool // a login for programs, which renew their tokens all day
+	secret bool // that scanners try
+	used   int64
 }
 
 var (
-	assetEnds  = strings.Fields("css js mjs map png jpg jpeg gif svg ico webp avif woff woff2 ttf otf eot")
-	loginWords = strings.Fields("login logon signin sign-in sign_in log-in session auth token xmlrpc")
-	formWords  = strings.Fields("register signup sign-up reset forgot coupon voucher gift redeem contact comment subscribe otp")
-	probeWords = strings.Fields("health status ping ready alive live uptime heartbeat metrics")
-	bulkWords  = strings.Fields("export import batch sync backup report nightly cron etl job bulk webhook")
+	assetEnds   = strings.Fields("css js mjs map png jpg jpeg gif svg ico webp avif woff woff2 ttf otf eot")
+	pageEnds    = strings.Fields("html htm php asp aspx jsp cgi do json xml")
+	loginWords  = strings.Fields("login logon signin sign-in sign_in log-in session auth token xmlrpc")
+	formWords   = strings.Fields("register signup sign-up reset forgot coupon voucher gift redeem contact comment subscribe otp")
+	probeWords  = strings.Fields("health status ping ready alive live uptime heartbeat metrics")
+	secretWords = strings.Fields("/.env /.git/ /.aws /.ssh .bak .old .sql phpmyadmin phpinfo wp-login xmlrpc admin.php web.config /actuator")
 )
 
 func newRoute(path string) *route {
 	lower := strings.ToLower(path)
-	r := &route{text: path, shape: shapeOf(path), hash: hashOf(path), id: lastNumber(path)}
-	if dot := strings.LastIndexByte(lower, '.'); dot >= 0 {
-		r.asset = slices.Contains(assetEnds, lower[dot+1:])
+	r := &route{text: path, shape: shapeOf(path), hash: hashOf(path), top: folder(path, 1)}
+	r.secret = hasWord(lower, secretWords)
+	if dot := strings.LastIndexByte(lower, '.'); dot > strings.LastIndexByte(lower, '/') {
+		end := lower[dot+1:]
+		r.asset = slices.Contains(assetEnds, end)
+		r.file = r.asset || len(end) <= len("m3u8") && !slices.Contains(pageEnds, end) && !r.secret
 	}
 	last := strings.TrimRight(lower, "/")
 	last = last[strings.LastIndexByte(last, '/')+1:]
 	short := !r.asset && len(last) <= 20 // a longer name is the title of an article
 	r.login = short && hasWord(last, loginWords) && !strings.Contains(last, "author")
 	r.form = short && hasWord(last, formWords)
-	r.probe = short && hasWord(last, probeWords)
-	r.bulk = hasWord(lower, bulkWords)
+	r.probe = short && slices.ContainsFunc(probeWords, func(w string) bool { return strings.HasPrefix(strings.TrimLeft(last, "_"), w) })
+	r.token = strings.Contains(last, "token")
 	return r
 }
 
@@ -90,16 +112,11 @@ func shapeOf(path string) string {
 	return path
 }
 
-func lastNumber(s string) int64 {
-	end := strings.LastIndexAny(s, "0123456789")
-	if end < 0 {
-		return -1
-	}
-	var n int64
-	for i, unit := end, int64(1); i >= 0 && s[i] >= '0' && s[i] <= '9' && unit < 1e15; i, unit = i-1, unit*10 {
-		n += int64(s[i]-'0') * unit
-	}
-	return n
+// Internal reports whether a request comes from a private address, or asks for the path of a probe.
+func (e *Event) Internal() bool { return e.private() || newRoute(e.Path).probe }
+
+func (e *Event) private() bool {
+	return e.Addr.IsPrivate() || e.Addr.IsLoopback() || e.Addr.IsLinkLocalUnicast()
 }
 
 // An agent is a user agent and its class.
@@ -107,14 +124,12 @@ type agent struct {
 	text  string
 	hash  uint32
 	class useragent.Class
-	bulk  bool // it calls itself a job
 	used  int64
 }
 
 func newAgent(text string) *agent {
 	class, _ := useragent.Classify(text)
-	bulk := class != useragent.Browser && hasWord(strings.ToLower(text), bulkWords)
-	return &agent{text: text, hash: hashOf(text), class: class, bulk: bulk}
+	return &agent{text: text, hash: hashOf(text), class: class}
 }
 
 func hasWord(s string, words []string) bool {

@@ -17,6 +17,7 @@ type Event struct {
 	Query               uint32 // a hash of the query, 0 for none
 	Status              int
 	Denied              bool // by a limit or a list
+	WithinLimit         bool // a limit applied to it, and allowed it
 	Impostor            bool // Agent declares a bot, and Addr is outside that bot's published ranges
 }
 
@@ -88,6 +89,8 @@ type Incident struct {
 	Checks     uint64     `json:"checks"`
 	Confidence float64    `json:"confidence"` // 0 to 1; a score, not a probability
 	Evidence   []Evidence `json:"evidence"`
+	Rule       string     `json:"rule"`
+	Automatic  bool       `json:"automatic"` // its rule allows a response without an operator
 }
 
 // Targets reports whether a path is part of a target.

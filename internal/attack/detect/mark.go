@@ -1,11 +1,18 @@
 package detect
 
 import (
-	"cmp"
+	"maps"
 	"slices"
+
+	"github.com/weir-io/weir/internal/attack/rules"
 )
 
-// A mark is what the clients of a distributed attack have in common, besides being bare and new.
+const (
+	markShare    = 0.4 // of the requests must have a trait; a form may be fetched before each is sent
+	leastRepeats = 3   // fewer requests do not tell a member from a visitor
+)
+
+// A mark is what the clients of a distributed attack have in common, besides being new strangers.
 type mark struct {
 	Shape   string  `json:"shape"`   // of the paths; "" for all
 	Agent   *string `json:"agent"`   // nil if they have several
@@ -20,12 +27,12 @@ type mark struct {
 func (m *mark) covers(h *hit) bool { return m.Shape == "" || m.Shape == h.path.shape }
 
 func (m *mark) fits(h *hit) bool {
-	return !h.named && (h.from.bare() || m.Bots && h.from.bareOrBot()) && m.covers(h) &&
+	return !h.named && (h.from.stranger() || m.Bots && h.from.strangerOrBot()) && m.covers(h) &&
 		(m.Agent == nil || *m.Agent == h.agent.text) && (!m.Logins || h.login)
 }
 
 // suspects returns the clients of hits that ask as often as the mark says, and for little else. On an API, ordinary
-// clients are bare too, and only this tells them apart.
+// clients may be strangers too, and only this tells them apart.
 func (m *mark) suspects(hits []*hit, now int64) []*source {
 	return slices.DeleteFunc(clientsOf(hits), func(s *source) bool {
 		var covered, lately, all float64
@@ -35,34 +42,37 @@ func (m *mark) suspects(hits []*hit, now int64) []*source {
 				lately += h.weight
 			}
 		}
-		return covered < 0.4*all || lately < m.Repeats
+		return covered < markShare*all || lately < m.Repeats
 	})
 }
 
 // typical returns how many requests the client of a typical hit has made: the median over the hits.
 func typical(hits []*hit) float64 {
-	made := map[*source]float64{}
+	made, half := map[*source]float64{}, 0.0
 	for _, h := range hits {
-		made[h.from] += h.weight
+		made[h.from], half = made[h.from]+h.weight, half+h.weight/2
 	}
-	sorted := slices.SortedFunc(slices.Values(hits), func(a, b *hit) int { return cmp.Compare(made[a.from], made[b.from]) })
-	return made[sorted[len(sorted)/2].from]
+	counts := slices.Sorted(maps.Values(made))
+	for ; half >= counts[0]; counts = counts[1:] {
+		half -= counts[0]
+	}
+	return counts[0]
 }
 
 // choose finds the mark of a group, and makes the clients that have it the members.
 func (f *finding) choose(shape string, span, now int64) {
-	p := f.profile
-	m := &mark{Shape: shape, Span: span, Usual: f.usual, Bots: p.bots > 0.3, Logins: p.logins >= 0.3}
-	if text, share := commonest(p.hits, agentText); share >= 0.8 {
+	m := &mark{Shape: shape, Span: span, Usual: f.usual, Bots: f.share(func(h *hit) bool { return h.bot }) > markShare}
+	m.Logins = f.figures[rules.Logins] >= markShare*f.requests
+	if text, share := commonest(f.hits, agentText); share >= farMost {
 		m.Agent = &text
 	}
-	each := typical(p.hits)
-	m.Pace = 1 + 4*each*Round.Seconds()/p.seconds
-	if each >= 4 {
-		m.Repeats = max(each/2, 3)
+	each := f.figures[rules.PerClient]
+	m.Pace = 1 + paceSlack*each*Round.Seconds()/f.figures[rules.Seconds]
+	if each > leastRepeats {
+		m.Repeats = max(each/2, leastRepeats)
 	}
 	f.mark = m
-	f.members = m.suspects(slices.DeleteFunc(slices.Clone(p.hits), func(h *hit) bool { return !m.fits(h) }), now)
+	f.members = m.suspects(slices.DeleteFunc(slices.Clone(f.hits), func(h *hit) bool { return !m.fits(h) }), now)
 }
 
 // firstLook is how long the rules may look at a new client before an incident without an agent to tell by takes it.

@@ -56,17 +56,21 @@ func compareKeys(a, b key) int {
 	return cmp.Or(a.net.Addr().Compare(b.net.Addr()), a.net.Bits()-b.net.Bits(), cmp.Compare(a.user, b.user))
 }
 
-// sourceHits is the most hits that a source keeps.
-const sourceHits = 256
+const (
+	sourceHits = 256         // the most hits that a source keeps
+	paceMemory = 30 * minute // over which its pace is learned
+	paceSlack  = 4           // up to so many times its pace, it has kept that pace
+)
 
 // A source is what the Detector knows of an address, a network or a user.
 type source struct {
-	key         key
-	number      int64  // tells sources apart; from 1
-	hits        []*hit // the latest, in order
-	first, last int64
-	fresh       int  // hits since it was last examined
-	several     bool // its hits are of more than one client
+	key     key
+	number  int64  // tells sources apart; from 1
+	hits    []*hit // the latest, in order
+	first   int64
+	fresh   int  // hits since it was last examined
+	regular bool // it was there when the Detector began, and has kept its pace
+	several bool // its hits are of more than one client
 
 	now, before float64 // requests in this round, and in the round before
 	counted     int64   // the round that now is of
@@ -76,11 +80,16 @@ type source struct {
 	all, assets, signedIn, bots, logins float64
 }
 
-// bare reports whether a client lacks all that ordinary ones show: it loads no assets, is not signed in, and
-// is no declared bot.
-func (s *source) bare() bool { return s.bareOrBot() && s.bots*2 < s.all }
+// stranger reports whether a client loads no assets, is not signed in, and is not a declared bot.
+func (s *source) stranger() bool { return s.strangerOrBot() && s.bots*2 < s.all }
 
-func (s *source) bareOrBot() bool { return s != nil && s.assets*10 < s.all && s.signedIn*2 < s.all }
+func (s *source) strangerOrBot() bool { return s != nil && !s.loadsAssets() && s.signedIn*2 < s.all }
+
+// loadsAssets stays true for an application that loads its assets once, and then only calls its API.
+func (s *source) loadsAssets() bool { return s.assets > 1 || s.assets*10 >= s.all }
+
+// rate returns the requests a second that the source has kept up for two rounds.
+func (s *source) rate() float64 { return min(s.now, s.before) / Round.Seconds() }
 
 // made reports whether a hit is one of the source's.
 func (s *source) made(h *hit) bool {
@@ -90,18 +99,11 @@ func (s *source) made(h *hit) bool {
 	return h.user == hashOf(s.key.user)
 }
 
-func (s *source) serial() int64 {
-	if s == nil {
-		return 0
-	}
-	return s.number
-}
-
 // add notes a hit of a round, and reports whether it is the source's first in that round.
 func (s *source) add(h *hit, number int64) bool {
 	began := s.counted != number
 	if began {
-		s.pace += (s.now - s.pace) * float64(round) / float64(30*minute)
+		s.pace += (s.now - s.pace) * float64(round) / float64(paceMemory)
 		if s.before = s.now; s.counted != number-1 {
 			s.before = 0
 		}
@@ -111,13 +113,14 @@ func (s *source) add(h *hit, number int64) bool {
 		s.hits = slices.Delete(s.hits, 0, sourceHits/4)
 	}
 	s.several = s.several || len(s.hits) > 0 && s.hits[0].from != h.from
-	s.hits, s.last, s.fresh = append(s.hits, h), h.at, s.fresh+1
+	s.assets += h.weightIf(h.path.asset && (len(s.hits) == 0 || s.hits[len(s.hits)-1].path != h.path))
+	s.hits, s.fresh = append(s.hits, h), s.fresh+1
 	s.now += h.weight
 	s.all += h.weight
-	s.assets += h.weightIf(h.path.asset)
-	s.signedIn += h.weightIf(h.user != 0 && !h.path.login && !h.login && !h.refused())
+	s.regular = s.regular && s.now <= paceSlack*s.pace
+	s.signedIn += h.weightIf(h.user != 0 && !h.login && !h.refused())
 	s.bots += h.weightIf(h.bot)
-	s.logins += h.weightIf(h.path.login || h.login)
+	s.logins += h.weightIf(h.path.login)
 	return began
 }
 

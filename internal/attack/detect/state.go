@@ -63,10 +63,12 @@ func (d *Detector) Forget(s Subject) {
 		delete(d.agents, s.Value)
 	case Path:
 		delete(d.routes, s.Value)
-		delete(d.usual.Bare, s.Value)
+		delete(d.usual.Strangers, s.Value)
+		delete(d.usual.Folders, folder(s.Value, 1))
 	}
 	for _, c := range slices.Clone(d.open) {
 		delete(c.members, k)
+		c.latest.hits = slices.DeleteFunc(c.latest.hits, gone)
 		c.Subjects = slices.DeleteFunc(slices.Clone(c.Subjects), func(other Subject) bool { return other == s })
 		if s == (Subject{Path, c.Target}) {
 			c.Target = ""
@@ -106,11 +108,11 @@ func (d *Detector) Save() []byte {
 
 // Restore takes what [Detector.Save] returned. It is called before the first Add.
 func (d *Detector) Restore(text []byte) error {
-	s := saved{Usual: usual{Bare: map[string]float64{}}}
+	s := saved{Usual: usual{Strangers: rates{}, Folders: rates{}}}
 	if err := json.Unmarshal(text, &s); err != nil {
 		return fmt.Errorf("restore detector of %q: %w", d.cfg.Domain, err)
 	}
-	if s.Usual.Bare == nil || slices.Contains(s.Open, nil) {
+	if s.Usual.Strangers == nil || s.Usual.Folders == nil || slices.Contains(s.Open, nil) {
 		return fmt.Errorf("restore detector of %q: a part is null", d.cfg.Domain)
 	}
 	d.now, d.usual, d.open = s.Now, s.Usual, s.Open

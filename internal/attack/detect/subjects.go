@@ -16,7 +16,7 @@ func (d *Detector) subjectsOf(c *incident) []Subject {
 	}
 	named := map[key]bool{}
 	for k := range c.members {
-		if net, ok := k.wider(); ok && (within[net] >= 8 || d.claims[net] == c) {
+		if net, ok := k.wider(); ok && (within[net] >= networkClients || d.claims[net] == c) {
 			k = net
 		}
 		named[k] = true

@@ -3,11 +3,11 @@ package detect
 // maxDistinct bounds each set of a tally.
 const maxDistinct = 4096
 
-// A tally counts the requests of one round.
+// A tally counts the requests of one round. Only the field all includes those that an alarm names.
 type tally struct {
-	requests, denied, logins, assets, wrong, failing float64
-	clients, networks                                set[key]
-	agents, paths                                    set[uint32]
+	all, requests, denied, logins, failedLogins, assets, wrong, failing float64
+	clients, networks                                                   set[key]
+	agents, paths                                                       set[uint32]
 }
 
 type set[T comparable] map[T]struct{}
@@ -22,12 +22,16 @@ func (s *set[T]) add(v T) {
 }
 
 // add counts a hit. Its keys are its client, and then its network if it has one.
-func (t *tally) add(h *hit, keys []key, denied bool) {
+func (t *tally) add(h *hit, keys []key) {
+	if t.all += h.weight; h.named {
+		return
+	}
+	t.failedLogins += h.weightIf(h.login && h.refused())
 	t.requests += h.weight
-	t.denied += h.weightIf(denied)
+	t.denied += h.weightIf(h.denied)
 	t.logins += h.weightIf(h.login)
 	t.assets += h.weightIf(h.path.asset)
-	t.wrong += h.weightIf(h.missing() || h.refused())
+	t.wrong += h.weightIf(h.wrong())
 	t.failing += h.weightIf(h.status >= 500)
 	t.agents.add(h.agent.hash)
 	t.paths.add(h.path.hash)
@@ -46,5 +50,6 @@ func (t *tally) figures() figures {
 		clientCount: float64(len(t.clients)), networkCount: float64(len(t.networks)),
 		agentCount: float64(len(t.agents)), pathCount: float64(len(t.paths)),
 		loginRate: t.logins / Round.Seconds(), assetShare: t.assets / all, wrongShare: t.wrong / all,
+		errorShare: t.failing / all, failedLoginRate: t.failedLogins / Round.Seconds(),
 	}
 }

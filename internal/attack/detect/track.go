@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/weir-io/weir/internal/attack/rules"
 )
 
 // maxOpen is the most open incidents of a domain. Further findings wait for room.
@@ -18,23 +20,12 @@ const (
 	otherIdle = 10 * minute
 )
 
-// A finding is what a rule has seen.
-type finding struct {
-	kind     Kind
-	profile  *profile
-	members  []*source
-	evidence []Evidence
-	excess   float64 // how many times the rule's threshold it is
-	remark   bool
-	group    bool
-	usual    float64 // of a group: the usual requests a second at its target
-	mark     *mark
-}
-
-func (f *finding) note(what string, value, baseline float64) {
-	short := func(v float64) float64 { return math.Round(v*1000) / 1000 }
-	f.evidence = append(f.evidence, Evidence{what, short(value), short(baseline)})
-}
+const (
+	maxIdle   = 30 * minute
+	idleGaps  = 20         // a slow attack has ended after so many of its usual gaps
+	otherPace = 8          // clients whose paces differ by this factor are not of one attack
+	together  = 2 * minute // attacks that begin within this time may be one
+)
 
 // An incident is an open [Incident], and what it takes to follow it.
 type incident struct {
@@ -46,12 +37,12 @@ type incident struct {
 	Clients int     `json:"clients"` // that made that rate
 	Strong  int64   `json:"strong"`  // when it last had a tenth of that
 
-	members     map[key]float64 // with their requests at the target, less half of their others
-	changed     bool            // members are not those of Subjects
-	lately      float64         // requests since Strong
-	onTarget    float64
-	offTarget   float64
-	latestRound float64
+	members   map[key]float64 // with their requests at the target, less half of their others
+	changed   bool            // members are not those of Subjects
+	lately    float64         // requests since Strong
+	onTarget  float64
+	offTarget float64
+	latest    source // the latest hits of all members
 }
 
 // family returns the same kind for those that one attack may be taken for.
@@ -69,14 +60,17 @@ func family(k Kind) Kind {
 
 // raise opens an incident for a finding, or adds it to the one that it is part of.
 func (d *Detector) raise(f *finding, now int64) {
-	f.members = slices.DeleteFunc(f.members, func(s *source) bool { return d.quiet[s.key] > now || d.claims[s.key] != nil })
-	if len(f.members) == 0 || slices.ContainsFunc(f.profile.hits, d.isQuiet) {
+	f.members = slices.DeleteFunc(f.members, func(s *source) bool {
+		c := d.claims[s.key]
+		return d.quiet[s.key] > now || c != nil && (c.Severity != Info || f.severity == Info)
+	})
+	if len(f.members) == 0 || slices.ContainsFunc(f.hits, d.isQuiet) {
 		return
 	}
-	target := f.profile.target()
+	target := f.target()
 	i := slices.IndexFunc(d.open, func(c *incident) bool { return c.takes(f, target) })
 	if i < 0 {
-		if len(d.open) >= maxOpen && (f.remark || !d.dropRemark()) {
+		if len(d.open) >= maxOpen && (f.severity == Info || !d.dropRemark()) {
 			return
 		}
 		i, d.open = len(d.open), append(d.open, d.newIncident(f, target, now))
@@ -91,7 +85,10 @@ func (d *Detector) raise(f *finding, now int64) {
 	for _, s := range f.members {
 		d.enlist(c, s)
 	}
-	if p := f.profile; !f.group && p.browsers <= 0.1 && p.served >= 0.9 && len(c.members) == 1 {
+	if f.kind == Flood && f.severity != Info {
+		d.pending = nil
+	}
+	if f.mayBeJob() && Severity(f.rule.Severity) != Info && len(c.members) == 1 {
 		d.usual.noteHabit(f.members[0].key, now)
 	}
 }
@@ -107,39 +104,39 @@ func (d *Detector) dropRemark() bool {
 // takes reports whether a finding is more of the same attack.
 func (c *incident) takes(f *finding, target string) bool {
 	first := f.members[0].key
-	if f.remark || c.Severity == Info || first.subject().Attribute != c.attribute() {
+	if f.severity == Info || c.Severity == Info || first.subject().Attribute != c.attribute() {
 		return false
 	}
-	if net, ok := first.wider(); ok && !f.group {
+	if net, ok := first.wider(); ok && f.mark == nil {
 		for k := range c.members {
 			if around, _ := k.wider(); around == net || k == net || around == first {
 				return true
 			}
 		}
 	}
-	p, began := f.profile, f.members[0].first
+	rate, began := f.figures[rules.MeanRate], f.members[0].first
 	for _, s := range f.members {
 		began = min(began, s.first)
 	}
 	apart := max(began-c.Since.UnixNano(), c.Since.UnixNano()-began)
 	sameKind, sameTarget := family(c.Kind) == family(f.kind), c.Target == target && target != ""
-	agent, share := commonest(p.hits, agentText)
-	oneAgent := share >= 0.8
-	each, usual := p.rate()/float64(len(f.members)), c.Rate/float64(c.Clients)
-	if f.group {
-		each = p.rate() / float64(p.clients)
+	agent, share := commonest(f.hits, agentText)
+	oneAgent := share >= farMost
+	each, usual := rate/float64(len(f.members)), c.Rate/float64(c.Clients)
+	if f.mark != nil {
+		each = rate / float64(f.clients)
 	}
 	switch {
 	case !sameTarget && (!sameKind || family(c.Kind) == CredentialStuffing):
 		return false
-	case !f.group && !first.isNetwork() && each > 8*usual, c.Clients == 1 && usual > 8*each: // one is far faster than the others
+	case f.mark == nil && !first.isNetwork() && each > otherPace*usual, c.Clients == 1 && usual > otherPace*each:
 		return false
-	case apart <= max(2*minute, min(c.Idle/2, int64(2/p.rate())*second)):
+	case apart <= max(together, min(c.Idle/2, int64(2/rate)*second)):
 		return !oneAgent || c.Agent == nil || *c.Agent == agent || len(f.members) == 1
-	case c.Agent != nil && (oneAgent || f.group):
+	case c.Agent != nil && (oneAgent || f.mark != nil):
 		return oneAgent && *c.Agent == agent
 	}
-	return sameKind && sameTarget && (c.Mark != nil || f.group) && c.expects(p.rate(), p.hits[len(p.hits)-1].at)
+	return sameKind && sameTarget && (c.Mark != nil || f.mark != nil) && c.expects(rate, f.hits[len(f.hits)-1].at)
 }
 
 // expects reports whether further requests at a rate may be of the same attack. Only floods and young attacks grow fast.
@@ -158,48 +155,62 @@ func (c *incident) attribute() string {
 }
 
 func (d *Detector) newIncident(f *finding, target string, now int64) *incident {
-	p := f.profile
-	last := p.hits[len(p.hits)-1].at
+	last := f.hits[len(f.hits)-1].at
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %v", d.cfg.Domain, now, f.members[0].key.subject()))
-	c := &incident{members: map[key]float64{}, Rate: p.rate(), Clients: max(p.clients, 1), Strong: now, Incident: Incident{
-		ID: hex.EncodeToString(sum[:6]), Kind: f.kind, Severity: Warning, Open: true, Target: target,
+	c := &incident{members: map[key]float64{}, Rate: f.figures[rules.MeanRate], Clients: f.clients, Strong: now, Incident: Incident{
+		ID: hex.EncodeToString(sum[:6]), Open: true, Target: target,
 		Since: timeOf(last), Until: timeOf(last), Detected: timeOf(now),
 	}}
-	if agent, share := commonest(p.hits, agentText); share >= 0.8 {
+	if agent, share := commonest(f.hits, agentText); share >= farMost {
 		c.Agent = &agent
 	}
+	d.classify(c, f)
+	return c
+}
+
+// classify gives an incident the rule and the evidence of a finding.
+func (d *Detector) classify(c *incident, f *finding) {
+	c.Kind, c.Severity, c.Rule, c.Evidence = f.kind, f.severity, f.rule.Name, d.evidence(f)
+	c.Automatic = f.rule.Automatic && f.severity != Info
 	least := otherIdle
-	if family(f.kind) == Flood {
+	if f.kind == Flood {
 		least = floodIdle
 	}
-	c.Idle = min(max(int64(20/c.Rate)*second, least), 30*minute)
-	switch {
-	case f.remark:
-		c.Severity = Info
-	case family(f.kind) == Flood || f.kind == CredentialStuffing:
-		c.Severity = Critical
+	c.Idle = min(max(int64(idleGaps/c.Rate)*second, least), maxIdle)
+	// The score is 0.6 at the rule's first bound and nears 0.9 far above it. The model adds up to 0.1.
+	size := f.rule.Bounds[0]
+	c.Confidence = math.Round(90-30*size.Value/max(f.figures[size.Figure], leastUsual)+10*d.unusual) / 100
+}
+
+// escalate applies the rules to the latest requests of a warning: an attack that rises slowly first matches a mild rule.
+func (d *Detector) escalate(c *incident) {
+	hits := since(c.latest.hits, d.now-minute)
+	if c.Severity == Info || c.Automatic || c.latest.counted != d.rounds || len(hits) < leastHits {
+		return
 	}
-	c.Confidence = math.Round(100*(0.9-0.3/max(f.excess, 1)+0.1*d.unusual)) / 100
-	if f.group {
-		f.note("clients", float64(p.clients), d.usual.Domain[clientCount].at(now))
-	} else if steady := p.regularity(); steady >= 0.5 { // people have about 0
-		f.note("regularity of the gaps, 0 to 1", steady, 0)
+	f := &finding{scope: rules.Source, rate: c.latest.rate()}
+	if c.Mark != nil {
+		f.scope, f.usual = rules.Group, c.Mark.Usual
 	}
-	if p.hasStatus > 0 && family(f.kind) == CredentialStuffing {
-		f.note("share refused", p.refused, d.usual.Domain[wrongShare].at(now))
+	d.measure(f, hits)
+	f.figures[rules.ClientRate] /= float64(max(len(c.members), c.Clients))
+	if !d.match(f) || d.isRetry(f) {
+		return
 	}
-	f.note("requests a second in the domain", d.figures[requestRate], d.usual.Domain[requestRate].at(now))
-	if d.model.ready() {
-		f.note("how unusual the domain is, 0 to 1", d.unusual, 0)
+	if f.rule.Automatic || c.Severity == Warning && (f.severity == Critical || f.kind == Flood && c.Kind == Scraping) {
+		f.clients = len(c.members)
+		d.classify(c, f)
 	}
-	c.Evidence = f.evidence
-	return c
 }
 
 func timeOf(at int64) time.Time { return time.Unix(0, at).UTC() }
 
 // enlist makes a source a member of an incident, with the hits that lead up to now.
 func (d *Detector) enlist(c *incident, s *source) {
+	alarm := c.Severity != Info
+	if remark := d.claims[s.key]; alarm && remark != nil && remark.Severity == Info {
+		d.end(remark)
+	}
 	if d.claims[s.key] == nil && len(d.claims) < d.maxClaims() {
 		d.claims[s.key], c.members[s.key], c.changed = c, 0, true
 	}
@@ -214,12 +225,12 @@ func (d *Detector) enlist(c *incident, s *source) {
 		switch {
 		case h.named || !s.made(h):
 		case Targets(c.Target, h.path.text):
-			h.named, next = true, h.at
+			h.named, next = alarm, h.at
 			c.count(h)
 			if d.claims[s.key] == c {
 				c.members[s.key] += h.weight
 			}
-		case h.from.bare():
+		case alarm && h.from.stranger():
 			h.named = true
 			c.stray(h)
 		}
@@ -244,18 +255,21 @@ func (c *incident) stray(h *hit) {
 	}
 }
 
-// claim counts a hit for the open incident that names it, and reports whether there is one.
+// claim counts a hit for the open incident that names it, and reports whether that is an alarm. A remark hides
+// nothing from the rules or the baselines.
 func (d *Detector) claim(h *hit, keys []key) bool {
 	for _, k := range keys {
 		c := d.claims[k]
 		switch {
 		case c == nil:
 			continue
-		case c.Severity == Info && c.latestRound > 4*max(c.Rate*Round.Seconds(), floodRound):
-			d.end(c) // a remark does not cover a job that has run wild
-			return false
+		case c.Severity == Info:
+			if Targets(c.Target, h.path.text) {
+				c.count(h)
+			}
 		case Targets(c.Target, h.path.text):
-			c.latestRound += h.weight
+			h.from, c.latest.number, c.latest.first = &c.latest, 1, h.at
+			c.latest.add(h, d.rounds)
 			c.members[k] += h.weight
 			c.count(h)
 			return true
@@ -284,27 +298,23 @@ func (d *Detector) follow(c *incident, now int64) {
 	if c.changed && len(c.members) > 0 {
 		c.Subjects, c.changed = d.subjectsOf(c), false
 	}
-	// A flood that rises slowly is first taken for something milder.
-	rises := c.latestRound >= max(2*floodRound, 3*c.Rate*Round.Seconds()) && c.Severity != Info
-	if rises && (c.Kind == Scraping || c.Kind == SlowDrip) {
-		c.Kind, c.Severity, c.Idle = Flood, Critical, floodIdle
-		risen := Evidence{"requests a second since then", c.latestRound / Round.Seconds(), math.Round(c.Rate)}
-		c.Evidence = append(slices.Clone(c.Evidence), risen)
-	}
+	d.escalate(c)
 	if family(c.Kind) == Flood {
 		if c.Kind = Flood; len(c.Subjects) >= groupClients || len(c.members) > 256 && c.Subjects[0].Attribute != ClientIP {
 			c.Kind = DistributedFlood
 		}
 	}
-	c.latestRound = 0
-	if now-c.Strong >= c.Idle || len(c.members) == 0 {
+	learned := c.Severity == Info && c.Kind == Flood && now-c.Detected.UnixNano() >= paceMemory
+	if now-c.Strong >= c.Idle || len(c.members) == 0 || learned {
 		d.end(c)
 	}
 }
 
 func (d *Detector) end(c *incident) {
 	for k := range c.members {
-		delete(d.claims, k)
+		if delete(d.claims, k); c.Severity != Info {
+			delete(d.sources, k) // an attack does not make its clients known ones
+		}
 	}
 	d.open = slices.DeleteFunc(d.open, func(other *incident) bool { return other == c })
 	if c.Open = false; len(c.Subjects) > 0 { // one without subjects was never shown

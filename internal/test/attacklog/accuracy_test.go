@@ -36,10 +36,17 @@ var slowest = map[string]time.Duration{
 }
 
 func TestAccuracyOnGeneratedLogs(t *testing.T) {
+	wantAccuracy(t, "seed-", func(seed uint64) *Log { return Generate(seed, Options{Calm: *calm}) })
+}
+
+func TestAccuracyOnAPILogs(t *testing.T) { wantAccuracy(t, "api-", GenerateAPI) }
+
+func wantAccuracy(t *testing.T, name string, generate func(seed uint64) *Log) {
+	t.Helper()
 	var r Report
 	for _, seed := range chosenSeeds(t) {
-		log := Generate(seed, Options{Calm: *calm})
-		write(t, log, fmt.Sprint("seed-", seed))
+		log := generate(seed)
+		write(t, log, fmt.Sprint(name, seed))
 		r.Add(log.Judge(incidentsOf(log)))
 	}
 	t.Log("\n" + r.String())
@@ -77,7 +84,7 @@ func TestAccuracyOnRealLogWithAttacks(t *testing.T) {
 	}
 }
 
-// incidentsOf runs a detector over a log and two hours more, and returns the last version of each incident.
+// incidentsOf runs a detector over a log until all incidents have ended, and returns the last version of each incident.
 func incidentsOf(log *Log) []detect.Incident {
 	d := detect.New(detect.Config{Domain: "shop"})
 	latest := map[string]detect.Incident{}
@@ -97,7 +104,7 @@ func incidentsOf(log *Log) []detect.Incident {
 		}
 		d.Add(&e)
 	}
-	stepTo(next.Add(2 * time.Hour))
+	stepTo(next.Add(35 * time.Minute))
 	return slices.Collect(maps.Values(latest))
 }
 

@@ -59,6 +59,7 @@ func (l *Line) Event() detect.Event {
 	return detect.Event{
 		At: l.At * int64(time.Second), Addr: l.Addr, User: l.User, Agent: l.Agent,
 		Method: l.Method, Path: l.Path, Query: crc32.ChecksumIEEE([]byte(l.Query)), Status: l.Status,
+		Denied: l.Status == 429,
 	}
 }
 

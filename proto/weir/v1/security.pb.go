@@ -354,7 +354,9 @@ type Incident struct {
 	// The domain of the checks.
 	Domain string `protobuf:"bytes,13,opt,name=domain,proto3" json:"domain,omitempty"`
 	// open, ended, or false if an analyst has called it so.
-	State         string `protobuf:"bytes,14,opt,name=state,proto3" json:"state,omitempty"`
+	State string `protobuf:"bytes,14,opt,name=state,proto3" json:"state,omitempty"`
+	// The rule that raised it; absent if a node of release v0.3.0 did.
+	Rule          *string `protobuf:"bytes,15,opt,name=rule,proto3,oneof" json:"rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -483,6 +485,13 @@ func (x *Incident) GetDomain() string {
 func (x *Incident) GetState() string {
 	if x != nil {
 		return x.State
+	}
+	return ""
+}
+
+func (x *Incident) GetRule() string {
+	if x != nil && x.Rule != nil {
+		return *x.Rule
 	}
 	return ""
 }
@@ -661,7 +670,7 @@ type Proposal struct {
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	// What it does, in one sentence.
 	Summary string `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
-	// Why it was refused, or could not be applied.
+	// Why it was refused, waits for an operator, or could not be applied.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The name of the emergency.
 	Emergency string `protobuf:"bytes,5,opt,name=emergency,proto3" json:"emergency,omitempty"`
@@ -680,7 +689,9 @@ type Proposal struct {
 	// Those of them that it would have denied at least once.
 	OthersHit uint64 `protobuf:"varint,12,opt,name=others_hit,json=othersHit,proto3" json:"others_hit,omitempty"`
 	// Up to 10 of those.
-	Hit           []*IncidentSubject `protobuf:"bytes,13,rep,name=hit,proto3" json:"hit,omitempty"`
+	Hit []*IncidentSubject `protobuf:"bytes,13,rep,name=hit,proto3" json:"hit,omitempty"`
+	// Why it may hit more clients than others_hit says; absent if that count is complete.
+	OthersUnknown *string `protobuf:"bytes,14,opt,name=others_unknown,json=othersUnknown,proto3,oneof" json:"others_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -806,6 +817,13 @@ func (x *Proposal) GetHit() []*IncidentSubject {
 	return nil
 }
 
+func (x *Proposal) GetOthersUnknown() string {
+	if x != nil && x.OthersUnknown != nil {
+		return *x.OthersUnknown
+	}
+	return ""
+}
+
 var File_weir_v1_security_proto protoreflect.FileDescriptor
 
 const file_weir_v1_security_proto_rawDesc = "" +
@@ -828,7 +846,7 @@ const file_weir_v1_security_proto_rawDesc = "" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +
 	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"G\n" +
 	"\x16AnswerIncidentResponse\x12-\n" +
-	"\bincident\x18\x01 \x01(\v2\x11.weir.v1.IncidentR\bincident\"\x99\x04\n" +
+	"\bincident\x18\x01 \x01(\v2\x11.weir.v1.IncidentR\bincident\"\xbb\x04\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1a\n" +
@@ -846,7 +864,9 @@ const file_weir_v1_security_proto_rawDesc = "" +
 	"\bevidence\x18\v \x03(\v2\x19.weir.v1.IncidentEvidenceR\bevidence\x12-\n" +
 	"\bproposal\x18\f \x01(\v2\x11.weir.v1.ProposalR\bproposal\x12\x16\n" +
 	"\x06domain\x18\r \x01(\tR\x06domain\x12\x14\n" +
-	"\x05state\x18\x0e \x01(\tR\x05state\"E\n" +
+	"\x05state\x18\x0e \x01(\tR\x05state\x12\x17\n" +
+	"\x04rule\x18\x0f \x01(\tH\x00R\x04rule\x88\x01\x01B\a\n" +
+	"\x05_rule\"E\n" +
 	"\x0fIncidentSubject\x12\x1c\n" +
 	"\tattribute\x18\x01 \x01(\tR\tattribute\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"2\n" +
@@ -856,7 +876,7 @@ const file_weir_v1_security_proto_rawDesc = "" +
 	"\x10IncidentEvidence\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\x12\x1a\n" +
-	"\bbaseline\x18\x03 \x01(\x01R\bbaseline\"\xaa\x03\n" +
+	"\bbaseline\x18\x03 \x01(\x01R\bbaseline\"\xe9\x03\n" +
 	"\bProposal\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
@@ -872,7 +892,9 @@ const file_weir_v1_security_proto_rawDesc = "" +
 	"\rother_clients\x18\v \x01(\x04R\fotherClients\x12\x1d\n" +
 	"\n" +
 	"others_hit\x18\f \x01(\x04R\tothersHit\x12*\n" +
-	"\x03hit\x18\r \x03(\v2\x18.weir.v1.IncidentSubjectR\x03hit2\x9a\x03\n" +
+	"\x03hit\x18\r \x03(\v2\x18.weir.v1.IncidentSubjectR\x03hit\x12*\n" +
+	"\x0eothers_unknown\x18\x0e \x01(\tH\x00R\rothersUnknown\x88\x01\x01B\x11\n" +
+	"\x0f_others_unknown2\x9a\x03\n" +
 	"\bSecurity\x12N\n" +
 	"\rListIncidents\x12\x1d.weir.v1.ListIncidentsRequest\x1a\x1e.weir.v1.ListIncidentsResponse\x12G\n" +
 	"\x0fStreamIncidents\x12\x1f.weir.v1.StreamIncidentsRequest\x1a\x11.weir.v1.Incident0\x01\x12P\n" +
@@ -941,7 +963,9 @@ func file_weir_v1_security_proto_init() {
 	if File_weir_v1_security_proto != nil {
 		return
 	}
+	file_weir_v1_security_proto_msgTypes[5].OneofWrappers = []any{}
 	file_weir_v1_security_proto_msgTypes[7].OneofWrappers = []any{}
+	file_weir_v1_security_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

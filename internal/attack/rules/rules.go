@@ -1,0 +1,117 @@
+// Package rules holds the rules of attack detection as data. A rule is a list of bounds on figures, which package
+// detect measures. Policy documents use the names of rules and bounds, so those names must stay.
+package rules
+
+import "slices"
+
+// A Figure is something that is measured of the requests of a suspect. Shares are from 0 to 1.
+type Figure string
+
+// The figures. A stranger is a client that has no user, has loaded no assets, and is not a declared bot.
+const (
+	Requests    Figure = "requests"
+	Seconds     Figure = "seconds"      // from the first request to the last
+	Rate        Figure = "rate"         // requests a second, kept up for at least two rounds
+	MeanRate    Figure = "mean_rate"    // Requests divided by Seconds
+	ClientRate  Figure = "client_rate"  // Rate of a typical one of its clients
+	PerClient   Figure = "per_client"   // Requests of a typical one of its clients
+	TimesDomain Figure = "times_domain" // Rate divided by the usual rate of the whole domain
+	TimesUsual  Figure = "times_usual"  // Rate divided by the source's usual rate, or that of strangers at the target
+	Pages       Figure = "pages"        // different paths and queries, without assets
+	Logins      Figure = "logins"       // attempts to log in
+	Accounts    Figure = "accounts"     // user names tried; three passwords without a name count as one
+	Keys        Figure = "keys"         // users at a source, or addresses of a user or of an IPv6 network
+	UsersEach   Figure = "users_per_address"
+
+	// Shares of the requests.
+	Identified  Figure = "identified"
+	WithinLimit Figure = "within_limit" // a limit applied, and allowed them
+	Denied      Figure = "denied"
+	Errors      Figure = "errors"  // status 5xx
+	Missing     Figure = "missing" // not found or refused, beyond the domain's usual share
+	Writes      Figure = "writes"
+	Forms       Figure = "forms"    // writes to a form that is meant for people
+	Internal    Figure = "internal" // from a private address, or to the path of a probe
+	Browsers    Figure = "browsers"
+	Strangers   Figure = "strangers"
+	NewClients  Figure = "new_clients" // from clients that came with these requests
+	NewKeys     Figure = "new_keys"    // neither their user nor their address was known before
+	OnlyLogins  Figure = "only_logins" // from clients that do little but log in
+	Content     Figure = "content"     // reads of pages in folders that the usual clients visit
+	SamePaths   Figure = "same_paths"  // they repeat a path
+	OneEndpoint Figure = "one_endpoint"
+	Variety     Figure = "variety" // they do not repeat a page
+
+	// Other shares.
+	Failed          Figure = "failed"           // of the logins
+	Succeeded       Figure = "succeeded"        // of the logins, if the domain's statuses show that
+	InTurn          Figure = "in_turn"          // of the changes of key: those to a key that was not used yet
+	Crowd           Figure = "crowd"            // of all newcomers' requests at the target: those not from strangers
+	UsualRecognised Figure = "usual_recognised" // of the domain's usual requests: those not from strangers
+	UsualAssets     Figure = "usual_assets"
+	UsualLogins     Figure = "usual_logins"
+)
+
+// A Scope is a set of the kinds of suspect that a rule applies to.
+type Scope uint8
+
+// The kinds of suspect.
+const (
+	Source Scope = 1 << iota // an address or a network; a user if requests have no address
+	User                     // a user, at any address
+	Group                    // strangers that came together to one target
+)
+
+// A Rule raises an incident if all its bounds hold.
+type Rule struct {
+	Name      string  `json:"name"`
+	Finds     string  `json:"finds"`
+	Kind      string  `json:"kind"`
+	Severity  string  `json:"severity"`
+	Automatic bool    `json:"automatic"` // the evidence is strong enough for a response without an operator
+	Scope     Scope   `json:"-"`
+	Bounds    []Bound `json:"numbers"` // the first one is the size of the attack
+}
+
+// A Bound is the least or the greatest value of a figure.
+type Bound struct {
+	Name   string  `json:"name"`
+	Value  float64 `json:"value"`
+	Reason string  `json:"reason"`
+	Share  bool    `json:"-"` // it is at most 1
+	Figure Figure  `json:"-"`
+	upper  bool
+}
+
+func atLeast(f Figure, value float64, reason string) Bound {
+	share := value < 1 && f != MeanRate && f != ClientRate && f != TimesDomain
+	return Bound{Name: "min_" + string(f), Value: value, Reason: reason, Share: share, Figure: f}
+}
+
+func atMost(f Figure, share float64, reason string) Bound {
+	return Bound{Name: "max_" + string(f), Value: share, Reason: reason, Share: true, Figure: f, upper: true}
+}
+
+// Matches reports whether the figures of a suspect are within all bounds.
+func (r *Rule) Matches(scope Scope, figures map[Figure]float64) bool {
+	return r.Scope&scope != 0 && !slices.ContainsFunc(r.Bounds, func(b Bound) bool {
+		return b.upper && figures[b.Figure] > b.Value || !b.upper && figures[b.Figure] < b.Value
+	})
+}
+
+// With returns the rules after changes, in the order in which they are tried. The key "RULE" with the value 0
+// switches a rule off, and the key "RULE.BOUND" sets a number.
+func With(changes map[string]float64) (rules []Rule) {
+	for _, r := range defaults {
+		r.Bounds = slices.Clone(r.Bounds)
+		for i, b := range r.Bounds {
+			if value, ok := changes[r.Name+"."+b.Name]; ok {
+				r.Bounds[i].Value = value
+			}
+		}
+		if on, ok := changes[r.Name]; !ok || on != 0 {
+			rules = append(rules, r)
+		}
+	}
+	return rules
+}
