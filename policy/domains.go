@@ -3,6 +3,7 @@ package policy
 import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy/document"
+	"maps"
 )
 
 // Domains returns how many domains have a document. "*" counts as one.
@@ -36,6 +37,17 @@ func (s *Snapshot) DomainsByID() map[uint64]string {
 		names[bucket.DomainID(s.global.name)] = s.global.name
 	}
 	return names
+}
+
+// Detect returns a domain's changes of the rules of attack detection: those of "*", and over them its own.
+func (s *Snapshot) Detect(domain string) map[string]float64 {
+	changes := map[string]float64{}
+	for _, d := range [...]*domainPolicies{s.global, s.domains[domain]} {
+		if d != nil {
+			maps.Copy(changes, d.doc.Detect)
+		}
+	}
+	return changes
 }
 
 // Respond returns how attacks on a domain are answered: as its document says, else as that of "*" says,

@@ -1927,6 +1927,7 @@ components:
         proposal: {oneOf: [{$ref: "#/components/schemas/Proposal"}, {type: "null"}], description: "The response; null for a remark, and in a domain with respond: off."}
         domain: {type: string, description: "The domain of the checks."}
         state: {type: string, description: "open, ended, or false if an analyst has called it so."}
+        rule: {type: string, description: "The rule that raised it; absent if a node of release v0.3.0 did."}
     IncidentSubject:
       type: object
       description: "A value of an attribute."
@@ -1959,7 +1960,7 @@ components:
         action: {type: string, description: "deny refuses the subjects at the target; limit slows each client there."}
         state: {type: string, description: "proposed, refused, applied, undone or ended."}
         summary: {type: string, description: "What it does, in one sentence."}
-        reason: {type: string, description: "Why it was refused, or could not be applied."}
+        reason: {type: string, description: "Why it was refused, waits for an operator, or could not be applied."}
         emergency: {type: string, description: "The name of the emergency."}
         document: {type: string, description: "The emergency's document, in YAML."}
         seconds: {type: integer, description: "How long it lasts once it is applied: an hour at most."}
@@ -1967,6 +1968,7 @@ components:
         attack_checks: {type: integer, description: "The simulated checks of the attack."}
         attack_denied: {type: integer, description: "Those of them that it would have denied."}
         other_clients: {type: integer, description: "The other clients of the domain in the simulated time."}
+        others_unknown: {type: string, description: "Why it may hit more clients than others_hit says; absent if that count is complete."}
         others_hit: {type: integer, description: "Those of them that it would have denied at least once."}
         hit: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Up to 10 of those."}
     IncidentAnswer:

@@ -50,7 +50,9 @@ func TestDetect(t *testing.T) {
 	t.Parallel()
 	began := time.Date(2026, 3, 2, 12, 2, 0, 0, time.UTC)
 	log := file(t, "access.log", floodLog(began.Add(-2*time.Minute)))
-	weir(t, "detect", log).want(t, exitOK, "1 incident\n", "flood  ended", "client_ip "+flooder, "evidence", "proposed: Deny")
+	weir(t, "detect", log).want(t, exitOK, "1 incident\n", "flood  ended", "client_ip "+flooder, "evidence", "proposed: Limit",
+		"rule      flood: ", "victims   unknown")
+	weir(t, "security", "rules").want(t, exitOK, "flood  critical  flood  automatic", "min_rate")
 
 	r := weir(t, "detect", log, "-o", "json")
 	all := decode[incidentsJSON](t, r).Incidents
@@ -87,14 +89,17 @@ func TestSecurityCommands(t *testing.T) {
 	}
 	at("security list").want(t, exitOK, "no checks were judged yet")
 	flood := slices.Repeat([]*weirv1.CheckRequest{{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: flooder}}}}, 30)
+	checks := []*weirv1.CheckRequest{{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: "198.51.100.9"}}}}
 	rounds := func(rounds int) {
 		clock.Rounds(t.Context(), rounds, func() {
-			if _, err := n.Limiter.CheckBatch(t.Context(), &weirv1.CheckBatchRequest{Requests: flood}); err != nil {
+			if _, err := n.Limiter.CheckBatch(t.Context(), &weirv1.CheckBatchRequest{Requests: checks}); err != nil {
 				t.Fatal(err)
 			}
 		})
 		c.Agree(10 * time.Second)
 	}
+	rounds(6) // the usual traffic
+	checks = flood
 	rounds(3)
 	list := at("security list -o json")
 	if got, want := decode[any](t, list), getJSON(t, n, "incidents"); !reflect.DeepEqual(got, want) {
@@ -106,8 +111,8 @@ func TestSecurityCommands(t *testing.T) {
 	}
 	id := all[0].ID
 	at("security list --open").want(t, exitOK, id, "flood", "applied", "client_ip="+flooder)
-	at("security show "+id).want(t, exitOK, "evidence", "applied: Deny client_ip "+flooder, "shop")
-	at("check shop client_ip="+flooder).want(t, exitDenied, "incident-"+id)
+	at("security show "+id).want(t, exitOK, "evidence", "applied: Limit", "client_ip "+flooder, "shop")
+	at("check shop --hits 11 client_ip="+flooder).want(t, exitDenied, "incident-"+id)
 
 	at("security undo "+id).want(t, exitOK, "open", "undone")
 	rounds(4)

@@ -52,6 +52,8 @@ type Document struct {
 	LimitHistory []byte
 	// LimitBirths says of each limit when its counts began: see [NextBirths]. Set by the log too.
 	LimitBirths []byte
+	// Detect changes the rules of attack detection. "RULE" is 0 for off and 1 for on, and "RULE.NUMBER" is a number.
+	Detect map[string]float64
 
 	Warnings Problems // what is valid and probably not meant
 	Notes    Problems // what a reader may not expect of it

@@ -20,7 +20,7 @@ import (
 const maxLimits = 64
 
 var (
-	documentFields = []string{"domain", "clients", "respond", "templates", "policies"}
+	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
 	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free"}
 )
 
@@ -157,7 +157,8 @@ func (r *reader) root(d *Document, rest *strictyaml.Piece, listed bool) {
 	d.ClientAttribute = r.clients(fields["clients"])
 	r.readTemplates(fields["templates"])
 	f := fields["policies"]
-	d.Respond = r.respond(fields["respond"], !listed && f != nil && emptyList(f.Value))
+	empty := !listed && f != nil && emptyList(f.Value)
+	d.Respond, d.Detect = r.respond(fields["respond"], empty), r.detect(fields["detect"], empty)
 	switch {
 	case listed:
 	case f == nil:

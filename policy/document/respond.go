@@ -33,15 +33,20 @@ func (r *reader) respond(f *strictyaml.Field, empty bool) Respond {
 		r.Report(f.Value.GetToken(), f.Path, `want a word, not %s: write "off" in quotes, propose or apply`, f.Value.GetToken().Value)
 		return 0
 	}
-	if empty {
-		r.Report(f.Key, f.Path, "a document without policies is not kept, so this would have no effect: "+
-			"remove it, or add a policy, as {name: none, key: [], limits: unlimited, mode: off}")
-	}
+	r.needsPolicy(f, empty)
 	r.notForOldNodes(r.Problem(f.Key, f.Path, "leave respond out until the upgrade is finished"))
 	return Respond(r.word(f, respondNames[:], 0))
 }
 
-// diffRespond returns the entry for a change of respond, if there is one. Either document may be nil.
+// needsPolicy reports a field of a document that lists no policy.
+func (r *reader) needsPolicy(f *strictyaml.Field, empty bool) {
+	if empty {
+		r.Report(f.Key, f.Path, "a document without policies is not kept, so this would have no effect: "+
+			"remove it, or add a policy, as {name: none, key: [], limits: unlimited, mode: off}")
+	}
+}
+
+// diffRespond returns the entry for a change of respond or detect, if there is one. Either document may be nil.
 func diffRespond(domain string, old, new *Document) []PlanEntry {
 	text := func(d *Document) string {
 		if d == nil || d.Respond == 0 {
@@ -50,7 +55,9 @@ func diffRespond(domain string, old, new *Document) []PlanEntry {
 		return d.Respond.String()
 	}
 	var c changes
-	if c.add("respond", text(old), text(new)); c == nil {
+	c.add("respond", text(old), text(new))
+	c.add("detect", detectText(old), detectText(new))
+	if c == nil {
 		return nil
 	}
 	return []PlanEntry{{Domain: domain, Policy: WholeDocument, Action: Change, Changes: c}}

@@ -44,6 +44,9 @@ func StartEmergency(name string, lasts time.Duration, documents []state.Document
 		if err != nil {
 			return state.Change{}, err
 		}
+		if doc.Detect != nil {
+			return state.Change{}, fmt.Errorf("%w: an emergency cannot change detect: remove it, and use weir policy apply", state.ErrInvalid)
+		}
 		if doc.Respond != 0 {
 			return state.Change{}, fmt.Errorf("%w: an emergency cannot change respond: remove it, and use weir policy apply", state.ErrInvalid)
 		}

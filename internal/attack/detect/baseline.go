@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -18,7 +19,6 @@ const (
 	assetShare
 	wrongShare // not found or refused
 	errorShare
-	failedLoginRate
 	figureCount
 )
 
@@ -74,18 +74,23 @@ type usual struct {
 	Strangers  rates                 `json:"bare"`    // requests a second of strangers by shape; "" is all
 	Recognised float64               `json:"dressed"` // requests a second of the other clients
 	Folders    rates                 `json:"folders"` // the same by top folder
+	Traits     rates                 `json:"traits"`  // requests a second of all clients by trait
 	Seconds    float64               `json:"seconds"` // that these rates rest on
 	Habits     []habit               `json:"habits"`
 }
+
+func newUsual() usual { return usual{Strangers: rates{}, Folders: rates{}, Traits: rates{}} }
 
 func (u *usual) ready() bool { return u.Domain[requestRate].Lately.Count >= leastRounds }
 
 // learnTargets takes the hits of some seconds into the rates.
 func (u *usual) learnTargets(hits []*hit, seconds float64) {
 	strangers, folders, recognised := rates{}, rates{}, 0.0
-	for _, h := range hits {
+	var all, logins, failed, wrong float64
+	for _, h := range unnamed(hits) {
+		all, wrong = all+h.weight, wrong+h.weightIf(h.wrong())
+		logins, failed = logins+h.weightIf(h.login), failed+h.weightIf(h.login && h.refused())
 		switch rate := h.weight / seconds; {
-		case h.named:
 		case !h.from.stranger():
 			recognised += rate
 			folders[h.path.top] += rate
@@ -99,7 +104,11 @@ func (u *usual) learnTargets(hits []*hit, seconds float64) {
 	u.Recognised += (recognised - u.Recognised) * part
 	u.Strangers.blend(strangers, part)
 	u.Folders.blend(folders, part)
+	u.Traits.blend(rates{"all": all / seconds, "login": logins / seconds, "failed": failed / seconds, "wrong": wrong / seconds}, part)
 }
+
+// share returns the usual requests with one trait as a share of those with another.
+func (u *usual) share(trait, of string) float64 { return u.Traits[trait] / cmp.Or(u.Traits[of], 1) }
 
 // rates are requests a second by target.
 type rates map[string]float64

@@ -50,6 +50,7 @@ type Detector struct {
 	swept   int64
 
 	rounds  int64     // that were judged
+	met     int64     // when it had met the regular clients
 	stepped int64     // when the last one was
 	active  []*source // in this round
 	tally   tally
@@ -74,7 +75,7 @@ func New(cfg Config) *Detector {
 	return &Detector{
 		cfg: cfg, sources: map[key]*source{}, routes: map[string]*route{}, agents: map[string]*agent{},
 		rounds: firstRound, rules: rules.With(nil),
-		usual: usual{Strangers: rates{}, Folders: rates{}}, model: newModel(), claims: map[key]*incident{}, quiet: map[key]int64{},
+		usual: newUsual(), model: newModel(), claims: map[key]*incident{}, quiet: map[key]int64{},
 	}
 }
 
@@ -172,8 +173,9 @@ func (d *Detector) Step(now time.Time) []Incident {
 		d.outage.last = d.now
 	}
 
-	// Networks come first, so that one of them is one incident, and not one for each of its addresses.
-	slices.SortStableFunc(d.active, func(a, b *source) int { return a.key.net.Bits() - b.key.net.Bits() })
+	// Networks come first, so that one of them is one incident, and not one for each of its addresses. Users,
+	// whose Bits are -1, come last, so that an alarm is not also a remark.
+	slices.SortStableFunc(d.active, func(a, b *source) int { return cmp.Compare(uint(a.key.net.Bits()), uint(b.key.net.Bits())) })
 	d.compare(d.now)
 	for _, s := range d.active {
 		if !adjacent {
@@ -220,6 +222,7 @@ func (d *Detector) calmRound() {
 		d.outage.last = d.now
 	}
 	if d.rounds < firstRound+meetRounds {
+		d.met = d.now
 		for _, s := range d.active {
 			s.regular, s.pace = true, max(s.pace, s.now)
 		}

@@ -70,7 +70,7 @@ func flood(int) Event {
 	return Event{Addr: attacker, Agent: "curl/8.5.0", Method: "GET", Path: "/search"}
 }
 
-func TestRules(t *testing.T) {
+func TestSubjectsAndTargets(t *testing.T) {
 	const googlebot = "Mozilla/5.0 (compatible; Googlebot/2.1; +http://www.google.com/bot.html)"
 	crawl := func(impostor bool) func(int) Event {
 		return func(n int) Event {
@@ -140,19 +140,19 @@ func TestIncidentCountsItsAttackAndEnds(t *testing.T) {
 	s := newSite(0)
 	began, usual := s.now, s.usual.Domain[requestRate]
 	s.run(2*time.Minute, 400, flood)
-	learned := s.usual.Domain[requestRate].Lately.Count - usual.Lately.Count
+	learned := s.usual.Domain[requestRate].Lately.Value - usual.Lately.Value
 	s.run(time.Minute, 0, nil)
 	in := s.seen[0]
 	if len(s.seen) != 1 || in.Open || in.Checks != 4800 || !in.Since.Equal(began) || !in.Until.Equal(began.Add(2*time.Minute)) {
 		t.Errorf("got %+v, want one ended incident of 4800 checks in the 2 minutes from %v", s.seen, began)
 	}
-	if got := in.Detected.Sub(began); got != 2*Round || learned != 1 {
-		t.Errorf("detected after %v and learned from %v rounds, want 20s and the first round alone", got, learned)
+	if got := in.Detected.Sub(began); got != 2*Round || learned != 0 {
+		t.Errorf("detected after %v and the usual rate rose by %v, want 20s and 0", got, learned)
 	}
 }
 
-// On an API every client is bare, and some of the ordinary ones ask at the target too.
-func TestOrdinaryBareClientsStayOutOfAFlood(t *testing.T) {
+// On an API every client is a stranger, and some of the ordinary ones ask at the target too.
+func TestOrdinaryStrangersStayOutOfAFlood(t *testing.T) {
 	paths := []string{"/search", "/cart", "/orders", "/account", "/offers", "/help"}
 	for _, targets := range []int{1, len(paths)} {
 		s := &site{Detector: New(Config{}), random: rand.New(rand.NewPCG(3, 4)), now: time.Unix(1_800_000_000, 0)}

@@ -15,6 +15,7 @@ const most, farMost, nearlyAll = 0.5, 0.8, 0.9
 const (
 	dripRate   = 0.1  // logins a second below which guessing is a slow drip
 	leastUsual = 0.01 // requests a second that are assumed if fewer are usual
+	leastTypos = 0.01 // the share of logins that fail in any domain
 	triesEach  = 3    // passwords that a person tries for one account
 )
 
@@ -74,7 +75,7 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 		rules.WithinLimit: f.share(func(h *hit) bool { return h.withinLimit }),
 		rules.Denied:      f.share(func(h *hit) bool { return h.denied }),
 		rules.Errors:      f.share(func(h *hit) bool { return h.status >= 500 }),
-		rules.Missing:     max(f.share((*hit).wrong)-usual(wrongShare), 0),
+		rules.Missing:     max(f.share((*hit).wrong)-d.usual.share("wrong", "all"), 0),
 		rules.Writes:      f.share(func(h *hit) bool { return h.writes }),
 		rules.Forms:       f.share(func(h *hit) bool { return h.writes && h.path.form }),
 		rules.Internal:    f.share(func(h *hit) bool { return h.internal }),
@@ -88,7 +89,7 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 
 		rules.UsualRecognised: d.usual.Recognised / max(d.usual.Recognised+d.usual.Strangers[""], leastUsual),
 		rules.UsualAssets:     usual(assetShare),
-		rules.UsualLogins:     usual(loginRate) / max(usual(requestRate), leastUsual),
+		rules.UsualLogins:     d.usual.share("login", "all"),
 	}
 	if logins := f.share(func(h *hit) bool { return h.login }); logins > 0 {
 		nameless := f.share(func(h *hit) bool { return h.login && h.user == 0 && !h.path.token })
@@ -98,7 +99,7 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 		f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
 			return h.path.login && (f.scope != rules.Group || h.from.logins >= farMost*h.from.all)
 		})
-		if usual(failedLoginRate) > 0 { // some sites answer a wrong password with 200
+		if d.usual.share("failed", "login") >= leastTypos { // some sites answer a wrong password with 200
 			f.figures[rules.Succeeded] = f.share(func(h *hit) bool { return h.login && h.status > 0 && h.status < 400 }) / logins
 		}
 	}
@@ -135,7 +136,7 @@ func (d *Detector) evidence(f *finding) (all []Evidence) {
 	v, guesses, group := f.figures, family(f.kind) == CredentialStuffing, f.scope == rules.Group
 	add(f.kind == Flood, "requests a second", f.rate, f.usual)
 	add(f.severity == Info, "share that its limit allows", v[rules.WithinLimit], 1-usual(deniedShare))
-	add(guesses, "login attempts a minute", v[rules.Logins]/v[rules.Seconds]*60, usual(loginRate)*60)
+	add(guesses, "login attempts a minute", v[rules.Logins]/f.requests*v[rules.MeanRate]*60, usual(loginRate)*60)
 	add(guesses, "user names tried", float64(f.users), 1)
 	add(guesses, "forms sent", v[rules.Forms]*f.requests, 1)
 	add(f.kind == KeyRotation, "keys or addresses of one client", v[rules.Keys], 1)

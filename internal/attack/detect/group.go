@@ -94,8 +94,11 @@ func (d *Detector) examineGroup(g *gathering, f *finding, span int64) {
 	if span <= 2*round {
 		f.figures[rules.Strangers] = max(f.figures[rules.Strangers], f.figures[rules.SamePaths]) // no crawler repeats itself
 	}
-	if !d.match(f) || d.isRetry(f) || g.target == "" && family(f.kind) == CredentialStuffing {
+	if !d.match(f) || d.isRetry(f) {
 		return
+	}
+	if g.target == "" && f.kind != Flood && f.figures[rules.SamePaths] > 1-mainTarget {
+		return // the part that repeats a path is evaluated at its own target
 	}
 	if f.choose(g.target, span, d.now); len(f.members) >= groupClients || f.kind == Flood && len(f.members) > 1 {
 		d.raise(f, d.now)

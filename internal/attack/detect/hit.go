@@ -92,7 +92,7 @@ func newRoute(path string) *route {
 	last = last[strings.LastIndexByte(last, '/')+1:]
 	short := !r.asset && len(last) <= 20 // a longer name is the title of an article
 	r.login = short && hasWord(last, loginWords) && !strings.Contains(last, "author")
-	r.form = short && hasWord(last, formWords)
+	r.form = short && hasWord(lower, formWords)
 	r.probe = short && slices.ContainsFunc(probeWords, func(w string) bool { return strings.HasPrefix(strings.TrimLeft(last, "_"), w) })
 	r.token = strings.Contains(last, "token")
 	return r

@@ -19,7 +19,7 @@ func (d *Detector) examine(s *source, now int64) {
 	if !client && !s.key.net.IsValid() {
 		scope = rules.User
 	}
-	unchanged := s.fresh < len(s.hits)/8 && s.now < burstRound
+	unchanged := s.fresh < len(s.hits)/4 && s.now < burstRound
 	if unchanged || s.key.isNetwork() && !s.several || s.now >= burstRound && s.before < s.now/4 && s.fresh == len(s.hits) {
 		return // after a first burst, the next round tells whether it is a flood
 	}
@@ -36,6 +36,9 @@ func (d *Detector) examine(s *source, now int64) {
 			f.rate = s.rate() * float64(len(hits)) / float64(len(since(s.hits, now-span)))
 		}
 		d.measure(f, hits)
+		if len(hits) >= keptHits { // it has dropped older ones
+			f.figures[rules.Seconds] = float64((now - s.first) / second)
+		}
 		if s.key.isNetwork() && f.clients < sharedBy || !d.match(f) {
 			continue
 		}

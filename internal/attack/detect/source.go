@@ -58,6 +58,7 @@ func compareKeys(a, b key) int {
 
 const (
 	sourceHits = 256         // the most hits that a source keeps
+	keptHits   = 192         // of those, when it makes room
 	paceMemory = 30 * minute // over which its pace is learned
 	paceSlack  = 4           // up to so many times its pace, it has kept that pace
 )
@@ -110,7 +111,7 @@ func (s *source) add(h *hit, number int64) bool {
 		s.now, s.counted = 0, number
 	}
 	if len(s.hits) == sourceHits {
-		s.hits = slices.Delete(s.hits, 0, sourceHits/4)
+		s.hits = slices.Delete(s.hits, 0, sourceHits-keptHits)
 	}
 	s.several = s.several || len(s.hits) > 0 && s.hits[0].from != h.from
 	s.assets += h.weightIf(h.path.asset && (len(s.hits) == 0 || s.hits[len(s.hits)-1].path != h.path))

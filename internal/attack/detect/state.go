@@ -106,13 +106,20 @@ func (d *Detector) Save() []byte {
 	return text
 }
 
+// SavedAt returns the time of what [Detector.Save] returned.
+func SavedAt(text []byte) time.Time {
+	var s struct{ Now int64 }
+	_ = json.Unmarshal(text, &s) // a damaged save counts as the oldest
+	return timeOf(s.Now)
+}
+
 // Restore takes what [Detector.Save] returned. It is called before the first Add.
 func (d *Detector) Restore(text []byte) error {
-	s := saved{Usual: usual{Strangers: rates{}, Folders: rates{}}}
+	s := saved{Usual: newUsual()}
 	if err := json.Unmarshal(text, &s); err != nil {
 		return fmt.Errorf("restore detector of %q: %w", d.cfg.Domain, err)
 	}
-	if s.Usual.Strangers == nil || s.Usual.Folders == nil || slices.Contains(s.Open, nil) {
+	if s.Usual.Strangers == nil || s.Usual.Folders == nil || s.Usual.Traits == nil || slices.Contains(s.Open, nil) {
 		return fmt.Errorf("restore detector of %q: a part is null", d.cfg.Domain)
 	}
 	d.now, d.usual, d.open = s.Now, s.Usual, s.Open

@@ -5,9 +5,9 @@ const maxDistinct = 4096
 
 // A tally counts the requests of one round. Only the field all includes those that an alarm names.
 type tally struct {
-	all, requests, denied, logins, failedLogins, assets, wrong, failing float64
-	clients, networks                                                   set[key]
-	agents, paths                                                       set[uint32]
+	all, requests, denied, logins, assets, wrong, failing float64
+	clients, networks                                     set[key]
+	agents, paths                                         set[uint32]
 }
 
 type set[T comparable] map[T]struct{}
@@ -26,7 +26,6 @@ func (t *tally) add(h *hit, keys []key) {
 	if t.all += h.weight; h.named {
 		return
 	}
-	t.failedLogins += h.weightIf(h.login && h.refused())
 	t.requests += h.weight
 	t.denied += h.weightIf(h.denied)
 	t.logins += h.weightIf(h.login)
@@ -50,6 +49,6 @@ func (t *tally) figures() figures {
 		clientCount: float64(len(t.clients)), networkCount: float64(len(t.networks)),
 		agentCount: float64(len(t.agents)), pathCount: float64(len(t.paths)),
 		loginRate: t.logins / Round.Seconds(), assetShare: t.assets / all, wrongShare: t.wrong / all,
-		errorShare: t.failing / all, failedLoginRate: t.failedLogins / Round.Seconds(),
+		errorShare: t.failing / all,
 	}
 }

@@ -127,7 +127,7 @@ func (c *incident) takes(f *finding, target string) bool {
 		each = rate / float64(f.clients)
 	}
 	switch {
-	case !sameTarget && (!sameKind || family(c.Kind) == CredentialStuffing):
+	case !sameTarget && (!sameKind || family(c.Kind) == CredentialStuffing || f.kind != Flood && f.kind != c.Kind):
 		return false
 	case f.mark == nil && !first.isNetwork() && each > otherPace*usual, c.Clients == 1 && usual > otherPace*each:
 		return false
@@ -215,7 +215,7 @@ func (d *Detector) enlist(c *incident, s *source) {
 		d.claims[s.key], c.members[s.key], c.changed = c, 0, true
 	}
 	hits, next := s.hits, d.now
-	if len(hits) >= sourceHits*3/4 { // it may have dropped some
+	if len(hits) >= keptHits { // it may have dropped some
 		hits = since(d.history, s.first)
 	}
 	for _, h := range slices.Backward(hits) {
@@ -224,6 +224,8 @@ func (d *Detector) enlist(c *incident, s *source) {
 		}
 		switch {
 		case h.named || !s.made(h):
+		case c.Kind == Flood && c.Mark == nil && h.at < d.now-firstLook && h.from.first < max(d.met, d.now-newFor):
+			// The earlier requests of a known client are not a part of its flood.
 		case Targets(c.Target, h.path.text):
 			h.named, next = alarm, h.at
 			c.count(h)

@@ -50,14 +50,18 @@ func decodeBoard(text []byte) (*board, error) {
 	if err := json.Unmarshal(text, b); err != nil {
 		return nil, err
 	}
+	return b, b.unpack()
+}
+
+func (b *board) unpack() error {
 	for _, packed := range b.Packed {
 		m := &weirv1.Incident{}
 		if err := proto.Unmarshal(packed, m); err != nil {
-			return nil, err
+			return err
 		}
 		b.incidents, b.sums = append(b.incidents, m), append(b.sums, maphash.Bytes(seed, packed))
 	}
-	return b, nil
+	return nil
 }
 
 func (t *Tracker) current() *board {

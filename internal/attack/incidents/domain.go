@@ -17,6 +17,7 @@ import (
 
 // A Detector finds the attacks on one domain, as a [detect.Detector] does.
 type Detector interface {
+	Tune(changes map[string]float64)
 	Add(e *detect.Event)
 	Step(now time.Time) []detect.Incident
 	Quiet(subjects []detect.Subject, until time.Time)
@@ -127,12 +128,13 @@ func (j *judge) step(ctx context.Context, name string, d *domain, events []detec
 	var bytes int64
 	now, forget, quiet, wereOpen := j.now, d.forget, d.quiet, d.open
 	due := len(forget)+len(quiet) > 0 || now.Sub(d.saved) >= saveEvery
-	room := j.recentRoom
+	room, changes := j.recentRoom, j.cfg.Policies().Detect(name)
 	err := j.guard(ctx, d, func() {
 		d.recent.Room = room
 		if d.detector == nil {
 			d.detector = j.restore(name, former)
 		}
+		d.detector.Tune(changes)
 		for _, q := range quiet {
 			d.detector.Quiet(q.subjects, q.until)
 		}
@@ -173,12 +175,12 @@ func (j *judge) step(ctx context.Context, name string, d *domain, events []detec
 	return found, nil
 }
 
-// lastSave returns what a detector of a domain has saved, from this node or else from another.
+// lastSave returns the newest save of a domain's detector. That of this node may be from before a restart.
 func (j *judge) lastSave(ctx context.Context, name string) []byte {
 	saved, _ := j.answerSave(ctx, []byte(name))
-	if len(saved) == 0 {
+	if j.now.Sub(detect.SavedAt(saved)) > 2*saveEvery {
 		for _, b := range watch.AskRaw(ctx, j.asker, savedTopic, []byte(name), ask.Verbatim[[]byte]().Decode).Of {
-			if len(b) > len(saved) {
+			if detect.SavedAt(b).After(detect.SavedAt(saved)) {
 				saved = b
 			}
 		}

@@ -20,7 +20,7 @@ type erasure struct {
 	subject detect.Subject
 }
 
-// Forget erases a label from this node's sample and incidents, and returns in how many incidents it was. Saved
+// Forget erases a label from this node's sample, incidents and disk, and returns in how many incidents it was. Saved
 // baselines are dropped. The leader's detectors forget the label at the start of the next round, and save anew.
 func (t *Tracker) Forget(domains []string, attribute, label string) (erased int) {
 	e, s := erasure{domains, detect.Subject{Attribute: attribute, Value: label}}, t.sampler
@@ -32,6 +32,7 @@ func (t *Tracker) Forget(domains []string, attribute, label string) (erased int)
 	}
 	s.asking.Unlock()
 
+	defer t.store()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.forgotten) <= maxErasures {

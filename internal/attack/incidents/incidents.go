@@ -2,8 +2,8 @@
 //
 // Each node keeps a sample of its checks. Once a round the leader gathers the samples, feeds a detector for each
 // domain, starts and ends the emergencies that answer its alarms, and hands the incidents and the detectors'
-// baselines to all members. So any node lists incidents, and the next leader goes on with them. All of that is in
-// memory only. The emergencies are in the replicated log, and end by themselves.
+// baselines to all members. So any node lists incidents, and the next leader goes on with them. Each member also
+// keeps them in its data directory. The emergencies are in the replicated log, and end by themselves.
 package incidents
 
 import (
@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -33,6 +34,7 @@ type Store interface {
 type Config struct {
 	watch.Config
 	Store    Store
+	Dir      statefile.Dir
 	Recorder *audit.Recorder
 	Detector func(detect.Config) Detector // nil = detect.New
 }
@@ -59,6 +61,9 @@ type Tracker struct {
 	stuck   atomic.Int32        // calls of detectors that are overdue
 	warned  atomic.Int64        // when a domain without room was last logged
 
+	file    *statefile.File
+	storing sync.Mutex // keeps an older state from overwriting a newer one
+
 	turn  chan struct{} // holds an element while judge is in use
 	judge *judge        // nil unless this node leads
 
@@ -79,6 +84,8 @@ func New(cfg Config) *Tracker {
 	t := &Tracker{cfg: cfg, board: &board{}, saves: map[string][]byte{}, turn: make(chan struct{}, 1)}
 	t.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	t.sampler = newSampler(int(cfg.Memory / 128 * 7))
+	t.file = cfg.Dir.File(fileName, fileVersion)
+	t.file.Load(t.load)
 	t.register()
 	cfg.Members.Handle(sampleTopic, t.answerSample)
 	cfg.Members.Handle(boardTopic, t.answerBoard)
@@ -92,13 +99,19 @@ func New(cfg Config) *Tracker {
 	return t
 }
 
-// Run calls [Tracker.Round] once a round until ctx ends. Then the streams end too.
+// Run calls [Tracker.Round] once a round until ctx ends. Then the streams end too. It writes the state file once a
+// minute, and at its end.
 func (t *Tracker) Run(ctx context.Context) {
-	for _, driven := t.cfg.Clock.(driver); ; {
+	defer t.store()
+	_, driven := t.cfg.Clock.(driver)
+	for rounds := 1; ; rounds++ {
 		select {
 		case <-clock.Beat(detect.Round):
 			if !driven {
 				t.Round(ctx)
+			}
+			if rounds%int(saveEvery/detect.Round) == 0 {
+				t.store()
 			}
 		case <-ctx.Done():
 			t.mu.Lock()

@@ -38,6 +38,7 @@ type rig struct {
 	subjects []detect.Subject
 	since    time.Time
 	quiet    bool
+	weak     bool // the evidence
 	trouble  func()
 	weights  map[string]int // by path
 	events   int
@@ -128,6 +129,7 @@ func (d detector) Add(e *detect.Event) {
 }
 func (d detector) Quiet([]detect.Subject, time.Time) { d.quiet = true }
 func (detector) Forget(detect.Subject)               {}
+func (detector) Tune(map[string]float64)             {}
 func (detector) Bytes() int64                        { return 0 }
 func (detector) Save() []byte                        { return []byte("saved") }
 func (detector) Restore([]byte) error                { return nil }
@@ -141,6 +143,7 @@ func (d detector) Step(now time.Time) []detect.Incident {
 	}
 	return []detect.Incident{{
 		ID: id, Kind: detect.Flood, Severity: detect.Critical, Since: d.since, Until: now, Open: true, Subjects: d.subjects,
+		Automatic: !d.weak,
 	}}
 }
 
@@ -216,6 +219,24 @@ func TestOnlyApplyStartsAResponse(t *testing.T) {
 			r.want(t, want)
 		})
 	}
+}
+
+func TestWeakEvidenceWaitsForAnOperator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.weak = true
+		r.rounds(t, 3)
+		r.attack(attacker)
+		r.rounds(t, 7)
+		r.want(t, "open proposed")
+		ctx := auth.WithCaller(t.Context(), &auth.Caller{Name: "op", Scope: auth.Scope{"shop"}})
+		if _, err := r.members[1].Apply(ctx, &weirv1.AnswerIncidentRequest{Id: id}); err != nil {
+			t.Fatal(err)
+		}
+		r.attack("203.0.113.8") // the response is not widened
+		r.rounds(t, 7)
+		r.want(t, "open applied", "op start incident-"+id)
+	})
 }
 
 func TestResponsesLeaveRoomForOperators(t *testing.T) {

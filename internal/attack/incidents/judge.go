@@ -49,7 +49,8 @@ type incident struct {
 	*weirv1.Incident
 	found           *detect.Incident // as its detector has last named it; nil unless it is open
 	seen, simulated time.Time
-	covered         int // how many subjects it had when its response began
+	covered         int    // how many subjects it had when its response began
+	target          string // and which target
 }
 
 func (c *incident) subjects() (all []detect.Subject) {

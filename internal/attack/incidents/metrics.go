@@ -28,7 +28,12 @@ func (t *Tracker) register() {
 		m.responses.WithLabelValues(action, modePropose)
 		m.responses.WithLabelValues(action, modeApply)
 	}
-	all := []prometheus.Collector{m.incidents, m.responses}
+	all := []prometheus.Collector{m.incidents, m.responses, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "weir_responses_active", Help: "Responses to attacks that are in force.",
+	}, func() float64 {
+		_, responses, _ := t.running("", "")
+		return float64(responses)
+	})}
 	for _, severity := range severities {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "weir_incidents_open", Help: "Incidents that go on; 0 at all nodes but the leader.",

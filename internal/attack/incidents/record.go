@@ -23,8 +23,9 @@ const (
 	maxRecord   = recordHead + recordTexts + bounds.MaxName + (recordTexts-1)*label.MaxValue
 )
 
-// The flags. The two lowest bits are a place in userAttributes.
-const flagDenied, flagImpostor = 4, 8
+// The flags. The two lowest bits are a place in userAttributes. Nodes of v0.3.0 never set flagNoLimit, so the checks
+// that they allow count as within a limit.
+const flagDenied, flagImpostor, flagNoLimit = 4, 8, 16
 
 var (
 	userAttributes = [4]string{detect.User, "client", "api_key"}
@@ -40,6 +41,9 @@ func appendRecord(b []byte, c *tap.Check, at, weight int64) []byte {
 	user := userAttributes[flags]
 	if !c.Verdict.Allowed && c.Verdict.Reason != limiter.Unavailable {
 		flags |= flagDenied
+	}
+	if c.Verdict.Reason == limiter.NoPolicy {
+		flags |= flagNoLimit
 	}
 	if c.Impostor() {
 		flags |= flagImpostor
@@ -100,7 +104,8 @@ func (r *record) event() detect.Event {
 	e := detect.Event{
 		At: int64(wire.Uint64(r.all)), Weight: int(wire.Uint32(r.all[8:])), Query: wire.Uint32(r.all[12:]),
 		Status: int(wire.Uint16(r.all[16:])), Denied: flags&flagDenied != 0, Impostor: flags&flagImpostor != 0,
-		User: string(r.texts[2]), Agent: string(r.texts[3]), Method: string(r.texts[4]), Path: string(r.texts[5]),
+		WithinLimit: flags&(flagDenied|flagNoLimit) == 0,
+		User:        string(r.texts[2]), Agent: string(r.texts[3]), Method: string(r.texts[4]), Path: string(r.texts[5]),
 	}
 	if e.User != "" {
 		e.UserAttribute = userAttributes[flags&3]

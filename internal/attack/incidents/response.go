@@ -135,7 +135,7 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	runs, left := was.GetState() == applied, was.GetUntil().AsTime().Sub(j.now)
 	renew := runs && left < 2*detect.Round
 	// The first seconds of an attack often show too little of it.
-	retry := was.GetState() == respond.Refused && j.now.Sub(c.GetDetected().AsTime()) < time.Minute
+	retry := !runs && was.GetReason() != "" && j.now.Sub(c.GetDetected().AsTime()) < time.Minute
 	if runs && mode != document.RespondApply || !renew && !retry && j.now.Sub(c.simulated) < simulateEvery-time.Second {
 		return // what an operator has applied stays as it is
 	}
@@ -146,9 +146,11 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	case runs && p.GetState() == respond.Refused:
 		was.Reason = "it stays as it is, since a new proposal was refused: " + p.GetReason()
 		return
+	case runs && p.GetReason() != "":
+		return // only an operator may change or renew it
 	case runs && !renew && p.GetDocument() == was.GetDocument():
 		return
-	case runs && !renew && p.GetAction() == respond.Limit && was.GetAction() == respond.Limit && len(c.found.Subjects) <= c.covered:
+	case runs && !renew && p.GetAction() == respond.Limit && len(c.found.Subjects) <= c.covered && c.found.Target == c.target:
 		return // its count differs a little each time
 	case !runs:
 		c.Proposal = p
@@ -159,7 +161,7 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 			j.metrics.responses.WithLabelValues(p.GetAction(), modePropose).Inc()
 		}
 	}
-	if mode != document.RespondApply || p.GetState() != respond.Proposed {
+	if mode != document.RespondApply || p.GetState() != respond.Proposed || p.GetReason() != "" {
 		return
 	}
 	if !runs || renew {
@@ -219,7 +221,7 @@ func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, last
 		j.metrics.responses.WithLabelValues(p.GetAction(), modeApply).Inc()
 	}
 	inForce(p, started)
-	c.Proposal, c.covered = p, len(c.subjects())
+	c.Proposal, c.covered, c.target, p.Reason = p, len(c.subjects()), c.GetTarget().GetPath(), ""
 	j.cfg.Logger.Warn("response applied", "incident", c.GetId(), "domain", c.GetDomain(), "action", p.GetAction(), "emergency", name)
 	if gone, _ := j.end(ctx, old, by); gone { // an operator has undone it meanwhile; settle ends whatever is left
 		j.mark(c, undone)

@@ -19,6 +19,9 @@ func Incident(domain string, in *detect.Incident) *weirv1.Incident {
 	if in.Open {
 		out.State = "open"
 	}
+	if in.Rule != "" {
+		out.Rule = new(in.Rule)
+	}
 	if in.Target != "" {
 		out.Target.Path = new(valid(in.Target))
 	}

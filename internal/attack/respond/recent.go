@@ -3,6 +3,7 @@ package respond
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ const (
 	maxRoom     = slots * 256 << 10
 	eventBytes  = 200 // of a kept event and its index, without its texts
 	perClient   = 8   // events of one client in a round
+	perAddress  = 64  // the same if it has several users
 	maxFollowed = 16  // incidents
 )
 
@@ -47,6 +49,7 @@ type slot struct {
 	clients map[client][]int // places in events
 	bytes   int
 	mask    uint32 // a client is kept if its hash has none of these bits
+	partial bool   // clients may be missing: the events were a sample, or an address had too many users
 	// suspects are kept whatever their hash is: the first client of each incident that is followed.
 	suspects []client
 	extra    int // the part of bytes that suspects take, beside the room of the sample
@@ -57,6 +60,9 @@ func (r *Recent) Follow(incidents []detect.Incident) {
 	r.followed = nil
 	for i := range incidents {
 		in := &incidents[i]
+		if !in.Open && in.Automatic && len(in.Subjects) > 0 && in.Subjects[0].Attribute == detect.ClientIP {
+			r.drop(in, in.Since.UnixNano()) // an attack does not make its clients known ones
+		}
 		if in.Open && in.Severity != detect.Info && len(in.Subjects) > 0 && len(r.followed) < maxFollowed {
 			r.followed = append(r.followed, followed{subjects: newSubjects(in), target: in.Target})
 		}
@@ -77,6 +83,7 @@ func (r *Recent) Add(e *detect.Event) {
 			}
 		}
 	}
+	s.partial = s.partial || e.Weight > 1
 	room := min(cmp.Or(r.Room, maxRoom), maxRoom) / slots
 	for s.add(e); int64(s.bytes-s.extra) > room && s.mask < 1<<31; {
 		events := s.events
@@ -96,8 +103,10 @@ func (s *slot) add(e *detect.Event) {
 	places := s.clients[id]
 	for i, at := range places {
 		k := &s.events[at]
-		if i == perClient-1 || k.Path == e.Path && k.User == e.User && k.Agent == e.Agent && k.Status == e.Status {
+		alike := k.Path == e.Path && k.Agent == e.Agent && k.Status == e.Status
+		if i == perAddress-1 || k.User == e.User && (alike || i >= perClient-1) {
 			k.Weight += int(weight(e))
+			s.partial = s.partial || k.User != e.User
 			return
 		}
 	}
@@ -148,21 +157,26 @@ func (r *Recent) window(now time.Time) iter.Seq[*slot] {
 
 // Forget erases the events that have a subject.
 func (r *Recent) Forget(subject detect.Subject) {
-	erased := newSubjects(&detect.Incident{Subjects: []detect.Subject{subject}})
+	r.drop(&detect.Incident{Subjects: []detect.Subject{subject}}, math.MinInt64)
+	r.followed = nil
+}
+
+// drop removes the events of an incident's subjects from a time on.
+func (r *Recent) drop(in *detect.Incident, since int64) {
+	erased := newSubjects(in)
 	for i := range r.slots {
 		s := &r.slots[i]
 		events := slices.DeleteFunc(s.events, func(e detect.Event) bool {
 			has, _ := erased.have(&e)
-			return has
+			return has && e.At >= since
 		})
 		mask := s.mask // all that is left stays, suspects too
-		*s = slot{round: s.round, clients: map[client][]int{}}
+		*s = slot{round: s.round, partial: s.partial, clients: map[client][]int{}}
 		for j := range events {
 			s.add(&events[j])
 		}
 		s.mask = mask
 	}
-	r.followed = nil
 }
 
 // Bytes returns about how much memory r holds.

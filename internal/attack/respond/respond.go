@@ -5,8 +5,10 @@
 package respond
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/internal/attack/detect"
@@ -39,14 +41,26 @@ const (
 	floodUnseen = time.Minute
 )
 
+// Why a proposal may hit more clients than it has counted.
+const (
+	unknownSample = "only a sample of the requests was simulated"
+	unknownPeople = "requests without a user do not show how many people share an address"
+)
+
 // Propose returns the answer to an incident, simulated on the [Window] before now. It returns nil for an incident of
-// severity info. A proposal that is refused has a reason and no document.
+// severity info. A proposal that is refused has a reason and no document. One that is proposed has a reason if
+// only an operator may apply it.
 func (r *Recent) Propose(domain string, in *detect.Incident, now time.Time) *weirv1.Proposal {
 	var mask uint32
+	var partial bool
 	for s := range r.window(now) {
-		mask |= s.mask
+		mask, partial = mask|s.mask, partial || s.partial
 	}
-	return propose(domain, in, r.Events(now), func(c client) bool { return c.hash()&mask == 0 })
+	p := propose(domain, in, r.Events(now), func(c client) bool { return c.hash()&mask == 0 })
+	if p != nil && (mask != 0 || partial) {
+		p.OthersUnknown = new(unknownSample)
+	}
+	return p
 }
 
 func propose(domain string, whole *detect.Incident, events []detect.Event, sampled func(client) bool) *weirv1.Proposal {
@@ -63,30 +77,64 @@ func propose(domain string, whole *detect.Incident, events []detect.Event, sampl
 	if reason := t.proxy(); reason != "" {
 		return refuse(&weirv1.Proposal{Action: Deny}, reason)
 	}
-	if r.attribute == detect.Path { // a denial would close the path to everyone
-		return limit(r, t)
+	p := mildest(r, t)
+	if t.matching(func(r request) bool { return r.User == "" || t.guesses }) {
+		p.OthersUnknown = new(unknownPeople)
 	}
-	if t.wide { // a limit does no harm to an ordinary client among the subjects
-		slower := limit(r, t)
-		if slower.GetState() == Proposed || !t.knowsBefore() {
-			return slower
-		}
-		r.key = ""
-		return try(r, t, Deny, 0)
+	if why := t.needsOperator(in, p); why != "" && p.GetState() == Proposed {
+		p.Reason = "it waits for an operator, since " + why
 	}
-	denial := try(r, t, Deny, 0)
-	if denial.GetOthersHit() > t.tolerated() {
-		if slower := limit(r, t); slower.GetState() == Proposed {
-			return slower
-		}
-	}
-	return denial
+	return p
 }
 
-// limit proposes twice what the other clients ask for in a minute, without the busiest 1 % of them.
-func limit(r *rule, t *traffic) *weirv1.Proposal {
+// mildest tries a limit that fits all ordinary clients of the target, one that fits those among the subjects, and a
+// denial. It returns the first one that hits the fewest others and, if any does, stops most of the attack.
+func mildest(r *rule, t *traffic) *weirv1.Proposal {
+	all := []*weirv1.Proposal{limit(r, t, max(t.usualPeak(true, t.tolerated()), t.usualPeak(false, 0)))}
+	if p := all[0]; p.GetState() == Proposed && p.GetOthersHit() == 0 && shortfall(p) == 0 {
+		return p
+	}
+	all = append(all, limit(r, t, t.usualPeak(false, t.tolerated())))
+	// A denial would close a path to everyone, and shut out any ordinary client among those of a distributed flood.
+	if r.attribute != detect.Path && (!t.wide || all[1].GetState() == Refused && t.knowsBefore()) {
+		r.key = ""
+		all = append(all, try(r, t, Deny, 0))
+	}
+	last := all[len(all)-1]
+	if all = slices.DeleteFunc(all, func(p *weirv1.Proposal) bool { return p.GetState() == Refused }); len(all) == 0 {
+		return last
+	}
+	return slices.MinFunc(all, func(a, b *weirv1.Proposal) int {
+		return cmp.Or(cmp.Compare(a.GetOthersHit(), b.GetOthersHit()), cmp.Compare(shortfall(a), shortfall(b)))
+	})
+}
+
+// shortfall returns how many more requests a proposal must deny to stop four fifths of the attack.
+func shortfall(p *weirv1.Proposal) uint64 {
+	return max(p.GetAttackChecks()*4/5, p.GetAttackDenied()) - p.GetAttackDenied()
+}
+
+// needsOperator returns why a proposal must not be applied automatically, or "".
+func (t *traffic) needsOperator(in *detect.Incident, p *weirv1.Proposal) string {
+	switch {
+	case !in.Automatic:
+		return "the evidence is not strong enough"
+	case t.matching(func(r request) bool { return r.Internal() }):
+		return "it covers a private address or the path of a probe"
+	case t.carriedMost():
+		return "its subjects carried most of the served traffic before the incident"
+	case p.GetOthersHit() > 0:
+		return "it would hit other clients"
+	case t.wide && p.GetAction() == Deny:
+		return "it denies many addresses that each send little"
+	}
+	return ""
+}
+
+// limit proposes twice a peak of requests in a minute.
+func limit(r *rule, t *traffic, peak uint64) *weirv1.Proposal {
 	r.key = t.key()
-	p := try(r, t, Limit, max(leastLimit, 2*t.usualPeak()))
+	p := try(r, t, Limit, max(leastLimit, 2*peak))
 	if p.GetState() == Proposed && p.GetAttackDenied()*5 < p.GetAttackChecks() {
 		return refuse(p, "a limit that ordinary clients stay under would deny less than a fifth of the attack")
 	}
@@ -105,7 +153,7 @@ func try(r *rule, t *traffic, action string, count uint64) *weirv1.Proposal {
 	}
 	t.simulate(snapshot, r.domain, count, p)
 	switch {
-	case p.GetOthersHit() > t.tolerated():
+	case p.GetOthersHit() > t.tolerated()+t.known && !t.rotation:
 		return refuse(p, fmt.Sprintf("it would hit %d of the domain's %d other clients, which is more than 1 %%",
 			p.GetOthersHit(), p.GetOtherClients()))
 	case p.GetAttackChecks() == 0:

@@ -32,13 +32,13 @@ func scene(attribute, value, from string) (*detect.Incident, []detect.Event) {
 func TestPropose(t *testing.T) {
 	const far = "203.0.113.7"
 	for _, tt := range []struct{ attribute, value, from, want string }{
-		{"client_ip", far, far, "deny proposed 5000/5000 0/200"},
+		{"client_ip", far, far, "limit proposed 4990/5000 0/200"},
 		{"client_ip", "198.51.100.0/24", "198.51.100.250", "limit proposed 4990/5000 0/200"},
 		{"path", "/a/b", far, "limit proposed 4990/5000 0/200"},
 		{"client_ip", "10.0.0.1", "10.0.0.1", "deny refused 0/0 0/0"},
-		{"user_agent", "*", far, "deny proposed 5000/5000 0/200"},
-		{"user_agent", `1\**" ], #: {a:b}\`, far, "deny proposed 5000/5000 0/200"},
-		{"user_agent", "a\n\x1b\x00\u202e😀\\", far, "deny proposed 5000/5000 0/200"},
+		{"user_agent", "*", far, "limit proposed 4990/5000 0/200"},
+		{"user_agent", `1\**" ], #: {a:b}\`, far, "limit proposed 4990/5000 0/200"},
+		{"user_agent", "a\n\x1b\x00\u202e😀\\", far, "limit proposed 4990/5000 0/200"},
 		{"user_agent", "10.0.0.0/8", far, "deny refused 0/0 0/0"},
 		{"user_agent", "\xff", far, "deny refused 0/0 0/0"},
 		{"user_agent", "#0123456789ab", far, "deny refused 0/0 0/0"},
@@ -61,6 +61,33 @@ func TestUsersBehindAnAddressAreOthers(t *testing.T) {
 	}
 	if p := respond.Propose("d", in, events); p.State != respond.Refused || p.OthersHit != 12 || len(p.Hit) != 10 {
 		t.Errorf("got %v, want a refusal for 12 users", p)
+	}
+}
+
+func TestVictimsAndWhoMayApply(t *testing.T) {
+	const far = "203.0.113.7"
+	user := func(name string) detect.Event { e := event(far, 6, 1); e.User = name; return e }
+	probe := event(far, 6, 1)
+	probe.Path = "/a/healthz"
+	for _, tt := range []struct {
+		name         string
+		beside       []detect.Event
+		want, reason string
+	}{
+		{"a flood alone", nil, "limit proposed 0", ""},
+		{"a new user at its address", []detect.Event{user("a")}, "limit proposed 1", "hit other clients"},
+		{"three of them", []detect.Event{user("a"), user("b"), user("c")}, "deny refused 3", "more than 1 %"},
+		{"an address that was known", []detect.Event{event(far, -30, 5)}, "limit proposed 1", "hit other clients"},
+		{"a probe", []detect.Event{probe}, "limit proposed 0", "probe"},
+		{"a proxy", []detect.Event{event(far, -30, 700)}, "limit proposed 1", "most of the served traffic"},
+	} {
+		in, events := scene("client_ip", far, far)
+		in.Automatic = true
+		p := respond.Propose("d", in, append(events, tt.beside...))
+		got := fmt.Sprint(p.Action, " ", p.State, " ", p.OthersHit)
+		if got != tt.want || !strings.Contains(p.Reason, tt.reason) || tt.reason == "" && p.Reason != "" || p.OthersUnknown == nil {
+			t.Errorf("%s: got %v, want %s (%s) and an unknown count", tt.name, p, tt.want, tt.reason)
+		}
 	}
 }
 
@@ -89,8 +116,8 @@ func TestFloodIsSimulatedThoughClientsAreSampled(t *testing.T) {
 			r.Add(&flood)
 		}
 		p := respond.Propose("d", in, r.Events(since))
-		if p.State != respond.Proposed || p.AttackDenied != 2000 || p.OtherClients < 50 || r.Bytes() > 40<<10 {
-			t.Errorf("%s: got %v from %d bytes, want a denial of 2000 checks", from, p, r.Bytes())
+		if p.State != respond.Proposed || p.AttackDenied != 1990 || p.OtherClients < 50 || r.Bytes() > 40<<10 {
+			t.Errorf("%s: got %v from %d bytes, want 1990 checks denied", from, p, r.Bytes())
 		}
 	}
 }

@@ -18,7 +18,7 @@ type subjects struct {
 
 func newSubjects(in *detect.Incident) *subjects {
 	s := &subjects{
-		attribute: in.Subjects[0].Attribute, victims: in.Kind == detect.CredentialStuffing,
+		attribute: in.Subjects[0].Attribute, victims: in.Kind == detect.CredentialStuffing || in.Kind == detect.SlowDrip,
 		values: map[string]bool{}, networks: map[netip.Prefix]bool{},
 	}
 	for _, subject := range in.Subjects {

@@ -14,10 +14,12 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A client is an address, a user without one, or a user who was behind an address before the incident.
+// A client is an address, a user without one, or a user behind an address of the incident. What a subject did before
+// the incident counts as a client of its own, since somebody else may have done it.
 type client struct {
-	addr netip.Addr
-	user string
+	addr    netip.Addr
+	user    string
+	earlier bool
 }
 
 // conduct is what a client did in the last minutes.
@@ -25,11 +27,12 @@ type conduct struct {
 	named, ordinary uint64 // requests that the incident names, and successful ones that it does not
 	before          bool   // it was active before the incident
 	single          bool   // a subject names it alone
+	resident        bool   // it shares an address with the attack: it is a user there, or was there before
 }
 
 // other reports whether a client is not taken for a part of the attack.
 func (c *conduct) other() bool {
-	return c.named == 0 || !c.single && (c.before || c.looksOrdinary())
+	return c.named == 0 || c.resident || !c.single && (c.before || c.looksOrdinary())
 }
 
 // looksOrdinary reports whether at least a quarter of a client's requests are ordinary.
@@ -38,19 +41,22 @@ func (c *conduct) looksOrdinary() bool { return 3*c.ordinary >= c.named }
 // A request is an event with its client.
 type request struct {
 	*detect.Event
-	by       *conduct
-	onTarget bool
-	matches  bool // it has a subject and the target
+	by                *conduct
+	suspect, onTarget bool // it has a subject; it has the target
+	matches           bool // it has both
 }
 
 // traffic is the last minutes of a domain, divided into an attack and the other clients.
 type traffic struct {
 	requests []request
 	others   uint64
+	known    uint64 // 1 if a subject was active before the incident: an operator may still answer its attack
 	since    int64
 	// wide says that the incident is a distributed flood of addresses. Its subjects may include ordinary clients, whose
 	// earlier requests then make it seem older than it is.
-	wide bool
+	wide     bool
+	guesses  bool // the users at the target are those whose passwords are tried
+	rotation bool // the users count both as the attack and as other clients: only an operator can tell which they are
 }
 
 func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
@@ -58,12 +64,16 @@ func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 	if t.wide = in.Kind == detect.DistributedFlood && subjects.attribute == detect.ClientIP && len(in.Subjects) > 1; t.wide {
 		t.since = max(t.since, in.Detected.Add(-floodUnseen).UnixNano())
 	}
-	residents := map[client]bool{}
+	t.guesses, t.rotation = subjects.victims, in.Kind == detect.KeyRotation
+	served, all := map[string]uint64{}, uint64(0) // requests of the subjects
 	for i := range events {
 		e := &events[i]
 		t.requests = append(t.requests, request{Event: e})
-		if e.At < t.since && e.User != "" && e.Status < 400 && subjects.attribute == detect.ClientIP {
-			residents[client{e.Addr, e.User}] = true
+		if has, _ := subjects.have(e); has {
+			all += weight(e)
+			if guess := t.guesses && e.At >= t.since && detect.Targets(in.Target, e.Path); e.User != "" && e.Status != 401 && !guess {
+				served[e.User] += weight(e)
+			}
 		}
 	}
 	clients := map[client]*conduct{}
@@ -71,14 +81,16 @@ func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 		r := &t.requests[i]
 		has, single := subjects.have(r.Event)
 		id := clientOf(r.Event)
-		if resident := (client{r.Addr, r.User}); has && residents[resident] {
-			id, single = resident, false
+		// A user who makes most of the subjects' requests is the attacker.
+		resident := has && served[r.User] > 0 && 2*served[r.User] <= all && subjects.attribute != userAttribute(r.Event)
+		if id.earlier = single && !t.wide && r.At < t.since && !r.Denied; resident {
+			id = client{user: r.User}
 		}
 		if clients[id] == nil {
-			clients[id] = &conduct{}
+			clients[id] = &conduct{resident: resident || id.earlier}
 		}
 		r.by, r.onTarget = clients[id], detect.Targets(in.Target, r.Path)
-		r.matches = has && r.onTarget
+		r.suspect, r.matches = has, has && r.onTarget
 		switch {
 		case r.At < t.since:
 			r.by.before = true
@@ -88,7 +100,10 @@ func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 			r.by.ordinary += weight(r.Event)
 		}
 	}
-	for _, c := range clients {
+	for id, c := range clients {
+		if id.earlier {
+			t.known = 1
+		}
 		if c.other() {
 			t.others++
 		}
@@ -110,6 +125,22 @@ func userAttribute(e *detect.Event) string { return cmp.Or(e.UserAttribute, dete
 // knowsBefore reports whether the last minutes reach back to before the attack.
 func (t *traffic) knowsBefore() bool {
 	return slices.ContainsFunc(t.requests, func(r request) bool { return r.by.before })
+}
+
+// matching reports whether any request that a proposal covers has a property.
+func (t *traffic) matching(has func(request) bool) bool {
+	return slices.ContainsFunc(t.requests, func(r request) bool { return r.matches && has(r) })
+}
+
+// carriedMost reports whether the subjects made most of the served requests before the incident, as a proxy does.
+func (t *traffic) carriedMost() bool {
+	bySuspects := map[bool]uint64{}
+	for _, r := range t.requests {
+		if r.At < t.since && r.Status < 400 && !r.Denied {
+			bySuspects[r.suspect] += weight(r.Event)
+		}
+	}
+	return bySuspects[true] > bySuspects[false]
 }
 
 // tolerated returns how many other clients a proposal may hit.
@@ -145,22 +176,23 @@ func (t *traffic) key() string {
 	return "{client_ip: ipv6/64}"
 }
 
-// usualPeak returns the most matching requests in a minute of any other client but the tolerated busiest.
-func (t *traffic) usualPeak() uint64 {
+// usualPeak returns the most requests in a minute of any other client but some of the busiest. It counts the
+// requests that match, or all at the target.
+func (t *traffic) usualPeak(wholeTarget bool, busiest uint64) uint64 {
 	type window struct {
 		by     *conduct
 		minute int64
 	}
 	counts, peaks := map[window]uint64{}, map[*conduct]uint64{}
 	for _, r := range t.requests {
-		if (r.matches || t.wide && r.onTarget) && r.by.other() {
+		if (r.matches || wholeTarget && r.onTarget) && r.by.other() {
 			w := window{r.by, r.At / int64(time.Minute)}
 			counts[w] += weight(r.Event)
 			peaks[r.by] = max(peaks[r.by], counts[w])
 		}
 	}
 	sorted := slices.Sorted(maps.Values(peaks))
-	if at := len(sorted) - 1 - int(t.tolerated()); at >= 0 {
+	if at := len(sorted) - 1 - int(busiest); at >= 0 {
 		return sorted[at]
 	}
 	return 0
@@ -175,6 +207,12 @@ func (t *traffic) simulate(s *policy.Snapshot, domain string, count uint64, p *w
 	var choice policy.Choice
 	var attributes []policy.Attribute
 	used, hit := map[window]uint64{}, map[*conduct]bool{}
+	attacked := map[netip.Addr]bool{}
+	for _, r := range t.requests {
+		if r.matches && r.Addr.IsValid() && !r.by.other() {
+			attacked[r.Addr] = true
+		}
+	}
 	for _, r := range t.requests {
 		attributes = appendAttributes(attributes[:0], r.Event)
 		s.Choose(policy.Facts{Now: r.At}, domain, attributes, &choice)
@@ -184,11 +222,12 @@ func (t *traffic) simulate(s *policy.Snapshot, domain string, count uint64, p *w
 			admitted := min(weight(r.Event), count-used[w])
 			used[w], denied = used[w]+admitted, weight(r.Event)-admitted
 		}
-		switch other := r.by.other(); {
-		case !other && r.matches && r.At >= t.since:
+		if (!r.by.other() || t.rotation) && r.matches && r.At >= t.since {
 			p.AttackChecks += weight(r.Event)
 			p.AttackDenied += denied
-		case other && denied > 0 && !hit[r.by]:
+		}
+		// A resident shares the bucket that the attack empties, whatever the order of their requests was.
+		if r.by.other() && (denied > 0 || r.by.resident && r.matches && attacked[r.Addr]) && !hit[r.by] {
 			if hit[r.by] = true; len(p.Hit) < shownHit {
 				p.Hit = append(p.Hit, subjectOf(r.Event))
 			}

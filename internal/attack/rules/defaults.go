@@ -9,6 +9,9 @@ var (
 	external    = atMost(Internal, 0.5, "Private addresses and probes are the operator's own.")
 	noCrowd     = atMost(Crowd, 0.35, "Strangers who arrive among people are a part of that crowd.")
 	strangers   = atLeast(Strangers, 0.8, "People log in or load assets, and crawlers say what they are.")
+	standOut    = atLeast(UsualRecognised, 0.2, "A stranger stands out only among recognised clients.")
+	newClients  = atLeast(NewClients, 0.6, "Known clients that all ask more have had a release or an outage.")
+	repeats     = atLeast(PerClient, 3, "Clients that follow a link ask once or twice.")
 	onlyLogins  = atLeast(OnlyLogins, 0.7, "People go on to other requests after a login.")
 	mostlyFail  = atLeast(Failed, 0.6, "People mistype far fewer of their passwords.")
 	manyLogins  = atLeast(Logins, 24, "Somebody who has forgotten a password gives up sooner.")
@@ -65,6 +68,14 @@ var defaults = []Rule{{
 		aboveDomain, aboveUsual, samePaths, oneEndpoint, reads, external,
 	},
 }, {
+	Name: "botnet", Kind: "flood", Severity: "critical", Scope: Group,
+	Finds: "Many new strangers each repeat a few paths slowly, and together swamp the domain.",
+	Bounds: []Bound{
+		atLeast(Rate, 100, "Fewer requests a second may be an audience that polls."),
+		atLeast(TimesDomain, 8, "Slow clients are weaker evidence than fast ones."),
+		repeats, newClients, strangers, standOut, samePaths, external, noCrowd,
+	},
+}, {
 	Name: "failed-logins", Kind: "credential_stuffing", Severity: "warning", Scope: Source | Group,
 	Finds:  "Logins keep failing, slowly or for few accounts.",
 	Bounds: []Bound{manyLogins, mostlyFail, onlyLogins},
@@ -83,9 +94,14 @@ var defaults = []Rule{{
 	Finds: "New strangers repeat a few paths, far above the domain's usual rate.",
 	Bounds: []Bound{
 		atLeast(Rate, 10, "One ordinary program may send this many requests a second."),
-		atLeast(PerClient, 3, "Clients that follow a link ask once or twice."),
-		atLeast(NewClients, 0.6, "Known clients that all ask more have had a release or an outage."),
-		aboveDomain, aboveUsual, strangers, samePaths, external, noCrowd,
+		repeats, newClients, aboveDomain, aboveUsual, strangers, samePaths, external, noCrowd,
+	},
+}, {
+	Name: "wide-surge", Kind: "flood", Severity: "warning", Scope: Group,
+	Finds: "Very many new strangers each ask for the same path once or twice.",
+	Bounds: []Bound{
+		atLeast(Rate, 30, "A shared link brings fewer requests a second without assets."),
+		aboveDomain, newClients, strangers, standOut, oneEndpoint, samePaths, external, noCrowd,
 	},
 }, {
 	Name: "scanner", Kind: "enumeration", Severity: "warning", Scope: Source | Group,
@@ -118,16 +134,16 @@ var defaults = []Rule{{
 		atLeast(Pages, 80, "A person with cached assets reads fewer."),
 		atLeast(PerClient, 3, "The visitors in a crowd read a page or two."),
 		atLeast(Variety, 0.6, "A scraper reads each page once."),
-		atLeast(Content, 0.6, "Media, downloads and endpoints for machines are meant to be read in bulk."),
+		atLeast(Content, 0.4, "Media, downloads and endpoints for machines are meant to be read in bulk."),
 		atLeast(MeanRate, 0.05, "A slower crawler does no harm."),
-		atLeast(UsualRecognised, 0.2, "A stranger stands out only among recognised clients."), strangers, external,
+		standOut, strangers, external,
 	},
 }, {
 	Name: "form-abuse", Kind: "slow_drip", Severity: "warning", Scope: Source | Group,
 	Finds: "Strangers keep sending a form, such as a sign-up or a coupon.",
 	Bounds: []Bound{
 		atLeast(Requests, 30, "A person sends a form a few times."),
-		atLeast(Forms, 0.45, "A program may fetch the form before each try."), strangers, external, noCrowd,
+		atLeast(Forms, 0.45, "A program may fetch the form before each try."), standOut, strangers, external, noCrowd,
 	},
 }, {
 	Name: "slow-drip", Kind: "slow_drip", Severity: "warning", Scope: Group,

@@ -115,3 +115,11 @@ func With(changes map[string]float64) (rules []Rule) {
 	}
 	return rules
 }
+
+// Finds returns the sentence of a rule, or "" if this release has no such rule.
+func Finds(name string) string {
+	if i := slices.IndexFunc(defaults, func(r Rule) bool { return r.Name == name }); i >= 0 {
+		return defaults[i].Finds
+	}
+	return ""
+}

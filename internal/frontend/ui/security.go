@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/attack/rules"
 	"github.com/weir-io/weir/internal/frontend/render"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -74,6 +75,9 @@ type incidentCard struct {
 func (c incidentCard) Name() string {
 	return strings.TrimSuffix(sentence(strings.ReplaceAll(c.GetKind(), "_", " ")), ".")
 }
+
+// Finds returns what the incident's rule looks for.
+func (c incidentCard) Finds() string { return rules.Finds(c.GetRule()) }
 
 // Tone returns the class of the severity's colour.
 func (c incidentCard) Tone() string {

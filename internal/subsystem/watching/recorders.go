@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/internal/attack/incidents"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/internal/watch/cost"
@@ -142,7 +143,10 @@ func (w *Watching) makeRecorders(changes *audit.Recorder) error {
 		Config: w.partConfig(accuracyShare), Offset: w.offsetOf, Epoch: func() uint64 { return uint64(m.Cluster.Table().Epoch) },
 	})
 	// Detection gets another Config.Memory, which it clamps to bounds of its own.
-	w.incidents = incidents.New(incidents.Config{Config: w.partConfig(100), Store: m.Store, Recorder: changes})
+	w.incidents = incidents.New(incidents.Config{
+		Config: w.partConfig(100), Store: m.Store, Recorder: changes,
+		Dir: statefile.Dir{Path: w.cfg.DataDir, Keys: w.cfg.DataKeys, Logger: w.cfg.Log},
+	})
 	return nil
 }
 

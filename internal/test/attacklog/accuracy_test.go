@@ -2,6 +2,7 @@ package attacklog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,7 +21,7 @@ import (
 )
 
 var (
-	seeds    = flag.String("seeds", "1-3", "run the detector on these seeds, as 1-20 or 3,7; from 2000 they are held out")
+	seeds    = flag.String("seeds", "", "run the detector on these seeds, as 1-20 or 3,7; from 2000 they are held out")
 	dump     = flag.String("dump", "", "write the logs, their labels and their attacks to this folder")
 	noStatus = flag.Bool("nostatus", false, "hide the status from the detector, as most live checks do")
 	calm     = flag.Bool("calm", false, "leave the attacks out of the generated logs")
@@ -43,8 +44,9 @@ func TestAccuracyOnAPILogs(t *testing.T) { wantAccuracy(t, "api-", GenerateAPI) 
 
 func wantAccuracy(t *testing.T, name string, generate func(seed uint64) *Log) {
 	t.Helper()
+	t.Parallel()
 	var r Report
-	for _, seed := range chosenSeeds(t) {
+	for _, seed := range chosenSeeds(t, "1-3") {
 		log := generate(seed)
 		write(t, log, fmt.Sprint(name, seed))
 		r.Add(log.Judge(incidentsOf(log)))
@@ -72,7 +74,7 @@ func TestAccuracyOnRealLog(t *testing.T) {
 // The real log may raise two alarms by itself, which count as wrong in every run.
 func TestAccuracyOnRealLogWithAttacks(t *testing.T) {
 	var r Report
-	chosen, lines := chosenSeeds(t), realLines(t)
+	chosen, lines := chosenSeeds(t, "1-3"), realLines(t)
 	for _, seed := range chosen {
 		log := Lay(seed, lines)
 		write(t, log, fmt.Sprint("real-", seed))
@@ -108,9 +110,10 @@ func incidentsOf(log *Log) []detect.Incident {
 	return slices.Collect(maps.Values(latest))
 }
 
-func chosenSeeds(t *testing.T) (chosen []uint64) {
+// chosenSeeds returns those of -seeds, or else the usual ones.
+func chosenSeeds(t *testing.T, usual string) (chosen []uint64) {
 	t.Helper()
-	for part := range strings.SplitSeq(*seeds, ",") {
+	for part := range strings.SplitSeq(cmp.Or(*seeds, usual), ",") {
 		from, to, isRange := strings.Cut(part, "-")
 		if !isRange {
 			to = from

@@ -15,13 +15,14 @@ func TestAccuracyOnHeldOutKinds(t *testing.T) { wantNoHarm(t, true) }
 // and in each of the four forms at most one in ten may raise a warning.
 func wantNoHarm(t *testing.T, heldOut bool) {
 	t.Helper()
+	t.Parallel()
 	kinds := slices.DeleteFunc(Corpus(), func(k Traffic) bool { return k.HeldOut != heldOut })
 	forms := []struct {
 		name         string
 		status, user bool
 		warned       int
 	}{{name: "complete", status: true, user: true}, {name: "no status", user: true}, {name: "no user", status: true}, {name: "neither"}}
-	chosen := chosenSeeds(t)
+	chosen := chosenSeeds(t, "1")
 	for _, k := range kinds {
 		for _, seed := range chosen {
 			log := k.Log(seed)

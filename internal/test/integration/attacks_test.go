@@ -28,6 +28,8 @@ type attackedSite struct {
 	clock  *incidentstest.Clock
 	random *rand.Rand
 
+	customer int // checks a second of one identified client
+
 	others, othersDenied int
 }
 
@@ -44,6 +46,11 @@ func (s *attackedSite) rounds(n, attack int) (denied int) {
 				}
 				batch.Requests = append(batch.Requests, &weirv1.CheckRequest{Domain: "shop", Attributes: []*weirv1.Attribute{
 					{Key: "client_ip", Value: addr}, {Key: "path", Value: path},
+				}})
+			}
+			for range s.customer / len(s.Nodes) {
+				batch.Requests = append(batch.Requests, &weirv1.CheckRequest{Domain: "shop", Attributes: []*weirv1.Attribute{
+					{Key: "client_ip", Value: "192.0.2.1"}, {Key: "path", Value: "/search"}, {Key: "user", Value: "acme"},
 				}})
 			}
 			denied += s.check(n, batch)
@@ -127,7 +134,7 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	if m.GetKind() != "flood" || !named || m.GetProposal().GetOthersHit() != 0 || len(m.GetEvidence()) == 0 {
 		t.Errorf("got %v, want a flood of %s with evidence, and a response that hits nobody else", m, attacker)
 	}
-	if denied := s.rounds(1, attack); denied != 10*attack {
+	if denied := s.rounds(1, attack); denied < 10*attack-20 { // the limit admits 10 in each of two minutes
 		t.Errorf("%d of %d checks of the attack were denied", denied, 10*attack)
 	}
 	s.wantMetrics(`weir_incidents_open{severity="` + m.GetSeverity() + `"} 1`)
@@ -143,7 +150,7 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	if list, err := security.ListIncidents(ctx, &weirv1.ListIncidentsRequest{}); len(list.GetIncidents()) != 1 {
 		t.Errorf("ListIncidents = %v, %v; want one incident", list, err)
 	}
-	s.wantMetrics(`weir_incidents_total{kind="flood"} 1`, `weir_responses_total{action="deny",mode="apply"} 1`)
+	s.wantMetrics(`weir_incidents_total{kind="flood"} 1`, `weir_responses_total{action="limit",mode="apply"} 1`)
 	nodetest.Eventually(t, "the audit log has the start and the end", func() error {
 		_, text := send(t, s.Nodes[1], "GET /v1/audit?actor=weir:detector", "", "")
 		if !strings.Contains(text, "emergency.start") || !strings.Contains(text, "emergency.end") || !strings.Contains(text, m.GetId()) {
@@ -151,4 +158,45 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestDetectionOutlastsRestarts(t *testing.T) {
+	t.Parallel()
+	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2)), customer: 30}
+	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock, c.DataDir = s.clock, t.TempDir() })
+	const shop = "domain: shop\nrespond: apply\npolicies: [{name: all, key: [], limits: unlimited}]\n"
+	s.Apply(s.Nodes[0], shop)
+	want := func(when string, rules ...string) {
+		t.Helper()
+		list, err := weirv1.NewSecurityClient(s.Nodes[0].Conn).ListIncidents(t.Context(), &weirv1.ListIncidentsRequest{})
+		var got []string
+		for _, m := range list.GetIncidents() {
+			got = append(got, m.GetRule()+" "+m.GetProposal().GetState())
+		}
+		if err != nil || !slices.Equal(got, rules) || s.othersDenied > 0 {
+			t.Fatalf("%s: got %v, %v and %d ordinary checks denied; want %q and none", when, list, err, s.othersDenied, rules)
+		}
+	}
+	s.rounds(8, 0)
+	for _, n := range slices.Clone(s.Nodes) {
+		s.Restart(n)
+		s.WaitReady()
+		s.rounds(3, 0)
+	}
+	want("after a rolling restart")
+	s.rounds(3, 180)
+	want("after 30 s of a flood", "flood applied")
+	s.Apply(s.Nodes[0], shop+"detect: {flood: off}")
+	s.rounds(1, 0)
+	want("with its rule off", "flood ended")
+
+	old := slices.Clone(s.Nodes)
+	stopAll(t, s.Cluster)
+	for _, n := range old {
+		s.StartAgain(n)
+	}
+	s.WaitReady()
+	want("after a stop of all nodes", "flood ended")
+	s.rounds(3, 180) // without the baselines, this would be learned as the usual traffic
+	want("after 30 s of another flood", "heavy-flood applied", "flood ended")
 }

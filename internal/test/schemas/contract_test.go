@@ -214,6 +214,7 @@ func (s server) operations(t *testing.T) (all []string) {
 // flood returns the id of an incident that it has caused.
 func (s server) flood(t *testing.T, clock *incidentstest.Clock) string {
 	const check = `{"domain":"blog","attributes":{"client_ip":"203.0.113.7","path":"/"}}`
+	clock.Rounds(t.Context(), 6, func() { s.do(t, "POST /v1/check", strings.Replace(check, "203.0.113", "198.51.100", 1)) })
 	clock.Rounds(t.Context(), 3, func() {
 		s.do(t, "POST /v1/check/batch", `{"requests":[`+strings.Repeat(check+",", 29)+check+`]}`)
 	})

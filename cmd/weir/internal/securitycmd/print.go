@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/attack/rules"
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -17,6 +18,9 @@ const shownSubjects = 10
 // printIncident says who attacks what and since when, gives the evidence, and says what to do.
 func printIncident(s *console.Streams, in *weirv1.Incident) {
 	s.Printf("%s  %s  %s  %s\n", in.GetId(), in.GetSeverity(), in.GetKind(), in.GetState())
+	if in.GetRule() != "" {
+		s.Printf("  rule      %s: %s\n", in.GetRule(), rules.Finds(in.GetRule()))
+	}
 	s.Printf("  who       %s\n", subjectsText(in.GetSubjects()))
 	s.Printf("  what      %s to %s, confidence %.2f\n",
 		console.Counted(in.GetChecks(), "request"), cmp.Or(in.GetTarget().GetPath(), "any path"), in.GetConfidence())
@@ -36,9 +40,13 @@ func printProposal(s *console.Streams, p *weirv1.Proposal) {
 		s.Printf("  reason    %s\n", p.GetReason())
 	}
 	if p.GetAttackChecks() > 0 {
-		s.Printf("  simulated it denies %s of %s of the attack, and hits %s of %s\n",
-			console.Grouped(p.GetAttackDenied()), console.Counted(p.GetAttackChecks(), "request"),
-			console.Grouped(p.GetOthersHit()), console.Counted(p.GetOtherClients(), "other client"))
+		s.Printf("  simulated it denies %s of %s of the attack", console.Grouped(p.GetAttackDenied()), console.Counted(p.GetAttackChecks(), "request"))
+		hit := console.Grouped(p.GetOthersHit()) + " of " + console.Counted(p.GetOtherClients(), "other client")
+		if p.GetOthersUnknown() == "" {
+			s.Printf(", and hits %s\n", hit)
+		} else {
+			s.Printf("\n  victims   unknown, since %s; it is seen to hit %s\n", p.GetOthersUnknown(), hit)
+		}
 	}
 	if len(p.GetHit()) > 0 {
 		s.Printf("  also hit  %s\n", subjectsText(p.GetHit()))

@@ -110,6 +110,9 @@ func (s *scan) step() {
 			f = &finding{}
 			s.open[in.ID], s.all = f, append(s.all, f)
 		}
+		if in.Rule != f.incident.Rule {
+			f.proposal = nil
+		}
 		f.incident = in
 		stale := len(in.Subjects) > f.subjects || in.Target != f.target || f.proposal.GetAttackChecks() == 0
 		if f.proposal == nil || stale && now.Sub(f.proposed) >= time.Minute {

@@ -25,6 +25,7 @@ type Security struct {
 	Apply   applyCmd   `cmd:"" help:"Put the proposal of an open incident in force."`
 	Undo    undoCmd    `cmd:"" help:"End the response to an incident at once."`
 	Dismiss dismissCmd `cmd:"" help:"Call an incident false, and quiet its subjects for a day."`
+	Rules   rulesCmd   `cmd:"" help:"Print the rules of detection, with their numbers and reasons."`
 }
 
 // ask is [nodes.Call] for the calls of weir.v1.Security.

@@ -1,0 +1,161 @@
+package detect
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/attack/rules"
+)
+
+// A load is traffic beside the two requests a second of a [site].
+type load struct {
+	rate      float64 // requests a second
+	request   string  // method and path; # is a number that counts up
+	status    int
+	addresses int // 0 means 1
+	users     int
+	uses      int // requests before the next user's turn; 0 means 1
+	minutes   int // 0 means 2
+
+	private, withinLimit, denied bool
+}
+
+// send runs a load, and returns the rules of the site's incidents.
+func (s *site) send(l load) string {
+	method, path, _ := strings.Cut(l.request, " ")
+	s.run(time.Duration(cmp.Or(l.minutes, 2))*time.Minute, int(l.rate*Round.Seconds()), func(n int) Event {
+		e := Event{
+			Addr: home(n % max(l.addresses, 1)), Agent: browser, Method: method, Path: strings.ReplaceAll(path, "#", fmt.Sprint(n)),
+			Status: l.status, WithinLimit: l.withinLimit, Denied: l.denied,
+		}
+		if l.users > 0 {
+			e.User = fmt.Sprint("u", n/max(l.uses, 1)%l.users)
+		}
+		if l.private {
+			e.Addr = netip.MustParseAddr("10.0.0.1")
+		}
+		return e
+	})
+	var names []string
+	for _, in := range s.seen {
+		names = append(names, in.Rule)
+	}
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+// Each rule has a load that it finds, followed by similar ones that it must leave alone.
+func TestEachRule(t *testing.T) {
+	untested := rules.With(nil)
+	for _, c := range []struct {
+		want string
+		load load
+	}{
+		{"stolen-passwords", load{rate: 1, request: "POST /login", status: 401, users: 500}},
+		{"stolen-passwords", load{rate: 2, request: "POST /login", status: 401, users: 500, addresses: 100}},
+		{"failed-logins", load{rate: 1, request: "POST /login", status: 401, users: 1}},
+		{"", load{rate: 0.1, request: "POST /login", status: 401, users: 1}},
+		{"repeated-logins", load{rate: 1, request: "POST /login", users: 500}},
+		{"", load{rate: 1, request: "POST /oauth/token"}},
+
+		{"flood", load{rate: 40, request: "GET /search"}},
+		{"flood", load{rate: 40, request: "GET /site.css"}},
+		{"flood", load{rate: 40, request: "GET /search", addresses: 30}},
+		{"busy-client", load{rate: 40, request: "GET /search", private: true}},
+		{"busy-client", load{rate: 40, request: "GET /healthz"}},
+		{"heavy-flood", load{rate: 120, request: "GET /orders/#", minutes: 1}},
+		{"busy-client", load{rate: 40, request: "GET /orders/#"}},
+		{"ignored-denials", load{rate: 60, request: "GET /orders/#", users: 1, denied: true}},
+		{"overload", load{rate: 30, request: "GET /search", users: 1, withinLimit: true, status: 503}},
+		{"runaway-client", load{rate: 60, request: "GET /search", users: 1}},
+		{"busy-client", load{rate: 200, request: "GET /search", users: 1, withinLimit: true, minutes: 1}},
+		{"botnet", load{rate: 120, request: "GET /", addresses: 300, minutes: 1}},
+		{"", load{rate: 120, request: "GET /", addresses: 300, users: 300, minutes: 1}},
+		{"surge", load{rate: 15, request: "GET /", addresses: 4}},
+		{"", load{rate: 3, request: "GET /", addresses: 4}},
+		{"wide-surge", load{rate: 40, request: "GET /", addresses: 9000, minutes: 1}},
+		{"", load{rate: 15, request: "GET /", addresses: 9000, minutes: 1}},
+
+		{"scanner", load{rate: 1, request: "GET /orders/#", status: 404}},
+		{"scanner", load{rate: 1, request: "GET /app#/.env"}},
+		{"", load{rate: 1, request: "GET /orders/7", status: 404}},
+		{"many-keys", load{rate: 1, request: "GET /quote", users: 30}},
+		{"", load{rate: 1, request: "POST /telemetry", users: 30}},
+		{"keys-in-turn", load{rate: 1, request: "GET /quote", users: 10, uses: 15}},
+		{"", load{rate: 1, request: "GET /quote", users: 10}},
+		{"scraper", load{rate: 1, request: "GET /product/#"}},
+		{"", load{rate: 1, request: "GET /product/#", users: 1}},
+		{"", load{rate: 1, request: "GET /product/video-#.ts"}},
+		{"form-abuse", load{rate: 0.5, request: "POST /register"}},
+		{"", load{rate: 0.5, request: "POST /graphql"}},
+		{"slow-drip", load{rate: 1, request: "GET /search", addresses: 27, minutes: 20}},
+		{"", load{rate: 1, request: "GET /status", addresses: 27, minutes: 20}},
+	} {
+		s := newSite(0)
+		s.run(10*time.Minute, 0, nil)
+		if got := s.send(c.load); got != c.want {
+			t.Errorf("%+v matches %q, want %q", c.load, got, c.want)
+		}
+		untested = slices.DeleteFunc(untested, func(r rules.Rule) bool { return r.Name == c.want })
+	}
+	for _, r := range untested {
+		t.Errorf("rule %s has no test", r.Name)
+	}
+}
+
+func TestDomainChangesARule(t *testing.T) {
+	for want, changes := range map[string]map[string]float64{
+		"surge":       nil,
+		"busy-client": {"surge": 0},
+		"flood":       {"flood.min_rate": 12},
+	} {
+		s := newSite(0)
+		s.Tune(changes)
+		if got := s.send(load{rate: 15, request: "GET /"}); got != want {
+			t.Errorf("with %v: got %q, want %q", changes, got, want)
+		}
+	}
+}
+
+func TestRisingAttackGetsASevererRule(t *testing.T) {
+	s := newSite(0)
+	for _, step := range []struct {
+		rate float64
+		want string
+	}{{6, "busy-client"}, {18, "busy-client, surge"}, {60, "busy-client, flood"}} {
+		if got := s.send(load{rate: step.rate, request: "GET /", minutes: 1}); got != step.want {
+			t.Errorf("at %v a second: got %q, want %q", step.rate, got, step.want)
+		}
+	}
+}
+
+func TestOnlyRemarksBeforeAnythingIsLearned(t *testing.T) {
+	s := newSite(0)
+	s.Detector = New(s.cfg)
+	if s.send(load{rate: 2, request: "POST /login", status: 401, users: 500, minutes: 1}); len(s.seen) != 1 || s.seen[0].Severity != Info {
+		t.Errorf("got %+v, want one remark", s.seen)
+	}
+}
+
+func TestRegularClientIsExcusedOnlyAtItsPace(t *testing.T) {
+	s := newSite(0)
+	s.Detector = New(s.cfg)
+	steady := load{rate: 30, request: "GET /search", users: 1}
+	s.send(steady)
+	saved := s.Save()
+	s.Detector = New(s.cfg)
+	if err := s.Restore(saved); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.send(steady); got != "" {
+		t.Errorf("after a change of leader: got %q, want no incident", got)
+	}
+	steady.rate, steady.minutes = 200, 1
+	if got := s.send(steady); got != "runaway-client" {
+		t.Errorf("at 200 a second: got %q, want runaway-client", got)
+	}
+}
