@@ -363,7 +363,9 @@ groups:
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirmemberschanged
 
       - alert: WeirResponseApplied
-        expr: sum by (job) (increase(weir_responses_total{job="weir", mode="apply"}[10m])) > 0
+        expr: |
+          sum by (job) (increase(weir_responses_total{job="weir", mode="apply"}[10m])) > 0
+            or max by (job) (weir_responses_active{job="weir"}) > 0
         labels: {severity: info}
         annotations:
           summary: "a response to an attack was applied"

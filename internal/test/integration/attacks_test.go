@@ -36,11 +36,11 @@ type attackedSite struct {
 // rounds lets rounds pass with an attack of so many checks a second, and returns how many of those were denied.
 func (s *attackedSite) rounds(n, attack int) (denied int) {
 	s.clock.Rounds(s.t.Context(), n, func() {
-		for _, n := range s.Nodes {
+		for _, n := range s.Running() {
 			batch := &weirv1.CheckBatchRequest{}
-			for i := range (usualRate + attack) / len(s.Nodes) {
+			for i := range (usualRate + attack) / len(s.Running()) {
 				addr, path := attacker, "/search"
-				if i < usualRate/len(s.Nodes) {
+				if i < usualRate/len(s.Running()) {
 					addr = fmt.Sprintf("198.51.%d.9", s.random.IntN(250))
 					path = []string{"/", "/search", "/cart", "/offers"}[s.random.IntN(4)]
 				}
@@ -48,7 +48,7 @@ func (s *attackedSite) rounds(n, attack int) (denied int) {
 					{Key: "client_ip", Value: addr}, {Key: "path", Value: path},
 				}})
 			}
-			for range s.customer / len(s.Nodes) {
+			for range s.customer / len(s.Running()) {
 				batch.Requests = append(batch.Requests, &weirv1.CheckRequest{Domain: "shop", Attributes: []*weirv1.Attribute{
 					{Key: "client_ip", Value: "192.0.2.1"}, {Key: "path", Value: "/search"}, {Key: "user", Value: "acme"},
 				}})
@@ -85,7 +85,7 @@ func (s *attackedSite) check(n *nodetest.Node, batch *weirv1.CheckBatchRequest) 
 func (s *attackedSite) wantMetrics(lines ...string) {
 	s.t.Helper()
 	var all string
-	for _, n := range s.Nodes {
+	for _, n := range s.Running() {
 		_, text := send(s.t, n, "GET /metrics", "", "")
 		all += text
 	}
@@ -114,10 +114,10 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	t.Parallel()
 	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2))}
 	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
-	s.Apply(s.Nodes[0], "{domain: shop, respond: apply, policies: [{name: pace, key: [client_ip], limits: [{algorithm: fixed_window, rate: 10000/1m}]}]}")
+	s.Apply(s.Running()[0], "{domain: shop, respond: apply, policies: [{name: pace, key: [client_ip], limits: [{algorithm: fixed_window, rate: 10000/1m}]}]}")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	security := weirv1.NewSecurityClient(s.Nodes[2].Conn)
+	security := weirv1.NewSecurityClient(s.Running()[2].Conn)
 	stream, err := security.StreamIncidents(ctx, &weirv1.StreamIncidentsRequest{})
 	if err == nil {
 		_, err = stream.Header()
@@ -141,7 +141,7 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 
 	s.rounds(8, 0)
 	await(t, stream, "ended ended")
-	if denied := s.rounds(1, len(s.Nodes)); denied != 0 {
+	if denied := s.rounds(1, len(s.Running())); denied != 0 {
 		t.Errorf("%d checks of the address were denied after its attack", denied)
 	}
 	if s.othersDenied*1000 >= s.others {
@@ -152,7 +152,7 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	}
 	s.wantMetrics(`weir_incidents_total{kind="flood"} 1`, `weir_responses_total{action="limit",mode="apply"} 1`)
 	nodetest.Eventually(t, "the audit log has the start and the end", func() error {
-		_, text := send(t, s.Nodes[1], "GET /v1/audit?actor=weir:detector", "", "")
+		_, text := send(t, s.Running()[1], "GET /v1/audit?actor=weir:detector", "", "")
 		if !strings.Contains(text, "emergency.start") || !strings.Contains(text, "emergency.end") || !strings.Contains(text, m.GetId()) {
 			return errors.New(text)
 		}
@@ -163,12 +163,12 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 func TestDetectionOutlastsRestarts(t *testing.T) {
 	t.Parallel()
 	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2)), customer: 30}
-	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock, c.DataDir = s.clock, t.TempDir() })
+	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
 	const shop = "domain: shop\nrespond: apply\npolicies: [{name: all, key: [], limits: unlimited}]\n"
-	s.Apply(s.Nodes[0], shop)
+	s.Apply(s.Running()[0], shop)
 	want := func(when string, rules ...string) {
 		t.Helper()
-		list, err := weirv1.NewSecurityClient(s.Nodes[0].Conn).ListIncidents(t.Context(), &weirv1.ListIncidentsRequest{})
+		list, err := weirv1.NewSecurityClient(s.Running()[0].Conn).ListIncidents(t.Context(), &weirv1.ListIncidentsRequest{})
 		var got []string
 		for _, m := range list.GetIncidents() {
 			got = append(got, m.GetRule()+" "+m.GetProposal().GetState())
@@ -178,7 +178,11 @@ func TestDetectionOutlastsRestarts(t *testing.T) {
 		}
 	}
 	s.rounds(8, 0)
-	for _, n := range slices.Clone(s.Nodes) {
+	for _, n := range slices.Clone(s.Running()) {
+		if err := n.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		s.Kill(n)
 		s.Restart(n)
 		s.WaitReady()
 		s.rounds(3, 0)
@@ -186,11 +190,11 @@ func TestDetectionOutlastsRestarts(t *testing.T) {
 	want("after a rolling restart")
 	s.rounds(3, 180)
 	want("after 30 s of a flood", "flood applied")
-	s.Apply(s.Nodes[0], shop+"detect: {flood: off}")
+	s.Apply(s.Running()[0], shop+"detect: {flood: off}")
 	s.rounds(1, 0)
 	want("with its rule off", "flood ended")
 
-	old := slices.Clone(s.Nodes)
+	old := slices.Clone(s.Running())
 	stopAll(t, s.Cluster)
 	for _, n := range old {
 		s.StartAgain(n)
