@@ -77,6 +77,8 @@ func TestEachRule(t *testing.T) {
 		{"", load{rate: 120, request: "GET /", addresses: 300, users: 300, minutes: 1}},
 		{"surge", load{rate: 15, request: "GET /", addresses: 4}},
 		{"", load{rate: 3, request: "GET /", addresses: 4}},
+		{"write-surge", load{rate: 15, request: "POST /cart"}},
+		{"busy-client", load{rate: 15, request: "POST /cart", users: 1}},
 		{"wide-surge", load{rate: 40, request: "GET /", addresses: 9000, minutes: 1}},
 		{"", load{rate: 15, request: "GET /", addresses: 9000, minutes: 1}},
 

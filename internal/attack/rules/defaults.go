@@ -12,6 +12,7 @@ var (
 	standOut    = atLeast(UsualRecognised, 0.2, "A stranger stands out only among recognised clients.")
 	newClients  = atLeast(NewClients, 0.6, "Known clients that all ask more have had a release or an outage.")
 	repeats     = atLeast(PerClient, 3, "Clients that follow a link ask once or twice.")
+	surgeRate   = atLeast(Rate, 10, "One ordinary program may send this many requests a second.")
 	onlyLogins  = atLeast(OnlyLogins, 0.7, "People go on to other requests after a login.")
 	mostlyFail  = atLeast(Failed, 0.6, "People mistype far fewer of their passwords.")
 	manyLogins  = atLeast(Logins, 24, "Somebody who has forgotten a password gives up sooner.")
@@ -91,17 +92,21 @@ var defaults = []Rule{{
 	},
 }, {
 	Name: "surge", Kind: "flood", Severity: "warning", Scope: Source | Group,
-	Finds: "New strangers repeat a few paths, far above the domain's usual rate.",
+	Finds:  "New strangers keep reading a few paths, far above the domain's usual rate.",
+	Bounds: []Bound{surgeRate, reads, repeats, newClients, aboveDomain, aboveUsual, strangers, samePaths, external, noCrowd},
+}, {
+	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Source | Group,
+	Finds: "New strangers keep writing to a few paths, although the usual clients log in or load assets.",
 	Bounds: []Bound{
-		atLeast(Rate, 10, "One ordinary program may send this many requests a second."),
-		repeats, newClients, aboveDomain, aboveUsual, strangers, samePaths, external, noCrowd,
+		surgeRate, atLeast(Writes, 0.5, "The rule surge covers reads."),
+		standOut, repeats, newClients, aboveDomain, aboveUsual, strangers, samePaths, external, noCrowd,
 	},
 }, {
 	Name: "wide-surge", Kind: "flood", Severity: "warning", Scope: Group,
 	Finds: "Very many new strangers each ask for the same path once or twice.",
 	Bounds: []Bound{
 		atLeast(Rate, 30, "A shared link brings fewer requests a second without assets."),
-		aboveDomain, newClients, strangers, standOut, oneEndpoint, samePaths, external, noCrowd,
+		aboveDomain, newClients, strangers, oneEndpoint, samePaths, external, noCrowd,
 	},
 }, {
 	Name: "scanner", Kind: "enumeration", Severity: "warning", Scope: Source | Group,
