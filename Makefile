@@ -227,6 +227,10 @@ LOGS ?= 1-20
 detect-accuracy: ## the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
 	$(GO) test ./internal/test/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
 
+.PHONY: detect-restarts
+detect-restarts: ## the detector through a rolling restart of three nodes
+	$(GO) test ./internal/test/integration -count=1 -run=TestDetectionOutlastsRestarts -args -detect-restarts=3
+
 .PHONY: compat
 compat: ## hold this tree to the releases in internal/test/compat/releases.txt; needs their commits
 	$(GO) test ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds

@@ -59,6 +59,7 @@ type Detector struct {
 	outage  struct{ first, last int64 }
 
 	usual    usual
+	paces    map[uint32]float64 // as an earlier Detector has saved them
 	model    *model
 	learned  int64 // up to when usual has taken hits
 	compared [len(scales)]int64
@@ -118,6 +119,9 @@ func (d *Detector) Add(e *Event) {
 		if s == nil {
 			d.serial++
 			s = &source{key: k, number: d.serial, first: h.at}
+			if d.rounds < firstRound+meetRounds {
+				s.pace = d.paces[hashOf(k.subject().Value)]
+			}
 			d.sources[k] = s
 			d.texts += int64(len(k.user))
 		}

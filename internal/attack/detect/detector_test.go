@@ -235,6 +235,19 @@ func TestRestoredDetectorGoesOn(t *testing.T) {
 	}
 }
 
+// A leader of release v0.3.0 hands on no folders, traits or paces.
+func TestSaveOfAnEarlierReleaseIsRestored(t *testing.T) {
+	s := newSite(0)
+	s.Detector = New(s.cfg)
+	const saved = `{"now":1,"usual":{"began":1,"domain":[{"lately":{"v":2,"n":30}}],"bare":{},"dressed":2,"seconds":150}}`
+	if err := s.Restore([]byte(saved)); err != nil {
+		t.Fatal(err)
+	}
+	if s.run(time.Minute, 400, flood); len(s.seen) != 1 || s.seen[0].Severity != Critical {
+		t.Errorf("got %+v, want a critical incident", s.seen)
+	}
+}
+
 func TestForgetLeavesNoTrace(t *testing.T) {
 	s := newSite(0)
 	s.run(time.Minute, 400, flood)

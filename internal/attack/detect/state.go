@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -91,11 +92,18 @@ type saved struct {
 	Usual usual       `json:"usual"`
 	Open  []*incident `json:"open"`
 	Quiet []habit     `json:"quiet"` // At is until when
+	// Paces are the usual requests a round of the busiest sources, by a hash of their subject.
+	Paces map[uint32]float64 `json:"paces"`
 }
 
 // Save returns the baselines, the quiet subjects and the open incidents, for another Detector to go on with.
 func (d *Detector) Save() []byte {
-	s := saved{Now: d.now, Usual: d.usual, Open: d.open}
+	s := saved{Now: d.now, Usual: d.usual, Open: d.open, Paces: map[uint32]float64{}}
+	busy := slices.DeleteFunc(slices.Collect(maps.Values(d.sources)), func(s *source) bool { return s.pace < leastHits })
+	slices.SortFunc(busy, func(a, b *source) int { return cmp.Or(cmp.Compare(b.pace, a.pace), compareKeys(a.key, b.key)) })
+	for _, b := range busy[:min(len(busy), maxTargets)] {
+		s.Paces[hashOf(b.key.subject().Value)] = b.pace
+	}
 	for _, k := range slices.SortedFunc(maps.Keys(d.quiet), compareKeys) {
 		s.Quiet = append(s.Quiet, habit{k.subject(), d.quiet[k]})
 	}
@@ -122,7 +130,7 @@ func (d *Detector) Restore(text []byte) error {
 	if s.Usual.Strangers == nil || s.Usual.Folders == nil || s.Usual.Traits == nil || slices.Contains(s.Open, nil) {
 		return fmt.Errorf("restore detector of %q: a part is null", d.cfg.Domain)
 	}
-	d.now, d.usual, d.open = s.Now, s.Usual, s.Open
+	d.now, d.usual, d.open, d.paces = s.Now, s.Usual, s.Open, s.Paces
 	for _, q := range s.Quiet {
 		d.quiet[keyOf(q.Subject)] = q.At
 	}

@@ -2,9 +2,12 @@ package incidents_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/incidents"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -50,6 +54,7 @@ type member struct {
 	*incidents.Tracker
 	*rig
 	place    int
+	dir      string
 	limiter  *limiter.Limiter
 	batch    limiter.Batch
 	handlers map[string]func(context.Context, []byte) ([]byte, error)
@@ -69,11 +74,11 @@ func newRigIn(t *testing.T, mode string) *rig {
 	r, names := &rig{weights: map[string]int{}, snapshot: snapshot}, label.New(label.Config{})
 	policies := func() *policy.Snapshot { return snapshot }
 	for i := range 2 {
-		m := &member{rig: r, place: i, handlers: map[string]func(context.Context, []byte) ([]byte, error){}}
+		m := &member{rig: r, place: i, dir: t.TempDir(), handlers: map[string]func(context.Context, []byte) ([]byte, error){}}
 		m.Tracker = incidents.New(incidents.Config{Config: watch.Config{
 			NodeID: fmt.Sprint(i), Memory: 64 << 20, Members: m, Namer: names, Policies: policies, Clock: r,
 			Metrics: prometheus.NewRegistry(), Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
-		}, Store: store{m}, Detector: func(detect.Config) incidents.Detector { return detector{r} }})
+		}, Store: store{m}, Dir: statefile.Dir{Path: m.dir, Logger: slog.Default()}, Detector: func(detect.Config) incidents.Detector { return detector{r} }})
 		buckets := chargetest.New(0)
 		m.limiter = limiter.New(limiter.Config{
 			Policies: policies, Decider: buckets, Keys: buckets, Clock: r, Observer: tap.New(1e9, names, m.Tracker),
@@ -298,6 +303,24 @@ func TestOperatorsAnswer(t *testing.T) {
 		}
 		if erased := m.Forget(nil, "client_ip", attacker); erased != 1 {
 			t.Errorf("Forget = %d, want 1", erased)
+		}
+	})
+}
+
+func TestForgetErasesFromDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := attacked(t).members[1]
+		for _, forgotten := range []string{"192.0.2.1", attacker} {
+			m.Forget(nil, "client_ip", forgotten)
+			file, err := os.ReadFile(filepath.Join(m.dir, "state", "incidents"))
+			_, content, _ := strings.Cut(string(file), "\n")
+			var s struct{ Board struct{ Incidents [][]byte } }
+			if json.Unmarshal([]byte(content), &s) != nil || len(s.Board.Incidents) != 1 {
+				t.Fatalf("the file is %q, %v; want one incident", file, err)
+			}
+			if got := strings.Contains(string(s.Board.Incidents[0]), attacker); got != (forgotten != attacker) {
+				t.Errorf("after forgetting %s, the file has the attacker: %v", forgotten, got)
+			}
 		}
 	})
 }

@@ -21,7 +21,10 @@ func wantNoHarm(t *testing.T, heldOut bool) {
 		name         string
 		status, user bool
 		warned       int
-	}{{name: "complete", status: true, user: true}, {name: "no status", user: true}, {name: "no user", status: true}, {name: "neither"}}
+	}{{name: "complete", status: true, user: true}, {name: "neither"}, {name: "no status", user: true}, {name: "no user", status: true}}
+	if *seeds == "" { // the quick run has only the two extremes
+		forms = forms[:2]
+	}
 	chosen := chosenSeeds(t, "1")
 	for _, k := range kinds {
 		for _, seed := range chosen {
