@@ -42,8 +42,8 @@ func (d *Detector) examine(s *source, now int64) {
 		if s.key.isNetwork() && f.clients < sharedBy || !d.match(f) {
 			continue
 		}
-		if f.severity == Info && s.key.net.IsValid() && f.figures[rules.Identified] > most {
-			continue // the remark names the user
+		if f.severity == Info && (s.now > 2*s.before || s.key.net.IsValid() && f.figures[rules.Identified] > most) {
+			continue // a remark waits until the rate has settled, and names the user if there is one
 		}
 		if s.key.isNetwork() && f.clients < networkClients {
 			f.members = clientsOf(hits)
