@@ -197,7 +197,7 @@ func (j *judge) note(domain string, in *detect.Incident) (raised bool) {
 	case !in.Open && c.GetState() == Open:
 		log.Info("incident ended")
 	}
-	m.Proposal = c.GetProposal()
+	m.Proposal, m.Checks = c.GetProposal(), max(m.GetChecks(), c.GetChecks()) // a detector's save may be a minute old
 	if c.Incident, c.found, c.seen = m, nil, j.now; in.Open {
 		c.found = in
 	}

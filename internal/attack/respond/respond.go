@@ -87,10 +87,14 @@ func propose(domain string, whole *detect.Incident, events []detect.Event, sampl
 	return p
 }
 
-// mildest tries a limit that fits all ordinary clients of the target, one that fits those among the subjects, and a
+// mildest tries a limit that fits the ordinary clients of the target, one that fits those among the subjects, and a
 // denial. It returns the first one that hits the fewest others and, if any does, stops most of the attack.
 func mildest(r *rule, t *traffic) *weirv1.Proposal {
-	all := []*weirv1.Proposal{limit(r, t, max(t.usualPeak(true, t.tolerated()), t.usualPeak(false, 0)))}
+	busier := t.others / 2 // than the client that the limit must fit
+	if t.wide {
+		busier = t.tolerated()
+	}
+	all := []*weirv1.Proposal{limit(r, t, max(t.usualPeak(true, busier), t.usualPeak(false, 0)))}
 	if p := all[0]; p.GetState() == Proposed && p.GetOthersHit() == 0 && shortfall(p) == 0 {
 		return p
 	}
