@@ -112,11 +112,12 @@ func TestSecurityCommands(t *testing.T) {
 	id := all[0].ID
 	at("security list --open").want(t, exitOK, id, "flood", "applied", "client_ip="+flooder)
 	at("security show "+id).want(t, exitOK, "evidence", "applied: Limit", "client_ip "+flooder, "shop")
-	at("check shop --hits 11 client_ip="+flooder).want(t, exitDenied, "incident-"+id)
+	// The limit is at most twice the 60 checks a minute of the ordinary client.
+	at("check shop --hits 121 client_ip="+flooder).want(t, exitDenied, "incident-"+id)
 
 	at("security undo "+id).want(t, exitOK, "open", "undone")
 	rounds(4)
-	at("check shop client_ip="+flooder).want(t, exitOK)
+	at("check shop --hits 121 client_ip="+flooder).want(t, exitOK)
 	at("security dismiss "+id).want(t, exitOK, "false")
 	rounds(3)
 	at("security list --open").want(t, exitOK, "no incidents")
