@@ -27,7 +27,7 @@ func TestFirstCommands(t *testing.T) {
 		allowed, denied string // in what the last command prints
 		limit           int
 	}{
-		{"docs/proxy.md", "curl", "\nRatelimit: ", " 429 Too Many Requests", 5},
+		{"docs/weir-proxy.md", "curl", "\nRatelimit: ", " 429 Too Many Requests", 5},
 		{"docs/api.md", "curl", `{"allowed":true,"reason":"ok","policy":"login"`, `{"allowed":false,"reason":"limited","policy":"login"`, 5},
 		{"docs/redis.md", "redis-cli", "0\n16\n", "1\n16\n0\n", 16},
 	} {
