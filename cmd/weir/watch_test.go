@@ -67,11 +67,11 @@ func TestWatchCommands(t *testing.T) {
 	at("stats --series").want(t, exitOK, "last 10m")
 	for line, words := range map[string][]string{
 		"stats":                              {"shop/per-user       5       5       0  100.0%"},
-		"keys top":                           {"enforce       2       2      0  user=7", "user=<script>", `user=a\nb\x1b[2J\u202e`},
+		"keys top":                           {"enforce       2       2       0  user=7", "user=<script>", `user=a\nb\x1b[2J\u202e`},
 		"keys top -o json":                   {`\u001b[2J\u202e`},
 		"alerts":                             {"WeirNodeDown", "critical  inactive  fires if a node does not answer"},
 		"alerts -o json":                     {`"state": "inactive"`},
-		"usage --by user":                    {"2       2  100.0%      0  7\n", `a\nb\x1b`},
+		"usage --by user":                    {"2       2  100.0%       0  7\n", `a\nb\x1b`},
 		"usage --by user --format csv":       {"value,checks,denied,error", "'=cmd(),1,1,0"},
 		"violations --since 1h":              {"active", "limited  shop/per-user  daily  user=7", `a\nb\x1b`},
 		"violations --limit 1":               {"--cursor="},

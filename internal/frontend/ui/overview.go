@@ -63,7 +63,10 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 	}, nil
 }
 
-// Exact reports whether the lack of wrong verdicts says something: none was degraded, and most samples were verified.
+// enoughVerified is a sample that counts even if most checks could not be verified.
+const enoughVerified = 1000
+
+// Exact reports whether the lack of wrong verdicts says something: enough were verified, and under 1 % were degraded.
 func (o *overview) Exact() bool {
-	return o.Accuracy.GetJudged() > o.Accuracy.GetLeftOut() && o.Totals.GetDegraded() == 0
+	return o.Accuracy.GetJudged() > min(o.Accuracy.GetLeftOut(), enoughVerified) && 100*o.Totals.GetDegraded() < o.Totals.GetChecks()
 }

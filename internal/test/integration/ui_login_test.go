@@ -208,7 +208,8 @@ func TestEveryPageIsGuarded(t *testing.T) {
 		} else {
 			g.ask(request, "").is(http.StatusSeeOther, "/ui/login?next=")
 		}
-		if reader := (&auth.Caller{Roles: auth.Reader, Scope: auth.Scope{"*"}}); posts && access.Permits(reader, call) {
+		changes := posts && pattern != "POST /ui/customers" // a search is posted to keep secrets out of addresses
+		if reader := (&auth.Caller{Roles: auth.Reader, Scope: auth.Scope{"*"}}); changes && access.Permits(reader, call) {
 			t.Errorf("%s: a reader may post to it", pattern)
 		}
 		g.ask(request, "", "Cookie", admin, "Host", "example.com").is(http.StatusForbidden, "http_hosts")

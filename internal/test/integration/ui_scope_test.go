@@ -13,7 +13,7 @@ func TestAccuracyNeedsAllDomains(t *testing.T) {
 		bearer := "Bearer " + g.newKey(name, "reader", domain).GetKey()
 		for _, path := range []string{"/v1/stats", "/v1/stats?domain=shop", "/ui/"} {
 			answer := g.ask("GET "+path, "", "Authorization", bearer).is(http.StatusOK)
-			if shown := strings.Contains(answer.text, "judged"); shown != (domain == "*") {
+			if shown := strings.Contains(answer.text, "judged") || strings.Contains(answer.text, "checks verified"); shown != (domain == "*") {
 				t.Errorf("%s for a reader of %s: accuracy is shown: %t", path, domain, shown)
 			}
 		}

@@ -35,7 +35,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Tells who is limited, why and since when. Any node answers for the whole cluster, within the caller's domains.
-// Peeks, reports and refunds are not counted.
+// Peeks and refunds are not counted, and reports only for the requests that a client has decided itself.
 type WatchClient interface {
 	// Returns exact counts of checks: in all, over time and by policy.
 	GetStats(ctx context.Context, in *GetStatsRequest, opts ...grpc.CallOption) (*GetStatsResponse, error)
@@ -169,7 +169,7 @@ func (c *watchClient) ListAlerts(ctx context.Context, in *ListAlertsRequest, opt
 // for forward compatibility.
 //
 // Tells who is limited, why and since when. Any node answers for the whole cluster, within the caller's domains.
-// Peeks, reports and refunds are not counted.
+// Peeks and refunds are not counted, and reports only for the requests that a client has decided itself.
 type WatchServer interface {
 	// Returns exact counts of checks: in all, over time and by policy.
 	GetStats(context.Context, *GetStatsRequest) (*GetStatsResponse, error)
