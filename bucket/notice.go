@@ -59,6 +59,16 @@ func (p *partition) notice(status *Status, now int64, c *Charge) {
 	}
 }
 
+// NoticeDoubt is how long a notice from before a loss is held back. An owner that was cut off may have sent it, and
+// says so when it is back.
+const NoticeDoubt = time.Minute
+
+// doubts reports whether a notice of some time is held back.
+func (p *partition) doubts(at, now int64) bool {
+	i := p.find(recordID{of: Hash{Lo: uint64(now / dayLength)}, kind: lossRecord}.hash())
+	return i >= 0 && now-p.slots[i].state.B*milli < int64(NoticeDoubt) && at < p.books.tenure && now-p.books.tenure < int64(NoticeDoubt)
+}
+
 // Notices returns the notices of a partition that are not closed, if the partition serves. It leaves out those that
 // this owner has had for less than some time.
 func (s *Store) Notices(now int64, partition int, age time.Duration) (due []Notice) {
@@ -75,7 +85,7 @@ func (s *Store) Notices(now int64, partition int, age time.Duration) (due []Noti
 			continue
 		}
 		p.books.notified = false
-		if p.books.tenure != 0 && now-max(sl.last, p.books.tenure) >= int64(age) {
+		if p.books.tenure != 0 && now-max(sl.last, p.books.tenure) >= int64(age) && !p.doubts(sl.last, now) {
 			due = append(due, Notice{
 				Bucket: id.of, Name: p.nameOf(id.of), Domain: p.rules.get(sl.rule).rule.Domain, Percent: uint8(id.index),
 				Used: sl.state.A, Limit: sl.state.B, Told: sl.state.C, At: sl.last, Ends: int64(id.index>>8) * milli,
@@ -90,7 +100,7 @@ func (s *Store) NoticeSent(partition int, n *Notice, told int64) bool {
 	p := &s.partitions[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i := p.find(n.id().hash()); i >= 0 && p.state == Serving {
+	if i := p.find(n.id().hash()); i >= 0 && p.state == Serving && p.slots[i].state.C&told != told {
 		p.slots[i].state.C |= told
 		p.changed(i)
 	}

@@ -319,6 +319,14 @@ func (m *month) cut() {
 	m.links.Mend()
 	m.settle(3)
 	time.Sleep(5 * time.Second) // the hits of the cut reach their owners
+	// Only traffic closes a circuit breaker. Without it, the first checks of the next day would still be degraded.
+	for _, cfg := range m.configs[:3] {
+		limiter := weirv1.NewLimiterClient(nodetest.Dial(m.t, cfg.GRPCAddr))
+		for i := range 100 {
+			_, err := limiter.Check(m.t.Context(), &weirv1.CheckRequest{Domain: "llm", Peek: true, Attributes: []*weirv1.Attribute{{Key: "client", Value: fmt.Sprint(i)}}})
+			must(m.t, err)
+		}
+	}
 }
 
 // wantNotices waits until each customer beyond 80 % has its notice. None may have two.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,14 +16,17 @@ import (
 )
 
 const (
-	// noticeEvery is the time between two messages to a receiver. It is also how long a notice waits for its name and
-	// its replica.
+	// noticeEvery is the time between two messages to a receiver.
 	noticeEvery = time.Second
+	// noticeWait is how long a notice waits for its name, its replica, and word from its partition's previous owner.
+	noticeWait = 2 * noticeEvery
 	// noticesAtOnce is the most notices that a receiver is offered at a time.
 	noticesAtOnce = 100
+	// maxRecent is how many sent notices a node remembers for the next owners of their partitions.
+	maxRecent = 10_000
 )
 
-// sentTopic reaches the new owner of a partition that moved while its notice was being sent.
+// sentTopic reaches the new owner of a partition that moved soon after its notice was sent.
 var sentTopic = ask.NewTopic[*weirv1.NoticeSent, *weirv1.NoticeSent]("ledger.sent")
 
 // A notice is one that is due in a partition of this node.
@@ -34,7 +38,7 @@ type notice struct {
 // Announce sends the notices of this node's partitions until ctx ends. audience returns the receivers that want them,
 // in the same order at all nodes.
 func (l *Ledger) Announce(ctx context.Context, audience func() []*notify.Listener) {
-	var moved []*weirv1.NoticeSent
+	var recent []sentNotice
 	for {
 		select {
 		case <-ctx.Done():
@@ -44,6 +48,7 @@ func (l *Ledger) Announce(ctx context.Context, audience func() []*notify.Listene
 		if !l.cfg.Policies().Metered() || !l.cfg.InSync() {
 			continue
 		}
+		recent = l.passOn(ctx, recent)
 		receivers := audience()
 		due := l.due(len(receivers))
 		var wg sync.WaitGroup
@@ -51,28 +56,46 @@ func (l *Ledger) Announce(ctx context.Context, audience func() []*notify.Listene
 			wg.Go(func() { due[i] = due[i][:r.Tell(ctx, l.alertsOf(due[i]))] })
 		}
 		wg.Wait()
-		moved = moved[:0]
 		for i := range due {
 			for _, n := range due[i] {
-				if !l.cfg.Buckets.NoticeSent(n.partition, &n.Notice, 1<<i) {
-					moved = append(moved, &weirv1.NoticeSent{
-						Partition: uint32(n.partition), BucketHi: n.Bucket.Hi, BucketLo: n.Bucket.Lo,
-						Percent: uint32(n.Percent), EndsNanos: n.Ends, Told: 1 << i,
-					})
-				}
+				recent = append(recent, sentNotice{n, 1 << i, time.Now()})
 			}
 		}
-		for _, sent := range moved {
-			_, _ = sentTopic.Gather(ctx, l.asker, sent) // if it fails, the new owner sends the notice again
-		}
+		recent = l.passOn(ctx, recent[max(len(recent)-maxRecent, 0):])
 	}
+}
+
+// A sentNotice has reached a receiver.
+type sentNotice struct {
+	notice
+	told int64
+	at   time.Time
+}
+
+// passOn tells the present owners of some notices that they were sent, and returns those to remember. The replica may
+// have missed that if this node was being cut off.
+func (l *Ledger) passOn(ctx context.Context, recent []sentNotice) []sentNotice {
+	ctx, cancel := context.WithTimeout(ctx, 2*noticeEvery)
+	defer cancel()
+	return slices.DeleteFunc(recent, func(n sentNotice) bool {
+		if !l.cfg.Buckets.NoticeSent(n.partition, &n.Notice, n.told) && ctx.Err() == nil {
+			answers, _ := sentTopic.Gather(ctx, l.asker, &weirv1.NoticeSent{ // if it fails, the next round tries again
+				Partition: uint32(n.partition), BucketHi: n.Bucket.Hi, BucketLo: n.Bucket.Lo,
+				Percent: uint32(n.Percent), EndsNanos: n.Ends, Told: uint32(n.told),
+			})
+			if answers.Of[l.cfg.Owner(n.partition)].GetTold() != 0 {
+				return true
+			}
+		}
+		return time.Since(n.at) > 2*bucket.NoticeDoubt
+	})
 }
 
 // due returns the next notices for each receiver, and closes those that all receivers have.
 func (l *Ledger) due(receivers int) [][]notice {
 	due, now, all := make([][]notice, receivers), l.cfg.Clock.Now(), int64(1)<<receivers-1
 	for p := range bucket.Partitions {
-		for _, n := range l.cfg.Buckets.Notices(now, p, noticeEvery) {
+		for _, n := range l.cfg.Buckets.Notices(now, p, noticeWait) {
 			if n.Told&all == all {
 				l.cfg.Buckets.NoticeSent(p, &n, bucket.ToldAll)
 			}
@@ -89,15 +112,12 @@ func (l *Ledger) due(receivers int) [][]notice {
 	return due
 }
 
-func (l *Ledger) answerSent(ctx context.Context, in *weirv1.NoticeSent) (*weirv1.NoticeSent, error) {
+// answerSent returns its question if this node has recorded it, and an empty message otherwise.
+func (l *Ledger) answerSent(_ context.Context, in *weirv1.NoticeSent) (*weirv1.NoticeSent, error) {
 	p := int(in.GetPartition() % bucket.Partitions)
 	n := bucket.Notice{Bucket: bucket.Hash{Hi: in.GetBucketHi(), Lo: in.GetBucketLo()}, Percent: uint8(in.GetPercent()), Ends: in.GetEndsNanos()}
-	if !l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold())) { // the hand-over may not have ended
-		select {
-		case <-time.After(retryPause):
-			l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold()))
-		case <-ctx.Done():
-		}
+	if !l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold())) {
+		return new(weirv1.NoticeSent), nil
 	}
 	return in, nil
 }
