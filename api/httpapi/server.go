@@ -109,7 +109,7 @@ func New(cfg Config) *Server {
 	}
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if s.pages != "" && r.URL.Path == "/" && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") {
-			http.Redirect(w, r, httpsource.Prefix(r)+s.pages, http.StatusSeeOther) //nolint:gosec // the prefix is a plain path
+			http.Redirect(w, r, httpsource.Prefix(r)+s.pages, http.StatusSeeOther)
 			return
 		}
 		problem.WriteStatus(w, http.StatusNotFound, "there is nothing at "+r.URL.Path+": the paths are "+strings.Join(s.paths, ", "), "")
@@ -148,7 +148,7 @@ func (s *Server) HandlePages(prefix string, h http.Handler) {
 // addSlash redirects to the first page. The redirect of [http.ServeMux] would leave a reverse proxy's path.
 func (s *Server) addSlash(w http.ResponseWriter, r *http.Request) {
 	to := url.URL{Path: httpsource.Prefix(r) + s.pages, RawQuery: r.URL.RawQuery}
-	http.Redirect(w, r, to.String(), http.StatusTemporaryRedirect) //nolint:gosec // the prefix is a plain path
+	http.Redirect(w, r, to.String(), http.StatusTemporaryRedirect)
 }
 
 // untraced are the paths of probes, and those that may need no credentials.

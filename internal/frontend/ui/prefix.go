@@ -14,7 +14,7 @@ func (q *request) outside(address string) string { return httpsource.Prefix(q.r)
 
 // redirect sends the browser to an address of the dashboard.
 func (q *request) redirect(address string) {
-	http.Redirect(q.w, q.r, q.outside(address), http.StatusSeeOther) //nolint:gosec // both parts are paths
+	http.Redirect(q.w, q.r, q.outside(address), http.StatusSeeOther)
 }
 
 // relink applies outside to the links of rendered HTML. It cannot match users' text, in which quotes are escaped.

@@ -28,7 +28,7 @@ func (q *request) sealSearch(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	sealed := jar.aead.Seal(nil, nil, []byte(text), q.searchPurpose()) //nolint:gosec // this AEAD draws its nonce itself
+	sealed := jar.aead.Seal(nil, nil, []byte(text), q.searchPurpose())
 	return base64.RawURLEncoding.EncodeToString(sealed), nil
 }
 
