@@ -76,7 +76,8 @@ type firingAlerts struct {
 	More  int
 }
 
-func firingOf(r *weirv1.ListAlertsResponse) firingAlerts {
-	all := alertsIn(r, alert.Firing)
+// firingOf leaves out the alert of attacks if they have a banner of their own.
+func firingOf(r *weirv1.ListAlertsResponse, attacks int) firingAlerts {
+	all := slices.DeleteFunc(alertsIn(r, alert.Firing), func(a alertRow) bool { return attacks > 0 && a.GetName() == "WeirAttack" })
 	return firingAlerts{all[:min(len(all), overviewAlerts)], max(len(all)-overviewAlerts, 0)}
 }

@@ -55,10 +55,11 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 	q.missing(stats.GetMissing())
 	q.missing(keys.GetMissing())
 	q.countedSince(keys.GetSince())
+	alarms := openAlarms(ctx, q, domain)
 	return &overview{
 		Rates: ratesOf(minute, q.Now()), Totals: stats.GetTotals(), Checks: rateChart(stats, q.Now()), Latency: latencyChart(stats),
-		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(), Alerts: firingOf(alerts),
-		Accuracy: stats.GetAccuracy(), Alarms: openAlarms(ctx, q, domain),
+		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(), Alerts: firingOf(alerts, alarms),
+		Accuracy: stats.GetAccuracy(), Alarms: alarms,
 		Rollouts: slices.DeleteFunc(rollouts.GetRollouts(), func(r *weirv1.Rollout) bool { return r.GetState() != weirv1.Rollout_STATE_RUNNING }),
 	}, nil
 }

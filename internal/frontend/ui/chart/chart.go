@@ -120,8 +120,12 @@ func (c *Chart) placeTicks(start time.Time, span time.Duration) {
 	if i, _ := slices.BinarySearch(tickSteps, step); i < len(tickSteps) {
 		step = tickSteps[i]
 	}
+	precision := span
+	if step >= time.Minute {
+		precision = max(span, time.Hour) // without seconds
+	}
 	for at := start.Add(step - 1).Truncate(step); span > 0 && at.Sub(start) <= span; at = at.Add(step) {
-		c.XTicks, c.XAt = append(c.XTicks, clockTime(at, span)), append(c.XAt, math.Round(1000*float64(at.Sub(start))/float64(span))/10)
+		c.XTicks, c.XAt = append(c.XTicks, clockTime(at, precision)), append(c.XAt, math.Round(1000*float64(at.Sub(start))/float64(span))/10)
 	}
 }
 
