@@ -7,7 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket/limit"
 )
 
-// A record is a slot that holds three numbers until a time, and decides nothing: see docs/adr/0061. Its rule admits
+// A record is a slot that holds three numbers until a time, and decides nothing: see docs/adr/0059. Its rule admits
 // nothing and its until is its expiry, so code that does not know records keeps and copies it as a blocked bucket.
 // The upper half of its rule's hash is its kind, and the lower half tells apart the records of one bucket.
 type recordKind uint64

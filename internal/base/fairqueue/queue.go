@@ -2,7 +2,7 @@
 //
 // Without it, the calls of an overloaded node wait in Go's scheduler, where nothing can reorder or drop them, and
 // pings and lease renewals wait behind them. Here they sleep, undecoded, until it is their turn or they have waited
-// too long. docs/adr/0060-calls-wait-in-a-fair-queue.md has the reasons for the design.
+// too long. docs/adr/0058-calls-wait-in-a-fair-queue.md has the reasons for the design.
 //
 // A [Queue] is safe for concurrent use. It starts no goroutine, and has a timer only while calls wait.
 package fairqueue

@@ -1,6 +1,6 @@
 // Package ledger reads what the keys of metered policies have used, and tells receivers of quotas that run out.
 //
-// The figures are kept by the owners of the keys, beside their buckets (docs/adr/0061). Unlike the rest of watching
+// The figures are kept by the owners of the keys, beside their buckets (docs/adr/0059). Unlike the rest of watching
 // they are exact and replicated, and do not depend on the setting watch. A [Ledger] is safe for concurrent use.
 package ledger
 
