@@ -101,8 +101,8 @@ func (k *kind) want(call string) string {
 // A probe makes a call about domain shop, and returns what became of it with the answer.
 type probe func(c *caller) (outcome, answer string)
 
+// It runs alone, because its many calls at once can cost the nodes of other tests their leases.
 func TestEveryCallAgainstEveryCredential(t *testing.T) {
-	t.Parallel()
 	s := startSecured(t)
 	expired, revoked := s.key("expired", "admin", "*", time.Second), s.key("revoked", "admin", "*", 0)
 	must(s.admin.RevokeKey(s.admin.ctx, &weirv1.RevokeKeyRequest{Id: revoked.GetId()}))
