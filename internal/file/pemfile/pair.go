@@ -45,9 +45,12 @@ func Pair(list []*x509.Certificate, keyText []byte) (pair tls.Certificate, _ err
 
 // LoadPair is [Pair] for two files, which may be the same.
 func LoadPair(certFile, keyFile string) (pair tls.Certificate, _ error) {
-	cert, certErr := smallfile.Read(certFile)
-	key, keyErr := smallfile.Read(keyFile)
-	if err := errors.Join(certErr, keyErr); err != nil {
+	cert, err := smallfile.Read(certFile)
+	if err != nil {
+		return pair, err
+	}
+	key, err := smallfile.Read(keyFile)
+	if err != nil {
 		return pair, err
 	}
 	list, err := Certificates(cert)
