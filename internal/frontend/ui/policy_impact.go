@@ -58,7 +58,7 @@ func impactsOf(ctx context.Context, q *request, text string, plan []*weirv1.Plan
 
 func impactOf(ctx context.Context, q *request, p *document.Policy) impact {
 	result, old := impact{Policy: p.Name}, specIn(q.cfg.Policies(), q.PathDomain(), p.Name)
-	if old == nil || !slices.EqualFunc(old.Key, p.Key, func(a, b document.KeyPart) bool { return a.String() == b.String() }) {
+	if old == nil || !sameKey(old, p) {
 		result.Unknown = "Its keys are new, so their traffic has not been counted. Roll it out, or try it with mode: shadow."
 		return result
 	}

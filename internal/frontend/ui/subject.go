@@ -285,8 +285,11 @@ func (s *subject) whyUncounted(snapshot *policy.Snapshot, facts policy.Facts) st
 
 // countsApart reports whether a policy has the name of the subject's, and other buckets.
 func (s *subject) countsApart(p *policy.CompiledPolicy) bool {
-	same := func(a, b document.KeyPart) bool { return a.String() == b.String() }
-	return p.Domain == s.Domain && p.Name == s.Policy && (p.Spec().ID != s.spec.ID || !slices.EqualFunc(p.Spec().Key, s.spec.Key, same))
+	return p.Domain == s.Domain && p.Name == s.Policy && (p.Spec().ID != s.spec.ID || !sameKey(p.Spec(), s.spec))
+}
+
+func sameKey(p, o *document.Policy) bool {
+	return slices.EqualFunc(p.Key, o.Key, func(a, b document.KeyPart) bool { return a.String() == b.String() })
 }
 
 // isRecord reports whether the policy of a violation stands for a list or a client's record.
