@@ -35,6 +35,8 @@ type Rule struct {
 	Hash     Hash          // the limit's own hash: a bucket is its key's hash xor this
 	Version  PolicyVersion // policy version that gave the numbers; the newer one wins at a bucket
 	FailMode FailMode
+	// Global is set if the hits of other regions count too: see [Store.SetRegions].
+	Global bool
 	// PartitionMode says how much may be admitted without the owner.
 	PartitionMode PartitionMode
 	// ColdStart says how an unknown key starts if keys were lost.
@@ -84,7 +86,7 @@ func (r *Rule) With(l Limit) *Rule {
 	return &Rule{
 		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
 		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
-		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter,
+		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter, Global: r.Global,
 	}
 }
 

@@ -49,6 +49,7 @@ const (
 	fieldFirstHit
 	fieldDrain
 	fieldMeter
+	fieldGlobal
 )
 
 // AppendRule appends all that another node needs to decide by r.
@@ -65,6 +66,9 @@ func AppendRule(b []byte, r *Rule) []byte {
 	}
 	if r.Limit.Drain {
 		b = appendNumber(b, fieldDrain, 1)
+	}
+	if r.Global {
+		b = appendNumber(b, fieldGlobal, 1)
 	}
 	m := &r.Meter
 	b = appendNumber(b, fieldMeter, uint64(m.Days)|uint64(m.Months)<<16|uint64(binary.LittleEndian.Uint32(m.Notices[:]))<<32)
@@ -233,6 +237,8 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.Meter.Days, r.Meter.Months = uint16(n), uint16(n>>16)
 		binary.LittleEndian.PutUint32(r.Meter.Notices[:], uint32(n>>32))
 		return r.Meter.Days <= MaxMeterDays && r.Meter.Months <= MaxMeterMonths
+	case fieldGlobal:
+		r.Global = n != 0
 	case fieldDrain:
 		l.Drain = n != 0
 	default:

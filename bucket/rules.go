@@ -60,13 +60,14 @@ type ruleKey struct {
 	domain        uint64
 	yields        bool
 	meter         Meter
+	global        bool
 }
 
 func (r *Rule) key() ruleKey {
 	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode, cold: r.ColdStart, carry: r.Carry, afresh: r.AfreshSince}
 	k.limit.Zone, k.warmSince, k.supposed, k.yields = nil, r.WarmSince, r.supposed, r.Yields
 	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
-	k.meter = r.Meter
+	k.meter, k.global = r.Meter, r.Global
 	return k
 }
 

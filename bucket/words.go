@@ -57,6 +57,7 @@ const (
 	Closed   = limit.Closed
 	Memory   = limit.Memory
 	Cold     = limit.Cold
+	Region   = limit.Region
 )
 
 // Never is the RetryAfter of hits that fit at no time.

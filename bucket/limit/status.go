@@ -19,6 +19,8 @@ const (
 	Memory                       // no room for a new bucket
 	// Cold is the reason that clients see for [Status.Cold]. The owner decided, so no store gives it.
 	Cold
+	// Region is the reason of a global limit while another region is out of reach. No store gives it either.
+	Region
 )
 
 // A Status is what a bucket says to a charge. Durations are rounded up to the

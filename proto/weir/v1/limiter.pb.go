@@ -181,6 +181,8 @@ const (
 	DegradedReason_DEGRADED_REASON_MEMORY DegradedReason = 6
 	// The owner decided, but the key's count was lost: cold_start says what it is supposed to be.
 	DegradedReason_DEGRADED_REASON_COLD DegradedReason = 7
+	// The owner decided a global policy without the latest hits of another region.
+	DegradedReason_DEGRADED_REASON_REGION DegradedReason = 8
 )
 
 // Enum value maps for DegradedReason.
@@ -194,6 +196,7 @@ var (
 		5: "DEGRADED_REASON_CLOSED",
 		6: "DEGRADED_REASON_MEMORY",
 		7: "DEGRADED_REASON_COLD",
+		8: "DEGRADED_REASON_REGION",
 	}
 	DegradedReason_value = map[string]int32{
 		"DEGRADED_REASON_UNSPECIFIED": 0,
@@ -204,6 +207,7 @@ var (
 		"DEGRADED_REASON_CLOSED":      5,
 		"DEGRADED_REASON_MEMORY":      6,
 		"DEGRADED_REASON_COLD":        7,
+		"DEGRADED_REASON_REGION":      8,
 	}
 )
 
@@ -1401,9 +1405,11 @@ func (x *ResetRequest) GetPolicy() string {
 type ResetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Limits whose buckets are now as a fresh key's.
-	Limits        []*LimitName `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limits []*LimitName `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
+	// The regions that did not confirm the reset of a global policy. Repeat it when they are back.
+	UnreachedRegions []string `protobuf:"bytes,2,rep,name=unreached_regions,json=unreachedRegions,proto3" json:"unreached_regions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ResetResponse) Reset() {
@@ -1439,6 +1445,13 @@ func (*ResetResponse) Descriptor() ([]byte, []int) {
 func (x *ResetResponse) GetLimits() []*LimitName {
 	if x != nil {
 		return x.Limits
+	}
+	return nil
+}
+
+func (x *ResetResponse) GetUnreachedRegions() []string {
+	if x != nil {
+		return x.UnreachedRegions
 	}
 	return nil
 }
@@ -2100,9 +2113,10 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\n" +
 	"attributes\x18\x02 \x03(\v2\x12.weir.v1.AttributeR\n" +
 	"attributes\x12\x16\n" +
-	"\x06policy\x18\x03 \x01(\tR\x06policy\";\n" +
+	"\x06policy\x18\x03 \x01(\tR\x06policy\"h\n" +
 	"\rResetResponse\x12*\n" +
-	"\x06limits\x18\x01 \x03(\v2\x12.weir.v1.LimitNameR\x06limits\"B\n" +
+	"\x06limits\x18\x01 \x03(\v2\x12.weir.v1.LimitNameR\x06limits\x12+\n" +
+	"\x11unreached_regions\x18\x02 \x03(\tR\x10unreachedRegions\"B\n" +
 	"\tLimitName\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x1d\n" +
 	"\n" +
@@ -2157,7 +2171,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x16ALGORITHM_FIXED_WINDOW\x10\x03\x12\x1c\n" +
 	"\x18ALGORITHM_SLIDING_WINDOW\x10\x04\x12\x19\n" +
 	"\x15ALGORITHM_SLIDING_LOG\x10\x05\x12\x19\n" +
-	"\x15ALGORITHM_CONCURRENCY\x10\x06*\xf7\x01\n" +
+	"\x15ALGORITHM_CONCURRENCY\x10\x06*\x93\x02\n" +
 	"\x0eDegradedReason\x12\x1f\n" +
 	"\x1bDEGRADED_REASON_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18DEGRADED_REASON_UNLEASED\x10\x01\x12\x1b\n" +
@@ -2166,7 +2180,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x14DEGRADED_REASON_OPEN\x10\x04\x12\x1a\n" +
 	"\x16DEGRADED_REASON_CLOSED\x10\x05\x12\x1a\n" +
 	"\x16DEGRADED_REASON_MEMORY\x10\x06\x12\x18\n" +
-	"\x14DEGRADED_REASON_COLD\x10\a*M\n" +
+	"\x14DEGRADED_REASON_COLD\x10\a\x12\x1a\n" +
+	"\x16DEGRADED_REASON_REGION\x10\b*M\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fMODE_ENFORCE\x10\x01\x12\x0f\n" +

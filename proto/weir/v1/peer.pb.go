@@ -1044,7 +1044,9 @@ type LimitNumbers struct {
 	// A refusal takes what remains.
 	Drain bool `protobuf:"varint,29,opt,name=drain,proto3" json:"drain,omitempty"`
 	// What the ledger keeps: days in bits 0 to 15, months in bits 16 to 31, then a byte for each share of a notice.
-	Meter         uint64 `protobuf:"varint,30,opt,name=meter,proto3" json:"meter,omitempty"`
+	Meter uint64 `protobuf:"varint,30,opt,name=meter,proto3" json:"meter,omitempty"`
+	// The hits of other regions count too.
+	Global        bool `protobuf:"varint,31,opt,name=global,proto3" json:"global,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1287,6 +1289,13 @@ func (x *LimitNumbers) GetMeter() uint64 {
 		return x.Meter
 	}
 	return 0
+}
+
+func (x *LimitNumbers) GetGlobal() bool {
+	if x != nil {
+		return x.Global
+	}
+	return false
 }
 
 // The charges of one request at one owner, decided together.
@@ -2192,7 +2201,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\x96\a\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\xae\a\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2229,7 +2238,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06yields\x18\x1b \x01(\bR\x06yields\x12\x1b\n" +
 	"\tfirst_hit\x18\x1c \x01(\bR\bfirstHit\x12\x14\n" +
 	"\x05drain\x18\x1d \x01(\bR\x05drain\x12\x14\n" +
-	"\x05meter\x18\x1e \x01(\x04R\x05meter\"\xec\x02\n" +
+	"\x05meter\x18\x1e \x01(\x04R\x05meter\x12\x16\n" +
+	"\x06global\x18\x1f \x01(\bR\x06global\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
