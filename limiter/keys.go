@@ -68,7 +68,7 @@ func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot,
 	b.begin(snapshot.Version, l.clock.Now())
 	b.facts = l.facts(b.At)
 	if r.Domain == "*" && policyName != "" {
-		b.checked.Accept("*") // global policies are found by their own name only
+		b.checked.Accept("*") // the policies of "*" are found by their own name only
 	}
 	if err := b.checked.validate(r); err != nil {
 		return err

@@ -65,7 +65,7 @@ type attributeIndex struct {
 }
 
 // newIndex builds the index of a document.
-func newIndex(d *document.Document, secret sipKey) *index {
+func newIndex(d *document.Document, keys hashKeys) *index {
 	x := &index{numbers: map[string]int32{}}
 	x.entries = make([]entry, len(d.Policies))
 	for i := range d.Policies {
@@ -80,7 +80,7 @@ func newIndex(d *document.Document, secret sipKey) *index {
 				e.conditions[j].value = c.Plain[0]
 			}
 		}
-		e.keyer = newKeyer(secret, d.Domain, p, x.number)
+		e.keyer = newKeyer(keys.of(p), d.Domain, p, x.number)
 		e.guard = newGuard(p, x.number)
 		for _, a := range e.attributes() {
 			if a < 64 {

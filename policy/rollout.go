@@ -3,6 +3,7 @@ package policy
 import (
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy/document"
@@ -57,9 +58,9 @@ func (s *Snapshot) WithRollout(prev *Snapshot, r Rollout) (*Snapshot, error) {
 		return &next, nil
 	}
 	c := prev.candidate(r.Domain)
-	if !c.compiledFrom(r.Candidate, s.warm) {
+	if !c.compiledFrom(r.Candidate, s.warm) || prev.keys != s.keys {
 		var problems document.Problems
-		if c, problems = compileDomain(r.Candidate, s.key, s.warm); len(problems) > 0 {
+		if c, problems = compileDomain(r.Candidate, s.keys, s.warm); len(problems) > 0 {
 			return nil, problems
 		}
 		for i := range c.policies {
@@ -97,7 +98,7 @@ func (s *Snapshot) candidate(domain string) *domainPolicies {
 	return s.forks[domain].arms[Candidate]
 }
 
-// twins pairs the policies of two documents that have the same id and key.
+// twins pairs the policies of two documents that have the same id and key, and are both global or both regional.
 func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPolicy {
 	if current == nil {
 		return nil
@@ -106,7 +107,7 @@ func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPoli
 	for _, d := range []*domainPolicies{current, candidate} {
 		for i := range d.entries {
 			e := &d.entries[i]
-			p, key := &d.policies[e.doc], slices.Clone(e.keyer.head)
+			p, key := &d.policies[e.doc], strconv.AppendBool(slices.Clone(e.keyer.head), e.rank.policy.Global)
 			if p.Unlimited || p.Mode == document.Off {
 				continue
 			}

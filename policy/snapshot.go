@@ -26,7 +26,8 @@ type Snapshot struct {
 	metered bool
 	warm    Warm
 	secret  Secret
-	key     sipKey
+	naming  Secret
+	keys    hashKeys
 	macKey  sipKey
 	inline  sipKey                     // hashes the keys of inline limits
 	domains map[string]*domainPolicies // without "*"
@@ -44,6 +45,7 @@ type domainPolicies struct {
 	warnings []string
 	signals  []Signal // in the order of their names
 	metered  bool     // one of its policies is
+	digest   uint64   // of its global policies, 0 for none
 	*index
 	policies []CompiledPolicy // in document order
 	named    map[string]int32 // place in policies by name
@@ -53,7 +55,8 @@ type domainPolicies struct {
 // Compile turns documents, one a domain, as [document.Parse] returns them, into a Snapshot. prev may
 // be nil; what has not changed since is taken over from it, so that a change of one
 // domain among many costs what that domain costs. Warnings do not stop it. An error is
-// of type [document.Problems]. Domains are as warm as in prev.
+// of type [document.Problems]. Domains are as warm as in prev. The naming key is that of prev if
+// the secret is the same, and else [Secret.Naming].
 func Compile(prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret Secret) (s *Snapshot, warnings []string, err error) {
 	var warm Warm
 	if prev != nil {
@@ -66,10 +69,23 @@ func Compile(prev *Snapshot, docs []*document.Document, version bucket.PolicyVer
 func CompileWarm(
 	prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret Secret, warm Warm,
 ) (s *Snapshot, warnings []string, err error) {
+	naming := secret.Naming()
+	if prev != nil && prev.secret == secret {
+		naming = prev.naming
+	}
+	return CompileNamed(prev, docs, version, secret, naming, warm)
+}
+
+// CompileNamed is [CompileWarm] with a naming key, which hashes the keys and limits of global policies. Clusters with
+// the same naming key give their global buckets the same names.
+func CompileNamed(
+	prev *Snapshot, docs []*document.Document, version bucket.PolicyVersion, secret, naming Secret, warm Warm,
+) (s *Snapshot, warnings []string, err error) {
 	docs = slices.Clone(docs)
 	slices.SortStableFunc(docs, func(a, b *document.Document) int { return cmp.Compare(a.Domain, b.Domain) })
 	s = &Snapshot{
-		Version: version, warm: warm, secret: secret, key: secret.key(), macKey: secret.key(), inline: secret.key(),
+		Version: version, warm: warm, secret: secret, naming: naming,
+		keys: hashKeys{secret.key(), naming.key()}, macKey: secret.key(), inline: secret.key(),
 		domains: make(map[string]*domainPolicies, len(docs)),
 	}
 	count := 0
@@ -86,10 +102,10 @@ func CompileWarm(
 				Message: fmt.Sprintf("domain %q is in %s too: a document is one domain, whole; put both into one", d.Domain, cmp.Or(docs[i-1].File, "another document"))})
 			continue
 		}
-		c := prev.unchanged(d, secret, warm)
+		c := prev.unchanged(d, s.keys, warm)
 		if c == nil {
 			var ps document.Problems
-			if c, ps = compileDomain(d, s.key, warm); len(ps) > 0 {
+			if c, ps = compileDomain(d, s.keys, warm); len(ps) > 0 {
 				problems = append(problems, ps...)
 				continue
 			}
@@ -177,8 +193,8 @@ func (d *domainPolicies) clientAttribute() string {
 
 // unchanged returns what a snapshot has compiled of a document, nil if that is not
 // the same.
-func (s *Snapshot) unchanged(d *document.Document, secret Secret, warm Warm) *domainPolicies {
-	if s == nil || s.secret != secret {
+func (s *Snapshot) unchanged(d *document.Document, keys hashKeys, warm Warm) *domainPolicies {
+	if s == nil || s.keys != keys {
 		return nil
 	}
 	c := s.domain(d.Domain)
@@ -194,8 +210,8 @@ func (d *domainPolicies) compiledFrom(doc *document.Document, warm Warm) bool {
 }
 
 // compileDomain compiles one document.
-func compileDomain(d *document.Document, key sipKey, warm Warm) (*domainPolicies, document.Problems) {
-	c := &domainPolicies{name: d.Domain, doc: d, version: d.Version, sum: sha256.Sum256(d.Text), index: newIndex(d, key)}
+func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolicies, document.Problems) {
+	c := &domainPolicies{name: d.Domain, doc: d, version: d.Version, sum: sha256.Sum256(d.Text), index: newIndex(d, keys)}
 	warnings, problems := c.ties(d.File)
 	problems = append(problems, c.guards(d.File)...)
 	if len(problems) > 0 {
@@ -217,18 +233,20 @@ func compileDomain(d *document.Document, key sipKey, warm Warm) (*domainPolicies
 		cp.Limits = make([]CompiledLimit, len(p.Limits))
 		for j := range p.Limits {
 			l := &p.Limits[j]
-			hash := key.limitHash(d.Domain, p.ID, l.Name)
+			hash := keys.limitHash(d.Domain, p, l)
 			cp.Limits[j] = CompiledLimit{Name: l.Name, Cost: l.Cost, Rule: &bucket.Rule{
 				Limit: l.Numbers, Hash: hash, Version: past[i][j].Version, Carry: past[i][j].Carry, AfreshSince: past[i][j].AfreshSince, FailMode: p.FailMode, PartitionMode: p.PartitionMode, ColdStart: p.ColdStart,
 				Domain:    bucket.DomainID(d.Domain),
 				WarmSince: max(births[i][j], c.warm),
+				Global:    p.Global,
 			}}
 			if p.Meter != nil && l.Numbers.Algorithm != bucket.Concurrency {
 				cp.Limits[j].Rule.Meter, c.metered = p.Meter.Meter, true
 			}
 		}
 	}
-	c.linkSignals(key)
+	c.linkSignals(keys.regional)
+	c.digest = d.GlobalDigest()
 	c.markScheduled()
 	return c, nil
 }

@@ -38,7 +38,7 @@ func NextBirths(old, new *Document, carry bucket.Carry, now int64) (b []byte) {
 	for i := range new.Policies {
 		for _, l := range new.Policies[i].Limits {
 			born := now
-			was, there := before[limitID{new.Policies[i].ID, l.Name}]
+			was, there := before[limitID{new.Policies[i].ID, l.Name, l.Family()}]
 			// Permits are held by clients, so no change resets them.
 			if there && (carry != bucket.Afresh || sameNumbers(*was.numbers, l.Numbers) || l.Numbers.Algorithm == bucket.Concurrency) {
 				born = births[was.policy][was.limit]

@@ -122,7 +122,7 @@ func (gone lostTrack) why(p *Policy) string {
 // does returns a text that is equal for policies of one match and key with limits of the
 // same names and rates.
 func (p *Policy) does() string {
-	var b []byte
+	b := strconv.AppendBool(nil, p.Global)
 	for i := range p.Key {
 		b = strconv.AppendQuote(b, p.Key[i].String())
 	}
@@ -162,6 +162,7 @@ func change(o, p *Policy) PlanEntry {
 		}
 	}
 	c.limits(o, p)
+	c.add("global", strconv.FormatBool(o.Global), strconv.FormatBool(p.Global))
 	c.add("adapt", adaptText(o.Adapt), adaptText(p.Adapt))
 	c.add("group", o.Group, p.Group)
 	c.add("priority", strconv.Itoa(o.Priority), strconv.Itoa(p.Priority))
@@ -185,6 +186,9 @@ func fresh(o, p *Policy) string {
 	if o.ID != p.ID {
 		why = append(why, "the id changes")
 	}
+	if o.Global != p.Global {
+		why = append(why, "global changes")
+	}
 	switch {
 	case !slices.EqualFunc(o.Key, p.Key, func(a, b KeyPart) bool { return a.Attribute == b.Attribute }):
 		why = append(why, "the key's attributes change")
@@ -198,8 +202,11 @@ func fresh(o, p *Policy) string {
 	}
 	gone := slices.ContainsFunc(o.Limits, func(l Limit) bool { return limitNamed(p.Limits, l.Name) == nil })
 	for _, l := range p.Limits {
-		if gone && limitNamed(o.Limits, l.Name) == nil {
+		switch was := limitNamed(o.Limits, l.Name); {
+		case was == nil && gone:
 			why = append(why, fmt.Sprintf("no limit was named %q", l.Name))
+		case was != nil && o.Global == p.Global && was.Family() != l.Family():
+			why = append(why, fmt.Sprintf("global limit %q changes between a bucket and a window", l.Name))
 		}
 	}
 	return strings.Join(why, "; ")

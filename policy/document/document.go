@@ -15,7 +15,7 @@ import (
 // MaxDocument is the largest document in bytes.
 const MaxDocument = bounds.MaxDocument
 
-// Global is the domain whose policies every other domain sees.
+// Global is the domain whose policies every other domain sees. It is unrelated to [Policy.Global].
 const Global = "*"
 
 // DomainAttribute is the attribute that every request has: its domain. One of that
@@ -83,6 +83,7 @@ type Policy struct {
 	Adapt         *loop.Settings // nil if the limits are fixed
 	Meter         *Meter         // nil if the policy is not metered
 	LeaveFree     *LeaveFree     // nil if every request may use all of the limits
+	Global        bool           // the hits of all regions count
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
 
@@ -121,6 +122,7 @@ type Limit struct {
 	Rate    string // as written, in lower case; empty for permits
 	Numbers bucket.Limit
 	Cost    Cost
+	Global  bool // its policy is global
 }
 
 // A Condition is what match says of one attribute.

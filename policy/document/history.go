@@ -73,7 +73,7 @@ func NextHistory(old, new *Document, carry bucket.Carry) []byte {
 	var b []byte
 	for i := range new.Policies {
 		for _, l := range new.Policies[i].Limits {
-			was, there := before[limitID{new.Policies[i].ID, l.Name}]
+			was, there := before[limitID{new.Policies[i].ID, l.Name, l.Family()}]
 			if !there {
 				b = appendPast(b, thisChange, bucket.Additive, 0)
 				continue
@@ -103,7 +103,7 @@ func AbortHistory(current, candidate *Document, carry bucket.Carry) []byte {
 	for i, pasts := range current.Past() {
 		p := &current.Policies[i]
 		for j, past := range pasts {
-			if t, there := tried[limitID{p.ID, p.Limits[j].Name}]; there && !sameNumbers(*t.numbers, p.Limits[j].Numbers) {
+			if t, there := tried[limitID{p.ID, p.Limits[j].Name, p.Limits[j].Family()}]; there && !sameNumbers(*t.numbers, p.Limits[j].Numbers) {
 				b = appendPast(b, thisChange, carry, written(past.AfreshSince))
 			} else {
 				b = appendPast(b, written(past.Version), past.Carry, written(past.AfreshSince))
@@ -130,7 +130,10 @@ func PinHistory(history []byte, version bucket.PolicyVersion) (pinned []byte) {
 }
 
 // A limitID names a limit across versions of a document.
-type limitID struct{ policy, limit string }
+type limitID struct {
+	policy, limit string
+	family        Family
+}
 
 // A placedLimit is a limit's place in its document and its numbers.
 type placedLimit struct {
@@ -147,7 +150,7 @@ func limitsOf(d *Document) map[limitID]placedLimit {
 	for i := range d.Policies {
 		p := &d.Policies[i]
 		for j := range p.Limits {
-			all[limitID{p.ID, p.Limits[j].Name}] = placedLimit{i, j, &p.Limits[j].Numbers}
+			all[limitID{p.ID, p.Limits[j].Name, p.Limits[j].Family()}] = placedLimit{i, j, &p.Limits[j].Numbers}
 		}
 	}
 	return all

@@ -54,7 +54,7 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 		return Cost{Fixed: true, Hits: r.Integer(f, 0, MaxCost, 1)}
 	}
 	fields := r.Known(f.Value, f.Path, "want an attribute", []string{"attribute", "weights", "unit", "required"}, nil)
-	required := r.required(fields["required"])
+	required := r.newSwitch(fields["required"])
 	if fields["weights"] != nil || fields["unit"] != nil {
 		if fields["weights"] == nil || fields["unit"] == nil || fields["attribute"] != nil {
 			r.Report(f.Key, f.Path, "weights and unit go together, and replace attribute: write {weights: {input: 2.5, output: 10}, unit: microusd}")

@@ -51,7 +51,10 @@ func (l *Limit) Override(fields map[string]string) (Limit, error) {
 		return Limit{}, err
 	}
 	changed := d.Policies[0].Limits[0]
-	changed.Name = l.Name
+	changed.Name, changed.Global = l.Name, l.Global
+	if why := whyNotGlobal(&changed.Numbers); l.Global && why != "" {
+		return Limit{}, errors.New("rate: " + why)
+	}
 	return changed, nil
 }
 

@@ -88,7 +88,7 @@ func (o *Overrides) Apply(l *Limit) (bucket.Limit, bool) {
 	if o.burst != 0 {
 		n.Burst = o.burst
 	}
-	return n, n.Validate() == nil
+	return n, n.Validate() == nil && (!l.Global || whyNotGlobal(&n) == "")
 }
 
 // applyRate gives n the rate, and reports whether its zone and anchor fit that.

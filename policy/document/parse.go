@@ -21,7 +21,7 @@ const maxLimits = 64
 
 var (
 	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
-	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free"}
+	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global"}
 )
 
 // Fields that belong to later versions, and what to do without them. They are refused by
@@ -251,6 +251,7 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	p.Adapt = r.adapt(&p, fields["adapt"])
 	p.LeaveFree = r.leaveFree(fields["leave_free"])
 	p.Meter = r.meter(&p, fields["meter"])
+	r.global(&p, fields["global"])
 	d.Policies = append(d.Policies, p)
 }
 

@@ -100,8 +100,8 @@ func (r *reader) weights(f *strictyaml.Field) *Weights {
 	return &w
 }
 
-// required reads the field required of a cost, which may be absent.
-func (r *reader) required(f *strictyaml.Field) bool {
+// newSwitch reads a field of true or false that release v0.3.0 does not know. An absent field is false.
+func (r *reader) newSwitch(f *strictyaml.Field) bool {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return false
 	}

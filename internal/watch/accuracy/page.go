@@ -58,7 +58,7 @@ func (p *page) learnLocked(v *tap.View, s *limiter.LimitStatus, at note) {
 	}
 	p.rule, p.source, p.version, p.obstacle = r, s.Limit.Rule, v.Batch.Version, 0
 	p.most = p.source.Limit.Most()
-	if spec := s.Policy.Spec(); !supported(p.source) || spec != nil && spec.LeaveFree != nil {
+	if spec := s.Policy.Spec(); !supported(p.source) || p.source.Global || spec != nil && spec.LeaveFree != nil {
 		p.obstacle = byUnsupported
 	} else if v.Policies.Rollout(s.Policy.Domain) != nil { // its arms share buckets
 		p.obstacle = byPolicy
