@@ -161,7 +161,7 @@ type LimitStatus struct {
 	RetryAfter time.Duration
 	Wait       time.Duration // time to the request's turn at a leaky bucket
 	Degraded   bool          // something else than the full owner decided, or the count is supposed
-	// DegradedReason says why: unleased, replica, own_right, open, closed, memory or cold, and
+	// DegradedReason says why: unleased, replica, own_right, open, closed, memory, cold or region, and
 	// no_answer of [WithNoAnswer].
 	DegradedReason string
 	Shadow         bool   // the policy only reports

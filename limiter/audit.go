@@ -15,11 +15,14 @@ type Recorder interface {
 	Do(ctx context.Context, r chain.Record, change func() error) error
 }
 
-// resetRecorded resets the buckets of b, once the audit log has the record of it.
-func (l *Limiter) resetRecorded(ctx context.Context, domain string, b *Batch) *Error {
+// resetRecorded resets the buckets of b, once the audit log has the record of it. It returns the regions that
+// did not confirm the reset.
+func (l *Limiter) resetRecorded(ctx context.Context, domain string, b *Batch) (missed []string, _ *Error) {
 	recorded := false
 	reset := func() error {
 		recorded = true
+		// The other regions come first, or they could send their old counts to the fresh buckets.
+		missed = l.resetRegions(ctx, b.decision.Charges)
 		ctx, cancel := l.withTimeout(ctx)
 		defer cancel()
 		return l.keys.Reset(ctx, b.decision.Charges)
@@ -32,11 +35,11 @@ func (l *Limiter) resetRecorded(ctx context.Context, domain string, b *Batch) *E
 	}
 	switch {
 	case err == nil:
-		return nil
+		return missed, nil
 	case !recorded:
-		return &Error{Code: Shed, Message: "reset buckets: " + err.Error()}
+		return nil, &Error{Code: Shed, Message: "reset buckets: " + err.Error()}
 	}
-	return unreached("reset buckets", err)
+	return nil, unreached("reset buckets", err)
 }
 
 // resetRecord returns the audit record of a reset. It names each key by its hash: the value of an attribute may be

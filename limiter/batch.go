@@ -28,7 +28,7 @@ var reasonNames = [...]string{"", "ok", "limited", "no_policy", "blocked", "exem
 // String returns the word that clients see, as "no_policy".
 func (r Reason) String() string { return reasonNames[r] }
 
-var degradedNames = [...]string{"", "unleased", "replica", "own_right", "open", "closed", "memory", "cold"}
+var degradedNames = [...]string{"", "unleased", "replica", "own_right", "open", "closed", "memory", "cold", "region"}
 
 // DegradedName returns the word that clients see for d, as "own_right"; empty when
 // the full owner decided.

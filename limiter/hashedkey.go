@@ -25,17 +25,24 @@ func (l *Limiter) InspectHash(ctx context.Context, p *policy.CompiledPolicy, key
 
 // ResetHash is [Limiter.Reset] for a key of a policy of which only the hash is known.
 func (l *Limiter) ResetHash(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) error {
+	_, err := l.ResetHashEverywhere(ctx, p, key)
+	return err
+}
+
+// ResetHashEverywhere is ResetHash, and also returns the regions that did not confirm the reset of a global policy.
+func (l *Limiter) ResetHashEverywhere(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) ([]string, error) {
 	var b Batch
 	if err := l.findHash(ctx, &b, p, key); err != nil {
-		return err
+		return nil, err
 	}
 	for i := range b.decision.Charges {
 		b.decision.Charges[i].Hits = 0
 	}
-	if err := l.resetRecorded(ctx, p.Domain, &b); err != nil {
-		return err
+	unreached, err := l.resetRecorded(ctx, p.Domain, &b)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	return unreached, nil
 }
 
 // findHash appends the charges of a key, as a peek, to b.

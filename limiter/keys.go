@@ -14,23 +14,30 @@ import (
 // which limits they are of. With a policy's name it means that policy's buckets,
 // whether or not the policy matches. The error is an *Error.
 func (l *Limiter) Reset(ctx context.Context, r Request, policyName string) ([]LimitStatus, error) {
+	limits, _, err := l.ResetEverywhere(ctx, r, policyName)
+	return limits, err
+}
+
+// ResetEverywhere is Reset, and also returns the regions that did not confirm the reset of a global policy.
+func (l *Limiter) ResetEverywhere(ctx context.Context, r Request, policyName string) ([]LimitStatus, []string, error) {
 	var b Batch
 	if err := l.find(ctx, &b, l.policies(), &r, policyName); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := b.dropGlobal(auth.CallerOf(ctx), policyName); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(b.limits) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	for i := range b.decision.Charges {
 		b.decision.Charges[i].Hits = 0
 	}
-	if err := l.resetRecorded(ctx, r.Domain, &b); err != nil {
-		return nil, err
+	unreached, err := l.resetRecorded(ctx, r.Domain, &b)
+	if err != nil {
+		return nil, nil, err
 	}
-	return b.limits, nil
+	return b.limits, unreached, nil
 }
 
 // An Inspection is what the buckets of a request say.

@@ -43,6 +43,7 @@ type Config struct {
 	Decider   Decider
 	Keys      Keys
 	Signals   Signals // nil = no limit adapts
+	Regions   Regions // nil = there are none
 	// CheckTimeout is the deadline of a check whose caller set none. Too low, and
 	// checks fail that a slow owner would have answered; too high, and they hang on one
 	// that died. 0 = none.
@@ -87,6 +88,7 @@ type Limiter struct {
 	reported func([]bucket.Charge)
 	tracer   Tracer
 	signals  Signals
+	regions  Regions
 	timeout  time.Duration
 	distance func() time.Duration
 	clock    clock.Clock
@@ -111,6 +113,7 @@ func New(cfg Config) *Limiter {
 		policies: cfg.Policies, records: cfg.Records, geo: cfg.Geography, decider: cfg.Decider, keys: cfg.Keys, timeout: cfg.CheckTimeout,
 		distance: cfg.Distance, recorder: cfg.Recorder, observer: cfg.Observer, reported: cfg.Reported, tracer: cfg.Tracer,
 		clock: cfg.Clock, metrics: newMetrics(cfg.Metrics, cfg.Policies), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
+		regions: cfg.Regions,
 	}
 	if l.clock == nil {
 		l.clock = clock.NewSystem()
@@ -345,10 +348,14 @@ func (b *Batch) decide(ctx context.Context, l *Limiter) {
 	b.decision.Statuses = b.decision.Statuses[:n]
 	l.decider.Decide(b.bound(ctx, l.checkTimeout()), &b.decision)
 	b.unbound()
+	behind := l.behind()
 	for i := range b.limits {
 		s := &b.limits[i]
 		if s.Status = b.decision.Statuses[i]; s.Cold && s.Degraded == 0 {
 			s.Degraded = bucket.Cold
+		}
+		if behind && s.Degraded == 0 && s.Limit.Rule.Global {
+			s.Degraded = bucket.Region
 		}
 	}
 }

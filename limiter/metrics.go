@@ -94,7 +94,8 @@ func newMetrics(r prometheus.Registerer, policies func() *policy.Snapshot) *metr
 	m.local, m.forwarded = durations.WithLabelValues("local"), durations.WithLabelValues("forwarded")
 	degradedTotal := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_degraded_total",
-		Help: "Verdicts that something else than the full owner decided, by what; cold, those that rest on a supposed count.",
+		Help: "Verdicts that something else than the full owner decided, by what; cold, those that rest on a supposed count; " +
+			"region, those that lack the latest hits of another region.",
 	}, []string{"reason"})
 	m.when = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_when_errors_total",

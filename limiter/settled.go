@@ -21,6 +21,9 @@ type limitNames struct {
 
 // settled returns a status with the names of its limit.
 func (l *Limiter) settled(rule *bucket.Rule, status bucket.Status) Settled {
+	if rule.Global && status.Degraded == 0 && !status.Cold && l.behind() {
+		status.Degraded = bucket.Region
+	}
 	snapshot, names := l.policies(), l.limitNames.Load()
 	if names == nil || !snapshot.SamePolicies(names.snapshot) {
 		names = &limitNames{snapshot, map[bucket.Hash]*policy.CompiledPolicy{}}

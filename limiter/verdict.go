@@ -55,8 +55,8 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 }
 
 // ownerFailed reports whether a reason says that the full owner did not decide. Such a reason outranks
-// [bucket.Cold] in a verdict.
-func ownerFailed(d bucket.Degraded) bool { return d != 0 && d != bucket.Cold }
+// [bucket.Cold] and [bucket.Region] in a verdict.
+func ownerFailed(d bucket.Degraded) bool { return d != 0 && d != bucket.Cold && d != bucket.Region }
 
 // fits reports whether all enforcing limits of the verdict had room.
 func (v *Verdict) fits() bool {

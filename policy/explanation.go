@@ -66,6 +66,7 @@ type ChargeFacts struct {
 	Cost      int64             `json:"cost"`
 	Partition int               `json:"partition"`
 	Owner     string            `json:"owner,omitempty"` // set by a node
+	Global    bool              `json:"global,omitempty"`
 
 	// Of an adaptive limit:
 	Signal   string        `json:"signal,omitempty"`
@@ -175,6 +176,7 @@ func (e *Explanation) charge(w *Winner, sc *choiceScratch, hits int64) {
 			e.Problem = err.Error()
 		}
 		c := ChargeFacts{Policy: w.Policy.Name, LimitName: l.Name, Mode: mode.String(), Key: key, Cost: cost, Partition: w.Hash.Partition()}
+		c.Global = l.Rule.Global
 		if set := w.Policy.spec.Adapt; set != nil {
 			c.Signal, c.SignalID = set.Signal, l.Rule.Signal
 		}

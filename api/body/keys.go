@@ -69,6 +69,8 @@ func OfInspection(r *weirv1.InspectKeyResponse) Inspection {
 // A Reset names the limits whose buckets were reset.
 type Reset struct {
 	Limits []LimitName `json:"limits"`
+	// UnreachedRegions did not confirm the reset of a global policy.
+	UnreachedRegions []string `json:"unreached_regions,omitempty"`
 }
 
 // A LimitName names one limit of one policy.

@@ -107,11 +107,12 @@ func handleReset(srv any, ctx context.Context, decode func(any) error, _ grpc.Un
 	if err := s.receive(&in, decode); err != nil {
 		return nil, err
 	}
-	limits, err := s.limiter.Reset(ctx, limiter.Request{Domain: in.GetDomain(), Attributes: codec.Attributes(in.GetAttributes())}, in.GetPolicy())
+	key := limiter.Request{Domain: in.GetDomain(), Attributes: codec.Attributes(in.GetAttributes())}
+	limits, unreached, err := s.limiter.ResetEverywhere(ctx, key, in.GetPolicy())
 	if err != nil {
 		return nil, problem.Status(problem.Of(err))
 	}
-	out := &weirv1.ResetResponse{}
+	out := &weirv1.ResetResponse{UnreachedRegions: unreached}
 	for i := range limits {
 		out.Limits = append(out.Limits, &weirv1.LimitName{Policy: limits[i].Policy.Name, LimitName: limits[i].Limit.Name})
 	}

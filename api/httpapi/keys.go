@@ -78,12 +78,12 @@ func (s *Server) reset(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	key := limiter.Request{Domain: in.Domain, Attributes: codec.Attributes(in.Attributes)}
-	limits, err := s.cfg.Limiter.Reset(r.Context(), key, in.Policy)
+	limits, unreached, err := s.cfg.Limiter.ResetEverywhere(r.Context(), key, in.Policy)
 	if err != nil {
 		problem.Write(w, problem.Of(err))
 		return
 	}
-	out := body.Reset{Limits: make([]body.LimitName, len(limits))}
+	out := body.Reset{Limits: make([]body.LimitName, len(limits)), UnreachedRegions: unreached}
 	for i := range limits {
 		out.Limits[i] = body.LimitName{Policy: limits[i].Policy.Name, LimitName: limits[i].Limit.Name}
 	}

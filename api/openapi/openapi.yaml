@@ -904,7 +904,7 @@ components:
         retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
         window: {type: number, description: Seconds in which limit hits come back.}
-        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold]}
+        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
         permit: {type: string, contentEncoding: base64, description: Names the places that were taken in a concurrency limit.}
         degraded: {type: boolean, description: "The owner of the key did not decide in full, or supposes a count that was lost."}
         policy_version: {type: integer, minimum: 0}
@@ -928,7 +928,7 @@ components:
         retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
         window: {type: number, description: Seconds in which limit hits come back.}
-        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold]}
+        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
         permit: {type: string, contentEncoding: base64, description: Names the places that were taken in a concurrency limit.}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
@@ -1053,7 +1053,7 @@ components:
         retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
         window: {type: number, description: Seconds in which limit hits come back.}
-        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold]}
+        degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
         partition: {type: integer, minimum: 0}
@@ -1064,6 +1064,7 @@ components:
       required: [limits]
       properties:
         limits: {type: array, items: {$ref: "#/components/schemas/LimitName"}}
+        unreached_regions: {type: array, items: {type: string}, description: The regions that did not confirm the reset of a global policy. Repeat it when they are back.}
     LimitName:
       type: object
       additionalProperties: false
@@ -1870,6 +1871,7 @@ components:
         cost: {type: integer, minimum: 0}
         partition: {type: integer, minimum: 0, maximum: 1023}
         owner: {type: string}
+        global: {type: boolean, description: The hits of all regions count.}
         signal: {type: string}
         factor: {type: number}
     Problem:

@@ -179,7 +179,8 @@ func (l *Load) call(home int, s *Stream, key string, due time.Time) Call {
 		}
 		c.Allowed, e.Allowed = r.GetAllowed(), r.GetAllowed()
 		// An owner gave a cold verdict, so it is judged as strictly as an exact one.
-		e.Degraded = r.GetDegraded() && r.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_COLD
+		e.Degraded = r.GetDegraded() && r.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_COLD &&
+			r.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_REGION
 		if e.Degraded {
 			c.Reason = weirv1.Word(r.GetDegradedReason())
 		}

@@ -118,7 +118,7 @@ groups:
 
       - alert: WeirDegraded
         expr: |
-          sum by (job) (rate(weir_degraded_total{job="weir", reason!="cold"}[2m]))
+          sum by (job) (rate(weir_degraded_total{job="weir", reason!~"cold|region"}[2m]))
             / sum by (job) (rate(weir_checks_total{job="weir"}[2m])) > 0.01
         for: 2m
         labels: {severity: warning}

@@ -207,11 +207,12 @@ tests:
           - {labels: '{severity="warning", instance="n3"}', value: 1}
           - {labels: '{severity="critical", instance="n3"}', value: 1}
 
-  - name: half of the checks are cold and 0.7 % degraded; after 3 minutes a second reason adds 0.7 %
+  - name: half of the checks are cold, a tenth lack a region, and 0.7 % degraded; after 3 minutes a second reason adds 0.7 %
     interval: 15s
     input_series:
       - {series: 'weir_checks_total{job="weir", instance="n1", domain="d", policy="p", outcome="allowed"}', values: 0+1000x28}
       - {series: 'weir_degraded_total{job="weir", instance="n1", reason="cold"}', values: 0+500x28}
+      - {series: 'weir_degraded_total{job="weir", instance="n1", reason="region"}', values: 0+100x28}
       - {series: 'weir_degraded_total{job="weir", instance="n1", reason="own_right"}', values: 0+7x28}
       - {series: 'weir_degraded_total{job="weir", instance="n2", reason="memory"}', values: 0x12 7+7x15}
     promql_expr_test:

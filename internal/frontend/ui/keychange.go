@@ -70,13 +70,22 @@ func resetKey(ctx context.Context, q *request, s *subject) error {
 		return refused
 	}
 	if s.hash != nil {
-		return q.cfg.Limiter.ResetHash(ctx, s.policy, *s.hash)
+		return partlyReset(q.cfg.Limiter.ResetHashEverywhere(ctx, s.policy, *s.hash))
 	}
-	limits, err := q.cfg.Limiter.Reset(ctx, s.request(), s.Policy)
+	limits, unreached, err := q.cfg.Limiter.ResetEverywhere(ctx, s.request(), s.Policy)
 	if err == nil && len(limits) == 0 {
 		return cannot("the policy has no limit to reset")
 	}
-	return err
+	return partlyReset(unreached, err)
+}
+
+// partlyReset returns the error of a reset, or one that names the regions that it did not reach.
+func partlyReset(unreached []string, err error) error {
+	if len(unreached) == 0 {
+		return err
+	}
+	return cannot("the key was reset here, but not in " + strings.Join(unreached, ", ") +
+		", whose hits may count again: repeat the reset when the cluster page shows all regions in sync")
 }
 
 // blocking is how a key can be blocked, and how it is. A block is an entry of a list, never a client's record: a

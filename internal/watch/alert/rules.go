@@ -114,9 +114,11 @@ var rules = []rule{
 	},
 	{
 		name: "WeirDegraded", severity: warning, hold: 2 * minute,
-		when: degraded("reason!=cold").sum().per(checks().in(2 * minute).sum()).above(0.01),
-		// All reasons together, except cold, which WeirCold tells.
-		promQL: `sum by (job) (rate(weir_degraded_total{job="weir", reason!="cold"}[2m]))
+		// Nodes of earlier releases answer the first query only in this spelling.
+		when: degraded("reason!=cold").sum().minus(degraded("reason=region").sum()).
+			per(checks().in(2 * minute).sum()).above(0.01),
+		// All reasons together, except cold and region, which have alerts of their own.
+		promQL: `sum by (job) (rate(weir_degraded_total{job="weir", reason!~"cold|region"}[2m]))
 			  / sum by (job) (rate(weir_checks_total{job="weir"}[2m])) > 0.01`,
 		condition:   "over 1 % of checks are degraded for 2 min",
 		summary:     "{{ $value | humanizePercentage }} of checks are degraded",

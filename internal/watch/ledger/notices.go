@@ -146,5 +146,7 @@ func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 		Summary: fmt.Sprintf("%s has reached %d %% of quota %s/%s/%s: %d of %d %s until %s",
 			cmp.Or(who, "A key"), n.Percent, domain, name.policy, name.limit, n.Used, n.Limit, unit, ends),
 		Runbook: "https://github.com/weir-io/weir/blob/main/docs/quotas.md#notices",
+		// Without these, the notice of a global policy has the same id in all regions.
+		Incidental: []string{"policy", "limit_name", "unit", "key", "client", "used"},
 	}
 }

@@ -25,6 +25,8 @@ type Alert struct {
 	Until       time.Time         `json:"until,omitzero"` // zero while it fires
 	// Silenced keeps the alert from receivers that have not been told of it yet. The others still get its end.
 	Silenced bool `json:"-"`
+	// Incidental names the labels that are no part of the id.
+	Incidental []string `json:"-"`
 }
 
 // id is the same for an instance at every node and at every time.
@@ -32,7 +34,9 @@ func (a *Alert) id() string {
 	sum := sha256.New()
 	_, _ = fmt.Fprintf(sum, "%q%q", a.Name, a.Severity) // a hash takes all
 	for _, name := range slices.Sorted(maps.Keys(a.Labels)) {
-		_, _ = fmt.Fprintf(sum, "%q%q", name, a.Labels[name])
+		if !slices.Contains(a.Incidental, name) {
+			_, _ = fmt.Fprintf(sum, "%q%q", name, a.Labels[name])
+		}
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:12])
 }

@@ -267,3 +267,12 @@ func TestMinSeverity(t *testing.T) {
 		in.expect(t, "firing C 1", "firing B 1")
 	})
 }
+
+func TestIncidentalLabelsAreNoPartOfTheID(t *testing.T) {
+	id := func(percent, used string) string {
+		return (&Alert{Labels: map[string]string{"percent": percent, "used": used}, Incidental: []string{"used"}}).id()
+	}
+	if first := id("80", "800"); first != id("80", "803") || first == id("90", "800") {
+		t.Error("the id must depend on percent, and not on used")
+	}
+}

@@ -137,6 +137,9 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 	if cold {
 		s.Printf("  cold: this key's earlier count was lost, and cold_start supposes it; weir cluster warm ends that\n")
 	}
+	if r.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_REGION {
+		s.Printf("  region: the latest hits of another region are missing; weir regions shows which\n")
+	}
 	if p := r.GetPermit(); len(p) > 0 {
 		s.Printf("  permit %x\n", p)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -108,9 +109,13 @@ func (c *resetCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	}
 	if s.JSON {
-		if err := s.PrintJSON(body.Reset{Limits: limits}); err != nil {
+		if err := s.PrintJSON(body.Reset{Limits: limits, UnreachedRegions: r.GetUnreachedRegions()}); err != nil {
 			return err
 		}
+	}
+	if regions := r.GetUnreachedRegions(); len(regions) > 0 {
+		return fmt.Errorf("the reset did not reach %s, whose hits may count again: repeat it when weir regions shows them in sync",
+			strings.Join(regions, ", "))
 	}
 	if len(limits) == 0 {
 		return noBucket(domain)

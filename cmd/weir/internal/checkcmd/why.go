@@ -83,6 +83,9 @@ func PrintExplanation(s *console.Streams, e *policy.Explanation) {
 	}
 	t = console.Table{Head: []string{"COUNTED BY", "LIMIT", "KEY", "COST", "PARTITION", "OWNER"}}
 	for _, c := range e.Charges {
+		if c.Global {
+			c.Policy += " (global)"
+		}
 		if c.Factor != 0 {
 			c.LimitName += fmt.Sprintf(" (at %.1f%% by signal %s)", c.Factor*100, c.Signal)
 		}
