@@ -1254,6 +1254,8 @@ components:
         denied: {type: integer, minimum: 0}
         mark: {type: string, enum: ["", lost, degraded], description: Empty if the row is exact.}
         id: {type: string, description: Identifies the key and limit in all periods.}
+        global: {type: boolean, description: "It was counted by a global policy, so the key has this id in all regions."}
+        superseded: {type: boolean, description: "The key has another id by now, because global was switched or a global limit began anew. Add up both rows."}
     UsageRows:
       description: "Usage: the busiest value first, or the oldest hour."
       type: object

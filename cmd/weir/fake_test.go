@@ -22,6 +22,7 @@ import (
 type fakeNode struct {
 	weirv1.UnimplementedLimiterServer
 	weirv1.UnimplementedAdminServer
+	weirv1.UnimplementedRegionsServer
 	addr    string
 	check   func(*weirv1.CheckRequest) (*weirv1.CheckResponse, error)
 	apply   func(*weirv1.ApplyPoliciesRequest) (*weirv1.ApplyPoliciesResponse, error)
@@ -44,6 +45,7 @@ func startFake(t *testing.T) *fakeNode {
 	s := grpc.NewServer()
 	weirv1.RegisterLimiterServer(s, f)
 	weirv1.RegisterAdminServer(s, f)
+	weirv1.RegisterRegionsServer(s, f)
 	healthv1.RegisterHealthServer(s, health.NewServer())
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()

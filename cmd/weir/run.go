@@ -130,7 +130,7 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 			s.Warn("%s", v)
 		}
 	}
-	return file.Locate(parsed.Run())
+	return file.Locate(runParsed(ctx, s, parsed))
 }
 
 // An environment is what was found in it that no command reads. Serve logs it, others have

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/frontend/ui/chart"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -123,7 +124,7 @@ func (c *customer) findHistories(ctx context.Context, keys *keyCollector, values
 		}
 	}
 	for _, in := range questions {
-		for row := range ledgerRows(ctx, q, in) {
+		for _, row := range ledger.Sum(slices.Collect(ledgerRows(ctx, q, in))) {
 			keys.addRow(in.GetDomain(), row)
 			h := byID[row.GetId()]
 			if h == nil && len(byID) == maxCustomerCharts {

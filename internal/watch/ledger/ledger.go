@@ -174,11 +174,12 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 // idOf returns a text that sorts as its hash does.
 func idOf(h bucket.Hash) string { return fmt.Sprintf("%016x%016x", h.Hi, h.Lo) }
 
-// KeyHash returns the hash of the key of one of a policy's rows, or nil if the policy has lost the row's limit.
+// KeyHash returns the hash of the key of one of a policy's rows, or nil if the policy has lost the row's limit
+// or the row is superseded.
 func KeyHash(p *policy.CompiledPolicy, row *weirv1.LedgerRow) *bucket.Hash {
 	var h bucket.Hash
 	i := slices.IndexFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Name == row.GetLimitName() })
-	if _, err := fmt.Sscanf(row.GetId(), "%16x%16x", &h.Hi, &h.Lo); err != nil || i < 0 {
+	if _, err := fmt.Sscanf(row.GetId(), "%16x%16x", &h.Hi, &h.Lo); err != nil || i < 0 || row.GetSuperseded() {
 		return nil
 	}
 	return new(h.Xor(p.Limits[i].Rule.Hash))

@@ -20,12 +20,13 @@ type query struct {
 	partition int    // is where the page begins
 	after     string // is the id of the last row that was read there
 	zones     map[string]*time.Location
+	suffixes  map[[2]string]string // see suffixesOf
 }
 
 func cursor(partition int, after string) string { return strconv.Itoa(partition) + "-" + after }
 
 func (l *Ledger) parse(in *weirv1.GetLedgerRequest) (q *query, err error) {
-	q = &query{zones: map[string]*time.Location{}}
+	q = &query{zones: map[string]*time.Location{}, suffixes: suffixesOf(l.cfg.Policies(), in.GetDomain())}
 	if d := in.GetDomain(); d != "*" && !bounds.IsName(d) {
 		return nil, watch.Invalid("domain", "%.80q is not a domain: name the one whose policies are metered", d)
 	}
@@ -110,6 +111,7 @@ func (q *query) row(id string, e *bucket.LedgerEntry, losses []bucket.Loss) *wei
 	row := &weirv1.LedgerRow{
 		Period: q.start(e.Period, time.UTC).Format(dayLayout), Policy: n.policy, LimitName: n.limit, Key: n.key, Client: n.client,
 		Used: e.Used, Unit: cmp.Or(n.unit, "hits"), Denied: uint64(max(e.Denied, 0)), Id: id,
+		Global: n.suffix != "", Superseded: n.suffix != q.suffixes[[2]string{n.policy, n.limit}],
 	}
 	if q.Monthly {
 		row.Period = row.Period[:len(monthLayout)]

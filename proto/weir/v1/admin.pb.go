@@ -4681,7 +4681,9 @@ type ExplainResponse_Charge struct {
 	// Signal that the limit adapts to; empty if it is fixed.
 	Signal string `protobuf:"bytes,8,opt,name=signal,proto3" json:"signal,omitempty"`
 	// Factor of that signal; only for the present time and the policies in force.
-	Factor        float64 `protobuf:"fixed64,9,opt,name=factor,proto3" json:"factor,omitempty"`
+	Factor float64 `protobuf:"fixed64,9,opt,name=factor,proto3" json:"factor,omitempty"`
+	// The hits of all regions count.
+	Global        bool `protobuf:"varint,10,opt,name=global,proto3" json:"global,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4777,6 +4779,13 @@ func (x *ExplainResponse_Charge) GetFactor() float64 {
 		return x.Factor
 	}
 	return 0
+}
+
+func (x *ExplainResponse_Charge) GetGlobal() bool {
+	if x != nil {
+		return x.Global
+	}
+	return false
 }
 
 var File_weir_v1_admin_proto protoreflect.FileDescriptor
@@ -5000,7 +5009,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x04hits\x18\x03 \x01(\rR\x04hits\x12*\n" +
 	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12/\n" +
 	"\tdocuments\x18\x05 \x03(\v2\x11.weir.v1.DocumentR\tdocuments\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x04R\aversion\"\xaa\f\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\"\xc2\f\n" +
 	"\x0fExplainResponse\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x120\n" +
@@ -5039,7 +5048,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x05Group\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12>\n" +
-	"\bpolicies\x18\x03 \x03(\v2\".weir.v1.ExplainResponse.ContenderR\bpolicies\x1a\xbf\x02\n" +
+	"\bpolicies\x18\x03 \x03(\v2\".weir.v1.ExplainResponse.ContenderR\bpolicies\x1a\xd7\x02\n" +
 	"\x06Charge\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x1d\n" +
 	"\n" +
@@ -5050,7 +5059,9 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\tpartition\x18\x06 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x16\n" +
 	"\x06signal\x18\b \x01(\tR\x06signal\x12\x16\n" +
-	"\x06factor\x18\t \x01(\x01R\x06factor\x1a6\n" +
+	"\x06factor\x18\t \x01(\x01R\x06factor\x12\x16\n" +
+	"\x06global\x18\n" +
+	" \x01(\bR\x06global\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -207,7 +207,11 @@ type LedgerRow struct {
 	// Empty if the row is exact. lost: hits may be missing. degraded: some were decided without the key's owner.
 	Mark string `protobuf:"bytes,9,opt,name=mark,proto3" json:"mark,omitempty"`
 	// Identifies the key and limit in all periods.
-	Id            string `protobuf:"bytes,10,opt,name=id,proto3" json:"id,omitempty"`
+	Id string `protobuf:"bytes,10,opt,name=id,proto3" json:"id,omitempty"`
+	// It was counted by a global policy, so the key has this id in all regions.
+	Global bool `protobuf:"varint,11,opt,name=global,proto3" json:"global,omitempty"`
+	// The key has another id by now, because global was switched or a global limit began anew. Add up both rows.
+	Superseded    bool `protobuf:"varint,12,opt,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +314,20 @@ func (x *LedgerRow) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *LedgerRow) GetGlobal() bool {
+	if x != nil {
+		return x.Global
+	}
+	return false
+}
+
+func (x *LedgerRow) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
 }
 
 // A member's rows for a GetLedgerRequest.
@@ -539,7 +557,7 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x04rows\x18\x01 \x03(\v2\x12.weir.v1.LedgerRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
 	"nextCursor\x12\x14\n" +
-	"\x05lossy\x18\x03 \x01(\bR\x05lossy\"\x98\x03\n" +
+	"\x05lossy\x18\x03 \x01(\bR\x05lossy\"\xd0\x03\n" +
 	"\tLedgerRow\x12\x16\n" +
 	"\x06period\x18\x01 \x01(\tR\x06period\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
@@ -552,7 +570,11 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x06denied\x18\b \x01(\x04R\x06denied\x12\x12\n" +
 	"\x04mark\x18\t \x01(\tR\x04mark\x12\x0e\n" +
 	"\x02id\x18\n" +
-	" \x01(\tR\x02id\x1a6\n" +
+	" \x01(\tR\x02id\x12\x16\n" +
+	"\x06global\x18\v \x01(\bR\x06global\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\f \x01(\bR\n" +
+	"superseded\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +

@@ -38,6 +38,7 @@ type Flags struct {
 type Service interface {
 	weirv1.LimiterClient
 	weirv1.AdminClient
+	weirv1.RegionsClient
 	weirv1.AuthClient
 	weirv1.AuditClient
 	weirv1.WatchClient
@@ -63,13 +64,14 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 	resp, err := method(struct {
 		weirv1.LimiterClient
 		weirv1.AdminClient
+		weirv1.RegionsClient
 		weirv1.AuthClient
 		weirv1.AuditClient
 		weirv1.WatchClient
 		weirv1.SecurityClient
 		weirv1.SilencesClient
 	}{
-		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()),
+		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()), weirv1.NewRegionsClient(c.Conn()),
 		weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()), weirv1.NewWatchClient(c.Conn()),
 		weirv1.NewSecurityClient(c.Conn()), weirv1.NewSilencesClient(c.Conn()),
 	}, ctx, req)

@@ -37,7 +37,7 @@ func startEmergency(ctx context.Context, s *console.Streams, flags *nodes.Flags,
 }
 
 type emergencyStartCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	Name     string        `arg:"" help:"A name for the emergency."`
 	Policies []string      `short:"f" name:"file" aliases:"policies" required:"" placeholder:"FILE" help:"Documents whose policies are put on top."`
 	For      time.Duration `required:"" placeholder:"TIME" help:"How long, 1s to 7d."`
@@ -67,7 +67,7 @@ func (c *emergencyStartCmd) Run(ctx context.Context, s *console.Streams) error {
 }
 
 type emergencyBypassCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	Name   string        `arg:"" help:"A name for the emergency."`
 	Off    []string      `arg:"" name:"policy" help:"Policies to switch off, each as DOMAIN/POLICY."`
 	For    time.Duration `required:"" placeholder:"TIME" help:"How long, 1s to 7d."`
@@ -88,7 +88,7 @@ func (c *emergencyBypassCmd) Run(ctx context.Context, s *console.Streams) error 
 	return startEmergency(ctx, s, &c.Flags, &weirv1.StartEmergencyRequest{Name: c.Name, Bypass: c.Off, ForNanos: int64(c.For), ChangeReason: c.Reason})
 }
 
-type emergencyListCmd struct{ nodes.Flags }
+type emergencyListCmd struct{ nodes.EachRegion }
 
 // Help is shown by --help.
 func (emergencyListCmd) Help() string {
@@ -115,7 +115,7 @@ func (c *emergencyListCmd) Run(ctx context.Context, s *console.Streams) error {
 }
 
 type emergencyEndCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	Name   string `arg:"" help:"The emergency."`
 	Reason string `placeholder:"TEXT" help:"Why, for the history."`
 }

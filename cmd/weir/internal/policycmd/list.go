@@ -103,7 +103,7 @@ func warnOfQuarantine(s *console.Streams, r *weirv1.GetPoliciesResponse) {
 }
 
 type deleteCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	Domain    string  `arg:"" optional:"" help:"The domain whose policies are removed."`
 	InDomain  string  `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
 	Yes       bool    `short:"y" help:"Do not ask."`

@@ -101,7 +101,7 @@ type usageFlag struct {
 }
 
 type applyCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	fileArgs
 	Yes       bool    `short:"y" help:"Do not ask."`
 	DryRun    bool    `help:"Print the plan only."`

@@ -72,7 +72,7 @@ func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, 
 }
 
 type clientPutCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	recordName
 	Tier    string            `placeholder:"NAME" help:"What client.tier is for this client."`
 	Access  string            `enum:"none,allow,block" default:"none" placeholder:"WORD" help:"allow: no policy limits it; block: all is denied; none: policies decide (default ${default})."`
@@ -242,7 +242,7 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 }
 
 type clientRemoveCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	recordName
 	Reason string `placeholder:"TEXT" help:"Why, for the history."`
 }
@@ -267,7 +267,7 @@ func (c *clientRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 }
 
 type clientApplyCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object a line; - for standard input."`
 	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that the files lack."`
 	AllowEmpty bool     `help:"Let --replace remove records although a file is empty, or the files have none of its domain."`

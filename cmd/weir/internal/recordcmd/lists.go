@@ -28,7 +28,7 @@ type Lists struct {
 }
 
 type listPutCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	recordName
 	valueFiles
 	Of         string `required:"" name:"of" placeholder:"ATTRIBUTE" help:"The attribute whose values the list has, as client_ip."`
@@ -177,7 +177,7 @@ func (f *valueFiles) ofList(
 }
 
 type listAddCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	recordName
 	valueFiles
 	For    time.Duration `placeholder:"TIME" help:"How long the values stay; for ever without it."`
@@ -235,7 +235,7 @@ func (c *listAddCmd) Run(ctx context.Context, s *console.Streams) error {
 }
 
 type listRemoveCmd struct {
-	nodes.Flags
+	nodes.EachRegion
 	recordName
 	valueFiles
 	Reason string `placeholder:"TEXT" help:"Why, for the history."`

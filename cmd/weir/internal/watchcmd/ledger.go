@@ -3,11 +3,16 @@ package watchcmd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -18,40 +23,87 @@ func (c *Usage) metered() bool {
 }
 
 // printLedger prints all rows of the ledger that the flags ask for.
-func (c *Usage) printLedger(ctx context.Context, s *console.Streams) error {
+func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []nodes.Region) (err error) {
 	if c.Window != "" || c.Limit != 0 {
 		return console.Usage("--window and --limit are for recent checks: metered usage is printed whole, for a --period")
 	}
-	in := &weirv1.GetLedgerRequest{Domain: c.Domain, Period: c.Period, Key: c.Customer, Policy: c.Policy, Limit: ledger.MaxRows}
-	if c.By != "domain" { // which is the default
-		in.By = c.By
+	var all *weirv1.GetLedgerResponse
+	if regions == nil {
+		all, err = c.readLedger(ctx, &c.Flags)
+		all.Rows = ledger.Sum(all.GetRows())
+	} else {
+		all, err = c.sumRegions(ctx, s, regions)
 	}
-	all, found := new(weirv1.GetLedgerResponse), false
-	next := func(cursor string) (*weirv1.GetLedgerResponse, error) {
-		in.Cursor = cursor
-		page, err := ask(ctx, &c.Flags, nodes.Service.GetLedger, in)
-		all.Lossy, found = all.Lossy || page.GetLossy(), found || len(page.GetRows()) > 0
-		return page, err
-	}
-	page, err := next("")
-	if err == nil && c.Format == "csv" {
-		err = render.LedgerCSV(s.Out, page, next)
-	}
-	for ; err == nil && c.Format != "csv"; page, err = next(page.GetNextCursor()) {
-		all.Rows = append(all.Rows, page.GetRows()...)
-		if page.GetNextCursor() == "" {
-			err = printLedgerRows(s, all)
-			break
-		}
+	switch {
+	case c.Format == "csv" && (err == nil || all.GetNextCursor() != ""): // the last row says if it has broken off
+		err = render.LedgerCSV(s.Out, all, func(string) (*weirv1.GetLedgerResponse, error) { return nil, err })
+	case err == nil:
+		err = printLedgerRows(s, all)
 	}
 	if err == nil && all.GetLossy() {
 		s.Warn("a node failed, or a backup was restored: rows marked lost may lack hits, and a key with no other hits may be missing")
 	}
-	if err == nil && !found {
+	if err == nil && len(all.GetRows()) == 0 {
 		s.Note("no metered usage%s: a policy needs \"meter: true\" for it",
 			filtered("domain", c.Domain, "policy", c.Policy, "period", c.Period, "customer", c.Customer))
 	}
 	return err
+}
+
+// readLedger returns all pages of one cluster as one. With an error, it returns those before it.
+func (c *Usage) readLedger(ctx context.Context, flags *nodes.Flags) (*weirv1.GetLedgerResponse, error) {
+	in := &weirv1.GetLedgerRequest{Domain: c.Domain, Period: c.Period, Key: c.Customer, Policy: c.Policy, Limit: ledger.MaxRows}
+	if c.By != "domain" { // which is the default
+		in.By = c.By
+	}
+	all := new(weirv1.GetLedgerResponse)
+	for {
+		page, err := ask(ctx, flags, nodes.Service.GetLedger, in)
+		if err != nil {
+			return all, err
+		}
+		all.Rows, all.Lossy = append(all.Rows, page.GetRows()...), all.GetLossy() || page.GetLossy()
+		all.NextCursor, in.Cursor = page.GetNextCursor(), page.GetNextCursor()
+		if in.GetCursor() == "" {
+			return all, nil
+		}
+	}
+}
+
+// sumRegions adds up the ledgers of all regions. It returns no rows if a region is missing.
+func (c *Usage) sumRegions(ctx context.Context, s *console.Streams, regions []nodes.Region) (*weirv1.GetLedgerResponse, error) {
+	if _, value, _ := strings.Cut(c.Customer, "="); label.Hashed(value) || label.Hashed(c.Customer) {
+		return nil, console.Usage("--customer: a hash names a key in one region only: give the value itself")
+	}
+	parts, checked, errs := make([]*weirv1.GetLedgerResponse, len(regions)), make([]bool, len(regions)), make([]error, len(regions))
+	var wg sync.WaitGroup
+	for i, r := range regions {
+		wg.Go(func() {
+			parts[i], errs[i] = c.readLedger(ctx, &r.Flags)
+			if errs[i] == nil {
+				checked[i], errs[i] = r.CheckListed(ctx, regions)
+			}
+			if errs[i] != nil {
+				errs[i] = fmt.Errorf("%s: %w", r.Name, errs[i])
+			}
+		})
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return nil, fmt.Errorf("%w\nno usage is printed, since its sums would lack a region", err)
+	}
+	if !slices.Contains(checked, true) {
+		s.Warn("no cluster tells this caller its regions: the sums are complete only if %s lists them all", c.Regions)
+	}
+	var rows [][]*weirv1.LedgerRow
+	for _, part := range parts {
+		rows = append(rows, part.GetRows())
+	}
+	all := &weirv1.GetLedgerResponse{Rows: ledger.Sum(rows...), Lossy: slices.ContainsFunc(parts, (*weirv1.GetLedgerResponse).GetLossy)}
+	if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return r.GetMark() == ledger.Partial }) {
+		s.Warn("the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy")
+	}
+	return all, nil
 }
 
 func printLedgerRows(s *console.Streams, all *weirv1.GetLedgerResponse) error {

@@ -14,6 +14,7 @@ import (
 // Usage is `weir usage`.
 type Usage struct {
 	nodes.Flags
+	nodes.RegionFlags
 	By       string `default:"domain" placeholder:"WHAT" help:"One of the nodes' --watch-attributes, or domain, policy or hour (default ${default}). Metered usage is by day or month."`
 	Window   string `placeholder:"SPAN" help:"1m, 10m, 1h or 24h, and by domain, policy or hour also 7d (default 10m, by hour 24h)."`
 	Domain   string `placeholder:"NAME" help:"Only checks of this domain."`
@@ -32,6 +33,7 @@ Examples:
 
   weir usage --domain shop --period 2027-01 --format csv > january.csv
   weir usage --domain shop --customer acme --by day
+  weir usage --domain shop --period 2027-01 --all-regions --regions regions.yaml
   weir usage --by client_ip --window 1h
   weir usage --by hour --window 7d --domain shop --format csv > shop.csv`
 }
@@ -42,8 +44,14 @@ func (c *Usage) Run(ctx context.Context, s *console.Streams) error {
 		return console.Usage("--format csv and -o json exclude each other: give one of them")
 	}
 	s.JSON = s.JSON || c.Format == "json"
-	if c.metered() {
-		return c.printLedger(ctx, s)
+	regions, err := c.ReadRegions(c.Flags)
+	switch {
+	case err != nil:
+		return err
+	case c.metered():
+		return c.printLedger(ctx, s, regions)
+	case c.AllRegions:
+		return console.Usage("--all-regions adds up metered usage only: give --period, --customer or --policy")
 	}
 	r, err := ask(ctx, &c.Flags, nodes.Service.GetUsage, &weirv1.GetUsageRequest{By: c.By, Window: c.Window, Domain: c.Domain, Limit: c.Limit})
 	if err != nil {
