@@ -37,6 +37,11 @@ func (d *Dashboard) answerMemory(context.Context, []byte) ([]byte, error) {
 	return binary.Append(nil, binary.BigEndian, [2]int64{used, most})
 }
 
+// Regions reports on the other regions.
+type Regions interface {
+	ListRegions(context.Context, *weirv1.ListRegionsRequest) (*weirv1.ListRegionsResponse, error)
+}
+
 type clusterView struct {
 	*weirv1.ListMembersResponse
 	Rows                    []*memberRow
@@ -45,7 +50,8 @@ type clusterView struct {
 	Unowned                 string // their cells
 	Used, Most              uint64 // bytes of the members that say
 	MayDrain                bool
-	Done                    *memberRow // whose drain was just begun or ended
+	Done                    *memberRow                  // whose drain was just begun or ended
+	Regions                 *weirv1.ListRegionsResponse // nil if the visitor may not see them
 }
 
 type memberRow struct {
@@ -94,6 +100,10 @@ func loadCluster(ctx context.Context, q *request) (any, error) {
 		v.Rows, v.Used, v.Most = append(v.Rows, row), v.Used+row.Used, v.Most+row.Most
 	}
 	v.Unowned = string(cells[""])
+	if q.cfg.Regions != nil && q.May(weirv1.Regions_ListRegions_FullMethodName) {
+		v.Regions, err = q.cfg.Regions.ListRegions(ctx, &weirv1.ListRegionsRequest{})
+		q.optional(err)
+	}
 	return v, nil
 }
 

@@ -48,6 +48,7 @@ type Config struct {
 	Shed     *shed.Counts
 
 	Members      watch.Members
+	Regions      Regions                     // nil = there are none
 	BucketMemory func() (used, most int64)   // of this node, in bytes
 	DeriveKey    func(purpose string) []byte // from the cluster's secret; nil until that is known
 	Auth         *authapi.Service
