@@ -25,6 +25,7 @@ type Addresses struct {
 	GRPC, Peer, HTTP, Gossip string
 	RESP                     string // "" = off
 	Debug                    string // "" = off
+	Region                   string // "" = off
 }
 
 // maxConnections bounds the connections of each listener of clients, so that clients cannot take
@@ -36,13 +37,14 @@ const maxConnections = 20_000
 type listeners struct {
 	grpc, http net.Listener
 	resp       net.Listener // nil if the Redis protocol is off
+	regions    net.Listener // nil without RegionAddr
 	peers      *peer.Listener
 	identity   *peer.Identity // what the node tells its peers about itself
 }
 
 // close closes the sockets of a node that has failed to start, and so has served nobody.
 func (l *listeners) close() {
-	for _, clients := range []net.Listener{l.grpc, l.http, l.resp} {
+	for _, clients := range []net.Listener{l.grpc, l.http, l.resp, l.regions} {
 		if clients != nil {
 			_ = clients.Close()
 		}
@@ -73,6 +75,12 @@ func (n *Node) bind(l *listeners, self *ring.Member) (err error) {
 			return err
 		}
 		n.addr.RESP = listen.Addr(l.resp)
+	}
+	if n.cfg.RegionAddr != "" {
+		if l.regions, err = listen.Listen(n.cfg.RegionAddr); err != nil {
+			return taken("region-addr", n.cfg.RegionAddr, err)
+		}
+		n.addr.Region = listen.Addr(l.regions)
 	}
 	return n.identify(self)
 }

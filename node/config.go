@@ -189,6 +189,9 @@ type Config struct {
 	// DebugAddr serves the profiles of the Go runtime, without TLS or credentials. Default: nowhere.
 	DebugAddr string `yaml:"debug_addr"`
 
+	// RegionAddr is where the nodes of other regions connect, always with mutual TLS. Default: nowhere.
+	RegionAddr string `yaml:"region_addr"`
+
 	// SeedDocument seeds an empty cluster as Policies does, from text.
 	SeedDocument string `yaml:"-"`
 	// Version is the version of weir that it tells others and its metrics; "" = that of the build.
@@ -225,6 +228,7 @@ func (c *Config) expect() int {
 // A listener is an address to bind, with the flag that sets it.
 type listener struct{ flag, addr string }
 
+// listeners returns the addresses that the settings of TLS and auth protect. RegionAddr has its own protection.
 func (c *Config) listeners() []listener {
 	return []listener{
 		{"grpc-addr", c.GRPCAddr}, {"peer-addr", c.PeerAddr}, {"http-addr", c.HTTPAddr}, {"gossip-addr", c.GossipAddr}, {"resp-addr", c.RESPAddr},

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/internal/subsystem/regions"
 	"github.com/weir-io/weir/internal/subsystem/security"
 	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/internal/subsystem/storage"
@@ -41,6 +42,7 @@ type Node struct {
 	storage  *storage.Storage
 	watching *watching.Watching
 	member   *member.Member
+	regions  *regions.Regions
 
 	limiter  *limiter.Limiter
 	rollouts *rollout.Steerer
@@ -93,6 +95,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.wg.Go(func() { n.security.Run(run) })
 	n.wg.Go(func() { n.watching.Run(run) })
 	n.wg.Go(func() { n.sources.Run(run) })
+	n.wg.Go(func() { n.regions.Run(run) })
 	n.wg.Go(func() { n.rollouts.Run(run) })
 	return n, nil
 }

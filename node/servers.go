@@ -119,6 +119,7 @@ func (n *Node) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate 
 	weirv1.RegisterAuthServer(grpc, principals)
 	weirv1.RegisterAuditServer(grpc, audit)
 	n.watching.API.Register(grpc)
+	n.regions.Register(grpc)
 	n.admin.Mount(http)
 	audit.Mount(http)
 	n.watching.API.Mount(http)

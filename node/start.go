@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/internal/subsystem/regions"
 	"github.com/weir-io/weir/internal/subsystem/security"
 	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/internal/subsystem/storage"
@@ -36,6 +37,7 @@ func (n *Node) start(ctx context.Context, system *clock.System) (err error) {
 	if n.member, err = member.Open(n.memberConfig(self, &bound, system)); err != nil {
 		return err
 	}
+	n.regions = regions.Open(n.regionsConfig(&bound), n.member)
 	if err := n.attach(); err != nil {
 		return err
 	}

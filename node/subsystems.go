@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/internal/subsystem/regions"
 	"github.com/weir-io/weir/internal/subsystem/security"
 	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/internal/subsystem/storage"
@@ -91,6 +92,10 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(),
 		},
 	}
+}
+
+func (n *Node) regionsConfig(bound *listeners) regions.Config {
+	return regions.Config{Env: n.env(), Listener: bound.regions, Served: n.served}
 }
 
 // inlineDomain is [member.Config.InlineDomain].

@@ -43,19 +43,7 @@ func (c *Config) Validate() error {
 			bad("node-id", "%v", err)
 		}
 	}
-	for _, a := range c.listeners() {
-		if a.addr == "" && a.flag == "resp-addr" {
-			continue // off
-		}
-		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {
-			continue
-		}
-		if _, socket := listen.Socket(a.addr); socket {
-			bad(a.flag, "%q cannot be bound: give host:port; only the listeners of clients take unix:PATH", a.addr)
-		} else if _, _, err := net.SplitHostPort(a.addr); err != nil {
-			bad(a.flag, "%q is not host:port: %v", a.addr, err)
-		}
-	}
+	c.validateAddresses(bad)
 	errs = append(errs, c.validateTLS())
 	c.validateAccess(bad)
 	for _, seed := range c.Join {
@@ -267,5 +255,21 @@ func (c *Config) validateTracing(bad func(flag, format string, args ...any)) {
 	} else if !loopback.Host(host) && !c.Insecure {
 		bad("debug-addr", "%q is beyond loopback, and profiles have neither TLS nor credentials: "+
 			"bind a loopback address like 127.0.0.1:6060, or give --insecure on a network you trust", c.DebugAddr)
+	}
+}
+
+func (c *Config) validateAddresses(bad func(flag, format string, args ...any)) {
+	for _, a := range append(c.listeners(), listener{"region-addr", c.RegionAddr}) {
+		if a.addr == "" && (a.flag == "resp-addr" || a.flag == "region-addr") {
+			continue // off
+		}
+		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {
+			continue
+		}
+		if _, socket := listen.Socket(a.addr); socket {
+			bad(a.flag, "%q cannot be bound: give host:port; only the listeners of clients take unix:PATH", a.addr)
+		} else if _, _, err := net.SplitHostPort(a.addr); err != nil {
+			bad(a.flag, "%q is not host:port: %v", a.addr, err)
+		}
 	}
 }

@@ -40,6 +40,7 @@ func (s *Store) startInForce() error {
 	}
 	s.past.version = st.Version
 	s.principals.Store(st.Principals)
+	s.regions.Store(st.Regions)
 	s.informed.Store(true)
 	s.activate(st)
 	if t := st.Table; !stale(t, s.Table()) {
@@ -131,7 +132,7 @@ func (s *Store) activateAll() {
 	}
 }
 
-// activate puts the policies of a state in force if they are newer.
+// activate puts the policies of a state in force if they are newer. A new naming key has those in force compiled again.
 func (s *Store) activate(st *state.State) {
 	if force := s.force.Load(); force.State.Version == 0 && st.Version == 0 && st.Founded() {
 		s.force.Store(force.Founded(st))
@@ -139,6 +140,10 @@ func (s *Store) activate(st *state.State) {
 		s.news.Send()
 	}
 	if st.Version <= s.triedVersion() {
+		if force := s.force.Load(); !s.namingInForce() {
+			s.enforce(force, force.State)
+			s.news.Send()
+		}
 		return
 	}
 	s.enforce(s.force.Load(), st)
@@ -150,7 +155,7 @@ func (s *Store) activate(st *state.State) {
 // enforce puts the policies of a state in force in place of what was.
 func (s *Store) enforce(was *inforce.Set, st *state.State) {
 	at := s.cfg.Clock.Now()
-	now := s.compiler.Build(was, st, at)
+	now := s.compiler.Build(was, st.WithNewerRegions(s.Regions()), at)
 	s.force.Store(now)
 	s.cfg.OnPolicies(now.Snapshot)
 	level := slog.LevelInfo
@@ -198,7 +203,7 @@ func (s *Store) keep() {
 		began := time.Now()
 		good := *force.State
 		good.Index, good.Identity, good.Table = st.Index, st.Identity, s.Table()
-		good.Principals = s.principals.Load()
+		good.Principals, good.Regions = s.principals.Load(), s.Regions()
 		good.Audit = st.Audit.Bare()
 		if err := writeBundle(s.cfg.Dir, &good); err != nil {
 			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err)

@@ -61,6 +61,7 @@ func (m *machine) publish(before, after *state.State) {
 	if after.Principals != before.Principals {
 		(*Store)(m).usePrincipals(after.Principals)
 	}
+	(*Store)(m).useRegions(after.Regions)
 	if after.Table != before.Table {
 		m.tables <- after.Table // deliver receives until raft is down
 	}

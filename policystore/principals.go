@@ -11,7 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 )
 
-// greetWait is how long the first change of principals waits for the leader to learn that all members know
+// greetWait is how long the first change of principals or regions waits for the leader to learn that all members know
 // such changes. In a cluster that has just started, it has not heard from all of them.
 const greetWait = time.Second
 
@@ -34,26 +34,7 @@ func (s *Store) usePrincipals(t *auth.Table) {
 // A refusal wraps [ErrInvalid], [ErrUnknown], [ErrAudit], [auth.ErrNotFound] or [auth.ErrConflict]: nothing was
 // changed. After [ErrLags] the change is made, and after any other error it may be.
 func (s *Store) ChangePrincipals(ctx context.Context, o Origin, c *auth.Change) (*auth.Table, error) {
-	change := Change{Origin: o, Principals: c}
-	if _, err := rand.Read(change.ID[:]); err != nil {
-		return nil, fmt.Errorf("make an id for the change: %w", err)
-	}
-	takeCaller(ctx, &change.Origin)
-	if err := s.checkAudit(&change).Err(); err != nil {
-		return nil, err
-	}
-	res, err := s.applyAnywhere(ctx, &change)
-	for tries := greetWait / retryEvery; tries > 0 && err == nil && errors.Is(res.Err(), ErrUnknown); tries-- {
-		select {
-		case <-time.After(retryEvery):
-			res, err = s.applyAnywhere(ctx, &change)
-		case <-ctx.Done():
-			return nil, res.Err()
-		}
-	}
-	if err == nil {
-		err = res.Err()
-	}
+	res, err := s.applyUnversioned(ctx, &Change{Origin: o, Principals: c})
 	if err != nil {
 		return nil, err
 	}
@@ -64,4 +45,28 @@ func (s *Store) ChangePrincipals(ctx context.Context, o Origin, c *auth.Change) 
 	}
 	s.awaitRecord(ctx, res)
 	return s.principals.Load(), nil
+}
+
+// applyUnversioned hands the leader a change that takes no policy version. A refusal is also returned as the error.
+func (s *Store) applyUnversioned(ctx context.Context, change *Change) (Result, error) {
+	if _, err := rand.Read(change.ID[:]); err != nil {
+		return Result{}, fmt.Errorf("make an id for the change: %w", err)
+	}
+	takeCaller(ctx, &change.Origin)
+	if err := s.checkAudit(change).Err(); err != nil {
+		return Result{}, err
+	}
+	res, err := s.applyAnywhere(ctx, change)
+	for tries := greetWait / retryEvery; tries > 0 && err == nil && errors.Is(res.Err(), ErrUnknown); tries-- {
+		select {
+		case <-time.After(retryEvery):
+			res, err = s.applyAnywhere(ctx, change)
+		case <-ctx.Done():
+			return Result{}, res.Err()
+		}
+	}
+	if err == nil {
+		err = res.Err()
+	}
+	return res, err
 }

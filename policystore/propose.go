@@ -88,7 +88,7 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if refused := s.checkFollowed(ctx, &change); refused.Err() != nil { // the dry run has named the domains
 		return refused, nil
 	}
-	if change.Principals == nil { // the first policy version must not reset inline counts
+	if change.Principals == nil && change.Regions == nil { // the first policy version must not reset inline counts
 		if err := s.pinInlineHash(ctx); err != nil {
 			return Result{}, err
 		}
@@ -113,6 +113,9 @@ func (s *Store) checkKind(change *Change) Result {
 	}
 	if change.Principals != nil && s.applied.Load().Principals.Version > 0 {
 		return Result{} // all members knew the first one, and a member that is down must not hold a revocation up
+	}
+	if change.Regions.GetAction() == RemoveRegion && s.applied.Load().Regions != nil {
+		return Result{} // the same holds for the removal of a region
 	}
 	kind, name := change.Kind()
 	older := s.lacking(kind)

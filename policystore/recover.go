@@ -86,6 +86,8 @@ func (s *Survivor) read() error {
 	if bundle != nil {
 		bundle.Principals = s.State.Principals.Newer(bundle.Principals)
 		s.State.Principals = bundle.Principals
+		bundle = bundle.WithNewerRegions(s.State.Regions)
+		s.State.Regions = bundle.Regions
 	}
 	if bundle != nil && (!s.State.Founded() || bundle.Version > s.State.Version) {
 		bundle.Index = max(bundle.Index, s.State.Index)

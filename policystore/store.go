@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/policystore/probation"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -180,6 +181,8 @@ type Store struct {
 	disk        atomic.Pointer[error]       // why the disk takes no write; nil = it does
 	led         atomic.Uint64               // newest term this node led with all before it applied
 	news        broadcast.Broadcast         // any of the above or raft's leader changed
+
+	regions atomic.Pointer[weirv1.StoredRegions] // stored by the state machine only, once it runs
 
 	tables    chan *ring.Table // from the state machine to deliver; closed by Close
 	restored  bool             // see Restored
@@ -379,7 +382,7 @@ func (s *Store) Settled() bool {
 	if st.InlineHash != state.InlineUnpinned && s.force.Load().State.InlineHash != st.InlineHash && st.Version == 0 {
 		return false
 	}
-	return s.triedVersion() >= st.Version
+	return s.triedVersion() >= st.Version && s.namingInForce()
 }
 
 // ClusterID returns the cluster's id, empty before the first entry was applied here,

@@ -51,6 +51,8 @@ func changeWords(st *state.State, c *Change, s summary) *weirv1.AuditWords {
 	switch {
 	case c.Principals != nil:
 		action = s.principal(st.Principals, c.Principals, c.Time)
+	case c.Regions != nil:
+		action = s.regions(st.Regions, c.Regions)
 	case c.Emergency != nil:
 		action = s.emergency(c)
 	case c.Warm != nil:

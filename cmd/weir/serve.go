@@ -61,6 +61,7 @@ type serveCmd struct {
 	BootstrapExpect int      `group:"cluster" env:"WEIR_BOOTSTRAP_EXPECT" default:"0" placeholder:"N" help:"How many fresh nodes must see each other before they start a cluster; with 0, a node starts its own cluster unless it has --join (${env})."`
 	PeerAddr        string   `group:"cluster" env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Address that other nodes connect to (default ${default}, ${env})."`
 	GossipAddr      string   `group:"cluster" env:"WEIR_GOSSIP_ADDR" default:"127.0.0.1:7946" placeholder:"HOST:PORT" help:"Address for gossip, by which nodes find each other; TCP and UDP (default ${default}, ${env})."`
+	RegionAddr      string   `group:"cluster" env:"WEIR_REGION_ADDR" placeholder:"HOST:PORT" help:"Address that other regions connect to, as :7073; default: none (${env})."`
 	Advertise       string   `group:"cluster" env:"WEIR_ADVERTISE" placeholder:"HOST" help:"Host at which other nodes reach this one; default: the bound address, or the first private one (${env})."`
 	Zone            string   `group:"cluster" env:"WEIR_ZONE" placeholder:"NAME" help:"Failure zone of the node; replicas are placed in another zone if there is one (${env})."`
 	Voters          int      `group:"cluster" env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote in leader elections: 1, 3 or 5 (default ${default}, ${env})."`
@@ -192,6 +193,7 @@ func (c *serveCmd) config() node.Config {
 	cfg.CheckTimeout, cfg.ForwardTimeout = c.CheckTimeout, c.ForwardTimeout
 	cfg.InlineLimits, cfg.PoliciesFollow = c.InlineLimits, c.PoliciesFollow
 	cfg.RESPAddr, cfg.RESPDomain = c.RESPAddr, c.RESPDomain
+	cfg.RegionAddr = c.RegionAddr
 	cfg.EnvoyHeaders, cfg.EnvoyCountRefused = c.EnvoyHeaders, c.EnvoyCountRefused
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval
 	cfg.CountsWait, cfg.ExpectedMembers = c.CountsWait, c.ExpectedMembers
@@ -218,6 +220,9 @@ func (c *serveCmd) announce(s *console.Streams, at node.Addresses, dashboard str
 		if at.RESP != "" {
 			all["resp_addr"] = at.RESP
 		}
+		if at.Region != "" {
+			all["region_addr"] = at.Region
+		}
 		if at.Debug != "" {
 			all["debug_addr"] = at.Debug
 		}
@@ -232,6 +237,9 @@ func (c *serveCmd) announce(s *console.Streams, at node.Addresses, dashboard str
 	s.Printf("weir listens: gRPC %s, HTTP %s, peers %s, gossip %s\n", at.GRPC, at.HTTP, at.Peer, at.Gossip)
 	if at.RESP != "" {
 		s.Printf("clients of Redis: %s\n", at.RESP)
+	}
+	if at.Region != "" {
+		s.Printf("other regions: %s\n", at.Region)
 	}
 	if dashboard != "" {
 		s.Printf("dashboard: %s\n", dashboard)

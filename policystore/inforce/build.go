@@ -42,7 +42,8 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 	cp.drafts.dropPlan()
 	b := &builder{compiler: cp, budgets: map[bucket.PolicyVersion]budget{}, was: was, to: st, now: &Set{State: st}}
 	b.now.Emergencies, b.now.Until = running(st, now)
-	if was.State.Identity == st.Identity && slices.Equal(was.State.Domains, st.Domains) && slices.Equal(was.State.Rollouts, st.Rollouts) &&
+	if was.State.Identity == st.Identity && was.State.Naming() == st.Naming() &&
+		slices.Equal(was.State.Domains, st.Domains) && slices.Equal(was.State.Rollouts, st.Rollouts) &&
 		slices.Equal(was.Emergencies, b.now.Emergencies) && maps.Equal(was.State.Warm, st.Warm) { // a change of records
 		*b.now = *was
 		b.now.State = st
@@ -202,7 +203,7 @@ func (b *builder) compile(docs []*document.Document) *policy.Snapshot {
 func (b *builder) laid(docs []*document.Document) (*policy.Snapshot, error) {
 	compile := func(docs []*document.Document) (*policy.Snapshot, error) {
 		snapshot, _, err := b.compiler.guarded(docs, func() (*policy.Snapshot, []string, error) {
-			return policy.CompileWarm(b.was.Snapshot, docs, b.to.Version, b.to.Identity.Secret, b.to.Warm)
+			return policy.CompileNamed(b.was.Snapshot, docs, b.to.Version, b.to.Identity.Secret, b.to.Naming(), b.to.Warm)
 		})
 		return snapshot, err
 	}

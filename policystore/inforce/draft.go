@@ -190,7 +190,7 @@ func (d *draft) plan(was *Set) (plan []document.PlanEntry) {
 // what only the leader knows. Its result carries the refusal if the change must not be
 // appended.
 func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) state.Result {
-	if change.Move != nil || change.Warm != nil || change.Principals != nil {
+	if change.Move != nil || change.Warm != nil || change.Principals != nil || change.Regions != nil {
 		return st.Check(change)
 	}
 	if change.Emergency != nil {

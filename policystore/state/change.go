@@ -50,6 +50,8 @@ type Change struct {
 	Warm *weirv1.Warm
 	// Principals, in place of documents, changes a principal.
 	Principals *auth.Change
+	// Regions, in place of documents, changes this region or its peers.
+	Regions *weirv1.ChangeRegions
 	// Note, in place of all else, only adds a record to the audit log.
 	Note *weirv1.AuditWords
 }
@@ -103,6 +105,9 @@ func (c *Change) command() *weirv1.Command {
 	if c.Principals != nil {
 		return c.principalsCommand()
 	}
+	if c.Regions != nil {
+		return c.regionsCommand()
+	}
 	if c.Warm != nil {
 		return &weirv1.Command{Kind: &weirv1.Command_Warm{Warm: c.Warm}, Origin: c.proto()}
 	}
@@ -150,6 +155,9 @@ func DecodeChange(entry []byte) (*Change, error) {
 	}
 	if p := m.GetPrincipals(); p != nil {
 		return &Change{Origin: originOf(p.GetOrigin()), Principals: principalChangeOf(p)}, nil
+	}
+	if r := m.GetRegions(); r != nil {
+		return &Change{Origin: originOf(r.GetOrigin()), Regions: r}, nil
 	}
 	if m.GetNote() != nil && m.GetAudit() != nil {
 		return &Change{Note: m.GetAudit()}, nil

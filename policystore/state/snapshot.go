@@ -44,6 +44,7 @@ const (
 	recordWarm      = 16 // a Warm, by domain
 	recordAudit     = 19 // a StoredAudit
 	recordCallers   = 20 // a StoredPrincipals, unless there never were any
+	recordRegions   = 21 // a StoredRegions, unless there never were any
 )
 
 // A record is one of a kind that this version does not know.
@@ -74,6 +75,34 @@ func (st *State) Encode() ([]byte, error) {
 		}
 		put(kind, payload)
 	}
+	st.eachMessage(message)
+	text := func(kind byte, v any) {
+		payload, err := json.Marshal(v)
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("encode record of kind %d: %w", kind, err))
+			return
+		}
+		put(kind, payload)
+	}
+	for c := range st.Records.Clients("") {
+		text(recordClient, c)
+	}
+	for l := range st.Records.Lists("") {
+		text(recordList, l)
+	}
+	members, rows := TableToProto(st.Table)
+	message(recordTable, &weirv1.StoredTable{Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows})
+	if failed != nil {
+		return nil, failed
+	}
+	for _, r := range st.foreign {
+		put(r.kind, r.payload)
+	}
+	return sum(b), nil
+}
+
+// eachMessage calls message for the records that stand between the position and the clients, in their order.
+func (st *State) eachMessage(message func(kind byte, m proto.Message)) {
 	if st.Founded() {
 		message(recordIdentity, &weirv1.InitCluster{ClusterId: st.Identity.Name(), Secret: st.Identity.Secret[:]})
 	}
@@ -101,32 +130,12 @@ func (st *State) Encode() ([]byte, error) {
 	if st.Principals.Version > 0 {
 		message(recordCallers, st.principalsProto())
 	}
+	if st.Regions != nil {
+		message(recordRegions, st.Regions)
+	}
 	if st.Audit != nil {
 		message(recordAudit, st.storedAudit())
 	}
-	text := func(kind byte, v any) {
-		payload, err := json.Marshal(v)
-		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("encode record of kind %d: %w", kind, err))
-			return
-		}
-		put(kind, payload)
-	}
-	for c := range st.Records.Clients("") {
-		text(recordClient, c)
-	}
-	for l := range st.Records.Lists("") {
-		text(recordList, l)
-	}
-	members, rows := TableToProto(st.Table)
-	message(recordTable, &weirv1.StoredTable{Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows})
-	if failed != nil {
-		return nil, failed
-	}
-	for _, r := range st.foreign {
-		put(r.kind, r.payload)
-	}
-	return sum(b), nil
 }
 
 func (d *Domain) proto() *weirv1.StoredDomain {
@@ -211,39 +220,20 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		}
 		st.Index, st.Version = binary.BigEndian.Uint64(payload), bucket.PolicyVersion(binary.BigEndian.Uint64(payload[8:]))
 	case recordIdentity:
-		var c weirv1.InitCluster
-		if err := proto.Unmarshal(payload, &c); err != nil {
-			return err
-		}
-		if len(c.GetSecret()) != secretSize {
-			return errDamaged
-		}
-		st.Identity = Identity{Secret: policy.Secret(c.GetSecret())}
-		st.Identity.Cluster, st.Identity.Recovery = lineage.Split(c.GetClusterId())
+		return addMessage(payload, &weirv1.InitCluster{}, st.addIdentity)
 	case recordDomain:
-		var d weirv1.StoredDomain
-		if err := proto.Unmarshal(payload, &d); err != nil {
-			return err
-		}
-		return st.addDomain(&d)
+		return addMessage(payload, &weirv1.StoredDomain{}, st.addDomain)
 	case recordRevision:
-		var r weirv1.StoredRevision
-		if err := proto.Unmarshal(payload, &r); err != nil {
-			return err
-		}
-		st.History = append(st.History, revisionOf(&r))
+		return addMessage(payload, &weirv1.StoredRevision{}, st.addRevision)
 	case recordEntry:
-		var e weirv1.StoredEntry
-		if err := proto.Unmarshal(payload, &e); err != nil {
-			return err
-		}
-		st.Unknown = append(st.Unknown, Entry{Index: e.GetIndex(), Version: bucket.PolicyVersion(e.GetVersion()), Raw: e.GetEntry()})
+		return addMessage(payload, &weirv1.StoredEntry{}, st.addEntry)
 	case recordEmergency:
 		e := &weirv1.StoredEmergency{}
-		if err := proto.Unmarshal(payload, e); err != nil {
-			return err
-		}
 		st.Emergencies = append(st.Emergencies, e)
+		return proto.Unmarshal(payload, e)
+	case recordRegions:
+		st.Regions = &weirv1.StoredRegions{}
+		return addMessage(payload, st.Regions, checkRegionKeys)
 	case recordRollout:
 		r := &weirv1.StoredRollout{}
 		if err := proto.Unmarshal(payload, r); err != nil {
@@ -271,18 +261,46 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		}
 		known.PutList(l)
 	case recordTable:
-		var c weirv1.StoredTable
-		if err := proto.Unmarshal(payload, &c); err != nil {
-			return err
-		}
-		t, err := TableFromProto(ring.Epoch(c.GetEpoch()), c.GetMembers(), c.GetRows())
-		if err != nil {
-			return err
-		}
-		t.MembersEpoch = ring.Epoch(c.GetMembersEpoch())
-		st.Table = t
+		return addMessage(payload, &weirv1.StoredTable{}, st.addTable)
 	default:
 		st.foreign = append(st.foreign, record{kind, payload})
 	}
+	return nil
+}
+
+// addMessage reads a record into m, and passes it to add.
+func addMessage[M proto.Message](payload []byte, m M, add func(M) error) error {
+	if err := proto.Unmarshal(payload, m); err != nil {
+		return err
+	}
+	return add(m)
+}
+
+func (st *State) addIdentity(m *weirv1.InitCluster) error {
+	if len(m.GetSecret()) != secretSize {
+		return errDamaged
+	}
+	st.Identity = Identity{Secret: policy.Secret(m.GetSecret())}
+	st.Identity.Cluster, st.Identity.Recovery = lineage.Split(m.GetClusterId())
+	return nil
+}
+
+func (st *State) addRevision(m *weirv1.StoredRevision) error {
+	st.History = append(st.History, revisionOf(m))
+	return nil
+}
+
+func (st *State) addEntry(m *weirv1.StoredEntry) error {
+	st.Unknown = append(st.Unknown, Entry{Index: m.GetIndex(), Version: bucket.PolicyVersion(m.GetVersion()), Raw: m.GetEntry()})
+	return nil
+}
+
+func (st *State) addTable(m *weirv1.StoredTable) error {
+	t, err := TableFromProto(ring.Epoch(m.GetEpoch()), m.GetMembers(), m.GetRows())
+	if err != nil {
+		return err
+	}
+	t.MembersEpoch = ring.Epoch(m.GetMembersEpoch())
+	st.Table = t
 	return nil
 }

@@ -42,6 +42,7 @@ type State struct {
 	Audit       *Audit                    // the end of the audit chain
 	Table       *ring.Table               // never nil
 	Principals  *auth.Table               // never nil
+	Regions     *weirv1.StoredRegions     // nil if the cluster has never invited or joined another
 
 	principalChanges []ID // of the newest changes of principals
 
@@ -107,6 +108,8 @@ func (st *State) apply(at Position, entry []byte, c *weirv1.Command) (*State, Re
 		return &next, next.warm(originOf(c.GetOrigin()), kind.Warm)
 	case *weirv1.Command_Principals:
 		return &next, next.changePrincipals(kind.Principals)
+	case *weirv1.Command_Regions:
+		return &next, next.changeRegions(kind.Regions)
 	case *weirv1.Command_Table:
 		return &next, next.changeTable(at, kind.Table)
 	case *weirv1.Command_Note:
@@ -192,6 +195,9 @@ func (st *State) Check(c *Change) Result {
 	if c.Principals != nil {
 		_, res := st.tryPrincipals(&c.Origin, c.Principals)
 		return res
+	}
+	if c.Regions != nil {
+		return st.checkRegions(&c.Origin, c.Regions)
 	}
 	if c.Warm != nil {
 		return st.checkWarm(&c.Origin, c.Warm)

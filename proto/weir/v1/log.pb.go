@@ -111,7 +111,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{23, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // One entry of the replicated log.
@@ -132,6 +132,7 @@ type Command struct {
 	//	*Command_Warm
 	//	*Command_PinInlineHash
 	//	*Command_Note
+	//	*Command_Regions
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of an entry of any kind: its record in the audit log. Unset: it has none.
 	Audit *AuditWords `protobuf:"bytes,14,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -277,6 +278,15 @@ func (x *Command) GetNote() *AuditNote {
 	return nil
 }
 
+func (x *Command) GetRegions() *ChangeRegions {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Regions); ok {
+			return x.Regions
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *AuditWords {
 	if x != nil {
 		return x.Audit
@@ -350,6 +360,11 @@ type Command_Note struct {
 	Note *AuditNote `protobuf:"bytes,9,opt,name=note,proto3,oneof"`
 }
 
+type Command_Regions struct {
+	// Changes this region or its peers.
+	Regions *ChangeRegions `protobuf:"bytes,16,opt,name=regions,proto3,oneof"`
+}
+
 func (*Command_Init) isCommand_Kind() {}
 
 func (*Command_Policies) isCommand_Kind() {}
@@ -371,6 +386,8 @@ func (*Command_Warm) isCommand_Kind() {}
 func (*Command_PinInlineHash) isCommand_Kind() {}
 
 func (*Command_Note) isCommand_Kind() {}
+
+func (*Command_Regions) isCommand_Kind() {}
 
 // Whose change an entry is, and on what condition it is made.
 type Origin struct {
@@ -1178,6 +1195,70 @@ func (x *ChangePrincipals) GetKeyHash() []byte {
 	return nil
 }
 
+// Replaces what is stored of this region and its peers. It takes no policy version.
+type ChangeRegions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whose change it is.
+	Origin *Origin `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	// The new content. It is refused as stale unless its version is the next one.
+	Regions *StoredRegions `protobuf:"bytes,2,opt,name=regions,proto3" json:"regions,omitempty"`
+	// The action of the audit record.
+	Action        string `protobuf:"bytes,3,opt,name=action,proto3" json:"action,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeRegions) Reset() {
+	*x = ChangeRegions{}
+	mi := &file_weir_v1_log_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeRegions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeRegions) ProtoMessage() {}
+
+func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeRegions.ProtoReflect.Descriptor instead.
+func (*ChangeRegions) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ChangeRegions) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+func (x *ChangeRegions) GetRegions() *StoredRegions {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *ChangeRegions) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
 // All principals, as a snapshot of the log holds them.
 type StoredPrincipals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1197,7 +1278,7 @@ type StoredPrincipals struct {
 
 func (x *StoredPrincipals) Reset() {
 	*x = StoredPrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1290,7 @@ func (x *StoredPrincipals) String() string {
 func (*StoredPrincipals) ProtoMessage() {}
 
 func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1303,7 @@ func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipals.ProtoReflect.Descriptor instead.
 func (*StoredPrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredPrincipals) GetVersion() uint64 {
@@ -1281,7 +1362,7 @@ type StoredPrincipal struct {
 
 func (x *StoredPrincipal) Reset() {
 	*x = StoredPrincipal{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1374,7 @@ func (x *StoredPrincipal) String() string {
 func (*StoredPrincipal) ProtoMessage() {}
 
 func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1387,7 @@ func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipal.ProtoReflect.Descriptor instead.
 func (*StoredPrincipal) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoredPrincipal) GetName() string {
@@ -1370,7 +1451,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1463,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1476,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StoredKey) GetId() string {
@@ -1465,7 +1546,7 @@ type StoredDocument struct {
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1558,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1571,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -1583,7 +1664,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1676,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1689,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -1640,7 +1721,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1733,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1746,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -1702,7 +1783,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1714,7 +1795,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1727,7 +1808,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -1761,7 +1842,7 @@ type StoredTable struct {
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +1854,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +1867,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -1838,7 +1919,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1931,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1944,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -1920,7 +2001,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2013,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2026,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -2004,7 +2085,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2097,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2110,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -2083,7 +2164,7 @@ type AuditNote struct {
 
 func (x *AuditNote) Reset() {
 	*x = AuditNote{}
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2095,7 +2176,7 @@ func (x *AuditNote) String() string {
 func (*AuditNote) ProtoMessage() {}
 
 func (x *AuditNote) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2108,7 +2189,7 @@ func (x *AuditNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditNote.ProtoReflect.Descriptor instead.
 func (*AuditNote) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 // The audit record of an entry, in the leader's words. The state machine adds index, outcome and hashes.
@@ -2144,7 +2225,7 @@ type AuditWords struct {
 
 func (x *AuditWords) Reset() {
 	*x = AuditWords{}
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2237,7 @@ func (x *AuditWords) String() string {
 func (*AuditWords) ProtoMessage() {}
 
 func (x *AuditWords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2250,7 @@ func (x *AuditWords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditWords.ProtoReflect.Descriptor instead.
 func (*AuditWords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AuditWords) GetChangeId() []byte {
@@ -2273,7 +2354,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2366,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2379,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AuditHead) GetAsOf() uint64 {
@@ -2344,7 +2425,7 @@ type StoredAudit struct {
 
 func (x *StoredAudit) Reset() {
 	*x = StoredAudit{}
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2437,7 @@ func (x *StoredAudit) String() string {
 func (*StoredAudit) ProtoMessage() {}
 
 func (x *StoredAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2450,7 @@ func (x *StoredAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAudit.ProtoReflect.Descriptor instead.
 func (*StoredAudit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StoredAudit) GetHead() *AuditHead {
@@ -2397,7 +2478,7 @@ var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/rollout.proto\"\xab\x05\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\xdf\x05\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -2411,7 +2492,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"principals\x12#\n" +
 	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12@\n" +
 	"\x0fpin_inline_hash\x18\f \x01(\v2\x16.weir.v1.PinInlineHashH\x00R\rpinInlineHash\x12(\n" +
-	"\x04note\x18\t \x01(\v2\x12.weir.v1.AuditNoteH\x00R\x04note\x12)\n" +
+	"\x04note\x18\t \x01(\v2\x12.weir.v1.AuditNoteH\x00R\x04note\x122\n" +
+	"\aregions\x18\x10 \x01(\v2\x16.weir.v1.ChangeRegionsH\x00R\aregions\x12)\n" +
 	"\x05audit\x18\x0e \x01(\v2\x13.weir.v1.AuditWordsR\x05audit\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
 	"\x04kind\"\x80\x02\n" +
@@ -2474,7 +2556,11 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x0elifetime_nanos\x18\x06 \x01(\x03R\rlifetimeNanos\x12#\n" +
 	"\roverlap_nanos\x18\a \x01(\x03R\foverlapNanos\x12\x15\n" +
 	"\x06key_id\x18\b \x01(\tR\x05keyId\x12\x19\n" +
-	"\bkey_hash\x18\t \x01(\fR\akeyHash\"\xd3\x01\n" +
+	"\bkey_hash\x18\t \x01(\fR\akeyHash\"\x82\x01\n" +
+	"\rChangeRegions\x12'\n" +
+	"\x06origin\x18\x01 \x01(\v2\x0f.weir.v1.OriginR\x06origin\x120\n" +
+	"\aregions\x18\x02 \x01(\v2\x16.weir.v1.StoredRegionsR\aregions\x12\x16\n" +
+	"\x06action\x18\x03 \x01(\tR\x06action\"\xd3\x01\n" +
 	"\x10StoredPrincipals\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\"\n" +
 	"\fbootstrapped\x18\x02 \x01(\bR\fbootstrapped\x128\n" +
@@ -2602,7 +2688,7 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
@@ -2618,34 +2704,36 @@ var file_weir_v1_log_proto_goTypes = []any{
 	(*StoredEmergency)(nil),    // 11: weir.v1.StoredEmergency
 	(*ChangeRecords)(nil),      // 12: weir.v1.ChangeRecords
 	(*ChangePrincipals)(nil),   // 13: weir.v1.ChangePrincipals
-	(*StoredPrincipals)(nil),   // 14: weir.v1.StoredPrincipals
-	(*StoredPrincipal)(nil),    // 15: weir.v1.StoredPrincipal
-	(*StoredKey)(nil),          // 16: weir.v1.StoredKey
-	(*StoredDocument)(nil),     // 17: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 18: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 19: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 20: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 21: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 22: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 23: weir.v1.RowChange
-	(*CommandResult)(nil),      // 24: weir.v1.CommandResult
-	(*AuditNote)(nil),          // 25: weir.v1.AuditNote
-	(*AuditWords)(nil),         // 26: weir.v1.AuditWords
-	(*AuditHead)(nil),          // 27: weir.v1.AuditHead
-	(*StoredAudit)(nil),        // 28: weir.v1.StoredAudit
-	(*RolloutTerms)(nil),       // 29: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 30: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 31: weir.v1.Rollout
-	(*Emergency)(nil),          // 32: weir.v1.Emergency
-	(*RecordChange)(nil),       // 33: weir.v1.RecordChange
-	(*Revision)(nil),           // 34: weir.v1.Revision
-	(*Member)(nil),             // 35: weir.v1.Member
-	(*Row)(nil),                // 36: weir.v1.Row
+	(*ChangeRegions)(nil),      // 14: weir.v1.ChangeRegions
+	(*StoredPrincipals)(nil),   // 15: weir.v1.StoredPrincipals
+	(*StoredPrincipal)(nil),    // 16: weir.v1.StoredPrincipal
+	(*StoredKey)(nil),          // 17: weir.v1.StoredKey
+	(*StoredDocument)(nil),     // 18: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 19: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 20: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 21: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 22: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 23: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 24: weir.v1.RowChange
+	(*CommandResult)(nil),      // 25: weir.v1.CommandResult
+	(*AuditNote)(nil),          // 26: weir.v1.AuditNote
+	(*AuditWords)(nil),         // 27: weir.v1.AuditWords
+	(*AuditHead)(nil),          // 28: weir.v1.AuditHead
+	(*StoredAudit)(nil),        // 29: weir.v1.StoredAudit
+	(*RolloutTerms)(nil),       // 30: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 31: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 32: weir.v1.Rollout
+	(*Emergency)(nil),          // 33: weir.v1.Emergency
+	(*RecordChange)(nil),       // 34: weir.v1.RecordChange
+	(*StoredRegions)(nil),      // 35: weir.v1.StoredRegions
+	(*Revision)(nil),           // 36: weir.v1.Revision
+	(*Member)(nil),             // 37: weir.v1.Member
+	(*Row)(nil),                // 38: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
 	5,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	22, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	23, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
 	12, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
 	10, // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
 	7,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
@@ -2653,38 +2741,41 @@ var file_weir_v1_log_proto_depIdxs = []int32{
 	13, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
 	6,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
 	3,  // 9: weir.v1.Command.pin_inline_hash:type_name -> weir.v1.PinInlineHash
-	25, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
-	26, // 11: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
-	2,  // 12: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	17, // 13: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	5,  // 14: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	29, // 15: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	30, // 16: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	31, // 17: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	31, // 18: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	17, // 19: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	17, // 20: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	32, // 21: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	17, // 22: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	33, // 23: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	2,  // 24: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	15, // 25: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	16, // 26: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	16, // 27: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	17, // 28: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	34, // 29: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	35, // 30: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	36, // 31: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	35, // 32: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	23, // 33: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 34: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	27, // 35: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
-	27, // 36: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	26, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
+	14, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
+	27, // 12: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	2,  // 13: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	18, // 14: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	5,  // 15: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	30, // 16: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	31, // 17: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	32, // 18: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	32, // 19: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	18, // 20: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	18, // 21: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	33, // 22: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	18, // 23: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	34, // 24: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	2,  // 25: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	2,  // 26: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
+	35, // 27: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
+	16, // 28: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	17, // 29: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	17, // 30: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	18, // 31: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	36, // 32: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	37, // 33: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	38, // 34: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	37, // 35: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	24, // 36: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 37: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	28, // 38: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	28, // 39: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -2693,6 +2784,7 @@ func file_weir_v1_log_proto_init() {
 		return
 	}
 	file_weir_v1_admin_proto_init()
+	file_weir_v1_peering_proto_init()
 	file_weir_v1_rollout_proto_init()
 	file_weir_v1_log_proto_msgTypes[0].OneofWrappers = []any{
 		(*Command_Init)(nil),
@@ -2706,6 +2798,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_Warm)(nil),
 		(*Command_PinInlineHash)(nil),
 		(*Command_Note)(nil),
+		(*Command_Regions)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
@@ -2714,7 +2807,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,58 @@
+package peering
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/policystore"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// changeTime bounds a change, which may have to wait for one of policies. Without a leader it fails within 2 s.
+const changeTime = time.Minute
+
+// RemoveRegion removes a peer on this side.
+func (p *Peering) RemoveRegion(ctx context.Context, in *weirv1.RemoveRegionRequest) (*weirv1.RemoveRegionResponse, error) {
+	remove := func(r *weirv1.StoredRegions) error { return removePeer(r, in.GetName()) }
+	if _, err := p.change(ctx, originOf(in), policystore.RemoveRegion, remove); err != nil {
+		return nil, err
+	}
+	return &weirv1.RemoveRegionResponse{}, nil
+}
+
+// change is [policystore.Store.ChangeRegions] with a deadline, and with statuses of gRPC as errors.
+func (p *Peering) change(
+	ctx context.Context, o policystore.Origin, action string, edit func(*weirv1.StoredRegions) error,
+) (*weirv1.StoredRegions, error) {
+	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	defer cancel()
+	r, err := p.cfg.Store.ChangeRegions(ctx, o, action, edit)
+	switch _, isStatus := status.FromError(err); {
+	case isStatus:
+		return r, err
+	case errors.Is(err, policystore.ErrInvalid):
+		return nil, invalid("%v", err)
+	case errors.Is(err, policystore.ErrUnknown):
+		return nil, conflict("%v", err)
+	}
+	return nil, status.Error(codes.Unavailable, err.Error())
+}
+
+// An authored request says who makes a change, and why.
+type authored interface {
+	GetActor() string
+	GetChangeReason() string
+}
+
+func originOf(in authored) policystore.Origin {
+	return policystore.Origin{Actor: in.GetActor(), Reason: in.GetChangeReason()}
+}
+
+// asPeer returns this region as others store it.
+func (p *Peering) asPeer(r *weirv1.StoredRegions) *weirv1.RegionPeer {
+	return &weirv1.RegionPeer{Name: r.GetName(), Addresses: r.GetAddresses(), PublicKey: publicKey(r), ClusterId: p.cfg.Store.ClusterID()}
+}
