@@ -1,4 +1,4 @@
-package local_test
+package node_test
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -17,14 +16,11 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// memberlist does not wait for a probe under way when it is shut down: it ends by itself.
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
-}
+// The tests of package local stand here, because a test binary of their own would link the whole node again.
 
 // A cluster in a temporary folder answers as one, and Close leaves neither goroutines nor
 // files.
-func TestCloseLeavesNothing(t *testing.T) {
+func TestLocalClusterCloseLeavesNothing(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	c, err := local.Start(t.Context(), local.Config{Nodes: 2})
 	if err != nil {
@@ -50,7 +46,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 }
 
 // The waits of a cluster need no credential, and leave the first admin to its user.
-func TestStartWithAuthOn(t *testing.T) {
+func TestLocalClusterStartWithAuthOn(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	c, err := local.Start(ctx, local.Config{Dir: t.TempDir(), Change: func(cfg *node.Config) { cfg.Auth = "on" }})
@@ -71,7 +67,7 @@ func TestStartWithAuthOn(t *testing.T) {
 	}
 }
 
-func TestFailedStartLeavesNothing(t *testing.T) {
+func TestLocalClusterFailedStartLeavesNothing(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	started := 0
 	_, err := local.Start(t.Context(), local.Config{Nodes: 3, Change: func(cfg *node.Config) {
