@@ -451,13 +451,14 @@ func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
 			return nil
 		})
 	}
-	m.clock = slowClock{stuck.Clock, func() {
+	// The first decision reads the clock once, between its two looks at the lease.
+	m.clock = slowClock{stuck.Clock, sync.OnceFunc(func() {
 		func() {
 			defer stuck.hold()() // the control plane renews nothing meanwhile
 			awaitLease(false)
 		}()
 		awaitLease(true)
-	}}
+	})}
 	b := decide(m, patience, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))})
 	if wantDecided(t, b); b.Statuses[0].Remaining != 8 {
 		t.Errorf("%+v, want the answer of a second decision", b.Statuses[0])
