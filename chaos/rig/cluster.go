@@ -10,12 +10,17 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
 	"github.com/weir-io/weir/chaos/trace"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/node/local"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
+
+// maxAnswer is the largest answer of a node, in bytes.
+const maxAnswer = 8 << 20
 
 // Config says which cluster to start.
 type Config struct {
@@ -48,8 +53,12 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	var specs []*Spec
 	for i := range c.cfg.Nodes + c.cfg.Later {
 		n := c.newNode(i)
-		if n.conn, err = local.Dial(n.Addr()); err != nil {
-			return err
+		// local.Dial would link the whole node into every program that uses this package.
+		n.conn, err = grpc.NewClient("passthrough:///"+n.Addr(), grpc.WithNoProxy(),
+			grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
+		if err != nil {
+			return fmt.Errorf("connect to %s: %w", n.Addr(), err)
 		}
 		n.Admin, n.Limiter = weirv1.NewAdminClient(n.conn), weirv1.NewLimiterClient(n.conn)
 		c.Nodes, specs = append(c.Nodes, n), append(specs, n.Spec)
