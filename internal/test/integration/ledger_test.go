@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -144,15 +145,19 @@ func TestWatchingSeesAsync(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	a, checks := client.NewAsync(c, client.AsyncOptions{}), 0
-	for denied := 0; denied < 25; checks++ {
-		if v, err := a.Check(t.Context(), client.Request{Domain: "shop", Attributes: []client.Attribute{{Key: "client", Value: "acme"}}}); err != nil {
-			t.Fatal(err)
-		} else if !v.Allowed {
-			denied++
+	a, checks, denied := client.NewAsync(c, client.AsyncOptions{}), 0, 0
+	request := client.Request{Domain: "shop", Attributes: []client.Attribute{{Key: "client", Value: "acme"}}}
+	poll.Eventually(t, "the client has denied 25 checks", poll.True(func() bool {
+		for ; denied < 25; denied++ {
+			checks++
+			if v, err := a.Check(t.Context(), request); err != nil {
+				t.Fatal(err)
+			} else if v.Allowed {
+				return false
+			}
 		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return true
+	}))
 	_ = a.Close()
 	s.visit("/v1/usage?by=client", "", http.StatusOK, fmt.Sprintf(`"value":"acme","checks":%d,"denied":25`, checks))
 	s.visit("/v1/violations", "", http.StatusOK, `"client":"acme"`)
