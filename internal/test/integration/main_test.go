@@ -6,4 +6,7 @@ import (
 	"github.com/weir-io/weir/internal/test/suite"
 )
 
-func TestMain(m *testing.M) { suite.Main(m) }
+func TestMain(m *testing.M) {
+	suite.CollectLess()
+	suite.Main(m)
+}

@@ -3,7 +3,9 @@ package suite
 
 import (
 	"flag"
+	"os"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"testing"
 
@@ -18,6 +20,14 @@ const atOnce = 6
 func Overlap() {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(atOnce, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
+	}
+}
+
+// CollectLess makes the garbage collector run a third as often, unless GOGC is set. That saves processor time, and
+// doubles the heap.
+func CollectLess() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(300)
 	}
 }
 
