@@ -44,7 +44,7 @@ test: ## all tests, with the race detector where a C compiler is found
 ifeq ($(CC_FOUND),)
 	@echo 'no C compiler found, which the race detector needs (cgo): testing without it'
 endif
-	$(GO) test $(RACE) $(if $(RACE),-parallel 2) $(PKG)
+	$(GO) test -tags slow $(RACE) $(if $(RACE),-parallel 2) $(PKG)
 
 # Packages whose tests run clusters, processes or proxies. With the race detector each of them
 # needs the machine to itself: side by side their nodes take each other for dead.
@@ -53,23 +53,24 @@ RACE_CLUSTERS := ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples
 	./policystore ./proxy ./snapshot/...
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
-# not see into. Plain go test runs and vets them.
+# not see into. Plain go test or their own targets run them.
 RACE_NONE := /internal/test/(repo|monitoring|browser|drill|release)$$
 RACE_SKIP := TestSurface|TestHelp
 
 .PHONY: race
 race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
-	@set -e; export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0; \
+	@set -e; export CGO_ENABLED=1 GOGC=100 GORACE=atexit_sleep_ms=0; \
 	pure=$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket'); \
 	clusters=$$($(GO) list $(RACE_CLUSTERS) | grep -vE "$$pure"); \
 	others=$$($(GO) list ./... | grep -vE "$$pure" | grep -vxF "$$clusters" | grep -vE '$(RACE_NONE)'); \
 	$(GO) test -race -vet=off $$others; \
-	$(GO) test -race -vet=off -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -vE '/node$$'); \
-	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node
+	$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -vE '/node$$'); \
+	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node -args -mistakes=2
 
 .PHONY: ahead
 ahead: ## fill the caches that race, the modules of tests, release-test, generate and lint use
 	CGO_ENABLED=1 $(GO) list -race -export -test -deps ./... >/dev/null
+	CGO_ENABLED=1 $(GO) list -race -tags slow -export -test $(RACE_CLUSTERS) >/dev/null
 	$(GO) tool -modfile=tools/release/go.mod -n nfpm
 	for dir in $(TEST_MODULES); do (cd $$dir && $(GO) list -export -test -deps . >/dev/null); done
 	cd deploy/helm && $(GO) tool -n helm
@@ -98,20 +99,20 @@ DRILL ?=
 .PHONY: drills
 drills: ## total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
 	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
-	$(GO) test ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
 KEYS ?= 1000000
 
 .PHONY: drill-keys
 drill-keys: build ## restart and move KEYS keys on three nodes
-	$(GO) test ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(KEYS)
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(KEYS)
 
 TURNS ?= 320
 
 .PHONY: bench-snapshots
 bench-snapshots: build ## what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
-	$(GO) test ./internal/test/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
+	$(GO) test -tags slow ./internal/test/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
 
 MISTAKES ?= 20
 SEED     ?= 0
@@ -122,11 +123,15 @@ mistakes: ## two clusters of the same ids, and 20 random operator mistakes
 
 .PHONY: browser
 browser: ## the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some
-	$(GO) test ./internal/test/browser -count=1 -v -run='$(RUN)' -args -browser
+	$(GO) test -tags slow ./internal/test/browser -count=1 -v -run='$(RUN)' -args -browser
 
 .PHONY: frameworks
 frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module of their own
 	cd examples/frameworks && $(GO) test .
+
+.PHONY: examples-test
+examples-test: ## run the example middleware for Python and Node.js against a real node
+	$(GO) test -tags slow ./internal/test/examples
 
 .PHONY: sdk
 sdk: ## the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs
@@ -158,7 +163,7 @@ helm-docker: image ## the chart's containers under Docker, as root: updates, sca
 
 .PHONY: cover
 cover: ## test coverage by function, and coverage.out for `go tool cover -html`
-	$(GO) test -coverprofile=coverage.out -coverpkg=./... $(PKG)
+	$(GO) test -tags slow -coverprofile=coverage.out -coverpkg=./... $(PKG)
 	$(GO) tool cover -func=coverage.out
 
 .PHONY: bench-protocol
@@ -177,15 +182,15 @@ bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir 
 
 .PHONY: bench-overload
 bench-overload: build ## verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
-	$(GO) test ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
 
 .PHONY: bench-ledger
 bench-ledger: build ## what metering costs, with KEYS (100000) metered keys
-	$(GO) test ./internal/test/drill -count=1 -v -run=MeteredCost -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=MeteredCost -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
 
 .PHONY: soak-domains
 soak-domains: build ## 200,000 invented domains, and 200 more a second for 20 minutes
-	$(GO) test ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m
 
 .PHONY: bench-security
 bench-security: build ## what credentials and TLS cost, on one node and on three
@@ -225,7 +230,7 @@ LOGS ?= 1-20
 
 .PHONY: detect-accuracy
 detect-accuracy: ## the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
-	$(GO) test ./internal/test/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
+	$(GO) test -tags slow ./internal/test/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
 
 .PHONY: detect-restarts
 detect-restarts: ## the detector through a rolling restart of three nodes
@@ -233,11 +238,11 @@ detect-restarts: ## the detector through a rolling restart of three nodes
 
 .PHONY: compat
 compat: ## hold this tree to the releases in internal/test/compat/releases.txt; needs their commits
-	$(GO) test ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
+	$(GO) test -tags slow ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
 
 .PHONY: record-release
 record-release: ## make the testdata of a new release with its own binary: RELEASE=v1.2.3
-	$(GO) test ./internal/test/compat -count=1 -run=TestRecord -args -slow-builds -record='$(RELEASE)'
+	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestRecord -args -slow-builds -record='$(RELEASE)'
 
 .PHONY: generate
 generate: ## generate the Go code of proto/

@@ -29,7 +29,7 @@ import (
 )
 
 var (
-	mistakes     = flag.Int("mistakes", 2, "how many random mistakes TestMistakes makes")
+	mistakes     = flag.Int("mistakes", 0, "how many random mistakes TestMistakes makes")
 	mistakesSeed = flag.Uint64("mistakes-seed", 1, "the seed they are drawn with; 0 = a new one")
 )
 
@@ -107,6 +107,9 @@ var allMistakes = []mistake{
 // the wrong directory, id, seed or address. No policy, row, vote or count crosses, and each mistake that
 // is one is told in one line. `make mistakes` makes 20.
 func TestMistakes(t *testing.T) {
+	if *mistakes == 0 {
+		t.Skip("run `make mistakes`")
+	}
 	t.Parallel()
 	clusters := [2]*nodetest.Cluster{nodetest.Start(t, 3), nodetest.Start(t, 3)}
 	names := [2]string{"a", "b"}

@@ -16,7 +16,7 @@ import (
 
 var (
 	oneSeed = flag.Uint64("seed", 0, "run this seed alone and print what happens")
-	seeds   = flag.Uint64("seeds", 1, "how many seeds of each kind to run")
+	seeds   = flag.Uint64("seeds", 0, "how many seeds of each kind to run; 0 runs one seed of two kinds")
 )
 
 // config returns what a seed's runs are like. Timings and voters vary, so that no rule holds at its
@@ -123,12 +123,20 @@ func trials() []trial {
 	return all
 }
 
+// needSeeds skips a test unless the command line asks for seeds.
+func needSeeds(t *testing.T) {
+	t.Helper()
+	if *seeds == 0 && *oneSeed == 0 {
+		t.Skip("run make sim, or pass -seeds 1")
+	}
+}
+
 // reached is how often runs came to each point.
 var reached = map[point]int{}
 
 // TestSim runs every trial for each seed, and prints the range of what clients saw.
 func TestSim(t *testing.T) {
-	first, last := uint64(1), *seeds
+	first, last := uint64(1), max(*seeds, 1)
 	if *oneSeed != 0 {
 		first, last = *oneSeed, *oneSeed
 	}
@@ -136,6 +144,9 @@ func TestSim(t *testing.T) {
 		var mu sync.Mutex
 		var all []runResult // guarded by mu, as is reached
 		t.Run(trial.name, func(t *testing.T) {
+			if trial.name != "planned" && trial.name != string(mixedFaults) {
+				needSeeds(t)
+			}
 			var group sync.WaitGroup
 			running := make(chan struct{}, runtime.GOMAXPROCS(0))
 			for seed := first; seed <= last; seed++ {
@@ -162,6 +173,7 @@ func TestSim(t *testing.T) {
 
 // These seeds found faults once.
 func TestSeedsThatFailed(t *testing.T) {
+	needSeeds(t)
 	for _, tr := range trials() {
 		for _, seed := range map[string][]uint64{
 			"planned": {13, 169}, "skew": {25}, "hangs": {255}, "stuck": {110, 133}, "cuts": {116}, "pauses": {840}, "any": {119}, "replaced": {9}, "no-quorum": {52},
@@ -202,7 +214,7 @@ func TestRunsComeToEveryPoint(t *testing.T) {
 // Every rule is needed: a run that breaks it fails, and the same run passes with the rule. Each mutant
 // names the trial that notices it soonest.
 func TestMutantsAreCaught(t *testing.T) {
-	if *seeds == 1 {
+	if *seeds <= 1 {
 		t.Skip("this tests the simulator itself, and takes long: run make sim")
 	}
 	noticedBy := map[mutant]string{

@@ -1,3 +1,5 @@
+//go:build slow
+
 package compat
 
 // This file is also compiled in the tree of each release, so it uses only what all of them have.

@@ -3,6 +3,6 @@
 //
 // The package has only tests. testdata has, for each release, what its own binary wrote and answered;
 // `make record-release` makes that once, and it is never edited. The keys in it protect nothing else.
-// testdata/differences lists the Go names that cannot be kept. Tests that build a release or a tool run with
-// `make compat`, and skip in a clone without the release's commit.
+// testdata/differences lists the Go names that cannot be kept. The tests have the build tag slow. Those that build a
+// release or a tool run only with `make compat`, and skip in a clone without the release's commit.
 package compat

@@ -1,3 +1,5 @@
+//go:build slow
+
 package compat
 
 import (
@@ -193,7 +195,8 @@ func describe(t *testing.T, r release) []string {
 	}
 	source, err := os.ReadFile("describe_test.go")
 	must(t, err)
-	source = bytes.Replace(source, []byte("package compat"), []byte(`package main; import "fmt"`), 1)
+	_, source, _ = bytes.Cut(source, []byte("package compat"))
+	source = append([]byte(`package main; import "fmt"`), source...)
 	program := filepath.Join(t.TempDir(), "main.go")
 	must(t, os.WriteFile(program, fmt.Appendf(source, describeMain, settings), 0o600))
 	return strings.Split(run(t, r.tree(t), "go", "run", program), "\n")
