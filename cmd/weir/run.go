@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
 	"github.com/weir-io/weir/cmd/weir/internal/recordcmd"
+	"github.com/weir-io/weir/cmd/weir/internal/regioncmd"
 	"github.com/weir-io/weir/cmd/weir/internal/securitycmd"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/cmd/weir/internal/snapshotcmd"
@@ -50,6 +51,7 @@ type cli struct {
 	Clients     recordcmd.Clients    `cmd:"" group:"Operate" help:"Say who a client is: tier, access, limits of its own."`
 	Lists       recordcmd.Lists      `cmd:"" group:"Operate" help:"Keep lists of values that policies name, or that block and allow."`
 	Cluster     clustercmd.Cluster   `cmd:"" group:"Operate" help:"Show, change and recover the members."`
+	Regions     regioncmd.Regions    `cmd:"" group:"Operate" help:"Join the clusters of other regions, and show their lag."`
 	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Look at snapshots of counts and policies, copy and restore them."`
 	Cert        certcmd.Cert         `cmd:"" group:"Operate" help:"Make a certificate authority, and certificates of nodes and clients."`
 	Auth        authcmd.Auth         `cmd:"" group:"Operate" help:"Say who may call: the first admin, API keys, principals."`

@@ -39,6 +39,7 @@ type Service interface {
 	weirv1.LimiterClient
 	weirv1.AdminClient
 	weirv1.RegionsClient
+	weirv1.PeeringClient
 	weirv1.AuthClient
 	weirv1.AuditClient
 	weirv1.WatchClient
@@ -65,6 +66,7 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 		weirv1.LimiterClient
 		weirv1.AdminClient
 		weirv1.RegionsClient
+		weirv1.PeeringClient
 		weirv1.AuthClient
 		weirv1.AuditClient
 		weirv1.WatchClient
@@ -72,8 +74,8 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 		weirv1.SilencesClient
 	}{
 		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()), weirv1.NewRegionsClient(c.Conn()),
-		weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()), weirv1.NewWatchClient(c.Conn()),
-		weirv1.NewSecurityClient(c.Conn()), weirv1.NewSilencesClient(c.Conn()),
+		weirv1.NewPeeringClient(c.Conn()), weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()),
+		weirv1.NewWatchClient(c.Conn()), weirv1.NewSecurityClient(c.Conn()), weirv1.NewSilencesClient(c.Conn()),
 	}, ctx, req)
 	if problems := problemsOf(err); len(problems) > 0 {
 		return nil, &failure{Explained(err).Error(), errors.Join(err, problems)}
