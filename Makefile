@@ -314,6 +314,15 @@ sbom: ## the modules in the binary and their licences, as CycloneDX: dist/weir.c
 compose-test: ## three containers: check through each, kill one, check again; needs a Docker engine
 	WEIR_IMAGE=$(IMAGE) deploy/compose/test.sh
 
+.PHONY: regions-image
+regions-image: image ## the image, and the program that delays traffic in deploy/compose/regions.yml
+	CGO_ENABLED=0 GOOS=linux $(GO) build -o dist/distance ./internal/test/distance
+	chmod 755 dist/distance
+
+.PHONY: regions-test
+regions-test: regions-image ## three regions in containers: join, count together, heal after a cut; needs a Docker engine
+	WEIR_IMAGE=$(IMAGE) deploy/compose/regions-test.sh
+
 .PHONY: clean
 clean: ## remove what was built
 	rm -rf bin dist coverage.out

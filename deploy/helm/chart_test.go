@@ -206,6 +206,14 @@ func TestDefaultsAreSecure(t *testing.T) {
 	}
 }
 
+func TestRegionsAreOptional(t *testing.T) {
+	for file, want := range map[string]string{"plain": "", "everything": ":7073"} {
+		if got := envOf(podOf(t, valuesOf(file)).Spec.Containers[0])["WEIR_REGION_ADDR"]; got != want {
+			t.Errorf("%s: WEIR_REGION_ADDR is %q, want %q", file, got, want)
+		}
+	}
+}
+
 func TestUpgradeKeepsKeys(t *testing.T) {
 	t.Parallel()
 	first := rendered(t, valuesOf("plain"))

@@ -17,6 +17,7 @@ tls: {authoritySecret: authority, extraHosts: ["*.example.com"]}
 gossipKeysSecret: gossip
 snapshotPasswordSecret: redis
 service: {type: LoadBalancer, annotations: {example.com/internal: "true"}}
+regions: {enabled: true, annotations: {example.com/internal: "true"}, sourceRanges: [192.0.2.0/24]}
 persistence: {size: 20Gi, storageClass: fast}
 resources: {requests: {cpu: 2}, limits: {memory: 6Gi}}
 monitoring:

@@ -55,6 +55,13 @@ service:
   annotations: {}
   redis: false # serve Redis clients on port 6379
 
+# Port 7073 and the Service NAME-regions, for the clusters of other regions. A load balancer must pass TLS through.
+regions:
+  enabled: false
+  type: LoadBalancer
+  annotations: {}
+  sourceRanges: [] # the networks that a LoadBalancer admits; empty: all
+
 # Kubernetes does not let an upgrade change these.
 persistence:
   size: 8Gi

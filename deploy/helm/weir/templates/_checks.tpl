@@ -68,7 +68,7 @@
   "voters" "voters" "bootstrap_expect" "replicas" "insecure" "insecure" "auth" "insecure" "trusted_proxies" "trustedProxies"
   "policies" "policies.files" "policies_follow" "policies.follow" "tls_ca" "tls" "tls_cert" "tls" "tls_key" "tls"
   "gossip_keys" "gossipKeysSecret" "data_key" "dataKeySecret" "snapshot_password_file" "snapshotPasswordSecret"
-  "resp_addr" "service.redis" "node_id" "" "data_dir" "" "join" "" "advertise" "" "zone" ""
+  "resp_addr" "service.redis" "region_addr" "regions.enabled" "node_id" "" "data_dir" "" "join" "" "advertise" "" "zone" ""
   "grpc_addr" "" "http_addr" "" "peer_addr" "" "gossip_addr" "" "expected_members" "replicas" -}}
 {{- range $key, $value := $instead -}}
   {{- if hasKey $v.settings $key -}}

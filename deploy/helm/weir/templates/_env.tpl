@@ -15,6 +15,9 @@
 {{- if .Values.service.redis }}
 - {name: WEIR_RESP_ADDR, value: ":6379"}
 {{- end }}
+{{- if (.Values.regions).enabled }}
+- {name: WEIR_REGION_ADDR, value: ":7073"}
+{{- end }}
 - {name: WEIR_JOIN, value: "{{ include "weir.nodesHost" . }}:7946"}
 - {name: WEIR_EXPECTED_MEMBERS, value: /etc/weir/settings/members}
 - {name: WEIR_VOTERS, value: "{{ .Values.voters }}"}

@@ -38,3 +38,24 @@ spec:
     - {name: http, port: 7072, targetPort: http, appProtocol: tcp}
     - {name: gossip-tcp, port: 7946, targetPort: gossip-tcp, appProtocol: tcp}
     - {name: gossip-udp, port: 7946, targetPort: gossip-udp, protocol: UDP}
+{{- if (.Values.regions).enabled }}
+---
+# Other regions get a Service of their own, so that exposing it exposes no port of clients.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "weir.name" . }}-regions
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "weir.labels" . | nindent 4 }}
+  {{- with .Values.regions.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.regions.type | default "LoadBalancer" }}
+  {{- with .Values.regions.sourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  selector: {{- include "weir.selector" . | nindent 4 }}
+  ports:
+    - {name: regions, port: 7073, targetPort: regions, appProtocol: tcp}
+{{- end }}

@@ -88,6 +88,9 @@ spec:
             {{- if .Values.service.redis }}
             - {name: redis, containerPort: 6379}
             {{- end }}
+            {{- if (.Values.regions).enabled }}
+            - {name: regions, containerPort: 7073}
+            {{- end }}
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
