@@ -251,6 +251,26 @@ groups:
           description: "Their keys start as their cold_start says. If no node will return with the counts, `weir cluster warm` ends this."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weircold
 
+      - alert: WeirRegionBehind
+        expr: min by (job, peer_region) (weir_region_in_sync{job="weir"}) < 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "counts are not in sync with region {{ $labels.peer_region }}"
+          description: "Each side may admit all that is left of a global limit. The command `weir regions` shows the cause."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirregionbehind
+
+      - alert: WeirRegionsDiffer
+        expr: |
+          max by (job, peer_region) (weir_region_differing_domains{job="weir"}) > 0
+            or max by (job, peer_region) (weir_region_unjoined_regions{job="weir"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "region {{ $labels.peer_region }} has other global policies, or has joined a region that this one has not"
+          description: "Some hits may not count in every region. The command `weir regions` shows what differs."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirregionsdiffer
+
       - alert: WeirLocalCopyStale
         expr: weir_local_copy_lag_seconds{job="weir"} > 60
         for: 5m

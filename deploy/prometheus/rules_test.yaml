@@ -359,6 +359,25 @@ tests:
         expr: count by (receiver) (ALERTS{alertname="WeirNotificationsFail", alertstate="firing"})
         exp_samples: [{labels: '{receiver="pager"}', value: 1}]
 
+  - name: one node is behind with us, which has other policies; asia has another peer; au differs for 3 minutes
+    interval: 1m
+    input_series:
+      - {series: 'weir_region_in_sync{job="weir", instance="n1", peer_region="us"}', values: 0+0x6}
+      - {series: 'weir_region_in_sync{job="weir", instance="n2", peer_region="us"}', values: 1x6}
+      - {series: 'weir_region_in_sync{job="weir", instance="n1", peer_region="asia"}', values: 1x6}
+      - {series: 'weir_region_differing_domains{job="weir", instance="n1", peer_region="us"}', values: 2x6}
+      - {series: 'weir_region_differing_domains{job="weir", instance="n1", peer_region="au"}', values: 1x2 0x3}
+      - {series: 'weir_region_unjoined_regions{job="weir", instance="n1", peer_region="asia"}', values: 1x6}
+    promql_expr_test:
+      - {eval_time: 45s, expr: 'count(ALERTS{alertname="WeirRegionBehind", alertstate="firing"})'}
+      - eval_time: 1m
+        expr: count by (peer_region) (ALERTS{alertname="WeirRegionBehind", alertstate="firing"})
+        exp_samples: [{labels: '{peer_region="us"}', value: 1}]
+      - {eval_time: 4m45s, expr: 'count(ALERTS{alertname="WeirRegionsDiffer", alertstate="firing"})'}
+      - eval_time: 5m
+        expr: count by (peer_region) (ALERTS{alertname="WeirRegionsDiffer", alertstate="firing"})
+        exp_samples: [{labels: '{peer_region="us"}', value: 1}, {labels: '{peer_region="asia"}', value: 1}]
+
   - name: partitions stay cold
     interval: 1m
     input_series:

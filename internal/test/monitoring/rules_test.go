@@ -80,7 +80,7 @@ func cases(t *testing.T) (firing map[string][]string, silent map[string]bool) {
 		readYAML(t, name, &file)
 		for _, test := range file.Tests {
 			for _, q := range test.Queries {
-				alert := captures(`^count(?: by \([a-z, ]+\) )?\(ALERTS\{alertname="(\w+)", alertstate="firing"\}\)$`, q.Expr)
+				alert := captures(`^count(?: by \([a-z_, ]+\) )?\(ALERTS\{alertname="(\w+)", alertstate="firing"\}\)$`, q.Expr)
 				if alert == nil {
 					t.Fatalf("%s: %s does not count the firing alerts of one name", name, q.Expr)
 				}

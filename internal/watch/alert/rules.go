@@ -250,6 +250,24 @@ var rules = []rule{
 			"warm` ends this.",
 	},
 	{
+		name: "WeirRegionBehind", severity: warning, hold: minute,
+		when:        metric("weir_region_in_sync").min("peer_region").below(1),
+		promQL:      `min by (job, peer_region) (weir_region_in_sync{job="weir"}) < 1`,
+		condition:   "another region is not in sync for 1 min",
+		summary:     "counts are not in sync with region {{ $labels.peer_region }}",
+		description: "Each side may admit all that is left of a global limit. The command `weir regions` shows the cause.",
+	},
+	{
+		name: "WeirRegionsDiffer", severity: warning, hold: 5 * minute,
+		when: metric("weir_region_differing_domains").max("peer_region").above(0).
+			or(metric("weir_region_unjoined_regions").max("peer_region").above(0)),
+		promQL: `max by (job, peer_region) (weir_region_differing_domains{job="weir"}) > 0
+			  or max by (job, peer_region) (weir_region_unjoined_regions{job="weir"}) > 0`,
+		condition:   "a region has other global policies or peers for 5 min",
+		summary:     "region {{ $labels.peer_region }} has other global policies, or has joined a region that this one has not",
+		description: "Some hits may not count in every region. The command `weir regions` shows what differs.",
+	},
+	{
 		name: "WeirLocalCopyStale", severity: warning, hold: 5 * minute,
 		when:      metric("weir_local_copy_lag_seconds").max(instance).above(60),
 		promQL:    `weir_local_copy_lag_seconds{job="weir"} > 60`,
