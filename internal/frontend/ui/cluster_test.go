@@ -17,6 +17,7 @@ func TestRegionsTable(t *testing.T) {
 		">unknown<":              {{}},
 		">same<":                 {{Compared: true}},
 		"120 ms":                 {{Lag: durationpb.New(120 * time.Millisecond)}},
+		">2h0m0s<":               {{Lag: durationpb.New(2*time.Hour + 1)}},
 		"&lt;b&gt;":              {{Problem: "<b>"}},
 		"in a, b":                {{DifferingDomains: []string{"a", "b"}}},
 		"joined asia":            {{UnjoinedRegions: []string{"asia"}}},

@@ -95,8 +95,11 @@ func regionOf(item ast.Node, dir string, defaults Flags) (Region, error) {
 	}
 	r := Region{fields["name"], defaults}
 	r.Addr, r.loaded = Addresses(strings.Fields(strings.ReplaceAll(fields["addr"], ",", " "))), nil
-	if !bounds.IsName(r.Name) || len(r.Addr) == 0 {
-		return r, errors.New("a region needs its name, as weir regions shows it, and addr, with gRPC addresses between commas")
+	if !bounds.IsName(r.Name) {
+		return r, fmt.Errorf("%.64q is not the name of a region: write it as weir regions shows it", r.Name)
+	}
+	if len(r.Addr) == 0 {
+		return r, errors.New("a region needs addr, with gRPC addresses between commas")
 	}
 	r.TLSServerName = cmp.Or(fields["tls_server_name"], r.TLSServerName)
 	r.TLS, err = strconv.ParseBool(cmp.Or(fields["tls"], strconv.FormatBool(r.TLS)))
