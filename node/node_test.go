@@ -256,8 +256,9 @@ func TestSeedThatOldNodesCannotRead(t *testing.T) {
 	t.Parallel()
 	const rest = ", group: g, key: [], limits: unlimited}"
 	for name, policies := range map[string]string{
-		"words": "{name: a, key: [], limits: Unlimited, cold_start: fresh}",
-		"ties":  `{name: a, match: {referer: "https://*.a.test/*"}` + rest + `, {name: b, match: {referer: "https://*.b.test/*"}` + rest,
+		"words":  "{name: a, key: [], limits: Unlimited, cold_start: fresh}",
+		"global": "{name: a, global: true, key: [], limits: [{algorithm: token_bucket, rate: 5/minute}]}",
+		"ties":   `{name: a, match: {referer: "https://*.a.test/*"}` + rest + `, {name: b, match: {referer: "https://*.b.test/*"}` + rest,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
