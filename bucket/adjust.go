@@ -17,7 +17,7 @@ const (
 func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take bool) {
 	take = take && s.applies(p, p.time(now), c)
 	if !take {
-		s.ask(status, p, c.Bucket(), p.time(now), c.Rule, 0, false)
+		s.askAll(status, p, c.Bucket(), p.time(now), c.Rule, 0, false)
 	} else if !s.adjustIn(status, p, c.Bucket(), p.time(now), c) {
 		s.adjustFull(status, now, c)
 	}
@@ -46,7 +46,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	i := p.find(name)
 	if i < 0 {
 		if c.Intent == Return || c.Hits == 0 || c.Rule.Limit.Count == 0 {
-			return s.ask(status, p, name, now, c.Rule, 0, false)
+			return s.askAll(status, p, name, now, c.Rule, 0, false)
 		}
 		if i = s.begin(p, name, now, s.adapted(c.Rule)); i < 0 {
 			return false
@@ -55,6 +55,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	sl := &p.slots[i]
 	at := max(now, sl.last)
 	l := s.limitAt(p, sl, i, s.adapted(c.Rule), at)
+	defer p.countChange(i, at, p.ownBacklog(i, at))
 	defer p.reweigh(sl, p.weight(sl))
 	m := limit.Place{Heap: &p.heap, Stunted: p.stunted(sl, l)}
 	if c.Intent == Return {
@@ -67,6 +68,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	}
 	p.changed(i)
 	l.Step(status, &sl.state, &m, at, 0, false)
+	s.narrow(status, p, c, ownState{l, sl.state, &m.Arena}, at, 0)
 	status.Cold = sl.gen&startedCold != 0 || p.provisional && p.row.coldAt(c.Rule, at)
 	if sl.until > at {
 		status.Block(sl.until - at)

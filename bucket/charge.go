@@ -20,7 +20,13 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	if c.Leave != 0 && s.yields(status, p, at, c, n, take) {
 		return
 	}
-	if !s.ask(status, p, c.Bucket(), at, c.Rule, n, take) {
+	var room bool
+	if c.Rule.Global {
+		room = s.askAll(status, p, c.Bucket(), at, c.Rule, n, take)
+	} else { // saves other rules a call
+		room = s.ask(status, p, c.Bucket(), at, c.Rule, n, take)
+	}
+	if !room {
 		s.full(status, now, c, n, take)
 	}
 	if c.Rule.Limit.Drain && take && !status.Allowed {
@@ -42,7 +48,7 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 // then. Such a denial starts no block, which would hit the other requests too.
 func (s *Store) yields(status *Status, p *partition, at int64, c *Charge, n int64, take bool) bool {
 	free := (s.adapted(c.Rule).Limit.Most()*int64(c.Leave) + 99) / 100
-	if !s.ask(status, p, c.Bucket(), at, c.Rule, min(n, MaxCount+1)+free, false) || status.Allowed {
+	if !s.askAll(status, p, c.Bucket(), at, c.Rule, min(n, MaxCount+1)+free, false) || status.Allowed {
 		return false
 	}
 	status.Remaining = max(status.Remaining-free, 0)

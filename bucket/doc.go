@@ -36,4 +36,9 @@
 //
 // While no owner decides, other nodes read a bucket with [Store.Base] and count beside it, in package
 // overlay. The owner adds those hits later with [Store.Heal].
+//
+// # Regions
+//
+// The buckets of a global rule also count the hits of the clusters that [Store.SetRegions] names. [Store.ReadUpdate]
+// reads this region's part of them, and [Store.TakeUpdates] applies that of another: see docs/adr/0061.
 package bucket

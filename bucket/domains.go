@@ -81,10 +81,11 @@ const maxSpread = 4
 // SetSharing tells the store who needs its memory. Buckets that it has stay.
 func (s *Store) SetSharing(with Sharing) { s.commons.sharing.Store(&with) }
 
-// commons is what the partitions of a store share to divide its memory among domains.
+// commons is what the partitions of a store share.
 type commons struct {
 	sharing atomic.Pointer[Sharing] // nil = the zero Sharing
 	short   atomic.Bool             // memory was refused since the last call of Shortage
+	regions atomic.Pointer[regions] // never nil
 }
 
 // refuse notes that memory was refused. It returns false.

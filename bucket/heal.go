@@ -39,6 +39,7 @@ func (s *Store) Base(status *Status, now int64, c *Charge, n int64) Generation {
 			rule.Limit.Step(status, &st, &m, p.row.cold, rule.coldHits(), true)
 		}
 		rule.Limit.Step(status, &st, &m, now, n, false)
+		s.narrow(status, p, c, ownState{&rule.Limit, st, &m.Arena}, now, n)
 		rule.Limit.Clear(&st, &m.Arena)
 		return 0
 	}
@@ -55,6 +56,7 @@ func (s *Store) Base(status *Status, now int64, c *Charge, n int64) Generation {
 		current = rule
 	}
 	current.Limit.Step(status, &st, &m, now, n, false)
+	s.narrow(status, p, c, ownState{&current.Limit, st, &m.Arena}, now, n)
 	if sl.until > now {
 		status.Block(sl.until - now)
 	}
@@ -161,6 +163,7 @@ func (s *Store) addTally(p *partition, now, shift int64, t *Tally) bool {
 	sl.last = max(now, sl.last)
 	l := s.limitAt(p, sl, i, rule, sl.last)
 	p.changed(i)
+	defer p.countChange(i, sl.last, p.ownBacklog(i, sl.last))
 	defer p.reweigh(sl, p.weight(sl))
 	return l.Add(&rule.Limit, &sl.state, &limit.Place{Heap: &p.heap}, sl.last, shift, t.Tally)
 }

@@ -175,7 +175,16 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 
 // changed notes that a slot changed, if anyone wants to know.
 func (p *partition) changed(slot int) {
+	if p.catches || p.shares {
+		p.markChanged(slot)
+	}
+}
+
+func (p *partition) markChanged(slot int) {
 	if p.catches {
 		p.capture.mark(slot)
+	}
+	if p.shares {
+		p.share(slot)
 	}
 }

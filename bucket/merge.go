@@ -46,6 +46,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	if p.state != Serving {
 		return false, fmt.Errorf("merge into partition %d: it is %v", partition, p.state)
 	}
+	p.unlink()
 	cold = p.replayable() == nil
 	if cold && m.Provisional != 0 {
 		p.setGap(m.Provisional)
@@ -149,9 +150,9 @@ func (s *Store) mendRecord(live, base, newer version, at int64) bool {
 	switch {
 	case live.slot == nil:
 		var e entry
-		if newer.in.copyOut(&e, newer.slot, at, nil); e.rule != nil {
+		if cells := newer.in.copyOut(&e, newer.slot, at, nil); e.rule != nil {
 			e.rule = s.Intern(e.rule)
-			return live.in.replace(&e, nil, at)
+			return live.in.replace(&e, cells, at)
 		}
 	case base.in == live.in:
 		live.in.mergeRecord(live.place, newer.slot, nil)

@@ -49,6 +49,7 @@ func (p *partition) notice(status *Status, now int64, c *Charge) {
 			return
 		}
 		n := Notice{Bucket: c.Bucket(), Percent: share, Used: p.slots[i].state.B, Ends: p.slots[i].state.C}
+		n.Used += p.foreignHits(n.Bucket, n.Ends)
 		blocked := now >= n.Ends || 100*n.Used < status.Limit*int64(min(share, 90)) // a block leaves nothing remaining too
 		if blocked || p.find(n.id().hash()) >= 0 {
 			continue

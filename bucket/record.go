@@ -25,6 +25,9 @@ const (
 	noticeRecord
 	tenureRecord
 	lossRecord
+	ownRecord
+	seenRecord
+	foreignRecord // has the limit and the state of another region, and no expiry
 
 	monthly = 3 // is added to the kind of a daily counter
 )
@@ -35,7 +38,7 @@ const recordBits = 56
 
 // kind returns the kind of the records that have the rule, and 0 for the rule of a limit.
 func (r *Rule) kind() recordKind {
-	if k := recordKind(r.Hash.Hi); k >= usedRecord && k <= lossRecord {
+	if k := recordKind(r.Hash.Hi); k >= usedRecord && k <= foreignRecord {
 		return k
 	}
 	return 0
@@ -60,15 +63,15 @@ func (p *partition) record(id recordID, domain uint64, now, until int64) int {
 		return i
 	}
 	rule := &Rule{Limit: Limit{Algorithm: TokenBucket, Period: time.Second}, Hash: id.ruleHash(), Version: 1, Domain: domain}
-	if id.kind >= tenureRecord && !p.spareRoom(now) ||
-		id.kind < tenureRecord && (!p.affords(p.rules.account(rule), claimGrowth, 0) || !p.room(now)) {
+	needed := id.kind == tenureRecord || id.kind == lossRecord
+	if needed && !p.spareRoom(now) || !needed && (!p.affords(p.rules.account(rule), claimGrowth, 0) || !p.room(now)) {
 		p.commons.refuse()
-		p.books.dropped = true
+		p.books.dropped = p.books.dropped || id.kind < ownRecord
 		return -1
 	}
 	i := p.add(id.hash(), p.rules.acquire(rule))
 	p.slots[i].until, p.slots[i].last = until, now
-	if id.kind.counts() && p.replayable() == nil {
+	if (id.kind.counts() || id.kind >= ownRecord) && p.replayable() == nil {
 		p.slots[i].gen = startedCold // a copy's numbers are to be added to it
 	}
 	p.changed(i)
@@ -115,6 +118,10 @@ func count(number *int64, more int64) {
 // mergeRecord gives the i-th slot, a record, what another version of it knows. A counter gains the difference between
 // other and base, or takes the higher numbers if base is nil.
 func (p *partition) mergeRecord(i int, other *slot, base *limit.State) {
+	if p.ruleOf(i).kind() == ownRecord {
+		p.mergeOwn(i, other, base)
+		return
+	}
 	s := &p.slots[i]
 	s.until = max(s.until, other.until)
 	switch kind := p.rules.get(s.rule).rule.kind(); {
@@ -127,6 +134,9 @@ func (p *partition) mergeRecord(i int, other *slot, base *limit.State) {
 				count(own, max(theirs-counted(*own), 0))
 			}
 		}
+	case kind == seenRecord:
+		mergeTotal(&s.state, &other.state, base)
+	case kind == foreignRecord: // its region sends it again
 	case kind == lossRecord:
 		s.state.A, s.state.B = min(s.state.A, other.state.A), max(s.state.B, other.state.B)
 	case kind == noticeRecord:

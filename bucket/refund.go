@@ -51,8 +51,9 @@ func (p *partition) refund(now int64, name Hash, n int64, by *Limit, receipt Rec
 	if l.Algorithm != Concurrency && !stampedBy(receipt, sl.gen) {
 		return false
 	}
-	defer p.reweigh(sl, p.weight(sl))
 	at := max(now, sl.last)
+	defer p.countChange(i, at, p.ownBacklog(i, at))
+	defer p.reweigh(sl, p.weight(sl))
 	ok := l.Refund(by, &sl.state, &p.heap.Arena, at, sl.last, n, receipt)
 	if ok {
 		p.changed(i)
@@ -128,6 +129,12 @@ func (s *Store) Reset(now int64, c *Charge) PartitionState {
 		return p.state
 	}
 	now = p.time(limit.Clamp(now))
+	if c.Rule.Global {
+		if p.holdsOther(c.Bucket(), c.Rule.Hash) {
+			return Serving
+		}
+		s.resetGlobal(p, c.Bucket(), now)
+	}
 	i := p.find(c.Bucket())
 	if i < 0 {
 		if !p.row.coldAt(c.Rule, now) || !p.room(now) {

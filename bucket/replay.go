@@ -188,6 +188,7 @@ func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket
 			p.changed(i)
 		}
 	}
+	p.unlink()
 	p.books.examined, p.books.notified = false, false
 	for _, b := range still {
 		if i := p.find(b.bucket); i >= 0 {

@@ -28,6 +28,9 @@ func (s *Store) SetState(partition int, to PartitionState) {
 	p := &s.partitions[partition]
 	p.mu.Lock()
 	p.changeBooks(to)
+	if to != p.state {
+		p.unlink()
+	}
 	p.state = to
 	p.repool()
 	p.mu.Unlock()

@@ -52,6 +52,7 @@ type partition struct {
 	catches     bool           // capture is on
 	shifted     bool           // the partition's time is not the caller's
 	provisional bool           // the counts rest on a copy that may not be the newest: see Merge
+	shares      bool           // links is not nil
 
 	// A warm charge needs nothing from here on, unless changes are captured.
 	capture capture
@@ -60,7 +61,8 @@ type partition struct {
 	commons *commons
 	pool    pool // of its buckets in their accounts
 	books   books
-	_       [16]byte
+	links   *links
+	_       [8]byte
 }
 
 // home returns where the probe for a bucket begins.
@@ -127,6 +129,9 @@ func (p *partition) find(b Hash) int {
 		}
 	}
 }
+
+// ruleOf returns the rule of the i-th slot, which is not empty.
+func (p *partition) ruleOf(i int) *Rule { return p.rules.get(p.slots[i].rule).rule }
 
 // room makes sure that one more bucket has a slot. It reports false if memory has none
 // and the clock hand found none to free.
@@ -273,6 +278,7 @@ func (p *partition) clear() {
 	p.provisional = false
 	p.seen.Store(nil)
 	p.books = books{}
+	p.unlink()
 }
 
 // bytes returns what the partition holds.

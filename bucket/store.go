@@ -36,7 +36,8 @@ type Store struct {
 
 	exporter exporter // its lock is taken before those of partitions, as is importer's
 	importer importer
-	sweeper  sweeper // likewise
+	sweeper  sweeper      // likewise
+	updates  updateReader // likewise
 	commons  commons
 
 	ledgerClosed atomic.Bool
@@ -47,6 +48,7 @@ type Store struct {
 func NewStore(cfg Config) *Store {
 	reserve := cfg.Memory / 100
 	s := &Store{rules: newRules(), counted: newCountedRule(), seed: cfg.Seed, budget: limit.NewBudget(cfg.Memory - reserve), reserveBudget: limit.NewBudget(reserve)}
+	s.commons.regions.Store(new(regions))
 	s.importer.reader.Intern = s.Intern
 	for i := range s.partitions {
 		s.partitions[i].rules, s.partitions[i].heap.Budget = s.rules, s.budget

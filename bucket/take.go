@@ -51,6 +51,9 @@ func (s *Store) Touch(charges []Charge) {
 		if c.Day != 0 {
 			s.of(c).touchLedger(c)
 		}
+		if c.Rule.Global {
+			s.of(c).touchForeign(c)
+		}
 	}
 }
 
