@@ -46,6 +46,9 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	}
 }
 
+// Leased reports whether the node may decide as the owner of its partitions now.
+func (n *Node) Leased() bool { return n.control.Tenure() != 0 }
+
 // givesBack reports whether one of the charges returns hits.
 func givesBack(charges []bucket.Charge) bool {
 	for i := range charges {

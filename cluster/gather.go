@@ -40,7 +40,7 @@ func (n *Node) Gather(ctx context.Context, topic string, question []byte) (answe
 	answers, failed = map[string][]byte{}, map[string]error{}
 	var mu sync.Mutex // guards both maps
 	ask := func(id string) {
-		answer, err := n.askMember(ctx, id, topic, question)
+		answer, err := n.AskMember(ctx, id, topic, question)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -60,8 +60,8 @@ func (n *Node) Gather(ctx context.Context, topic string, question []byte) (answe
 	return answers, failed
 }
 
-// askMember returns the answer of one node, which may be this one.
-func (n *Node) askMember(ctx context.Context, id, topic string, question []byte) ([]byte, error) {
+// AskMember is [Node.Gather] for one node, which may be this one. Only ctx bounds its time.
+func (n *Node) AskMember(ctx context.Context, id, topic string, question []byte) ([]byte, error) {
 	if id == n.cfg.Self.ID {
 		h, ok := n.topics.Load(topic)
 		if !ok {
@@ -86,7 +86,7 @@ func (n *Node) askMember(ctx context.Context, id, topic string, question []byte)
 
 // Gather answers a question that another node puts to all members.
 func (s *server) Gather(ctx context.Context, in *weirv1.GatherRequest) (*weirv1.GatherResponse, error) {
-	answer, err := s.node.askMember(ctx, s.node.cfg.Self.ID, in.GetTopic(), in.GetQuestion())
+	answer, err := s.node.AskMember(ctx, s.node.cfg.Self.ID, in.GetTopic(), in.GetQuestion())
 	if err != nil {
 		return nil, statusOf(err)
 	}

@@ -87,6 +87,23 @@ func (t Topic[Q, A]) Serve(ctx context.Context, question []byte, h Handler[Q, A]
 	return t.answer.Encode(a)
 }
 
+// A Caller carries a question to one member. A cluster.Node is one.
+type Caller interface {
+	AskMember(ctx context.Context, id, topic string, question []byte) (answer []byte, err error)
+}
+
+// Ask puts a question to one member, and waits until it has answered or ctx ends.
+func (t Topic[Q, A]) Ask(ctx context.Context, by Caller, id string, question Q) (answer A, err error) {
+	message, err := t.question.Encode(question)
+	if err == nil {
+		message, err = by.AskMember(ctx, id, t.name, message)
+	}
+	if err != nil {
+		return answer, fmt.Errorf("ask %s about %s: %w", id, t.name, err)
+	}
+	return t.answer.Decode(message)
+}
+
 // Answers are the outcome of one question. Each member's id is a key of exactly one of the maps.
 type Answers[A any] struct {
 	// Of has the answers that were read.
