@@ -77,11 +77,12 @@ ahead: ## fill the caches that race, the modules of tests, release-test, generat
 	$(BUF) --version
 	$(MAKE) lint-go
 
-SEEDS ?= 20
+SEEDS        ?= 20
+REGION_SEEDS ?= 2
 
 .PHONY: sim
 sim: ## the protocol in virtual time: SEEDS (20) seeds of each kind of run, and every rule broken once
-	$(GO) test ./chaos/sim -v -seeds=$(SEEDS) -timeout=2h
+	$(GO) test ./chaos/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
 
 SCENARIO ?=
 DRIVER   ?= proc
@@ -107,6 +108,10 @@ KEYS ?= 1000000
 .PHONY: drill-keys
 drill-keys: build ## restart and move KEYS keys on three nodes
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(KEYS)
+
+.PHONY: drill-regions
+drill-regions: build ## three regions of real processes: accuracy, a cut with rolling restarts, and cost; takes ten minutes
+	$(GO) test ./internal/test/drill -count=1 -v -run='TestRegions$(DRILL)' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -regions
 
 TURNS ?= 320
 
