@@ -111,7 +111,7 @@ drill-keys: build ## restart and move KEYS keys on three nodes
 
 .PHONY: drill-regions
 drill-regions: build ## three regions of real processes: accuracy, a cut with rolling restarts, and cost; takes ten minutes
-	$(GO) test ./internal/test/drill -count=1 -v -run='TestRegions$(DRILL)' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -regions
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestRegions$(DRILL)' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -regions
 
 TURNS ?= 320
 

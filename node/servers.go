@@ -86,7 +86,7 @@ func (n *Node) makeLimiter() {
 	n.limiter = limiter.New(n.watching.Observed(limiter.Config{
 		Policies: m.Store.Policies, Records: n.records, Geography: n.sources.Geography(), Signals: m.Regulator,
 		Decider: m.Cluster, Keys: m.Cluster, Protocol: m.Cluster.Protocol, Distance: m.Cluster.CheckTime,
-		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder,
+		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
 		Clock: c.Clock, Metrics: c.Registry, Logger: n.log, Shed: &n.shed, GreetedProtocol: m.Cluster.GreetedProtocol,
 	}))
 }
@@ -119,14 +119,14 @@ func (n *Node) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate 
 	weirv1.RegisterAuthServer(grpc, principals)
 	weirv1.RegisterAuditServer(grpc, audit)
 	n.watching.API.Register(grpc)
-	n.regions.Register(grpc)
+	n.regions.Register(grpc, http)
 	n.admin.Mount(http)
 	audit.Mount(http)
 	n.watching.API.Mount(http)
 	http.HandleBodiless(openapi.Path, openapi.Methods())
 	http.HandlePages(ui.Path, ui.New(ui.Config{
 		NodeID: n.ID(), Version: c.Version, Guard: n.security.Guard, Provider: n.security.CodeFlow, Gate: gate,
-		Watch: n.watching.API, Admin: n.admin, Limiter: n.limiter, Members: m.Cluster,
+		Watch: n.watching.API, Admin: n.admin, Limiter: n.limiter, Members: m.Cluster, Regions: n.regions.Links,
 		Policies: m.Store.Policies, Records: m.Store.Records, Quarantined: m.Store.Quarantined,
 		Auth: principals, Principals: m.Store.Principals, DeriveKey: m.Store.DeriveKey,
 		Audit: audit, AuditLog: n.security.Audit, Clock: c.Clock, Logger: n.log, Shed: &n.shed,

@@ -83,7 +83,7 @@ func (n *Node) attach() error {
 	if err := errors.Join(n.storage.Attach(n.member), n.security.Attach(n.member), n.sources.Attach(n.member, dir)); err != nil {
 		return err
 	}
-	return n.watching.Attach(n.member, n.security.Recorder)
+	return errors.Join(n.watching.Attach(n.member, n.security.Recorder), n.regions.Attach(n.member, n.security.Recorder))
 }
 
 // serve joins the cluster, brings saved counts back, and begins to answer clients.

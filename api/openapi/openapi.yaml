@@ -736,6 +736,15 @@ paths:
         "200": {description: The cluster as this node sees it., content: {application/json: {schema: {$ref: "#/components/schemas/Members"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/regions:
+    get:
+      operationId: listRegions
+      tags: [cluster]
+      summary: List the other regions
+      responses:
+        "200": {description: The worst view that a member has., content: {application/json: {schema: {$ref: "#/components/schemas/Regions"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   "/v1/members/{node}/drain":
     parameters: [{name: node, in: path, required: true, schema: {type: string}, description: The id of the node.}]
     post:
@@ -1072,6 +1081,28 @@ components:
       properties:
         policy: {type: string}
         limit_name: {type: string}
+    Regions:
+      type: object
+      additionalProperties: false
+      required: [region, regions, missing]
+      properties:
+        region: {type: string, description: The name of this region; empty if it has none.}
+        missing: {type: array, items: {type: string}, description: The members that did not answer.}
+        regions:
+          type: array
+          items:
+            type: object
+            required: [name, in_sync]
+            properties:
+              name: {type: string}
+              addresses: {type: array, items: {type: string}}
+              in_sync: {type: boolean}
+              lag: {description: "Seconds, like 0.150s, if they are known."}
+              round_trip: {description: Like lag.}
+              problem: {type: string}
+              compared: {type: boolean, description: Whether the next two fields are known.}
+              differing_domains: {type: array, items: {type: string}}
+              unjoined_regions: {type: array, items: {type: string}}
     Members:
       type: object
       additionalProperties: false

@@ -102,6 +102,7 @@ var table = slices.Concat(
 	),
 	rules(Rule{Roles: reading, Scope: Cluster},
 		adminService+"ListMembers", "GET /v1/members", adminService+"GetTable", metrics,
+		"/weir.v1.Regions/ListRegions", "GET /v1/regions",
 	),
 	rules(Rule{Roles: changing, Scope: Domain},
 		adminService+"ApplyPolicies", adminService+"ApplyPoliciesInParts",

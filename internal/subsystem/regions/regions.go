@@ -5,11 +5,19 @@ package regions
 
 import (
 	"context"
+	"encoding/json"
 	"net"
+	"net/http"
+	"sync"
 
 	"google.golang.org/grpc"
 
+	"github.com/weir-io/weir/api/httpapi"
+	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/region/link"
 	"github.com/weir-io/weir/internal/region/peering"
+	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -24,6 +32,8 @@ type Config struct {
 
 // Regions is the subsystem.
 type Regions struct {
+	Links *link.Links // is set by Attach
+
 	cfg     Config
 	peering *peering.Peering
 	server  *peering.Server
@@ -35,16 +45,40 @@ func Open(cfg Config, m *member.Member) *Regions {
 	return &Regions{cfg: cfg, peering: p, server: peering.NewServer(p)}
 }
 
-// Register adds the calls of operators to the gRPC server of clients.
-func (r *Regions) Register(clients grpc.ServiceRegistrar) {
-	weirv1.RegisterPeeringServer(clients, r.peering)
+// Attach builds the links that carry counts.
+func (r *Regions) Attach(m *member.Member, recorder *audit.Recorder) error {
+	r.Links = link.New(link.Config{
+		NodeID: m.Self.ID, Peering: r.peering, Cluster: m.Cluster, Buckets: m.Buckets, Policies: m.Store.Policies,
+		Recorder: recorder, Clock: r.cfg.Clock, Log: r.cfg.Log,
+	})
+	weirv1.RegisterRegionLinkServer(r.server, r.Links)
+	return r.cfg.Metrics.Register(r.Links)
 }
 
-// Run answers other regions until Close.
-func (r *Regions) Run(context.Context) {
-	if r.cfg.Listener != nil {
-		r.cfg.Served(r.server.Serve(r.cfg.Listener))
+// Register adds the calls of operators to the servers of clients.
+func (r *Regions) Register(calls grpc.ServiceRegistrar, routes *httpapi.Server) {
+	weirv1.RegisterPeeringServer(calls, r.peering)
+	weirv1.RegisterRegionsServer(calls, r.Links)
+	routes.HandlePrivate("/v1/regions", map[string]http.HandlerFunc{http.MethodGet: r.listHTTP})
+}
+
+func (r *Regions) listHTTP(w http.ResponseWriter, req *http.Request) {
+	out, err := r.Links.ListRegions(req.Context(), &weirv1.ListRegionsRequest{})
+	if err != nil {
+		problem.Write(w, problem.Of(err))
+		return
 	}
+	problem.WriteJSON(w, http.StatusOK, "application/json", json.RawMessage(render.JSON(out)))
+}
+
+// Run sends counts to other regions until ctx ends, and answers them until Close.
+func (r *Regions) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	if r.cfg.Listener != nil {
+		wg.Go(func() { r.cfg.Served(r.server.Serve(r.cfg.Listener)) })
+	}
+	r.Links.Run(ctx)
+	wg.Wait()
 }
 
 // Close ends the calls of other regions, and waits for their handlers.

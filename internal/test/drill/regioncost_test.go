@@ -1,3 +1,5 @@
+//go:build slow
+
 package drill
 
 import (
@@ -36,7 +38,9 @@ func TestRegionsCost(t *testing.T) {
 				}
 				var verdicts float64
 				perCPU := func(n *node) float64 {
-					used := perSecond(n, cpu, func() { verdicts = floods[n].Pace(endingIn(t, 2*time.Second), min(rate, 10_000*float64(checks))).Verdicts })
+					used := perSecond(n, cpu, func() {
+						verdicts = floods[n].Pace(endingIn(t, 2*time.Second), min(rate, 10_000*float64(checks))).Verdicts
+					})
 					return verdicts / used
 				}
 				var paced, peak []float64

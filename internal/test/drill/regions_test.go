@@ -1,3 +1,5 @@
+//go:build slow
+
 package drill
 
 import (
@@ -195,8 +197,12 @@ func TestRegionsAdmitLittleMoreThanOneLimiter(t *testing.T) {
 	var wg sync.WaitGroup
 	ctx := endingIn(t, 100*time.Second)
 	for policy := range centralLimits {
-		wg.Go(func() { g.want("% too much, even, "+policy, g.offer(ctx, demand{policy: policy, shares: [2]int{33, 33}}), -1, 1) })
-		wg.Go(func() { g.want("% too much, skewed, "+policy, g.offer(ctx, demand{policy: policy, shares: [2]int{90, 8}}), -1, 1) })
+		wg.Go(func() {
+			g.want("% too much, even, "+policy, g.offer(ctx, demand{policy: policy, shares: [2]int{33, 33}}), -1, 1)
+		})
+		wg.Go(func() {
+			g.want("% too much, skewed, "+policy, g.offer(ctx, demand{policy: policy, shares: [2]int{90, 8}}), -1, 1)
+		})
 	}
 	var delays []float64
 	for i := 0; ctx.Err() == nil; i++ {

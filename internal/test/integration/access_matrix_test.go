@@ -45,7 +45,7 @@ var cells = []struct {
 	{`v1.Auth/|v1.Peering/|RemoveMember|RotateGossipKeys|ExportSnapshot|AddCounts`, "admin", true},
 	{`v1.Audit/|/v1/audit`, "auditor admin", true},
 	{`DrainMember|/drain|PutSilence|/v1/silences`, "operator admin", true},
-	{`ListMembers|GetTable|/v1/members|/metrics`, "reader operator admin", true},
+	{`ListMembers|ListRegions|/v1/regions|GetTable|/v1/members|/metrics`, "reader operator admin", true},
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
 	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
 	{`Security/(List|Stream)`, "reader operator admin", false},

@@ -89,6 +89,7 @@ var calls = []struct {
 	{"POST /v1/keys/reset", `{"domain":"shop","attributes":{"client":"r"},"policy":"pace"}`, 200},
 	{"POST /v1/keys/reset", `{"domain":"shop","policy":"none"}`, 404},
 	{"GET /v1/members", "", 200},
+	{"GET /v1/regions", "", 200},
 	{"GET /v1/decide?domain=shop&attr.client=d&hits=1&legacy=1", "", 200},
 	{"POST /v1/decide?domain=shop", "", 200},
 	{"GET /v1/decide?domain=shop&attr.client=d&hits=3&deny=429", "", 429},
