@@ -167,7 +167,7 @@ func (p *partition) replace(e *entry, cells []limit.Cell, at int64) bool {
 	}
 	p.slots[i].put(&next)
 	p.changed(i)
-	if !room {
+	if !room && e.rule.kind() != foreignRecord { // that one stays empty, because a removal would not reach the replica
 		p.remove(i)
 	}
 	return room

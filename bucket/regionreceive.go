@@ -157,7 +157,7 @@ func (s *Store) takeStates(p *partition, now int64, from RegionID, u *Update) (r
 		case st.rule.Global:
 			room = s.takeTotal(p, st.bucket, from, st.rule, st.total, now, u.Flags&UpdateOld != 0) && room
 		case !p.holdsOther(name, st.rule.Hash):
-			st.bucket, st.gen, st.last, st.until = name, u.Series, now, 0
+			st.bucket, st.gen, st.last, st.until = name, u.Series, min(st.last, now), 0
 			room = (p.find(name) >= 0 || p.admit(st.rule, now)) && p.replace(&st.entry, s.updates.cells, now) && room
 		}
 	}

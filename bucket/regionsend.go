@@ -54,13 +54,14 @@ func (s *Store) SendToRegion(now int64, partition int, to RegionID, on bool) boo
 	p := &s.partitions[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := s.commons.regions.Load().link(p, to, p.time(limit.Clamp(now)))
+	r := s.commons.regions.Load()
+	l := r.link(p, to, p.time(limit.Clamp(now)))
 	if l == nil {
 		return false
 	}
 	l.sending, l.unsent, l.sentAll = on, nil, 0
 	for i := 0; on && i < len(p.slots); i++ {
-		if p.slots[i].rule != 0 && p.ruleOf(i).Global {
+		if p.slots[i].rule != 0 && (p.ruleOf(i).Global || r.rules[p.ruleOf(i).Hash] != nil) {
 			l.unsent = append(l.unsent, p.slots[i].bucket)
 		}
 	}
@@ -113,7 +114,7 @@ func (s *Store) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update) b
 	if u.Time-l.sentAll > timely {
 		u.Flags |= UpdateOld
 	}
-	if p.replayable() == nil {
+	if l.sentAll == 0 && r.cold(p, u.Time) {
 		u.Flags |= UpdateCold
 	}
 	left := l.compact()
@@ -136,6 +137,18 @@ func (s *Store) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update) b
 	u.States = slices.Clone(w.buf)
 	w.Bytes += len(w.buf)
 	return true
+}
+
+// cold reports whether a partition has lost buckets that a global rule would still count.
+func (r *regions) cold(p *partition, now int64) bool {
+	if p.replayable() == nil {
+		for _, rule := range r.rules {
+			if p.row.coldAt(rule, now) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // append writes the state of one bucket.
@@ -161,7 +174,7 @@ func (w *UpdateWriter) append(p *partition, name Hash, inForce map[Hash]*Rule, u
 	}
 	w.begin(e.rule, name)
 	if e.rule != nil {
-		e.gen, e.until, e.last = 0, 0, u.Time
+		e.gen, e.until = 0, 0
 		w.buf = e.append(w.buf, w.cells, u.Time)
 	}
 }

@@ -1,7 +1,6 @@
 package bucket
 
 import (
-	"math"
 	"time"
 
 	"github.com/weir-io/weir/bucket/limit"
@@ -70,6 +69,19 @@ func (p *partition) endOwn(name Hash, now int64) {
 	}
 }
 
+// ownReport narrows a report of a bucket's backlog to this region's hits. The other regions still count these, so the
+// report's rule is not global.
+func (p *partition) ownReport(c *Charge, now int64) {
+	var own int64
+	for place := range uint64(ownPlaces) {
+		if i := p.find(ownID(c.Bucket(), place).hash()); i >= 0 && p.slots[i].until > now {
+			own += counted(p.slots[i].state.B)
+		}
+	}
+	c.Hits, c.Rule = min(c.Hits, max(own, 0)), c.Rule.With(c.Rule.Limit)
+	c.Rule.Global = false
+}
+
 // ownBacklog returns the backlog of the i-th slot if it has an own total, and -1 otherwise.
 func (p *partition) ownBacklog(i int, now int64) int64 {
 	if rule := p.ruleOf(i); rule.Global && rule.Limit.Drains() && rule.Limit.Count > 0 && p.pool != poolReserve {
@@ -110,7 +122,8 @@ func (s *Store) takeTotal(p *partition, name Hash, from RegionID, rule *Rule, t 
 		busy, old = t.began, old || t.last-t.began > timely
 	}
 	sl.last = max(sl.last, now)
-	if p.ruleOf(i).Version < rule.Version {
+	// The sender may still have the old numbers, which must not use up the conversion to the new ones.
+	if has := p.ruleOf(i); has.Version < rule.AfreshSince || has.Version < rule.Version && has.Limit != rule.Limit {
 		s.limitAt(p, sl, i, rule, sl.last)
 	}
 	l := &p.ruleOf(i).Limit
@@ -130,9 +143,9 @@ func (t total) charge(l *Limit, sl *slot, n, busy int64, old bool) {
 	case n <= 0:
 		l.GiveBack(&sl.state, nil, now, -n)
 	case old || now-t.last > cutDelay:
-		l.AddLate(&sl.state, now, n, busy, t.drained)
+		l.AddLate(&sl.state, now, n, busy, t.drained, false)
 	case now-t.last > timely:
-		l.AddLate(&sl.state, now, n, max(busy, t.last), math.MaxInt64)
+		l.AddLate(&sl.state, now, n, max(busy, t.last), t.drained, true)
 	default:
 		l.Report(&sl.state, nil, min(t.last, now), n)
 	}

@@ -22,7 +22,11 @@ func (s *Store) askAll(status *Status, p *partition, name Hash, now int64, rule 
 	if rule.Limit.Drains() {
 		ok = s.ask(status, p, name, now, rule, n, take)
 		if ok && take && status.Allowed && !p.countOwn(name, now, n) {
-			status.Degraded = Memory
+			status.Degraded = Memory // the hits count in this region only
+			if i := p.find(name); i >= 0 && rule.FailMode == FailClosed {
+				p.ruleOf(i).Limit.GiveBack(&p.slots[i].state, nil, p.slots[i].last, n)
+				return false
+			}
 		}
 		return ok
 	}
@@ -78,9 +82,9 @@ func (s *Store) sum(all *Status, p *partition, name Hash, own ownState, now, n i
 		if sum == nil {
 			sum = regionSums.Get().(*limit.Sum)
 			sum.Begin(own.limit, now)
-			sum.Add(own.limit, &own.state, own.arena)
+			sum.Add(own.limit, &own.state, own.arena, now)
 		}
-		sum.Add(&p.ruleOf(i).Limit, &p.slots[i].state, &p.heap.Arena)
+		sum.Add(&p.ruleOf(i).Limit, &p.slots[i].state, &p.heap.Arena, p.slots[i].last)
 	}
 	if sum == nil {
 		return false

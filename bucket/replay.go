@@ -223,6 +223,9 @@ func (s *Store) Used(now int64, partition int) (charges []Charge, permits int) {
 		}
 		if hits := l.Used(&sl.state, &p.heap.Arena, now); hits > 0 {
 			charges = append(charges, Charge{Hash: sl.bucket.Xor(rule.Hash), Rule: rule, Hits: hits, Intent: Report})
+			if rule.Global && l.Drains() {
+				p.ownReport(&charges[len(charges)-1], now)
+			}
 		}
 	}
 	return charges, permits

@@ -17,13 +17,15 @@ type Sum struct {
 // Begin empties s, which then counts as l does at now.
 func (s *Sum) Begin(l *Limit, now int64) { *s = Sum{limit: l, now: now, cells: s.cells[:0]} }
 
-// Add adds a state that the limit of has kept. If that limit has other windows, its hits count as taken now.
-func (s *Sum) Add(of *Limit, st *State, a *Arena) {
+// Add adds a state that the limit of has kept, and last charged at a time. If that limit has other windows, all its hits
+// count for as long as the last one would.
+func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 	l := s.limit
 	switch {
 	case l.Count == 0 || of.Neutral(st, a, s.now):
 	case of.Holds() && l.Holds():
 		s.cells = of.AppendCells(s.cells, st, a, s.now)
+	case !sameShape(of, l) && l.Forgets(last) <= s.now:
 	case of.Holds():
 		h := readHeld(st)
 		of.expire(&h, a, s.now)
@@ -103,20 +105,19 @@ func (l *Limit) Backlog(st *State, now int64) int64 {
 	return int64(min(v.divUp(uint64(l.Period)), maxDebt))
 }
 
-// AddLate adds n hits to a token or leaky bucket, less what has drained from since to now. The hits cause no debt that
-// lasts beyond until.
-func (l *Limit) AddLate(st *State, now, n, since, until int64) {
-	v, _ := l.backlog(st, now)
-	most := mul(uint64(min(max(until-now, 0), int64(MaxFull))), uint64(l.Count))
-	if most.cmp(l.tolerance()) < 0 {
-		most = l.tolerance()
-	}
-	if l.Count == 0 || v.cmp(most) >= 0 {
+// AddLate adds n hits to a token or leaky bucket, less what has drained from since to now. Their sender's bucket drains at
+// until: they count in full up to that backlog, and beyond it they cause debt only if debt is set.
+func (l *Limit) AddLate(st *State, now, n, since, until int64, debt bool) {
+	if l.Count == 0 {
 		return
 	}
-	v = v.add(l.drained(mul(uint64(n), uint64(l.Period)), max(now-since, 0)))
-	if v.cmp(most) > 0 {
-		v = most
+	v, _ := l.backlog(st, now)
+	hits, most := mul(uint64(n), uint64(l.Period)), l.tolerance()
+	if debt {
+		most = mul(uint64(MaxFull), uint64(l.Count))
 	}
-	l.setBacklog(st, now, v)
+	theirs := mul(uint64(min(max(until-now, 0), int64(MaxFull))), uint64(l.Count))
+	left := slices.MinFunc([]wide{v.add(l.drained(hits, max(now-since, 0))), most}, wide.cmp)
+	certain := slices.MinFunc([]wide{v.add(hits), theirs}, wide.cmp)
+	l.setBacklog(st, now, slices.MaxFunc([]wide{v, left, certain}, wide.cmp))
 }

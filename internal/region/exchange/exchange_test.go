@@ -248,6 +248,7 @@ func TestResetInACut(t *testing.T) {
 
 func TestBucketThatWasFreedInACutStopsCounting(t *testing.T) {
 	m := newMesh(t, globalRule(bucket.FixedWindow, 100, long))
+	m.stores[0].SetHeader(0, bucket.Header{ColdSince: start - int64(long)}) // a loss that no limit remembers
 	m.hit(0, 10)
 	m.tick()
 	m.cut()
@@ -327,6 +328,53 @@ func TestEachRegionAppliesItsOwnNumbers(t *testing.T) {
 				t.Errorf("%v beside %v: remaining %d, want 169", ours, theirs, got)
 			}
 		}
+	}
+}
+
+func TestShorterWindowForgetsIdleRegions(t *testing.T) {
+	m := newMesh(t, globalRule(bucket.FixedWindow, 10_000, long))
+	m.hit(1, 5000)
+	m.tick()
+	m.rule = globalRule(bucket.FixedWindow, 100, time.Minute)
+	m.pass(2 * time.Minute)
+	if got := m.hit(0, 1).Remaining; got != 99 {
+		t.Errorf("remaining %d, want 99", got)
+	}
+}
+
+func TestBurstDuringAReconnectCounts(t *testing.T) {
+	m := newMesh(t, globalRule(bucket.TokenBucket, 100, 10*time.Second))
+	m.hit(0, 1)
+	m.settle()
+	m.cut()
+	m.hit(0, 100)
+	m.tick()
+	m.wantRemaining("afterwards", 0, 0, 0)
+}
+
+func TestRestoredCountsCountOnce(t *testing.T) {
+	eachAlgorithm(t, func(_ *testing.T, m *mesh) {
+		saved, _ := m.copyOf(0).Used(m.time.Now, 0)
+		m.replace(0, 1<<26)
+		m.settle()
+		for _, c := range saved {
+			m.charge(m.stores[0], c)
+		}
+		m.settle()
+		m.wantRemaining("afterwards", 40, 40, 40)
+	})
+}
+
+func TestRegionWithOldNumbersDoesNotUndoAProportionalChange(t *testing.T) {
+	m := newMesh(t, globalRule(bucket.TokenBucket, 1000, long))
+	m.hit(0, 490)
+	lowered := globalRule(bucket.TokenBucket, 100, long)
+	lowered.Version, lowered.Carry = 2, bucket.Proportional
+	m.setRule(0, lowered)
+	m.hit(1, 10)
+	m.tick()
+	if got := m.charge(m.stores[0], bucket.Charge{Hash: key, Rule: lowered}).Remaining; got != 50 {
+		t.Errorf("remaining %d, want 50", got)
 	}
 }
 

@@ -14,8 +14,14 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// ownerTimeout bounds how long one owner holds up the frames of a stream.
-const ownerTimeout = time.Second
+// An owner holds up the frames of a stream for ownerTimeout at most, and then gets none for ownerPause.
+const (
+	ownerTimeout = time.Second
+	ownerPause   = 3 * time.Second
+)
+
+// stalls has for some owners when they last let a frame time out.
+type stalls map[string]time.Time
 
 var countsTopic = ask.NewTopic[*weirv1.RegionFrame, *weirv1.RegionReply]("region-counts")
 
@@ -23,6 +29,7 @@ var countsTopic = ask.NewTopic[*weirv1.RegionFrame, *weirv1.RegionReply]("region
 // streams.
 func (l *Links) Share(stream weirv1.RegionLink_ShareServer) error {
 	var told *setup
+	stalled := stalls{}
 	for {
 		frame, err := stream.Recv()
 		if err != nil {
@@ -32,7 +39,7 @@ func (l *Links) Share(stream weirv1.RegionLink_ShareServer) error {
 		if err != nil {
 			return err
 		}
-		refused, err := l.deliver(stream.Context(), from, frame)
+		refused, err := l.deliver(stream.Context(), from, frame, stalled)
 		if err != nil {
 			return err
 		}
@@ -48,7 +55,7 @@ func (l *Links) Share(stream weirv1.RegionLink_ShareServer) error {
 
 // deliver passes the parts of a frame to their owners, and returns the series that they refuse. The part of an owner
 // that does not answer is dropped: its partitions notice the gap in the next update that reaches them.
-func (l *Links) deliver(ctx context.Context, from string, frame *weirv1.RegionFrame) (map[uint32]uint32, error) {
+func (l *Links) deliver(ctx context.Context, from string, frame *weirv1.RegionFrame, stalled stalls) (map[uint32]uint32, error) {
 	table := l.cfg.Cluster.Table()
 	if len(table.Members) == 0 {
 		return nil, status.Error(codes.Unavailable, "the node is starting")
@@ -57,10 +64,14 @@ func (l *Links) deliver(ctx context.Context, from string, frame *weirv1.RegionFr
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
+	maps.DeleteFunc(stalled, func(_ string, at time.Time) bool { return time.Since(at) > ownerPause })
+	for owner := range stalled {
+		delete(parts, owner)
+	}
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
 	refused := map[uint32]uint32{}
-	var mu sync.Mutex // guards refused and err
+	var mu sync.Mutex // guards refused, stalled and err
 	var wg sync.WaitGroup
 	for owner, part := range parts {
 		wg.Go(func() {
@@ -68,8 +79,10 @@ func (l *Links) deliver(ctx context.Context, from string, frame *weirv1.RegionFr
 			mu.Lock()
 			defer mu.Unlock()
 			maps.Copy(refused, reply.GetRefused())
-			if status.Code(failed) == codes.InvalidArgument {
+			if code := status.Code(failed); code == codes.InvalidArgument {
 				err = failed
+			} else if code == codes.DeadlineExceeded {
+				stalled[owner] = time.Now()
 			}
 		})
 	}

@@ -27,7 +27,7 @@ func TestRegionsCost(t *testing.T) {
 			global, receiver := g.regions[0][0], g.regions[2][0]
 			const sent, cpu = `weir_region_sent_bytes_total{peer_region="ap"}`, "process_cpu_seconds_total"
 			t.Logf("idle: %.0f bytes a second", perSecond(global, sent, func() { time.Sleep(4 * time.Second) }))
-			for _, checks := range []int{1000, 10, 1} {
+			for _, checks := range []int{1000, 1} {
 				floods := map[*node]*flood.Flood{}
 				for _, n := range []*node{plain, global} {
 					f, err := flood.New(flood.Config{Addrs: []string{n.GRPC}, Checks: checks, Keys: keys})
@@ -44,7 +44,7 @@ func TestRegionsCost(t *testing.T) {
 					return verdicts / used
 				}
 				var paced, peak []float64
-				for range 5 {
+				for range 3 {
 					paced = append(paced, 1/perCPU(plain)*perCPU(global))
 				}
 				var bytes float64

@@ -50,7 +50,7 @@ func newGlobe(t *testing.T, size int, document string) *globe {
 	}
 	g := &globe{t: t}
 	for r := range g.regions {
-		g.regions[r] = newCluster(t, size)
+		g.regions[r] = newCluster(t, size, "--bootstrap-expect", fmt.Sprint(size))
 		for i, n := range g.regions[r] {
 			n.Args = append(n.Args, "--region-addr", fmt.Sprint(regionIP(0, r, i), ":", regionPort))
 		}
