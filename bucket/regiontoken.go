@@ -118,7 +118,7 @@ func (s *Store) takeTotal(p *partition, name Hash, from RegionID, rule *Rule, t 
 	}
 	seen, sl := &p.slots[j], &p.slots[i]
 	n, busy := t.hits-counted(seen.state.B), seen.until-seenHold // the bucket was not empty before busy
-	if seen.until == 0 { // the total is new here
+	if seen.until == 0 {                                         // the total is new here
 		busy, old = t.began, old || t.last-t.began > timely
 	}
 	sl.last = max(sl.last, now)

@@ -295,13 +295,21 @@ func TestRegionsThroughFaultsOfNodes(t *testing.T) {
 		quotas := g.quotas()
 		err := g.until("the regions are in sync", patience, g.inSync)
 		g.use(quotas, false)
+		single, end := g.cfg.Seed%2 == 1, g.now+int64(faultsFor) // repeated faults leave nearly all keys cold
 		for i, kind := range []fault{killFaults, pauseFaults, cutFaults} {
-			g.regions[i].Disturb(kind)
+			if w := g.regions[i]; single {
+				w.after(g.between(3*time.Second, faultsFor/2), func() { w.disturb(kind, end) })
+			} else {
+				w.Disturb(kind)
+			}
 		}
 		g.after(g.between(0, faultsFor), func() { g.cutOff = g.rand.IntN(3) })
 		err = cmp.Or(err, g.Run(faultsFor))
 		g.cutOff = -1
 		err = cmp.Or(err, g.readCounts(quotas))
+		if single && !slices.ContainsFunc(quotas.keys[:], func(k quotaKey) bool { return !k.cold }) {
+			t.Error("single faults have left every key cold")
+		}
 		for _, k := range quotas.keys {
 			kept := k.used[bucket.FixedWindow-1][0]
 			for i, r := range quotas.rules {

@@ -48,7 +48,7 @@ func (p *Peering) serverTLS() *tls.Config {
 func (p *Peering) clientTLS(to Peer) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"},
-		InsecureSkipVerify:   true, //nolint:gosec // VerifyConnection compares the key with the pinned one.
+		InsecureSkipVerify:   true, // VerifyConnection compares the key with the pinned one.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return p.view().certificate() },
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if key := remoteKey(s.PeerCertificates); key == nil || string(key) != to.key {
