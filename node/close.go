@@ -84,7 +84,9 @@ func (n *Node) stopDeciding(ctx context.Context) error {
 		servers.Go(func() { n.cut(s.name, s.Shutdown(clients)) })
 	}
 	servers.Wait()
-	n.regions.Close()
+	if n.regions != nil {
+		n.regions.Close()
+	}
 	peers, cancel := context.WithTimeout(ctx, peersTime) // a stalled client may have used all of finishTime
 	defer cancel()
 	err := n.member.Cluster.Close(peers)
