@@ -134,6 +134,10 @@ browser: ## the dashboard in Chromium: every page, live updates, the keyboard, W
 frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module of their own
 	cd examples/frameworks && $(GO) test .
 
+.PHONY: docs-test
+docs-test: ## run the tutorial and the commands of the docs with the real binary
+	$(GO) test ./internal/test/repo -count=1 -args -commands
+
 .PHONY: examples-test
 examples-test: ## run the example middleware for Python and Node.js against a real node
 	$(GO) test -tags slow ./internal/test/examples

@@ -1,6 +1,7 @@
 package repo
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -21,8 +22,13 @@ func TestMain(m *testing.M) {
 
 var binaries process.Binaries
 
-// build returns the path of the binary. It is built once for all tests.
+var runCommands = flag.Bool("commands", false, "build the binary, and run the commands of the docs")
+
+// build returns the path of the binary, which is built once for all tests. Without -commands it skips the test.
 func build(t *testing.T) string {
 	t.Helper()
+	if !*runCommands {
+		t.Skip("run `make docs-test`")
+	}
 	return binaries.Of(t, ".")
 }

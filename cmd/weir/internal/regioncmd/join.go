@@ -30,7 +30,8 @@ type inviteCmd struct{ side }
 
 // Help is shown by --help.
 func (inviteCmd) Help() string {
-	return `Prints a secret token for weir regions join in another region. It admits one cluster, within 24 hours. Each pair of regions joins once, so three regions need three tokens. The region that invites keeps its counts.
+	return `Prints a secret token for weir regions join in another region. It admits one cluster, within 24 hours.
+Each pair of regions joins once, so three regions need three tokens. The region that invites keeps its counts.
 
 Example:
 
@@ -66,7 +67,8 @@ type joinCmd struct {
 
 // Help is shown by --help.
 func (joinCmd) Help() string {
-	return `Makes this region and that of the token peers, if each reaches all addresses of the other. If the answer is lost, repeat the command. After a change of addresses, join again with a new token.
+	return `Makes this region and that of the token peers, if each reaches all addresses of the other. If the answer
+is lost, repeat the command. After a change of addresses, join again with a new token.
 
 Example:
 
@@ -117,7 +119,9 @@ type removeCmd struct {
 
 // Help is shown by --help.
 func (removeCmd) Help() string {
-	return `Removes a peer of this region. Its hits stop counting here, and its calls are refused. Other regions are not told, so run the command in each of them. A region that removes its last peer gets a new key at its next join, and may take a new name.
+	return `Removes a peer of this region. Its hits stop counting here, and its calls are refused. Other regions are
+not told, so run the command in each of them. A region that removes its last peer gets a new key at its next join,
+and may take a new name.
 
 Example:
 
