@@ -41,6 +41,9 @@ func TestCommandsReachASecureNode(t *testing.T) {
 	}
 	app, foreign := file(t, "app.json", newKey("app", "demo")), file(t, "foreign.json", newKey("foreign", "shop"))
 	plain := startFake(t).addr
+	regions := file(t, "regions.yaml", fmt.Sprintf("regions: [{name: eu, addr: %q, key_file: %q, tls_ca: %q, tls_server_name: n1.test}]",
+		s.grpc, admin, in("ca.crt")))
+	weir(t, "clients", "put", "demo", "acme", "--all-regions", "--regions", regions).want(t, exitOK, "eu: ")
 
 	for _, tt := range []struct {
 		line string

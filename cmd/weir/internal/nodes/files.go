@@ -42,6 +42,21 @@ func readFile(flag, path string) ([]byte, error) {
 	return text, nil
 }
 
+// read is readFile, unless a copy of s has read the file.
+func (s *Security) read(flag, path string) ([]byte, error) {
+	if s.files == nil {
+		return readFile(flag, path)
+	}
+	if text, ok := s.files.byPath[path]; ok {
+		return text, nil
+	}
+	text, err := readFile(flag, path)
+	if err == nil {
+		s.files.byPath[path] = text
+	}
+	return text, err
+}
+
 // readKey returns the key of --key-file or else of WEIR_KEY, "" if there is none.
 func (s *Security) readKey() (string, error) {
 	if s.KeyFile == "" {
@@ -51,7 +66,7 @@ func (s *Security) readKey() (string, error) {
 		}
 		return parseKey("WEIR_KEY", text)
 	}
-	text, err := readFile("--key-file", s.KeyFile)
+	text, err := s.read("--key-file", s.KeyFile)
 	if err != nil {
 		return "", err
 	}
@@ -102,7 +117,7 @@ func (s *Security) readTLS() (*tls.Config, error) {
 		}
 		return config, nil
 	}
-	list, leaf, err := readCertificate("--tls-cert", s.TLSCert)
+	list, leaf, err := s.readCertificate("--tls-cert", s.TLSCert)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +127,7 @@ func (s *Security) readTLS() (*tls.Config, error) {
 	if s.TLSKey == "" {
 		return nil, console.Usage("--tls-cert: give its key with --tls-key; the authority of the nodes goes to --tls-ca")
 	}
-	key, err := readFile("--tls-key", s.TLSKey)
+	key, err := s.read("--tls-key", s.TLSKey)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +146,7 @@ func (s *Security) readRoots() (*x509.CertPool, error) {
 	if s.TLSCA == "" {
 		return nil, nil
 	}
-	text, err := readFile("--tls-ca", s.TLSCA)
+	text, err := s.read("--tls-ca", s.TLSCA)
 	if err != nil {
 		return nil, err
 	}
@@ -148,8 +163,8 @@ func (s *Security) readRoots() (*x509.CertPool, error) {
 }
 
 // readCertificate returns the certificates of a file, and the first that is no authority, or else the first.
-func readCertificate(flag, path string) ([]*x509.Certificate, *x509.Certificate, error) {
-	text, err := readFile(flag, path)
+func (s *Security) readCertificate(flag, path string) ([]*x509.Certificate, *x509.Certificate, error) {
+	text, err := s.read(flag, path)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -73,6 +73,7 @@ func (f *RegionFlags) ReadRegions(defaults Flags) ([]Region, error) {
 		return nil, fmt.Errorf("%s: want one field, regions, with a list of 1 to %d, like\n"+
 			"regions:\n  - {name: eu, addr: eu.example.com, key_file: eu.key, tls_ca: eu.crt}", f.Regions, maxRegions)
 	}
+	defaults.files = &sharedFiles{map[string][]byte{}} // they may be pipes
 	var all []Region
 	for _, item := range items {
 		r, err := regionOf(item, filepath.Dir(f.Regions), defaults)

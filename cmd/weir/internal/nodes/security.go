@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -32,8 +33,15 @@ type Security struct {
 	KeyFile       string `env:"WEIR_KEY_FILE" placeholder:"FILE" help:"File with an API key or an OIDC token; default: the key in WEIR_KEY (${env})."`
 	PlaintextKey  bool   `env:"WEIR_PLAINTEXT_KEY" help:"Send the key beyond loopback even without TLS (${env})."`
 
-	loaded *loaded // set by Load
+	loaded *loaded      // set by Load
+	files  *sharedFiles // may be nil
 }
+
+// sharedFiles lets copies of a Security read each file once between them. It is guarded by loading.
+type sharedFiles struct{ byPath map[string][]byte }
+
+// loading is held by Load. It is not a field because flags are copied.
+var loading sync.Mutex
 
 // loaded is what the files of a Security held.
 type loaded struct {
@@ -50,9 +58,11 @@ func (e *unusableError) Unwrap() error { return e.error }
 var ErrPlaintextKey error = &unusableError{console.Usage(
 	"a key is not sent beyond loopback without TLS: give --tls-ca, or --plaintext-key if others may read the key on its way")}
 
-// Load reads the files, once: they may be pipes. The other methods call it. Call it first if s is to be copied
-// or used concurrently.
+// Load reads the files, once: they may be pipes. The other methods call it, and may do so concurrently.
+// Call it first if s is to be copied.
 func (s *Security) Load() error {
+	loading.Lock()
+	defer loading.Unlock()
 	if s.loaded != nil {
 		return nil
 	}
@@ -187,7 +197,7 @@ func (s *Security) OwnNodeTLS(addr, publicCert string) (*tls.Config, error) {
 	if path == "" {
 		return config, nil
 	}
-	_, own, err := readCertificate(flag, path)
+	_, own, err := s.readCertificate(flag, path)
 	if err != nil {
 		return nil, err
 	}
