@@ -55,7 +55,11 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	sl := &p.slots[i]
 	at := max(now, sl.last)
 	l := s.limitAt(p, sl, i, s.adapted(c.Rule), at)
-	defer p.countChange(i, at, p.ownBacklog(i, at))
+	defer func(was int64) {
+		if !p.countChange(i, at, was) {
+			status.Degraded = Memory // the hits count in this region only
+		}
+	}(p.ownBacklog(i, at))
 	defer p.reweigh(sl, p.weight(sl))
 	m := limit.Place{Heap: &p.heap, Stunted: p.stunted(sl, l)}
 	if c.Intent == Return {

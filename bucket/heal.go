@@ -145,7 +145,7 @@ func (c *Chunk) possible() bool {
 }
 
 // addTally adds one tally to its bucket, and reports whether memory has room for that.
-func (s *Store) addTally(p *partition, now, shift int64, t *Tally) bool {
+func (s *Store) addTally(p *partition, now, shift int64, t *Tally) (room bool) {
 	if t.Deferred != nil && !s.addDeferred(p, now, t) {
 		return true
 	}
@@ -163,7 +163,7 @@ func (s *Store) addTally(p *partition, now, shift int64, t *Tally) bool {
 	sl.last = max(now, sl.last)
 	l := s.limitAt(p, sl, i, rule, sl.last)
 	p.changed(i)
-	defer p.countChange(i, sl.last, p.ownBacklog(i, sl.last))
+	defer func(at, was int64) { room = p.countChange(i, at, was) && room }(sl.last, p.ownBacklog(i, sl.last))
 	defer p.reweigh(sl, p.weight(sl))
 	return l.Add(&rule.Limit, &sl.state, &limit.Place{Heap: &p.heap}, sl.last, shift, t.Tally)
 }

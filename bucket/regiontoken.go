@@ -90,14 +90,11 @@ func (p *partition) ownBacklog(i int, now int64) int64 {
 	return -1
 }
 
-// countChange adds to the own total what the backlog of the i-th slot has gained or lost. It moves slots, so it is
-// deferred before anything that uses one:
-//
-//	defer p.countChange(i, now, p.ownBacklog(i, now))
-func (p *partition) countChange(i int, now, was int64) {
-	if is := p.ownBacklog(i, now); is != was {
-		p.countOwn(p.slots[i].bucket, now, is-was)
-	}
+// countChange adds to the own total what the backlog of the i-th slot has gained or lost, and reports whether
+// memory has room. It moves slots, so it is deferred before anything that uses one.
+func (p *partition) countChange(i int, now, was int64) bool {
+	is := p.ownBacklog(i, now)
+	return is == was || p.countOwn(p.slots[i].bucket, now, is-was)
 }
 
 // takeTotal charges a bucket with the change of a region's total, and reports whether memory has room. old says that the

@@ -440,6 +440,43 @@ func TestFullMemoryIsReportedAndKnownKeysGoOn(t *testing.T) {
 	})
 }
 
+func TestHitsThatCannotBeSharedSaySo(t *testing.T) {
+	for name, c := range map[string]struct {
+		mode   bucket.FailMode
+		intent bucket.Intent
+	}{
+		"check":                   {mode: bucket.FailOpen},
+		"check that fails closed": {mode: bucket.FailClosed},
+		"report":                  {bucket.FailOpen, bucket.Report},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rule := globalRule(bucket.TokenBucket, 100, long)
+			rule.FailMode = c.mode
+			m := newMesh(t, rule)
+			m.replace(0, 64<<10)
+			charge := func(region, key int, hits int64, intent bucket.Intent) bucket.Status {
+				return m.charge(m.stores[region], bucket.Charge{Hash: bucket.Hash{Hi: uint64(key) << 16}, Rule: rule, Hits: hits, Intent: intent})
+			}
+			var got [1000]bucket.Status
+			for key := range got { // these fill region 0 with buckets that have no total of its own yet
+				charge(1, key, 1, 0)
+			}
+			m.settle()
+			for key := range got {
+				got[key] = charge(0, key, 10, c.intent)
+			}
+			m.settle()
+			for key, st := range got {
+				here, there := charge(0, key, 0, 0).Remaining, charge(1, key, 0, 0).Remaining
+				shared := there == 89
+				if shared != (st.Degraded == 0) || !shared && c.mode == bucket.FailClosed && (st.Allowed || here == 89) {
+					t.Fatalf("key %d: got %+v, and then %d left here and %d in another region", key, st, here, there)
+				}
+			}
+		})
+	}
+}
+
 func TestRegionCannotReachRegionalBuckets(t *testing.T) {
 	eachAlgorithm(t, func(t *testing.T, m *mesh) {
 		own := bucket.Charge{Hash: bucket.Hash{Hi: 50}, Rule: &bucket.Rule{Limit: m.rule.Limit, Hash: bucket.Hash{Hi: 99, Lo: 2}}, Hits: 1}
