@@ -282,3 +282,29 @@ func TestRegionsThroughACutWithARollingRestart(t *testing.T) {
 		}
 	}
 }
+
+func TestRegionsWithAFrozenNode(t *testing.T) {
+	g := newGlobe(t, 3, globalPolicies)
+	const keys = 60
+	for round, frozen := range g.regions[1][1:] {
+		must(t, frozen.Signal(syscall.SIGSTOP))
+		began := time.Now()
+		for key := range keys {
+			g.check(0, "month", fmt.Sprint(key), false)
+		}
+		counted := poll.True(func() bool {
+			for i := range 3 * keys {
+				if g.check(i%3, "month", fmt.Sprint(i/3), true).GetRemaining() != uint64(999-round) {
+					return false
+				}
+			}
+			return true
+		})
+		poll.Eventually(t, "all hits to count while the node is frozen", counted)
+		t.Logf("all hits count after %v", time.Since(began))
+		must(t, frozen.Signal(syscall.SIGCONT))
+		sharing(g.regions[1]...)
+		g.awaitSync()
+		poll.Eventually(t, "each hit to count once after the node is back", counted)
+	}
+}
