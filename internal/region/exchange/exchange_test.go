@@ -477,6 +477,30 @@ func TestHitsThatCannotBeSharedSaySo(t *testing.T) {
 	}
 }
 
+func TestHealedHitsThatCannotBeSharedCountAsDropped(t *testing.T) {
+	m := newMesh(t, globalRule(bucket.TokenBucket, 100, long))
+	m.replace(0, 64<<10)
+	chunk := &bucket.Chunk{Number: 1}
+	for i := range uint64(1000) {
+		tally := bucket.Tally{Hash: bucket.Hash{Hi: i << 16}, Rule: m.rule}
+		tally.Cells = []limit.Cell{{At: m.time.Now, Val: 10}}
+		m.charge(m.stores[1], bucket.Charge{Hash: tally.Hash, Rule: m.rule, Hits: 1})
+		chunk.Tallies = append(chunk.Tallies, tally)
+	}
+	m.settle()
+	dropped, err := m.stores[0].Heal(m.time.Now, "n2", m.time.Now, chunk)
+	m.settle()
+	missing := 0
+	for _, tally := range chunk.Tallies {
+		if m.charge(m.stores[1], bucket.Charge{Hash: tally.Hash, Rule: m.rule}).Remaining != 89 {
+			missing++
+		}
+	}
+	if err != nil || dropped != missing || missing == 0 {
+		t.Errorf("%d tallies dropped, error %v; another region lacks %d", dropped, err, missing)
+	}
+}
+
 func TestRegionCannotReachRegionalBuckets(t *testing.T) {
 	eachAlgorithm(t, func(t *testing.T, m *mesh) {
 		own := bucket.Charge{Hash: bucket.Hash{Hi: 50}, Rule: &bucket.Rule{Limit: m.rule.Limit, Hash: bucket.Hash{Hi: 99, Lo: 2}}, Hits: 1}
