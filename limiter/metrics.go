@@ -227,7 +227,9 @@ func (m *metrics) label(snapshot *policy.Snapshot) *series {
 	}
 	for id := range old.known {
 		if s.known[id] == nil {
-			m.checks.DeletePartialMatch(prometheus.Labels{"domain": id.domain, "policy": id.policy})
+			for _, outcome := range outcomeLabels { // DeletePartialMatch would read every series, while checks wait
+				m.checks.DeleteLabelValues(id.domain, id.policy, outcome)
+			}
 			m.near.DeleteLabelValues(id.domain, id.policy)
 			m.shadow.DeleteLabelValues(id.domain, id.policy)
 		}

@@ -25,6 +25,9 @@ type metrics struct {
 	mu      sync.Mutex
 }
 
+// states are all values of the label state.
+var states = [...]string{"total", "within", "near", "over", "shadow"}
+
 // known is what a snapshot has. It is immutable.
 type known struct {
 	snapshot *policy.Snapshot
@@ -64,7 +67,9 @@ func (m *metrics) of(snapshot *policy.Snapshot) *known {
 	}
 	for id := range old.labelled {
 		if !k.labelled[id] {
-			m.hits.DeletePartialMatch(prometheus.Labels{"domain": id[0], "policy": id[1]})
+			for _, state := range states { // DeletePartialMatch would read every series, while calls wait
+				m.hits.DeleteLabelValues(id[0], id[1], state)
+			}
 		}
 	}
 	m.current.Store(k)
