@@ -21,7 +21,7 @@ var (
 	errLastUp     = errors.New("no other member is up to take its partitions")
 	errNotLeaving = errors.New("it is not being drained")
 	errLost       = errors.New("it is silent, and its partitions have moved already: start it again, or forget it with weir cluster remove")
-	errAnswers    = errors.New("it answers: drain it and stop it first")
+	errAnswers    = errors.New("it still counts as up: drain it and stop it first, or try again in a few seconds if it has just crashed")
 )
 
 // How long an operator's request looks for a leader. A follower takes up to 1.5 s to notice that its

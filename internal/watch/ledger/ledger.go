@@ -95,7 +95,7 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 		}
 	}
 	return nil, &limiter.Error{Code: limiter.Shed, Message: fmt.Sprintf(
-		"node %q has a part of the ledger, and is down or of an earlier release: try again when weir members shows no warning",
+		"node %q has a part of the ledger, and is down or of an earlier release: try again when weir cluster members shows no warning",
 		l.cfg.Owner(q.partition))}
 }
 
