@@ -39,6 +39,27 @@ func TestUntil(t *testing.T) {
 	})
 }
 
+func TestUntilAsksLessOftenInALongWait(t *testing.T) {
+	for _, tt := range []struct {
+		wait, late time.Duration
+		calls      int
+	}{
+		{wait: 20 * time.Millisecond, late: 7 * time.Millisecond, calls: 5},
+		{wait: 10 * time.Second, late: 50 * time.Millisecond, calls: 230},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			end, calls := time.Now().Add(tt.wait), 0
+			poll.Eventually(t, "the end", poll.True(func() bool {
+				calls++
+				return !time.Now().Before(end)
+			}))
+			if late := time.Since(end); late > tt.late || calls > tt.calls {
+				t.Errorf("a wait of %v ended %v late after %d calls, want at most %v and %d", tt.wait, late, calls, tt.late, tt.calls)
+			}
+		})
+	}
+}
+
 // A recorder is a test that Eventually may end.
 type recorder struct {
 	testing.TB
