@@ -61,6 +61,16 @@ type Config struct {
 	Keys func() []keyring.Key
 }
 
+// A memberList is a [memberlist.Memberlist]. With that type in a field, Go would compile its generic B-tree again in
+// every package that can reach a Gossip.
+type memberList interface {
+	Join(addrs []string) (int, error)
+	Ping(name string, addr net.Addr) (time.Duration, error)
+	UpdateNode(timeout time.Duration) error
+	Leave(timeout time.Duration) error
+	Shutdown() error
+}
+
 // A Gossip knows which nodes live. memberlist detects them; all that it reports is copied at once,
 // since it goes on changing what it hands out.
 type Gossip struct {
@@ -69,7 +79,7 @@ type Gossip struct {
 	name string // in gossip
 	own  string // gossip address that others dial
 	net  *network
-	list *memberlist.Memberlist
+	list memberList
 
 	ctx     context.Context // ends when close begins
 	stop    context.CancelFunc
