@@ -50,6 +50,7 @@ func ask(who, path string) client.Request {
 
 // Requests that pass before the first verdict are counted, and delay later ones.
 func TestAsyncCountsWhatPassed(t *testing.T) {
+	t.Parallel()
 	a, c, _ := startAsync(t)
 	passed := 0
 	poll.Eventually(t, "a denial", func() error {
@@ -97,6 +98,7 @@ func TestAsyncCountsWhatPassed(t *testing.T) {
 }
 
 func TestAsyncPermits(t *testing.T) {
+	t.Parallel()
 	a, _, _ := startAsync(t)
 	var held []client.Permit
 	poll.Eventually(t, "a permit", func() error {
@@ -118,6 +120,7 @@ func TestAsyncPermits(t *testing.T) {
 }
 
 func TestAsyncWithoutNodes(t *testing.T) {
+	t.Parallel()
 	a, _, cluster := startAsync(t)
 	cluster.Nodes[0].Kill()
 	poll.Eventually(t, "the error of a report", func() error {

@@ -32,9 +32,10 @@ func TestMain(m *testing.M) {
 	}
 }
 
+// dial returns a client whose timeout a busy machine does not use up.
 func dial(t testing.TB, addrs ...string) *client.Client {
 	t.Helper()
-	return dialWith(t, addrs)
+	return dialWith(t, addrs, client.WithTimeout(3*time.Second))
 }
 
 // dialPatiently returns a client that waits for real nodes on a busy machine.
@@ -244,7 +245,7 @@ func TestDeadline(t *testing.T) {
 			left <- time.Until(deadline)
 			return allow(ctx, r)
 		})
-		c := dial(t, s.addr)
+		c := dialWith(t, []string{s.addr})
 		if _, err := c.CheckBatch(t.Context(), make([]client.Request, 1)); err != nil {
 			t.Fatal(err)
 		}

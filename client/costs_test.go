@@ -9,6 +9,7 @@ import (
 )
 
 func TestCommitCosts(t *testing.T) {
+	t.Parallel()
 	cluster := nodetest.Start(t, 1)
 	cluster.Apply(cluster.Nodes[0], `domain: llm
 policies:

@@ -52,6 +52,7 @@ func TestRefusedCallsDoNotGoToEveryNode(t *testing.T) {
 }
 
 func TestCallsBackOffFromTheOnlyNode(t *testing.T) {
+	t.Parallel()
 	c := dialWith(t, []string{startServer(t, refuse(errOverloaded)).addr}, client.WithTimeout(time.Minute))
 	began := time.Now()
 	for range 3 {
@@ -65,6 +66,7 @@ func TestCallsBackOffFromTheOnlyNode(t *testing.T) {
 }
 
 func TestAsyncReportsAgainAfterOverload(t *testing.T) {
+	t.Parallel()
 	var calls, counted atomic.Uint32
 	s := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if calls.Add(1) == 1 {

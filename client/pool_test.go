@@ -10,6 +10,7 @@ import (
 )
 
 func TestNameThatDoesNotResolveLeavesTheOthers(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, allow)
 	_, port, _ := net.SplitHostPort(s.addr)
 	lookUp := func(ctx context.Context, host string) ([]string, error) {

@@ -107,7 +107,7 @@ func TestFrozenNodeIsPassedOver(t *testing.T) {
 	if n, _ := a.counts(); n != 1 {
 		t.Errorf("%d checks at the frozen node, want 1", n)
 	}
-	alone := dial(t, a.addr)
+	alone := dialWith(t, []string{a.addr})
 	if _, err := alone.Allow(t.Context(), "d"); status.Code(err) != codes.DeadlineExceeded {
 		t.Errorf("error %v, want DEADLINE_EXCEEDED", err)
 	}

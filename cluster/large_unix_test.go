@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -27,8 +28,8 @@ func processorTime(t *testing.T) time.Duration {
 // several owners, shadows wait for verdicts and this node refuses some.
 //
 // It compares processor time, because there is nothing to count: a scan of all items for each item
-// allocates nothing and sends no more frames. Other processes do not add to that time, both sizes
-// take the best of three runs, and the bound of 4 lies far from both 1 and 32.
+// allocates nothing and sends no more frames. Page faults add to that time until the heap has
+// grown, so the fastest run of each size counts. The bound of 4 lies far from both 1 and 32.
 func TestLargeBatchesCostWhatTheirItemsCost(t *testing.T) {
 	members := startMembers(t, 2)
 	members[0].routing.Hop = aWhile // many charges take long under the race detector
@@ -69,9 +70,12 @@ func TestLargeBatchesCostWhatTheirItemsCost(t *testing.T) {
 		}
 		return sum
 	}
-	best := func(items int) time.Duration { return min(all(items), all(items), all(items)) }
-	few, many := best(250), best(8_000)
-	if many > 4*few { // they should be equal; looking at all items for each costs 32 times as much
-		t.Errorf("8,000 items take %v in batches of 250 and %v in one", few, many)
-	}
+	few, many := min(all(250), all(250)), patience
+	eventually(t, "a large batch to cost what its items cost", func() error {
+		few, many = min(few, all(250)), min(many, all(8_000))
+		if many > 4*few { // they should be equal; looking at all items for each costs 32 times as much
+			return fmt.Errorf("8,000 items take %v in batches of 250 and %v in one", few, many)
+		}
+		return nil
+	})
 }

@@ -93,6 +93,7 @@ func (w *witness) answered(ctx context.Context, l *load, via weirv1.LimiterClien
 // The nodes admit exactly as many hits as an exact limiter, and every answer is an
 // owner's.
 func TestThreeNodesAreExact(t *testing.T) {
+	t.Parallel()
 	const clients, checks = 64, 10_000
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], everyAlgorithm)

@@ -28,6 +28,7 @@ policies:
 
 // The settings of a node reach its front ends. Each has one value at one node and another at the other.
 func TestFrontEndSettings(t *testing.T) {
+	t.Parallel()
 	start := func(change func(*node.Config)) *nodetest.Node {
 		c := nodetest.Start(t, 1, change)
 		c.Apply(c.Nodes[0], frontPolicies)

@@ -30,6 +30,7 @@ func counter(limit uint64) porcupine.Model {
 
 // Concurrent checks of one key at three nodes get the answers of one counter.
 func TestOneKeyIsLinearizable(t *testing.T) {
+	t.Parallel()
 	const clients, each, limit = 6, 33, 300
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], fmt.Sprintf("domain: shop\npolicies:\n  - {name: p, key: [client], limits: [{algorithm: sliding_log, rate: %d/day}]}\n", limit))

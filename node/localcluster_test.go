@@ -47,6 +47,7 @@ func TestLocalClusterCloseLeavesNothing(t *testing.T) {
 
 // The waits of a cluster need no credential, and leave the first admin to its user.
 func TestLocalClusterStartWithAuthOn(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	c, err := local.Start(ctx, local.Config{Dir: t.TempDir(), Change: func(cfg *node.Config) { cfg.Auth = "on" }})

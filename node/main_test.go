@@ -9,5 +9,6 @@ import (
 
 func TestMain(m *testing.M) {
 	timers.Halve()
+	suite.CollectLess()
 	suite.Main(m)
 }

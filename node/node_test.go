@@ -114,6 +114,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestDataDirIsRefused(t *testing.T) {
+	t.Parallel()
 	t.Run("of another node", func(t *testing.T) {
 		cfg := nodetest.Config(t, "n1")
 		n, err := node.Start(t.Context(), cfg)
@@ -158,6 +159,7 @@ func refused(t *testing.T, cfg node.Config, want string) {
 
 // A node whose seeds never answer lives, says what is missing and stops when told.
 func TestSeedsThatNeverAnswer(t *testing.T) {
+	t.Parallel()
 	cfg := nodetest.Config(t, "n1")
 	cfg.Join = []string{"127.0.0.1:1"}
 	n, err := node.Start(t.Context(), cfg)
@@ -196,6 +198,7 @@ func get(t *testing.T, addr, path string) int {
 }
 
 func TestOneNodeIsACluster(t *testing.T) {
+	t.Parallel()
 	c := nodetest.Start(t, 1)
 	n := c.Nodes[0]
 	if r := check(t, n, "shop", "client", "a"); !r.GetAllowed() || r.GetReason() != weirv1.Reason_REASON_NO_POLICY {
@@ -214,6 +217,7 @@ func TestOneNodeIsACluster(t *testing.T) {
 }
 
 func TestRestartKeepsPoliciesAndIdentity(t *testing.T) {
+	t.Parallel()
 	var log lines
 	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Logger, cfg.NoLocalCopy = slog.New(slog.NewTextHandler(&log, nil)), true })
 	c.Apply(c.Nodes[0], threeADay)
@@ -291,6 +295,7 @@ func wantSeeded(t *testing.T, seed string, documents int) {
 }
 
 func TestSeedOnlyAnEmptyCluster(t *testing.T) {
+	t.Parallel()
 	cfg := nodetest.Config(t, "n1")
 	cfg.SeedDocument = threeADay
 	n, err := node.Start(t.Context(), cfg)

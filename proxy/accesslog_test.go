@@ -106,6 +106,7 @@ func wantAll(t *testing.T, what string, got []string, want ...string) {
 }
 
 func TestRequestsAreCountedAndLogged(t *testing.T) {
+	t.Parallel()
 	o := startObserved(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/away":
@@ -164,6 +165,7 @@ func TestRequestsAreCountedAndLogged(t *testing.T) {
 }
 
 func TestRequestsWithoutAVerdictAreUndecided(t *testing.T) {
+	t.Parallel()
 	for mode, status := range map[client.FailMode]int{client.FailOpen: 200, client.FailClosed: 503} {
 		o := startObserved(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") },
 			func(cfg *proxy.Config) {

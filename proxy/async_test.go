@@ -25,6 +25,7 @@ import (
 
 // With an Async nothing waits for a node: what is too much for a moment passes, and then nothing.
 func TestAsync(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
 		async := client.NewAsync(cfg.Checker.(*client.Client), client.AsyncOptions{})
 		t.Cleanup(func() { _ = async.Close() }) // it has no error
@@ -100,6 +101,7 @@ func (n *slowNode) proxy(t *testing.T, service *httptest.Server) *proxy.Proxy {
 // Each Async admits at most what it gets in 250 ms beyond the limit, then nothing. No request
 // waits longer than 300 ms for a frozen node.
 func TestAsyncBounds(t *testing.T) {
+	t.Parallel()
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Connection", "close") // virtual time stands still while a socket is open
 	}))

@@ -12,6 +12,7 @@ import (
 )
 
 func TestLongValuesCountByTheirHash(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, echoTarget, nil)
 	long := strings.Repeat("x", 4000)
 	for _, key := range []string{long, long + "y", "caf\xe9"} {
@@ -25,6 +26,7 @@ func TestLongValuesCountByTheirHash(t *testing.T) {
 }
 
 func TestClientFromANamedField(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		trusted httpattr.Proxies
 		want    string // for each request, what remains and the field that the service gets
@@ -51,6 +53,7 @@ func TestClientFromANamedField(t *testing.T) {
 
 // X-Forwarded-For does not say who the client is then, so no part of it is dropped.
 func TestForwardedForBesideANamedField(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("X-Forwarded-For"))
 	}, func(cfg *proxy.Config) {
@@ -63,6 +66,7 @@ func TestForwardedForBesideANamedField(t *testing.T) {
 }
 
 func TestOnlyTrustedProxiesNameThePath(t *testing.T) {
+	t.Parallel()
 	for want, trusted := range map[int]httpattr.Proxies{200: httpattr.Loopback, 429: httpattr.Private} {
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 			cfg.Proxies, cfg.Attributes = trusted, []proxy.Attribute{{Name: "path", Header: "X-Original-Uri"}}
@@ -74,6 +78,7 @@ func TestOnlyTrustedProxiesNameThePath(t *testing.T) {
 }
 
 func TestAttributesThatCannotWork(t *testing.T) {
+	t.Parallel()
 	for _, attributes := range [][]proxy.Attribute{
 		{{Name: "client_ip", Header: "X-Real-IP"}}, // and no proxy is trusted
 		{{Name: "key", Header: "X Key"}},
@@ -86,6 +91,7 @@ func TestAttributesThatCannotWork(t *testing.T) {
 }
 
 func TestAttributesFromTheQueryAndCookies(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 		cfg.Attributes = []proxy.Attribute{
 			{Name: "api_key", Query: "key"}, {Name: "api_key", Cookie: "sid"}, {Name: "plan", Value: "gold"},

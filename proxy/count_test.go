@@ -14,6 +14,7 @@ import (
 
 // sdk/test/cases.json has more cases, for all middleware.
 func TestCountsByTheResponse(t *testing.T) {
+	t.Parallel()
 	leaving, leave := context.WithCancel(t.Context())
 	defer leave()
 	var weir client.Checker

@@ -91,6 +91,7 @@ func (e *edge) dial(protocol string) net.Conn {
 }
 
 func TestBothVersionsOverTLS(t *testing.T) {
+	t.Parallel()
 	e := startEdge(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Trailer", "Sum")
 		body := must(io.ReadAll(r.Body))
@@ -112,6 +113,7 @@ func TestBothVersionsOverTLS(t *testing.T) {
 
 // HTTP/2 can carry what HTTP/1 cannot. The service would read another request than the policies did.
 func TestWhatOnlyHTTP2CanSpell(t *testing.T) {
+	t.Parallel()
 	e := startEdge(t, 0, func(http.ResponseWriter, *http.Request) {})
 	for _, c := range []struct{ method, host, path, key, want string }{
 		{"GET", "shop.example", "/a?b", "k 1", "200"},

@@ -23,6 +23,7 @@ import (
 
 // A client must not get around a glob by a value that counts by its hash, at any front end.
 func TestGlobsFitValuesThatCountByTheirHash(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("ü", 2000)
 	const closed = "key: [], limits: [{algorithm: fixed_window, rate: 0/h}]}\n"
 	document := "domain: site\npolicies:\n" +

@@ -138,6 +138,7 @@ func (s *stage) get(t *testing.T, target string, headers ...string) (*http.Respo
 }
 
 func TestLimits(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintf(w, "%s %s from %s, method %q", r.Host, r.URL.Path, r.Header.Get("X-Forwarded-For"), r.Header.Get("X-Forwarded-Method")+r.Header.Get("X_Forwarded_Method"))
 	}, nil)
@@ -206,6 +207,7 @@ func TestHostileRequests(t *testing.T) {
 }
 
 func TestTrustedProxies(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("X-Forwarded-For")+" "+r.Header.Get("X-Forwarded-Proto"))
 	}, func(cfg *proxy.Config) {
@@ -244,6 +246,7 @@ func TestShapes(t *testing.T) {
 
 // Permits are held while a request is served, and given back when its client leaves.
 func TestPermits(t *testing.T) {
+	t.Parallel()
 	inside, gone, leave := make(chan struct{}, 8), make(chan struct{}, 8), make(chan struct{})
 	s := start(t, 1, func(_ http.ResponseWriter, r *http.Request) {
 		inside <- struct{}{}
@@ -288,6 +291,7 @@ func TestPermits(t *testing.T) {
 
 // A stream's first bytes arrive before its last are written.
 func TestStreams(t *testing.T) {
+	t.Parallel()
 	next := make(chan struct{})
 	s := start(t, 1, func(w http.ResponseWriter, _ *http.Request) {
 		for _, part := range []string{"first\n", "second\n"} {
@@ -397,6 +401,7 @@ func TestNodesDie(t *testing.T) {
 }
 
 func TestNoNode(t *testing.T) {
+	t.Parallel()
 	for mode, want := range map[client.FailMode]int{client.FailOpen: http.StatusOK, client.FailClosed: http.StatusServiceUnavailable} {
 		s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) { cfg.NoAnswer = mode })
 		s.cluster.Nodes[0].Kill()
@@ -407,6 +412,7 @@ func TestNoNode(t *testing.T) {
 }
 
 func TestServiceAway(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, nil, func(cfg *proxy.Config) { cfg.Upstream = &url.URL{Scheme: "http", Host: "127.0.0.1:1"} })
 	if resp, _ := s.get(t, "/"); resp.StatusCode != http.StatusBadGateway {
 		t.Errorf("status %d, want 502", resp.StatusCode)

@@ -20,6 +20,7 @@ import (
 )
 
 func TestClientThatNeverEndsItsHead(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Checker: new(client.Client), Domain: "d"})
 		if err != nil {
@@ -43,6 +44,7 @@ func (unlimited) Check(context.Context, client.Request) (client.Verdict, error) 
 
 // A proxy that stops accepts no more connections, and answers the requests in flight.
 func TestDrains(t *testing.T) {
+	t.Parallel()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	finish, release := context.WithCancel(t.Context())

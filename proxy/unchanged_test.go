@@ -65,6 +65,7 @@ func (w *wire) answer() (*http.Response, string) {
 func echoTarget(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }
 
 func TestTargetArrivesAsSent(t *testing.T) {
+	t.Parallel()
 	for _, prefix := range []string{"", "/in%2Fner"} {
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 			cfg.Upstream.Path = "/"
@@ -89,6 +90,7 @@ func TestTargetArrivesAsSent(t *testing.T) {
 }
 
 func TestOptionsOfTheServerReachTheService(t *testing.T) {
+	t.Parallel()
 	service := httptest.NewUnstartedServer(http.HandlerFunc(echoTarget))
 	service.Config.DisableGeneralOptionsHandler = true
 	service.Start()
@@ -101,6 +103,7 @@ func TestOptionsOfTheServerReachTheService(t *testing.T) {
 
 // With a path in the service's URL, "/../inner/none" would be "/none" for the service and not for policies.
 func TestTargetStaysBelowTheUpstreamPath(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) { cfg.Upstream.Path = "/inner" })
 	for target, want := range map[string]int{"/../inner/none": 400, "/a/../../x": 400, "/a/../none": 429, "/a/../b": 200} {
 		if resp, _ := s.get(t, target); resp.StatusCode != want {
@@ -110,6 +113,7 @@ func TestTargetStaysBelowTheUpstreamPath(t *testing.T) {
 }
 
 func TestBodiesStreamBothWays(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		control := http.NewResponseController(w)
 		if err := control.EnableFullDuplex(); err != nil {
@@ -139,6 +143,7 @@ func TestBodiesStreamBothWays(t *testing.T) {
 
 // If the answer begins before the body has ended, the rest of the body must not be read as a request.
 func TestEarlyAnswerEndsTheConnection(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/early" {
 			w.Header().Set("Connection", "close")
@@ -160,6 +165,7 @@ func TestEarlyAnswerEndsTheConnection(t *testing.T) {
 }
 
 func TestInterimAnswers(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Link", "</a.css>; rel=preload")
@@ -195,6 +201,7 @@ func TestInterimAnswers(t *testing.T) {
 }
 
 func TestContentTypeIsNotGuessed(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Content-Type"] = r.URL.Query()["type"]
 		_, _ = io.WriteString(w, "<html>")
@@ -208,6 +215,7 @@ func TestContentTypeIsNotGuessed(t *testing.T) {
 
 // The requests of a connection that has switched to HTTP/2 would reach the service uncounted.
 func TestNoUpgradeToHTTP2(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Upgrade")) }, nil)
 	for _, protocols := range []string{"h2c", "websocket, H2C"} {
 		resp, got := s.dial(t).send("GET / HTTP/1.1\nHost: x\nConnection: Upgrade\nUpgrade: " + protocols + "\n\n").answer()
@@ -218,6 +226,7 @@ func TestNoUpgradeToHTTP2(t *testing.T) {
 }
 
 func TestForwardedFields(t *testing.T) {
+	t.Parallel()
 	const sent = `Forwarded: for=203.0.113.7;proto=https
 Forwarded: for=127.0.0.9
 X-Forwarded-For: 203.0.113.7, 127.0.0.9
@@ -247,6 +256,7 @@ X-Real-Ip: 203.0.113.7
 }
 
 func TestRareFieldsArriveAsSent(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/cached" { // net/http drops these fields of a 304 under their usual spelling
 			w.Header()["content-type"], w.Header()["content-length"] = []string{"a/b"}, []string{"7"}
@@ -282,6 +292,7 @@ func TestRareFieldsArriveAsSent(t *testing.T) {
 }
 
 func TestARedirectHasNoQuota(t *testing.T) {
+	t.Parallel()
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/next", http.StatusFound) }, nil)
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, _ := s.get(t, "/async")

@@ -11,6 +11,7 @@ import (
 )
 
 func TestUntrustedProxyIsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	for want, trusted := range []httpattr.Proxies{httpattr.Loopback, httpattr.Private} {
 		var log bytes.Buffer
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
@@ -29,6 +30,7 @@ func TestUntrustedProxyIsLoggedOnce(t *testing.T) {
 }
 
 func TestMissingClientFieldIsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	var log bytes.Buffer
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 		cfg.Proxies, cfg.Logger = httpattr.Loopback, slog.New(slog.NewTextHandler(&log, nil))

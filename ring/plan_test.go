@@ -71,9 +71,10 @@ func TestPlansLeadToPlacement(t *testing.T) {
 			if !slices.ContainsFunc(now, func(m ring.Member) bool { return m.State == ring.Up }) {
 				continue
 			}
+			want := ring.Place(now)
 			for n, done := 0, false; !done; n++ {
 				before := table
-				table, done = step(t, table, now)
+				table, done = carryOut(t, table, table.Next(now, want, ring.Avoid{}))
 				for p := range table.Rows {
 					was, is := before.Owner(p), table.Owner(p)
 					if was == nil || *was == *is || was.ID == is.ID && was.Boot == is.Boot {
@@ -89,7 +90,6 @@ func TestPlansLeadToPlacement(t *testing.T) {
 					t.Fatalf("rows still move after %d steps", n)
 				}
 			}
-			want := ring.Place(now)
 			for p, r := range table.Rows {
 				if w := want.Rows[p]; r.Owner != w.Owner || r.Replica != w.Replica || r.Target != ring.None {
 					t.Fatalf("row %d is %+v, want owner %d and replica %d", p, r, w.Owner, w.Replica)

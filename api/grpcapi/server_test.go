@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc/codes"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
@@ -19,10 +18,11 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { suite.Main(m) }
 
 func TestCheck(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
@@ -254,6 +254,7 @@ func TestStarting(t *testing.T) {
 }
 
 func TestDeadline(t *testing.T) {
+	t.Parallel()
 	d := apitest.Open(t, apitest.Shop)
 	hold := make(chan struct{})
 	d.Buckets.Hold.Store(&hold)
@@ -268,6 +269,7 @@ func TestDeadline(t *testing.T) {
 }
 
 func TestHealthAndReflection(t *testing.T) {
+	t.Parallel()
 	d := apitest.Open(t, apitest.Shop)
 	why := errors.New("draining")
 	d.Missing.Store(&why)

@@ -9,13 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/httpapi"
+	"github.com/weir-io/weir/internal/test/suite"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { suite.Main(m) }
 
 // The answer to a check over HTTP is compared byte for byte, since clients depend on it.
 func TestCheck(t *testing.T) {
@@ -48,6 +47,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestBadChecks(t *testing.T) {
+	t.Parallel()
 	d := apitest.Open(t, apitest.Shop)
 	many := ""
 	for i := range 33 {
@@ -153,6 +153,7 @@ func TestHealth(t *testing.T) {
 }
 
 func TestDeadline(t *testing.T) {
+	t.Parallel()
 	d := apitest.Open(t, apitest.Shop)
 	hold := make(chan struct{})
 	defer close(hold)

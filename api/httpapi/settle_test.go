@@ -14,6 +14,7 @@ import (
 // Clients can reserve, settle, report and refund hits over HTTP, and send a limit of
 // their own, with the field names of gRPC.
 func TestAdjustmentsOverHTTP(t *testing.T) {
+	t.Parallel()
 	d := apitest.Open(t, `domain: costs
 policies:
   - {name: tokens, key: [user], limits: [{algorithm: fixed_window, rate: 100/1h}]}

@@ -15,7 +15,7 @@ const start = time.Hour // the time at which tests begin
 
 // newCall returns a call of items with a number of charges each, whose caller waits for hop.
 func newCall(now, hop time.Duration, items, charges int) *Call {
-	c := new(Call)
+	c := &Call{Items: make([]Item, 0, items), Charges: make([]bucket.Charge, 0, items*charges), Receipts: make([]bucket.Receipt, 0, items*charges)}
 	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1, Period: 24 * time.Hour}, Hash: bucket.Hash{Hi: 1}, Version: 1}
 	for i := range items {
 		c.Add(wire.Ask{Kind: wire.Take}, int32(i))

@@ -326,6 +326,7 @@ func TestClusterAsAFakeSeesIt(t *testing.T) {
 
 // An interrupted benchmark prints its measurements up to then.
 func TestInterruptedBenchPrintsWhatItHas(t *testing.T) {
+	t.Parallel()
 	f := startFake(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

@@ -271,11 +271,13 @@ func TestLinksLead(t *testing.T) {
 	}
 }
 
+var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N}_-]`)
+
 // headings returns the anchors of a page's headings.
 func headings(text string) (all []string) {
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {
 		anchor := strings.ReplaceAll(strings.ToLower(m[1]), " ", "-")
-		all = append(all, regexp.MustCompile(`[^\p{L}\p{N}_-]`).ReplaceAllString(anchor, ""))
+		all = append(all, notInAnchor.ReplaceAllString(anchor, ""))
 	}
 	return all
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // atOnce is how many parallel tests run at a time, also on a machine with fewer processors.
-const atOnce = 6
+const atOnce = 16
 
 // Overlap lets more tests run in parallel than the machine has processors, unless the command line sets -parallel.
 // A TestMain calls it before the flags are parsed.

@@ -29,6 +29,7 @@ func demoReportOf(t *testing.T, owners int, asJSON bool) (string, error) {
 }
 
 func TestDemoOfAnExactLimiter(t *testing.T) {
+	t.Parallel()
 	out, err := demoReportOf(t, 1, false)
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -45,6 +46,7 @@ func TestDemoOfAnExactLimiter(t *testing.T) {
 
 // Two owners of every key admit too much: the demo must say so and fail.
 func TestDemoOfTwoOwners(t *testing.T) {
+	t.Parallel()
 	out, err := demoReportOf(t, 2, false)
 	if err == nil || !strings.Contains(out, "Not exact") || !strings.Contains(out, "false allow") {
 		t.Errorf("error %v; report:\n%s", err, out)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestTheShopRunsIntoLimitsUntilItIsStopped(t *testing.T) {
+	t.Parallel()
 	cluster := nodetest.Start(t, 1)
 	n := cluster.Nodes[0]
 	ctx, stop := context.WithCancel(t.Context())
