@@ -59,8 +59,9 @@ func (s *sharded[V]) all() iter.Seq2[name, V] {
 	}
 }
 
-// names returns the names of a domain, or of all for "", in order.
-func (s *sharded[V]) names(domain string) []name {
+// namesIn returns the names of a domain, or of all for "", in order. If it were a method, Go would compile its sort
+// again in every package that can reach a [Table].
+func namesIn[V any](s *sharded[V], domain string) []name {
 	var names []name
 	for n := range s.all() {
 		if domain == "" || n.domain == domain {

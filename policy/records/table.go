@@ -199,7 +199,7 @@ func (t *Table) sortedClients() []*Client {
 func (t *Table) ClientsWithLimits(domain string) iter.Seq[*Client] {
 	var all []*Client
 	if t != nil {
-		for _, n := range t.limited.names(domain) {
+		for _, n := range namesIn(&t.limited, domain) {
 			all = append(all, t.limited.get(n))
 		}
 	}
@@ -215,7 +215,7 @@ func (t *Table) ListsAfter(domain string, p Position) iter.Seq[*List] {
 		if t == nil {
 			return
 		}
-		for _, n := range t.lists.names(domain) {
+		for _, n := range namesIn(&t.lists, domain) {
 			if p.before(n) && !yield(t.lists.get(n).whole()) {
 				return
 			}

@@ -47,6 +47,26 @@ type Service interface {
 	weirv1.SilencesClient
 }
 
+// serviceAt returns the calls of a connection. It is not a part of [Call], because Go would then compile all methods
+// of the struct again in every package that uses Call.
+func serviceAt(conn grpc.ClientConnInterface) Service {
+	return struct {
+		weirv1.LimiterClient
+		weirv1.AdminClient
+		weirv1.RegionsClient
+		weirv1.PeeringClient
+		weirv1.AuthClient
+		weirv1.AuditClient
+		weirv1.WatchClient
+		weirv1.SecurityClient
+		weirv1.SilencesClient
+	}{
+		weirv1.NewLimiterClient(conn), weirv1.NewAdminClient(conn), weirv1.NewRegionsClient(conn),
+		weirv1.NewPeeringClient(conn), weirv1.NewAuthClient(conn), weirv1.NewAuditClient(conn),
+		weirv1.NewWatchClient(conn), weirv1.NewSecurityClient(conn), weirv1.NewSilencesClient(conn),
+	}
+}
+
 // Call makes one call to a node, within the command's time limit, and says in words for a
 // person what went wrong:
 //
@@ -62,21 +82,7 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 	defer func() { _ = c.Close() }() // the answer is there, or there is none
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
-	resp, err := method(struct {
-		weirv1.LimiterClient
-		weirv1.AdminClient
-		weirv1.RegionsClient
-		weirv1.PeeringClient
-		weirv1.AuthClient
-		weirv1.AuditClient
-		weirv1.WatchClient
-		weirv1.SecurityClient
-		weirv1.SilencesClient
-	}{
-		weirv1.NewLimiterClient(c.Conn()), weirv1.NewAdminClient(c.Conn()), weirv1.NewRegionsClient(c.Conn()),
-		weirv1.NewPeeringClient(c.Conn()), weirv1.NewAuthClient(c.Conn()), weirv1.NewAuditClient(c.Conn()),
-		weirv1.NewWatchClient(c.Conn()), weirv1.NewSecurityClient(c.Conn()), weirv1.NewSilencesClient(c.Conn()),
-	}, ctx, req)
+	resp, err := method(serviceAt(c.Conn()), ctx, req)
 	if problems := problemsOf(err); len(problems) > 0 {
 		return nil, &failure{Explained(err).Error(), errors.Join(err, problems)}
 	}
