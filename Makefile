@@ -5,17 +5,36 @@
 # tools that the module files in tools/ pin (built on first use).
 
 GO      ?= go
-BUF     := $(GO) tool -modfile=tools/go.mod buf
+TOOLS   := dist/tools
+BUF     := $(TOOLS)/buf
 IMAGE   ?= weir:dev
 FUZZTIME ?= 10s
 
 # Modules of tests, which keep large dependencies out of weir's.
 TEST_MODULES := deploy/helm internal/test/gubernator internal/test/schemas
+MODULES := . tools tools/release tools/lint $(TEST_MODULES) examples/frameworks
 PKG     ?= ./...
 
 # The race detector needs cgo, and cgo a C compiler.
 CC_FOUND := $(shell command -v $${CC:-cc} || command -v gcc || command -v clang)
 RACE     := $(if $(CC_FOUND),-race)
+
+# buf, Helm and Gubernator compile for minutes and run for seconds. Without optimisation they compile in half the time.
+UNOPTIMISED := $(foreach host,buf.build cel.dev github.com go.etcd.io go.opentelemetry.io helm.sh istio.io k8s.io sigs.k8s.io,\
+	'-gcflags=$(host)/...=-N -l -dwarf=false')
+
+# The tools that the module files pin. `go tool` would ignore the compiler's flags, also those of GOFLAGS.
+MODFILE = tools/go.mod
+$(TOOLS)/golangci-lint: MODFILE = tools/lint/go.mod
+$(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod: MODFILE = tools/release/go.mod
+$(TOOLS)/helm: MODFILE = deploy/helm/go.mod
+$(TOOLS)/buf $(TOOLS)/helm: TOOLFLAGS = $(UNOPTIMISED)
+$(TOOLS)/%: always
+	@$(GO) build -modfile=$(MODFILE) $(TOOLFLAGS) -ldflags='-s -w' -o $@ $$($(GO) list -modfile=$(MODFILE) tool | grep '/$*$$')
+
+# Go decides whether a tool is up to date.
+.PHONY: always
+always:
 
 .DEFAULT_GOAL := help
 
@@ -57,25 +76,33 @@ RACE_CLUSTERS := ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples
 RACE_NONE := /internal/test/(repo|monitoring|browser|drill|release)$$
 RACE_SKIP := TestSurface|TestHelp
 
-.PHONY: race
-race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
-	@set -e; export CGO_ENABLED=1 GOGC=100 GORACE=atexit_sleep_ms=0; \
-	pure=$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket'); \
-	clusters=$$($(GO) list $(RACE_CLUSTERS) | grep -vE "$$pure"); \
-	others=$$($(GO) list ./... | grep -vE "$$pure" | grep -vxF "$$clusters" | grep -vE '$(RACE_NONE)'); \
-	$(GO) test -race -vet=off $$others; \
-	$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$(echo "$$clusters" | grep -vE '/node$$'); \
-	$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node -args -mistakes=2
+# Commands that list the packages to test, without the pure ones.
+NOT_PURE    = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket')"
+RACE_SERIAL = $(GO) list $(RACE_CLUSTERS) | $(NOT_PURE)
+RACE_OTHERS = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(RACE_SERIAL))" | grep -vE '$(RACE_NONE)'
 
-.PHONY: ahead
-ahead: ## fill the caches that race, the modules of tests, release-test, generate and lint use
-	CGO_ENABLED=1 $(GO) list -race -export -test -deps ./... >/dev/null
-	CGO_ENABLED=1 $(GO) list -race -tags slow -export -test $(RACE_CLUSTERS) >/dev/null
-	$(GO) tool -modfile=tools/release/go.mod -n nfpm
-	for dir in $(TEST_MODULES); do (cd $$dir && $(GO) list -export -test -deps . >/dev/null); done
-	cd deploy/helm && $(GO) tool -n helm
-	$(BUF) --version
-	$(MAKE) lint-go
+.PHONY: race
+race: export CGO_ENABLED = 1
+race: export GOGC = 100
+race: export GORACE = atexit_sleep_ms=0
+race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
+	@$(GO) test -race -vet=off $$($(RACE_OTHERS))
+	@$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$($(RACE_SERIAL) | grep -vE '/node$$')
+	@$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node -args -mistakes=2
+
+# In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
+# folder of their own, so that no step runs a file that is being written.
+.PHONY: ahead ahead-download ahead-build
+ahead: ahead-download ahead-build ## download and compile what the steps of .ci/run need
+ahead-download:
+	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
+ahead-build:
+	-$(GO) list -export -test -deps ./... >/dev/null
+	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
+	-CGO_ENABLED=1 $(GO) list -race -export -test -deps $$($(RACE_OTHERS)) >/dev/null
+	-CGO_ENABLED=1 $(GO) list -race -export -test -deps -tags slow $(RACE_CLUSTERS) >/dev/null
+	-$(GO) test -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
+	-$(MAKE) TOOLS=dist/ahead $(addprefix dist/ahead/,apidiff buf nfpm helm) lint-go
 
 SEEDS        ?= 20
 REGION_SEEDS ?= 2
@@ -156,19 +183,20 @@ bench-sdk: build ## a check from Python and Node.js beside INCR of redis-server
 
 .PHONY: gubernator
 gubernator: ## Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
-	cd internal/test/gubernator && $(GO) test -count=1 -v -run='$(RUN)' . -args $(FLAGS)
+	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -count=1 -v -run='$(RUN)' . -args $(FLAGS)
 
 .PHONY: schemas
 schemas: ## check the examples for Envoy and Istio against Envoy's types, and a node against the OpenAPI description
 	cd internal/test/schemas && $(GO) test -count=1 .
 
 .PHONY: helm-test
-helm-test: ## lint, render and package the chart with helm, and decode it and its examples strictly
-	cd deploy/helm && $(GO) tool helm version --short && $(GO) test -count=1 .
+helm-test: $(TOOLS)/helm ## lint, render and package the chart with helm, and decode it and its examples strictly
+	$(TOOLS)/helm version --short
+	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 .
 
 .PHONY: helm-docker
 helm-docker: image ## the chart's containers under Docker, as root: updates, scaling, all pods killed; RUN=Sidecar for some
-	cd deploy/helm && $(GO) test -count=1 -v -timeout=30m -run='Docker$(RUN)' . -args -image='$(IMAGE)'
+	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 -v -timeout=30m -run='Docker$(RUN)' . -args -image='$(IMAGE)'
 
 .PHONY: cover
 cover: ## test coverage by function, and coverage.out for `go tool cover -html`
@@ -254,22 +282,24 @@ record-release: ## make the testdata of a new release with its own binary: RELEA
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestRecord -args -slow-builds -record='$(RELEASE)'
 
 .PHONY: generate
-generate: ## generate the Go code of proto/
+generate: $(BUF) $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## generate the Go code of proto/
 	$(BUF) generate
 
 .PHONY: fmt
-fmt: ## format Go code and protos
+fmt: $(BUF) ## format Go code and protos
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go')
 	$(BUF) format -w
 
 .PHONY: lint
-lint: lint-js lint-examples lint-go ## all linters (the first run builds two tools, some minutes)
+lint: lint-js lint-examples lint-go $(BUF) ## all linters (the first run builds two tools, some minutes)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 
 .PHONY: lint-go
-lint-go: ## golangci-lint, also in the modules of tests
-	lint=$$($(GO) tool -modfile=tools/lint/go.mod -n golangci-lint) && for dir in . $(TEST_MODULES); do (cd $$dir && $$lint run) || exit; done
+lint-go: $(TOOLS)/golangci-lint ## golangci-lint, also in the modules of tests
+	for dir in . internal/test/schemas; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
+	@export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMISED)"; \
+	for dir in deploy/helm internal/test/gubernator; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
 
 .PHONY: lint-examples
 lint-examples: ## lint the Python and Node.js packages and examples, and check their types; .ci/run needs lists the tools
@@ -284,12 +314,7 @@ lint-js: ## lint the dashboard's JavaScript and check its types; needs Debian's 
 
 .PHONY: tidy
 tidy: ## tidy all module files
-	$(GO) mod tidy
-	cd examples/frameworks && $(GO) mod tidy
-	for dir in $(TEST_MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
-	cd tools && $(GO) mod tidy
-	cd tools/lint && $(GO) mod tidy
-	cd tools/release && $(GO) mod tidy
+	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
 check: ## what CI runs: tests, format, lint, race tests, generated files, tidy
@@ -309,7 +334,7 @@ release: ## archives, .deb, .rpm, images, client packages, SBOMs and checksums i
 release-test: TRIMPATH =
 release-test: ## a release for this machine alone: install, upgrade and remove it, and run its demo; needs Linux and root
 	VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
-	$(GO) test ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
+	$(GO) test -tags slow ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
 
 .PHONY: image
 image: ## the container image weir:dev, from scratch around a static binary; VERSION=v1.2.3 and IMAGE=NAME are optional

@@ -2,9 +2,9 @@ version: v2
 inputs:
   - directory: proto
 plugins:
-  - local: ["go", "tool", "-modfile=tools/go.mod", "protoc-gen-go"]
+  - local: dist/tools/protoc-gen-go
     out: proto
     opt: paths=source_relative
-  - local: ["go", "tool", "-modfile=tools/go.mod", "protoc-gen-go-grpc"]
+  - local: dist/tools/protoc-gen-go-grpc
     out: proto
     opt: paths=source_relative

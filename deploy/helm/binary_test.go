@@ -15,10 +15,12 @@ import (
 
 // helmPath builds the helm binary. It is a tool of this module, so it shares its compiled packages with these tests.
 var helmPath = sync.OnceValues(func() (string, error) {
-	cmd := exec.Command("go", "tool", "-n", "helm")
+	cmd := exec.Command("make", "-C", "../..", "dist/tools/helm")
 	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	return strings.TrimSpace(string(out)), err
+	if err := cmd.Run(); err != nil {
+		return "", err
+	}
+	return filepath.Abs("../../dist/tools/helm")
 })
 
 // helm runs the helm binary without the user's settings and clusters, and returns its output.

@@ -58,7 +58,7 @@ read_commit() {
 # -- the parts --------------------------------------------------------------------
 
 # tool NAME prints the path of a tool of tools/release/go.mod, which is compiled on first use.
-tool() { "${go[@]}" tool -modfile=tools/release/go.mod -n "$1"; }
+tool() { make --silent "dist/tools/$1" >&2 && echo "$PWD/dist/tools/$1"; }
 
 # binary OS ARCH FILE
 binary() {

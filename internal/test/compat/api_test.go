@@ -20,7 +20,10 @@ const module = "github.com/weir-io/weir"
 func tool(t *testing.T, name string) string {
 	t.Helper()
 	slowBuild(t, name)
-	return strings.TrimSpace(run(t, root, "go", "tool", "-modfile=tools/go.mod", "-n", name))
+	run(t, root, "make", "dist/tools/"+name)
+	path, err := filepath.Abs(filepath.Join(root, "dist/tools", name))
+	must(t, err)
+	return path
 }
 
 // newCall is how apidiff reports a new call of a gRPC service. Only generated code implements a client's interface.
