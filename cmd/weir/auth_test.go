@@ -153,7 +153,7 @@ func TestChangesOfPrincipalsAreAudited(t *testing.T) {
 		return weir(t, args...)
 	}
 	admin := decode[map[string]string](t, with(nil, "auth bootstrap -o json"))
-	with(nil, "auth bootstrap").want(t, exitError, "once a cluster", "own loopback")
+	with(nil, "auth bootstrap").want(t, exitError, "once per cluster", "own loopback")
 	web := decode[map[string]string](t, with(admin, "auth key create --name web --role limiter --domain shop --expires 1d -o json"))
 	with(web, "check shop user=ann").want(t, exitOK, "no_policy")
 	next := decode[map[string]string](t, with(admin, "auth key rotate web -o json"))

@@ -17,29 +17,29 @@ import (
 
 type benchCmd struct {
 	Addr        []string      `placeholder:"HOST:PORT" help:"gRPC addresses of nodes; without it a node is started in this process. WEIR_ADDR is not read, so that no cluster is loaded by accident."`
-	Nodes       int           `default:"1" placeholder:"N" help:"Without --addr, nodes to start in this process; with several, one is asked, and checks that it decides are told from those it forwards."`
-	Mode        string        `enum:"unary,batch,stream" default:"unary" help:"Call for each check, call for each batch, or a stream of batches."`
+	Nodes       int           `default:"1" placeholder:"N" help:"Without --addr, nodes to start in this process; with several, one gets all calls, and its local and forwarded checks are reported separately."`
+	Mode        string        `enum:"unary,batch,stream" default:"unary" help:"One call per check (unary), one call per batch (batch), or a stream of batches (stream)."`
 	Batch       int           `default:"100" placeholder:"N" help:"Checks in a batch (default ${default})."`
-	Concurrency int           `default:"0" placeholder:"N" help:"Calls under way at a time; 0: 64 unary, 8 otherwise."`
+	Concurrency int           `default:"0" placeholder:"N" help:"Concurrent calls; 0 means 64 in unary mode and 8 otherwise."`
 	Connections int           `default:"2" placeholder:"N" help:"Connections to each node (default ${default})."`
-	Duration    time.Duration `default:"5s" placeholder:"TIME" help:"How long to measure checks, and as long empty calls."`
-	Turns       int           `default:"0" placeholder:"N" help:"How often checks and empty calls alternate; 0: every second, five times at least. Few turns count more of the work that follows checks, such as replication."`
-	Keys        int           `default:"10000" placeholder:"N" help:"Different keys, asked at random (default ${default})."`
-	Rate        int           `default:"0" placeholder:"N" help:"Calls a second, sent when they are due whether or not the last ones were answered; 0: as fast as answers come."`
-	Domain      string        `default:"bench" help:"Domain to ask in."`
+	Duration    time.Duration `default:"5s" placeholder:"TIME" help:"How long to measure checks; empty calls are measured for the same time."`
+	Turns       int           `default:"0" placeholder:"N" help:"How often checks and empty calls alternate; 0 means every second, and at least five times. With fewer turns, the result includes more of the work that follows checks, such as replication."`
+	Keys        int           `default:"10000" placeholder:"N" help:"Number of distinct keys, chosen at random (default ${default})."`
+	Rate        int           `default:"0" placeholder:"N" help:"Calls per second, sent on schedule even if earlier calls are unanswered; 0 means as fast as answers arrive."`
+	Domain      string        `default:"bench" help:"Domain of the checks."`
 	Attribute   string        `name:"key-attribute" default:"key" placeholder:"NAME" help:"Attribute that holds the key (default ${default})."`
-	Attributes  []string      `name:"attribute" sep:"none" placeholder:"NAME=VALUE" help:"Attribute that every check has beside the key; repeatable. NAME alone is --key-attribute."`
+	Attributes  []string      `name:"attribute" sep:"none" placeholder:"NAME=VALUE" help:"Extra attribute for every check; repeatable. NAME without a value acts as --key-attribute."`
 
 	nodes.Security `group:"TLS and key"`
 }
 
 // Help is shown by --help.
 func (benchCmd) Help() string {
-	return `Measures checks beside empty calls (gRPC health checks) of the same servers over the same connections, in turns, so that the ratio holds on any machine. Without --rate it is a closed loop and shows throughput; with --rate, calls are due at fixed times and latency counts from then, so that a stall is not hidden.
+	return `Alternates between checks and empty calls (gRPC health checks) to the same servers over the same connections, so that their ratio is comparable across machines. Without --rate it is a closed loop and shows throughput; with --rate, calls are due at fixed times and latency counts from then, so that a stall is not hidden.
 
-Without --addr a node is started in this process, with a limit of a billion hits a key and day in domain "bench". With --nodes 3 it is a cluster of three, of which one is asked: first for keys of its own, then for keys of the others, which it forwards. More than 100,000 keys are not told apart.
+Without --addr a node is started in this process, with a limit of a billion hits per key per day in domain "bench". With --nodes 3 it is a cluster of three, and one node gets all calls: first for keys that it owns, then for keys that it must forward. With more than 100,000 keys, the two kinds are not measured separately.
 
-A call that a node does not answer is counted as failed, and the next goes to another node, so a run outlasts a restart.
+A call that a node does not answer is counted as failed, and the next goes to another node, so a run survives a node's restart.
 
 With --addr, checks and empty calls both use TLS and the key, which needs the role limiter. Compare runs with and without them to see their cost.
 
@@ -147,7 +147,7 @@ func (c *benchCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		r.Print(s)
 	}
 	if r.Stopped {
-		return errors.New("stopped before the end: the figures are of the part that was measured")
+		return errors.New("stopped before the end: the figures cover only the part that was measured")
 	}
 	return nil
 }

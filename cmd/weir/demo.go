@@ -12,7 +12,7 @@ import (
 type demoCmd struct {
 	Duration time.Duration `default:"8s" placeholder:"TIME" help:"How long to drive traffic."`
 	Clients  int           `name:"concurrency" aliases:"clients" default:"24" help:"How many clients ask at the same time, spread over the nodes."`
-	Rate     int           `default:"2400" help:"Checks a second of all clients together."`
+	Rate     int           `default:"2400" help:"Checks per second, for all clients together."`
 	Seed     uint64        `default:"1" help:"Seed of the traffic."`
 	Serve    bool          `help:"Afterwards keep the nodes and a light traffic running, to look at the dashboard, until Ctrl-C."`
 	Verbose  bool          `short:"v" help:"Show the logs of the nodes."`
@@ -20,7 +20,7 @@ type demoCmd struct {
 
 // Help is shown by --help.
 func (demoCmd) Help() string {
-	return `Starts three nodes in this process, on free ports of loopback and with real sockets between them, applies policies of every algorithm through raft, and asks all three nodes at once for hot and cold keys. Then it compares what was admitted with what an exact limiter would have admitted, worked out from the outside by an oracle that shares no code with the limiter. Nothing is left behind.
+	return `Starts three nodes in this process, on free ports of loopback and with real sockets between them, applies policies of every algorithm through raft, and asks all three nodes at once for hot and cold keys. Then it compares what was admitted with what an exact limiter would have admitted, as computed by a reference model that shares no code with the limiter. The demo leaves no files or processes behind.
 
 Exits 0 when every answer was exact, 1 when not.
 

@@ -28,9 +28,9 @@ type healthcheckCmd struct {
 
 // Help is shown by --help.
 func (healthcheckCmd) Help() string {
-	return `Exits 0 when the node is ready: policies and a table that names it are applied. Exits 1 and says what is missing when it is not, or does not answer. Made for containers that hold nothing but this binary.
+	return `Exits 0 when the node is ready: it has applied the policies and a partition table that lists it as a member. Exits 1 and says what is missing when the node is not ready or does not answer. It is meant for containers that contain only this binary.
 
-It needs no key and sends none. With the settings of a node that has TLS, it accepts that node's own certificate whichever hosts it names.
+It needs no key and sends none. Given the settings of a node that uses TLS, it accepts that node's own certificate regardless of the host names in it.
 
 Example:
 

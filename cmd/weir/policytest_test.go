@@ -44,7 +44,7 @@ func TestPolicyValidateNamesLists(t *testing.T) {
 
 func TestPolicyExplain(t *testing.T) {
 	weir(t, "policy", "explain", "shop", "api_key=a", "path=/v1/search", "foo=1", "-f", company, "--offline", "--at", "2027-01-10T03:00:00Z").
-		want(t, exitOK, "at 2027-01-10T03:00:00Z", "change nothing: foo", "maintenance", "the schedule is off at 2027-01-10T04:00:00+01:00")
+		want(t, exitOK, "at 2027-01-10T03:00:00Z", "attributes without effect: foo", "maintenance", "the schedule is off at 2027-01-10T04:00:00+01:00")
 	foreign := file(t, "lists.jsonl", `{"domain":"Shop","name":"l","attribute":"user"}`)
 	weir(t, "policy", "explain", "shop", "-f", company, "--offline", "--lists", foreign).want(t, exitOK, "none is used")
 	n := apitest.Open(t, apitest.Shop)

@@ -23,17 +23,17 @@ import (
 const proxyGrace = 20 * time.Second
 
 type proxyCmd struct {
-	Listen         string           `default:"127.0.0.1:8000" placeholder:"ADDR" help:"Where clients come in: HOST:PORT or unix:PATH (default ${default})."`
-	Upstream       string           `required:"" placeholder:"URL" help:"The service, as http://127.0.0.1:8080."`
+	Listen         string           `default:"127.0.0.1:8000" placeholder:"ADDR" help:"Address to listen on for clients: HOST:PORT or unix:PATH (default ${default})."`
+	Upstream       string           `required:"" placeholder:"URL" help:"URL of the service, such as http://127.0.0.1:8080."`
 	Domain         string           `required:"" placeholder:"NAME" help:"Domain of the policies."`
-	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; others stand in for one that is away (default ${default}, ${env})."`
+	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; if one is unavailable, the others are used (default ${default}, ${env})."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
-	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"One attribute more: NAME=header:FIELD, NAME=query:PARAMETER or NAME=cookie:COOKIE from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
-	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are believed when they name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
+	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=query:PARAMETER or NAME=cookie:COOKIE from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
+	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
 	NoAnswer       string           `enum:"open,closed" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open) or refuse them (closed) (default ${default})."`
-	Async          bool             `help:"Never let a request wait for a node: count it afterwards. A client gets what it sends in 250 ms too much, and waits the longer for it."`
-	DenyBody       string           `placeholder:"FILE" help:"Body of denials; its ending says what it is, as .html. Default: a problem document."`
-	MaxConnections int              `default:"20000" placeholder:"N" help:"Connections of clients at a time; further ones are closed (default ${default})."`
+	Async          bool             `help:"Never let a request wait for a node: count it afterwards. A client can exceed its limit by what it sends in 250 ms, and is then denied for correspondingly longer."`
+	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document."`
+	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
 	StatusListen   string           `placeholder:"ADDR" help:"Where to serve /metrics, /healthz and /readyz, without TLS or a key: HOST:PORT or unix:PATH; default: nowhere."`
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
@@ -47,13 +47,13 @@ type proxyCmd struct {
 
 // Help is shown by --help.
 func (proxyCmd) Help() string {
-	return `Stands before an HTTP service and passes on what its policies allow; the service is not changed. Denied requests are answered 429 with Retry-After, and clients see their quota in the fields RateLimit and RateLimit-Policy.
+	return `Runs as a reverse proxy in front of an HTTP service, and forwards the requests that the policies allow; the service is not changed. Denied requests are answered 429 with Retry-After, and clients see their quota in the fields RateLimit and RateLimit-Policy.
 
-Requests have the attributes client_ip, method, path and host. Requests of leaky buckets wait for their turn, permits of concurrency limits are given back when a request ends. Streams and WebSockets pass.
+Requests have the attributes client_ip, method, path and host. Requests of leaky buckets wait for their turn. Permits of concurrency limits are released when a request ends. Streams and WebSockets are passed through.
 
-With --public-cert and --public-key, clients come in over TLS, with HTTP/2 or HTTP/1.1. A renewed certificate is in use within a second.
+With --public-cert and --public-key, clients connect over TLS, with HTTP/2 or HTTP/1.1. A renewed certificate is in use within a second.
 
-The flags under "TLS and key" are for the way to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
+The flags under "TLS and key" apply to the connections to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
 
 SIGTERM lets requests in flight end, which takes 20 s at most. SIGHUP reads --deny-body again.
 

@@ -21,7 +21,7 @@ const edgeStallTimeout = time.Minute
 type proxyEdge struct {
 	PublicCert   string         `placeholder:"FILE" help:"Certificate that clients see, followed by its chain, in PEM; turns TLS on at --listen."`
 	PublicKey    string         `placeholder:"FILE" help:"Private key of that certificate."`
-	StallTimeout *time.Duration `placeholder:"TIME" help:"End a request whose client sends no more of its body, or takes no more of the answer, for this long; 0 = never. Default: 1m with --public-cert, otherwise 0."`
+	StallTimeout *time.Duration `placeholder:"TIME" help:"End a request whose client sends no more of its body, or reads no more of the response, for this long; 0 = never. Default: 1m with --public-cert, otherwise 0."`
 }
 
 func (e *proxyEdge) check() error {

@@ -13,8 +13,8 @@ import (
 type replayCmd struct {
 	logfiles.Flags
 	Addr     []string      `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; one is enough, it names the others (default ${default}, ${env})."`
-	Domain   string        `placeholder:"NAME" help:"Domain to ask in; default: the only one the cluster has."`
-	Speed    float64       `default:"0" placeholder:"FACTOR" help:"Pace: 1 as the log, 60 sixty times as fast, 0 as fast as the cluster answers."`
+	Domain   string        `placeholder:"NAME" help:"Domain of the checks; default: the only one the cluster has."`
+	Speed    float64       `default:"0" placeholder:"FACTOR" help:"Speed: 1 is the log's own pace, 60 is sixty times as fast, 0 is as fast as the cluster answers."`
 	InFlight int           `default:"64" placeholder:"N" help:"How many checks may wait for an answer at a time (default ${default})."`
 	Timeout  time.Duration `default:"5s" placeholder:"TIME" help:"How long to wait for one answer."`
 
@@ -23,7 +23,7 @@ type replayCmd struct {
 
 // Help is shown by --help.
 func (replayCmd) Help() string {
-	return `Sends every request of the log as a check, in the order of its timestamps and in turn through all nodes. Time is the cluster's, not the log's: without --speed a day passes in a second, and much is denied; weir simulate keeps to the log's own time. Malformed lines are counted and left out.
+	return `Sends every request of the log as a check, in timestamp order and round-robin across all nodes. The cluster uses its own clock, not the log's timestamps. Without --speed, a day of traffic may arrive in a second, so many requests are denied. weir simulate uses the log's timestamps instead. Malformed lines are counted and left out.
 
 Exits 1 when a check got no answer.
 

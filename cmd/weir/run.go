@@ -36,31 +36,31 @@ type cli struct {
 	Config settings.FileFlag `env:"WEIR_CONFIG" placeholder:"FILE" help:"Settings of weir serve as YAML. Commands that talk to a node take its address and tls_ca from there (${env})."`
 
 	Serve       serveCmd             `cmd:"" group:"Run" help:"Run a node."`
-	Proxy       proxyCmd             `cmd:"" group:"Run" help:"Stand before an HTTP service and limit its requests."`
-	Demo        demoCmd              `cmd:"" group:"Run" help:"Start three nodes, drive traffic at them and compare with the exact answer."`
+	Proxy       proxyCmd             `cmd:"" group:"Run" help:"Run a rate-limiting reverse proxy for an HTTP service."`
+	Demo        demoCmd              `cmd:"" group:"Run" help:"Start three nodes, send them traffic and compare with an exact limiter."`
 	Check       checkcmd.Check       `cmd:"" group:"Ask" help:"Ask whether a request may pass."`
 	Keys        keysCmd              `cmd:"" group:"Ask" help:"Show or reset the buckets of a key; list the top keys, or forget one."`
-	Stats       watchcmd.Stats       `cmd:"" group:"Watch" help:"Count checks and denials, in all and by policy."`
+	Stats       watchcmd.Stats       `cmd:"" group:"Watch" help:"Count checks and denials, in total and by policy."`
 	Usage       watchcmd.Usage       `cmd:"" group:"Watch" help:"Count checks by client, path, domain, policy or hour."`
-	Cost        watchcmd.Cost        `cmd:"" group:"Watch" help:"Divide CPU time, memory and money among domains."`
+	Cost        watchcmd.Cost        `cmd:"" group:"Watch" help:"Show CPU time, memory and cost by domain."`
 	Alerts      watchcmd.Alerts      `cmd:"" group:"Watch" help:"List every alert with its state."`
-	Silence     watchcmd.Silence     `cmd:"" group:"Watch" help:"Keep an alert from its receivers for a time."`
-	Security    securitycmd.Security `cmd:"" group:"Watch" help:"List attacks, and answer them."`
+	Silence     watchcmd.Silence     `cmd:"" group:"Watch" help:"Suppress an alert's notifications for a time."`
+	Security    securitycmd.Security `cmd:"" group:"Watch" help:"List attacks, and respond to them."`
 	Violations  watchcmd.Violations  `cmd:"" group:"Watch" help:"List or follow who is limited, why and since when."`
 	Policy      policycmd.Policy     `cmd:"" group:"Operate" help:"Validate, apply and read policies."`
-	Clients     recordcmd.Clients    `cmd:"" group:"Operate" help:"Say who a client is: tier, access, limits of its own."`
-	Lists       recordcmd.Lists      `cmd:"" group:"Operate" help:"Keep lists of values that policies name, or that block and allow."`
+	Clients     recordcmd.Clients    `cmd:"" group:"Operate" help:"Manage client records: tier, access and custom limits."`
+	Lists       recordcmd.Lists      `cmd:"" group:"Operate" help:"Manage block lists, allow lists and lists that policies use."`
 	Cluster     clustercmd.Cluster   `cmd:"" group:"Operate" help:"Show, change and recover the members."`
 	Regions     regioncmd.Regions    `cmd:"" group:"Operate" help:"Join the clusters of other regions, and show their lag."`
-	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Look at snapshots of counts and policies, copy and restore them."`
+	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Inspect, copy and restore snapshots of counts and policies."`
 	Cert        certcmd.Cert         `cmd:"" group:"Operate" help:"Make a certificate authority, and certificates of nodes and clients."`
-	Auth        authcmd.Auth         `cmd:"" group:"Operate" help:"Say who may call: the first admin, API keys, principals."`
+	Auth        authcmd.Auth         `cmd:"" group:"Operate" help:"Manage access: the first admin, API keys and principals."`
 	Audit       auditcmd.Audit       `cmd:"" group:"Operate" help:"List the records of all changes, and verify their files."`
 	Healthcheck healthcheckCmd       `cmd:"" group:"Operate" help:"Ask a node whether it is ready."`
 	Simulate    simulateCmd          `cmd:"" group:"Try" help:"Replay access logs through policies, offline."`
 	Detect      securitycmd.Detect   `cmd:"" group:"Try" help:"Find attacks in access logs, offline."`
 	Replay      replayCmd            `cmd:"" group:"Try" help:"Send an access log to a live cluster."`
-	Bench       benchCmd             `cmd:"" group:"Try" help:"Measure checks beside empty calls."`
+	Bench       benchCmd             `cmd:"" group:"Try" help:"Benchmark checks against empty calls."`
 	Version     versionCmd           `cmd:"" group:"Run" help:"Print the version and what it was built from."`
 	Completion  completionCmd        `cmd:"" group:"Run" help:"Print the completion script of a shell."`
 }
@@ -79,7 +79,7 @@ Start with:
   weir serve                                one node with sample policies
   weir check demo user=alice path=/login    ask it
 
-Commands that talk to a node take --addr, WEIR_ADDR or the address in the --config file, and --tls-ca and --key-file or WEIR_KEY if the node asks for them. Exit codes: 0 yes, 1 error, 2 wrong usage, 3 the answer is no.`
+Commands that talk to a node take --addr, WEIR_ADDR or the address in the --config file, and --tls-ca and --key-file or WEIR_KEY if the node asks for them. Exit codes: 0 yes, 1 error, 2 wrong usage, 3 a negative result, such as a denied request.`
 
 // run runs one command line and returns its exit code. Ending ctx asks it to stop.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {

@@ -18,9 +18,9 @@ type securitySettings struct {
 	GossipKeys  string `group:"encryption" env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env})."`
 	DataKey     string `group:"encryption" env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Keys in base64: the first encrypts what the node stores, all decrypt it (${env})."`
 
-	SPIFFENodes   string `group:"encryption" name:"spiffe-nodes" env:"WEIR_SPIFFE_NODES" placeholder:"ID" help:"SPIFFE id below which a certificate names a node, as spiffe://example.org/weir (${env})."`
-	SPIFFEClients string `group:"encryption" name:"spiffe-clients" env:"WEIR_SPIFFE_CLIENTS" placeholder:"ID" help:"SPIFFE id below which a certificate names a client, as spiffe://example.org (${env})."`
-	ExtraCA       string `group:"encryption" name:"extra-ca" env:"WEIR_EXTRA_CA" placeholder:"FILE" help:"CA certificates trusted beside the system's, for the OpenID provider, receivers and feeds (${env})."`
+	SPIFFENodes   string `group:"encryption" name:"spiffe-nodes" env:"WEIR_SPIFFE_NODES" placeholder:"ID" help:"SPIFFE id prefix of node certificates, such as spiffe://example.org/weir (${env})."`
+	SPIFFEClients string `group:"encryption" name:"spiffe-clients" env:"WEIR_SPIFFE_CLIENTS" placeholder:"ID" help:"SPIFFE id prefix of client certificates, such as spiffe://example.org (${env})."`
+	ExtraCA       string `group:"encryption" name:"extra-ca" env:"WEIR_EXTRA_CA" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for the OpenID provider, receivers and feeds (${env})."`
 
 	Auth           string `group:"auth" env:"WEIR_AUTH" word:"" placeholder:"on|off" help:"Whether callers need credentials; default: on beyond loopback, but off with --insecure and no TLS (${env})."`
 	OIDCIssuer     string `group:"auth" name:"oidc-issuer" env:"WEIR_OIDC_ISSUER" placeholder:"URL" help:"OpenID provider whose tokens are credentials (${env})."`

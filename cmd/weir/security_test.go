@@ -87,7 +87,7 @@ func TestSecurityCommands(t *testing.T) {
 	at := func(line string) result {
 		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
 	}
-	at("security list").want(t, exitOK, "no checks were judged yet")
+	at("security list").want(t, exitOK, "no checks were evaluated yet")
 	flood := slices.Repeat([]*weirv1.CheckRequest{{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: flooder}}}}, 30)
 	checks := []*weirv1.CheckRequest{{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: "198.51.100.9"}}}}
 	rounds := func(rounds int) {

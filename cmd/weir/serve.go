@@ -51,7 +51,7 @@ var settingGroups = kong.Groups{
 
 type serveCmd struct {
 	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with (${env})."`
-	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse changes of them by hand (${env})."`
+	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse manual changes to them (${env})."`
 	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
 	GRPCAddr       string `group:"basics" name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Address for gRPC clients and weir's commands (default ${default}, ${env})."`
 	HTTPAddr       string `group:"basics" name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"Address for the HTTP API, the dashboard, metrics and health checks (default ${default}, ${env})."`
@@ -61,7 +61,7 @@ type serveCmd struct {
 	BootstrapExpect int      `group:"cluster" env:"WEIR_BOOTSTRAP_EXPECT" default:"0" placeholder:"N" help:"How many fresh nodes must see each other before they start a cluster; with 0, a node starts its own cluster unless it has --join (${env})."`
 	PeerAddr        string   `group:"cluster" env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Address that other nodes connect to (default ${default}, ${env})."`
 	GossipAddr      string   `group:"cluster" env:"WEIR_GOSSIP_ADDR" default:"127.0.0.1:7946" placeholder:"HOST:PORT" help:"Address for gossip, by which nodes find each other; TCP and UDP (default ${default}, ${env})."`
-	RegionAddr      string   `group:"cluster" env:"WEIR_REGION_ADDR" placeholder:"HOST:PORT" help:"Address that other regions connect to, as :7073; default: none (${env})."`
+	RegionAddr      string   `group:"cluster" env:"WEIR_REGION_ADDR" placeholder:"HOST:PORT" help:"Address that other regions connect to, such as :7073; default: none (${env})."`
 	Advertise       string   `group:"cluster" env:"WEIR_ADVERTISE" placeholder:"HOST" help:"Host at which other nodes reach this one; default: the bound address, or the first private one (${env})."`
 	Zone            string   `group:"cluster" env:"WEIR_ZONE" placeholder:"NAME" help:"Failure zone of the node; replicas are placed in another zone if there is one (${env})."`
 	Voters          int      `group:"cluster" env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote in leader elections: 1, 3 or 5 (default ${default}, ${env})."`
@@ -89,8 +89,8 @@ type serveCmd struct {
 type snapshotSettings struct {
 	Snapshot             string        `group:"snapshots" env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where copies of counts and policies are kept outside the nodes: file:DIR or redis://HOST:PORT/DB; default: nowhere (${env})."`
 	SnapshotPasswordFile string        `group:"snapshots" env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of that Redis server (${env})."`
-	CountsWait           time.Duration `group:"snapshots" env:"WEIR_COUNTS_WAIT" default:"1m" placeholder:"TIME" help:"After a stop of all nodes, how long to stay unready for missing nodes that have counts (default ${default}, ${env})."`
-	SnapshotInterval     time.Duration `group:"snapshots" env:"WEIR_SNAPSHOT_INTERVAL" default:"1s" placeholder:"TIME" help:"Time between two copies of what changed (default ${default}, ${env})."`
+	CountsWait           time.Duration `group:"snapshots" env:"WEIR_COUNTS_WAIT" default:"1m" placeholder:"TIME" help:"After all nodes were stopped, how long to stay unready while waiting for missing nodes that have counts (default ${default}, ${env})."`
+	SnapshotInterval     time.Duration `group:"snapshots" env:"WEIR_SNAPSHOT_INTERVAL" default:"1s" placeholder:"TIME" help:"Interval at which changes are written to the snapshot (default ${default}, ${env})."`
 	NoLocalCopy          bool          `group:"snapshots" env:"WEIR_NO_LOCAL_COPY" help:"Keep no copy of counts in the data directory (${env})."`
 }
 

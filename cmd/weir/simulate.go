@@ -26,24 +26,24 @@ import (
 type simulateCmd struct {
 	logfiles.Flags
 	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Policy documents, or folders of them."`
-	Against  []string `placeholder:"FILE" help:"Documents to compare with: who would be treated differently by those of -f."`
+	Against  []string `placeholder:"FILE" help:"Baseline documents; the report shows who the documents of -f would treat differently."`
 	input.Records
 	input.Geo
 	Domain    string        `placeholder:"NAME" help:"Domain of the requests; default: the only one in the documents."`
 	Top       int           `default:"3" placeholder:"N" help:"How many of the busiest and of the most denied keys to show for each policy (default ${default})."`
 	DeniedOut string        `placeholder:"FILE" help:"Write the lines of denied requests to FILE, in the order of their time."`
-	Memory    settings.Size `default:"1GiB" placeholder:"SIZE" help:"Most memory for buckets (default ${default}). Requests that need more are counted and not judged."`
+	Memory    settings.Size `default:"1GiB" placeholder:"SIZE" help:"Memory limit for buckets (default ${default}). Requests that need more are counted but not evaluated."`
 }
 
 // Help is shown by --help.
 func (simulateCmd) Help() string {
 	return `Decides every request of the logs as a node would, at the time that the log gives it, and prints what each policy and limit denied. No node is needed.
 
-Lines may be of the common and the combined format, with a virtual host, syslog's header or a list of addresses before them and X-Forwarded-For after them; the default formats of Envoy and Istio; JSON as of Caddy, nginx, Traefik and Istio, or any with --field; and those of AWS application load balancers. Each request has, as far as its line tells them, the attributes client_ip, method, path, host, status, user_agent, referer and user.
+It reads the common and combined log formats, optionally preceded by a virtual host, a syslog header or a list of addresses, and followed by X-Forwarded-For. It also reads the default formats of Envoy and Istio, the logs of AWS application load balancers, and the JSON of Caddy, nginx, Traefik and Istio. Other JSON needs --field. If its line provides them, a request has the attributes client_ip, method, path, host, status, user_agent, referer and user.
 
-The report says what cannot be judged exactly. If a log tells whole seconds and a limit may live within one, the requests of a second are spread evenly over it, and the report also gives the result without that. It does not say when requests ended, so permits of concurrency limits are held for their ttl. 4,096 keys of a policy are counted at a time: if there are more, REQUESTS of a rare key is a range.
+The report says what cannot be evaluated exactly. If timestamps have only whole seconds and a limit may refill within a second, the requests of each second are spread evenly over it. The report then also gives the result if they had arrived at once. Logs do not say when requests ended, so permits of concurrency limits are held for their ttl. The report tracks 4,096 keys per policy at a time; if there are more, REQUESTS shows a range for rare keys.
 
---generate makes a log up. With -f it is simulated; without, its lines are printed.
+--generate creates a synthetic log. With -f that log is simulated; without -f its lines are printed.
 
 Examples:
 
@@ -91,7 +91,7 @@ func (c *simulateCmd) Run(ctx context.Context, s *console.Streams) error {
 		r.print(s)
 	}
 	if err == nil && ctx.Err() != nil {
-		err = errors.New("stopped before the end of the log: the figures are of the part that was read")
+		err = errors.New("stopped before the end of the log: the figures cover only the part that was read")
 	}
 	return err
 }

@@ -60,7 +60,7 @@ func TestSimulate(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	weirIn(t.Context(), simLog, "simulate", "-f", policies, "-", "--top", "1").want(t, exitOK,
-		"6 requests read, 1 malformed line left out", "line 3: time", "per-client", "20.0%", "client_ip=10.0.0.1", "1 request met no policy",
+		"6 requests read, 1 malformed line left out", "line 3: time", "per-client", "20.0%", "client_ip=10.0.0.1", "1 request matched no enforcing policy",
 		"1 request has no client address", "per-client did not apply to 1 request without client_ip")
 	const twice = `10.0.0.9 - - [17/May/2015:10:07:03 +0000] "GET / HTTP/1.1" 200 1
 10.0.0.9 - - [17/May/2015:10:07:04 +0000] "GET / HTTP/1.1" 200 1
@@ -156,7 +156,7 @@ func TestSimulateDomain(t *testing.T) {
 	policies := file(t, "p.yaml", simPolicies)
 	other := file(t, "q.yaml", "domain: other\npolicies: []\n")
 	weirIn(t.Context(), simLog, "simulate", "-f", policies, "-f", other, "-").want(t, exitUsage, "--domain", "site, other")
-	weirIn(t.Context(), simLog, "simulate", "-f", policies, "-f", other, "--domain", "other", "-").want(t, exitOK, "6 requests met no policy")
+	weirIn(t.Context(), simLog, "simulate", "-f", policies, "-f", other, "--domain", "other", "-").want(t, exitOK, "6 requests matched no enforcing policy")
 	weirIn(t.Context(), simLog, "simulate", "-f", policies, "--domain", "sight", "-").want(t, exitUsage, `no document for domain "sight"`, "site")
 	all := file(t, "all.yaml", strings.Replace(simPolicies, "domain: site", `domain: "*"`, 1))
 	weirIn(t.Context(), simLog, "simulate", "-f", all, "--domain", "sight", "-").want(t, exitOK, "domain sight", "per-client")

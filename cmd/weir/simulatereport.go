@@ -70,13 +70,13 @@ func (r *simReport) printChanged(s *console.Streams) {
 // printRemarks says what the table does not: what was not judged, or not exactly.
 func (r *simReport) printRemarks(s *console.Streams) {
 	if r.Undecided > 0 {
-		s.Printf("\n  %s not judged: their keys need more memory than %v; give more with --memory\n", console.Counted(r.Undecided, "request"), r.memory)
+		s.Printf("\n  %s not evaluated: their keys need more memory than %v; give more with --memory\n", console.Counted(r.Undecided, "request"), r.memory)
 	}
 	if r.Refused > 0 {
-		s.Printf("\n  %s not judged: a node would refuse them as malformed\n", console.Counted(r.Refused, "request"))
+		s.Printf("\n  %s not evaluated: a node would refuse them as malformed\n", console.Counted(r.Refused, "request"))
 	}
 	if r.Guessed > 0 {
-		s.Printf("\n  The log has whole seconds and a limit may live within one. With the requests of each\n  second spread evenly over it, %s are denied; had they come at once, %s:\n", console.Grouped(r.Denied), console.Grouped(r.DeniedAtOnce))
+		s.Printf("\n  The log has whole seconds, and a limit may refill within a second. With the requests of each\n  second spread evenly over it, %s are denied; had they come at once, %s:\n", console.Grouped(r.Denied), console.Grouped(r.DeniedAtOnce))
 		for _, p := range r.Policies {
 			if p.DeniedAtOnce != p.Denied {
 				s.Printf("    %s: %s, or %s\n", p.Policy, console.Grouped(p.Denied), console.Grouped(p.DeniedAtOnce))
@@ -84,7 +84,7 @@ func (r *simReport) printRemarks(s *console.Streams) {
 		}
 	}
 	if r.NoPolicy > 0 {
-		s.Printf("\n  %s met no policy that enforces, and were allowed\n", console.Counted(r.NoPolicy, "request"))
+		s.Printf("\n  %s matched no enforcing policy, and were allowed\n", console.Counted(r.NoPolicy, "request"))
 	}
 	for _, p := range r.Policies {
 		for _, l := range p.Lacking {

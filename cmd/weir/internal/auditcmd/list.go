@@ -16,11 +16,11 @@ const pageRecords = 1000
 
 type listCmd struct {
 	nodes.Flags
-	Since  string `placeholder:"TIME" help:"Only records of this age or newer, as 24h or 7d, or from a day or time on, as 2027-01-31."`
+	Since  string `placeholder:"TIME" help:"Only records no older than a duration, such as 24h or 7d, or since a date or time, such as 2027-01-31."`
 	Actor  string `placeholder:"NAME" help:"Only records of this actor."`
-	Action string `placeholder:"NAME" help:"Only records of this action, as keys.reset, or of a group, as policies."`
+	Action string `placeholder:"NAME" help:"Only records of this action, such as keys.reset, or of a group of actions, such as policies."`
 	After  uint64 `placeholder:"INDEX" help:"Only records with a higher index."`
-	Max    uint32 `default:"10000" placeholder:"N" help:"The most records (default ${default})."`
+	Max    uint32 `default:"10000" placeholder:"N" help:"Maximum number of records (default ${default})."`
 }
 
 // Help is shown by --help.

@@ -20,15 +20,15 @@ const lagTime = 750 * time.Millisecond
 
 type verifyCmd struct {
 	Files   []string      `arg:"" name:"file" help:"The audit files of one node, in any order."`
-	Partial bool          `help:"The files may begin anywhere in the chain."`
-	Addr    []string      `env:"WEIR_ADDR" placeholder:"HOST:PORT" help:"gRPC address of a node whose head the files must reach; without one no node is asked (${env})."`
+	Partial bool          `help:"Accept files that begin in the middle of the chain."`
+	Addr    []string      `env:"WEIR_ADDR" placeholder:"HOST:PORT" help:"gRPC address of a node; the files must include its newest audit record. Without it, no node is contacted (${env})."`
 	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
 	nodes.Security
 }
 
 // Help is shown by --help.
 func (verifyCmd) Help() string {
-	return `Finds a line that was changed, dropped or moved, names the first bad one and exits with 3. Only --addr finds a tail that was cut and a chain that was made anew: it compares the files with the head in the cluster's replicated state.
+	return `Finds a line that was changed, dropped or moved, names the first bad one and exits with 3. Detecting a truncated or completely rewritten chain needs --addr, which compares the files with the newest record (the head) in the cluster's replicated state.
 
 Examples:
 
@@ -68,7 +68,7 @@ func (c *verifyCmd) Run(ctx context.Context, s *console.Streams) error {
 	if compared {
 		s.Printf("the files agree with the cluster's head\n")
 	} else {
-		s.Note("the head was not compared: only --addr finds a cut tail or a chain made anew")
+		s.Note("the head was not compared: only --addr detects a truncated or rewritten chain")
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (c *verifyCmd) compare(ctx context.Context, flags *nodes.Flags, head *weirv
 			"the files end at index %d, but the cluster's head is at index %d: the tail is cut, or a file is missing", v.Last.Index, head.GetIndex())}
 	case v.Records > 0 && at.Hash != head.GetHash() && at.Prev != head.GetHash():
 		return v, &audit.Fault{File: at.File, Line: at.Number, Why: fmt.Sprintf(
-			"the cluster's head at index %d has another hash: the chain was made anew from this line or an earlier one", head.GetIndex())}
+			"the cluster's head at index %d has another hash: the chain was rewritten from this line or an earlier one", head.GetIndex())}
 	case v.Last.Index == head.GetIndex():
 		return v, nil
 	}
@@ -124,7 +124,7 @@ func (c *verifyCmd) compare(ctx context.Context, flags *nodes.Flags, head *weirv
 		return v, err
 	}
 	return v, &audit.Fault{File: v.Last.File, Line: v.Last.Number, Why: fmt.Sprintf(
-		"the cluster's chain does not have this record: the lines behind index %d were added, or the node lags", head.GetIndex())}
+		"the cluster's chain does not have this record: the lines after index %d were added, or the node lags", head.GetIndex())}
 }
 
 // leadsToHead reports whether the hashes of the records that a node has lead from a line to its present head.

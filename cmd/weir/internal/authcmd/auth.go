@@ -12,7 +12,7 @@ import (
 
 // Auth is the command weir auth.
 type Auth struct {
-	Bootstrap bootstrapCmd `cmd:"" help:"Make the first admin, once a cluster."`
+	Bootstrap bootstrapCmd `cmd:"" help:"Create the first admin; works once per cluster."`
 	Key       keyCmd       `cmd:"" help:"Create, revoke and rotate API keys."`
 	List      listCmd      `cmd:"" help:"List the principals and their keys."`
 	Put       putCmd       `cmd:"" help:"Make a principal without a key, or change its rights."`
@@ -24,7 +24,7 @@ type Auth struct {
 type rights struct {
 	Role    []string       `placeholder:"ROLE" help:"limiter, reader, operator, auditor or admin; may be repeated."`
 	Domain  []string       `placeholder:"DOMAIN" help:"A domain of the principal, or '*' for all; may be repeated."`
-	Expires *time.Duration `placeholder:"TIME" help:"How long it lasts, as 90d; default: no end."`
+	Expires *time.Duration `placeholder:"TIME" help:"Time until it expires, such as 90d; default: never."`
 }
 
 // check returns an error of usage for rights that no node would take.

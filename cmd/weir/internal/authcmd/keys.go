@@ -19,8 +19,8 @@ import (
 
 type keyCmd struct {
 	Create createCmd `cmd:"" help:"Make a key, and its principal if that is new."`
-	Revoke revokeCmd `cmd:"" help:"End a key now."`
-	Rotate rotateCmd `cmd:"" help:"Make a key, and end the principal's other one after an overlap."`
+	Revoke revokeCmd `cmd:"" help:"Revoke a key now."`
+	Rotate rotateCmd `cmd:"" help:"Make a new key, and let the principal's old key expire after an overlap."`
 }
 
 // issue makes a key, has add register its hash, and prints it. Since the key is made here, its secret does not
@@ -60,7 +60,7 @@ type bootstrapCmd struct {
 
 // Help is shown by --help.
 func (bootstrapCmd) Help() string {
-	return `Makes the first admin of all domains, and prints its key. It needs no credential, works once a cluster, and must be run on a node's machine, against its loopback address. The key is the only text on standard output, and is not shown again.
+	return `Makes the first admin of all domains, and prints its key. It needs no credential, works once per cluster, and must be run on a node's machine, against its loopback address. The key is the only text on standard output, and is not shown again.
 
 Example:
 
@@ -72,7 +72,7 @@ func (c *bootstrapCmd) Run(ctx context.Context, s *console.Streams) error {
 	return issue(s, func(key *weirv1.OwnKey) (*weirv1.NewKeyResponse, error) {
 		r, err := nodes.Call(ctx, &c.Flags, nodes.Service.Bootstrap, &weirv1.BootstrapRequest{Name: c.Name, OwnKey: key})
 		if status.Code(err) == codes.Unauthenticated {
-			err = fmt.Errorf("%w\nbootstrap works once a cluster, and only from a node's own loopback: run it on a node with "+
+			err = fmt.Errorf("%w\nbootstrap works once per cluster, and only from a node's own loopback: run it on a node with "+
 				"--addr 127.0.0.1:PORT, or, if the cluster has its admin already, ask that admin for weir auth key create", err)
 		}
 		return r, err
@@ -83,14 +83,14 @@ type createCmd struct {
 	nodes.Flags
 	Name string `required:"" placeholder:"NAME" help:"Name of the principal."`
 	rights
-	Reason string `placeholder:"TEXT" help:"Why, for the audit log."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 // Help is shown by --help.
 func (createCmd) Help() string {
 	return `Makes an API key and prints it. The key is the only text on standard output, and is not shown again. A principal has at most two live keys.
 
-A new principal gets the roles, domains and expiry that are given. One that exists keeps its own: roles and domains may be left out, others than its own are refused, and --expires ends the new key only. weir auth put changes a principal.
+A new principal gets the roles, domains and expiry that are given. An existing principal keeps its settings: roles and domains may be omitted, different ones are refused, and --expires applies only to the new key. weir auth put changes a principal.
 
 Example:
 
@@ -112,13 +112,13 @@ func (c *createCmd) Run(ctx context.Context, s *console.Streams) error {
 type rotateCmd struct {
 	nodes.Flags
 	Name    string        `arg:"" help:"The principal."`
-	Overlap time.Duration `default:"24h" placeholder:"TIME" help:"How long the present key goes on working (default ${default})."`
-	Reason  string        `placeholder:"TEXT" help:"Why, for the audit log."`
+	Overlap time.Duration `default:"24h" placeholder:"TIME" help:"How long the current key keeps working (default ${default})."`
+	Reason  string        `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 // Help is shown by --help.
 func (rotateCmd) Help() string {
-	return `Makes a new key for a principal and prints it. The present key goes on working for the overlap, in which you give the new one to its users. If two keys are live, revoke one first. --overlap 0s revokes all present keys at once. The principal's own expiry stays as it is.
+	return `Makes a new key for a principal and prints it. The current key keeps working during the overlap, so that you can distribute the new one. If two keys are live, revoke one first. --overlap 0s revokes all current keys at once. The principal's own expiry stays as it is.
 
 Example:
 
@@ -137,12 +137,12 @@ func (c *rotateCmd) Run(ctx context.Context, s *console.Streams) error {
 type revokeCmd struct {
 	nodes.Flags
 	ID     string `arg:"" name:"id" help:"The key's id, or the whole key."`
-	Reason string `placeholder:"TEXT" help:"Why, for the audit log."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 // Help is shown by --help.
 func (revokeCmd) Help() string {
-	return `Ends a key at all nodes that the leader reaches, open streams included. Its id is the 12 characters after weir_, as weir auth list shows them. The principal stays. The last key of the last admin of all domains cannot be revoked: rotate it with --overlap 0s.
+	return `Revokes a key on all nodes that the leader can reach, including for open streams. Its id is the 12 characters after weir_, as weir auth list shows them. The principal stays. The last key of the last admin of all domains cannot be revoked: rotate it with --overlap 0s.
 
 Example:
 

@@ -14,7 +14,7 @@ type matrixCmd struct {
 
 // Help is shown by --help.
 func (matrixCmd) Help() string {
-	return `It prints the rules of this binary, and asks no node. One of a call's roles is enough. The scope "domain" needs the domains of the request, "cluster" needs *, "any" needs no domain, and "open" no credential.
+	return `It prints the rules of this binary, and asks no node. A caller needs any one of the roles listed for a call. The scope "domain" needs the domains of the request, "cluster" needs *, "any" needs no domain, and "open" needs no credential.
 
 Examples:
 

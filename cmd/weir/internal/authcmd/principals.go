@@ -17,12 +17,12 @@ type putCmd struct {
 	nodes.Flags
 	Name string `arg:"" help:"The principal."`
 	rights
-	Reason string `placeholder:"TEXT" help:"Why, for the audit log."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 // Help is shown by --help.
 func (putCmd) Help() string {
-	return `Sets the roles, domains and expiry of a principal, and makes it if it is new. Without --expires it has no end afterwards. Its keys stay, and have the new rights at once. A client certificate with the same name stands for the principal: weir cert client makes one.
+	return `Sets the roles, domains and expiry of a principal, and makes it if it is new. Without --expires, any earlier expiry is removed. Its keys stay, and have the new rights at once. A client certificate with the same name authenticates as the principal: weir cert client makes one.
 
 Example:
 
@@ -53,7 +53,7 @@ func (c *putCmd) Run(ctx context.Context, s *console.Streams) error {
 type deleteCmd struct {
 	nodes.Flags
 	Name   string `arg:"" help:"The principal."`
-	Reason string `placeholder:"TEXT" help:"Why, for the audit log."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 // Help is shown by --help.

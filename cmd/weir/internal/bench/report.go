@@ -98,7 +98,7 @@ func (r *Report) Print(s *console.Streams) {
 			s.Printf("  %s more calls failed: their node did not answer\n", console.Grouped(f.Failed))
 		}
 		if v.NoPolicy > v.Read/2 {
-			s.Printf("  most met no policy, which is less work than a limit: see --domain, --key-attribute and --attribute\n")
+			s.Printf("  most matched no policy, which is less work than a limit: see --domain, --key-attribute and --attribute\n")
 		}
 	}
 }

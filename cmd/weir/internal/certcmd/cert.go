@@ -20,8 +20,8 @@ type Cert struct {
 	CA     caCmd     `cmd:"" name:"ca" help:"Make a certificate authority and gossip keys."`
 	Node   nodeCmd   `cmd:"" help:"Issue or renew the certificate of a node."`
 	Client clientCmd `cmd:"" help:"Issue or renew the certificate of a client."`
-	Key    keyCmd    `cmd:"" help:"Make a file with a random key, as for --data-key."`
-	Show   showCmd   `cmd:"" help:"Show whom certificates name, and when they expire."`
+	Key    keyCmd    `cmd:"" help:"Make a file with a random key, for example for --data-key."`
+	Show   showCmd   `cmd:"" help:"Show the identities in certificates, and when they expire."`
 }
 
 // Help returns the text of --help.
@@ -53,7 +53,7 @@ type caCmd struct {
 
 // Help returns the text of --help.
 func (*caCmd) Help() string {
-	return `Writes ca.crt, ca.key and gossip.keys. It never replaces an authority, and keeps gossip keys that are there.
+	return `Writes ca.crt, ca.key and gossip.keys. It never replaces an authority, and keeps existing gossip keys.
 
 Examples:
 
@@ -120,12 +120,12 @@ type nodeCmd struct {
 	Issue  issueFlags `embed:""`
 	NodeID string     `required:"" placeholder:"ID" help:"Id of the node."`
 	Host   []string   `placeholder:"HOST" help:"DNS name or IP address under which clients dial it; may be repeated."`
-	Out    string     `placeholder:"DIR" help:"Also copy what the node needs there: its two files, ca.crt, and gossip.keys if it has none."`
+	Out    string     `placeholder:"DIR" help:"Also copy what the node needs to this directory: its two files, ca.crt, and gossip.keys if it has none."`
 }
 
 // Help returns the text of --help.
 func (*nodeCmd) Help() string {
-	return `Writes ID.crt and ID.key, in place of earlier ones of that node. The certificate also names localhost, 127.0.0.1 and ::1.
+	return `Writes ID.crt and ID.key, replacing earlier files of that node. The certificate also names localhost, 127.0.0.1 and ::1.
 
 Examples:
 
@@ -153,12 +153,12 @@ func (c *nodeCmd) Run(s *console.Streams) error {
 
 type clientCmd struct {
 	Issue issueFlags `embed:""`
-	Name  string     `required:"" placeholder:"NAME" help:"Name of the principal that the client is."`
+	Name  string     `required:"" placeholder:"NAME" help:"Name of the principal that the client authenticates as."`
 }
 
 // Help returns the text of --help.
 func (*clientCmd) Help() string {
-	return `Writes NAME.crt and NAME.key, in place of earlier ones of that client. Its rights are those of the principal NAME.
+	return `Writes NAME.crt and NAME.key, replacing earlier files of that client. Its rights are those of the principal NAME.
 
 Examples:
 

@@ -18,7 +18,7 @@ type keyCmd struct {
 
 // Help returns the text of --help.
 func (*keyCmd) Help() string {
-	return `Writes a file with one random key, for --data-key or --gossip-keys. It keeps a file of keys that is there.
+	return `Writes a file with one random key, for --data-key or --gossip-keys. It does not overwrite an existing key file.
 
 Example:
 

@@ -16,13 +16,13 @@ type Check struct {
 	nodes.Flags
 	input.Request
 	Hits    uint32 `default:"1" help:"What the request costs."`
-	Peek    bool   `help:"Say whether it would fit, consume nothing."`
+	Peek    bool   `help:"Report whether the request would be allowed, without consuming anything."`
 	Explain bool   `help:"Show for every policy of the domain why it applies or not."`
 }
 
 // Help is shown by --help.
 func (Check) Help() string {
-	return `Exits 0 when the request is allowed, 3 when it is denied, 2 when it was not a request that can be checked, 1 when no node could say. A credential of one domain may leave the domain out.
+	return `Exits 0 when the request is allowed, 3 when it is denied, 2 when the request is invalid, 1 when no node could decide. If your credential is limited to one domain, you may omit the domain.
 
 Examples:
 
@@ -135,7 +135,7 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 		t.Print(s.Out, "  ")
 	}
 	if cold {
-		s.Printf("  cold: this key's earlier count was lost, and cold_start supposes it; weir cluster warm ends that\n")
+		s.Printf("  cold: this key's earlier count was lost, and cold_start assumes it; weir cluster warm ends that\n")
 	}
 	if r.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_REGION {
 		s.Printf("  region: the latest hits of another region are missing; weir regions shows which\n")

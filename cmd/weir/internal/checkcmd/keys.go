@@ -16,21 +16,21 @@ import (
 // Keys is the command weir keys.
 type Keys struct {
 	Inspect inspectCmd `cmd:"" help:"Show the buckets that a request would charge, and who owns them."`
-	Reset   resetCmd   `cmd:"" help:"Make the buckets that a request would charge those of a fresh key."`
+	Reset   resetCmd   `cmd:"" help:"Reset the buckets that a request would charge."`
 }
 
 // keyArgs say which key.
 type keyArgs struct {
 	nodes.Flags
 	input.Request
-	Policy string `placeholder:"NAME" help:"Take this policy, whether or not it matches."`
+	Policy string `placeholder:"NAME" help:"Use this policy, whether or not it matches."`
 }
 
 type inspectCmd struct{ keyArgs }
 
 // Help is shown by --help.
 func (inspectCmd) Help() string {
-	return `Names a key as check does: by domain and attributes. Nothing is consumed. Exits 1 if no policy applies.
+	return `Identify the key by domain and attributes, as for weir check. Nothing is consumed. Exits 1 if no policy applies.
 
 Example:
 

@@ -61,7 +61,7 @@ func PrintExplanation(s *console.Streams, e *policy.Explanation) {
 		s.Printf("  derived: %s\n", pairs(e.Derived))
 	}
 	if len(e.Ignored) > 0 {
-		s.Printf("  change nothing: %s\n", strings.Join(e.Ignored, ", "))
+		s.Printf("  attributes without effect: %s\n", strings.Join(e.Ignored, ", "))
 	}
 	t := console.Table{Head: []string{"GROUP", "POLICY", "OUTCOME", "WHY"}}
 	for _, g := range e.Groups {

@@ -16,9 +16,9 @@ import (
 
 // Cluster is the command weir cluster.
 type Cluster struct {
-	Members membersCmd `cmd:"" help:"List the nodes of the table."`
+	Members membersCmd `cmd:"" help:"List the members of the cluster."`
 	Table   tableCmd   `cmd:"" help:"Show which node owns how much of the key space."`
-	Warm    warmCmd    `cmd:"" help:"Stop supposing counts that were lost."`
+	Warm    warmCmd    `cmd:"" help:"Stop assuming usage for keys whose counts were lost."`
 	Drain   drainCmd   `cmd:"" help:"Move all partitions of a node to others."`
 	Remove  removeCmd  `cmd:"" help:"Forget a node that will never come back."`
 	Wait    waitCmd    `cmd:"" set:"timeout=2m" help:"Wait until no partition moves and every one has its replica."`
@@ -30,9 +30,9 @@ type membersCmd struct{ nodes.Flags }
 
 // Help is shown by --help.
 func (membersCmd) Help() string {
-	return `Shows the cluster as one node sees it: every member with its state and addresses, how many of the 1024 partitions it owns and shadows, and its place in raft. The leader has a star. A node shadows the partitions whose replica it is: it has a copy of them, and takes over if their owner dies. SKEW is how far its clock is ahead of the median: beyond 0.5s either way it gets no further partitions, beyond 2s it is drained.
+	return `Shows the cluster as one node sees it: every member with its state and addresses, how many of the 1024 partitions it owns and replicates, and its role in raft. The leader is marked with a star. A replica keeps a copy of a partition, and takes over if the owner dies. SKEW is how far a node's clock is ahead of the median: beyond 0.5s either way it gets no further partitions, beyond 2s it is drained.
 
-A node is unreachable if it does not answer the asked one, silent once the leader has moved its partitions for that, and joining until the table names its process. The last line says why there is no leader, or that one more failure would lose the quorum.
+A node is unreachable if it does not answer the node that you asked, silent once the leader has moved its partitions for that reason, and joining until the partition table lists its current process. The last line says why there is no leader, or that one more failure would lose the quorum.
 
 Example:
 
@@ -115,7 +115,7 @@ type tableCmd struct{ nodes.Flags }
 
 // Help is shown by --help.
 func (tableCmd) Help() string {
-	return `Prints one line a node; -o json prints all 1024 rows as well. MOVING TO IT are partitions of which the node is to get a copy before it takes them over, FILLING are copies that are not complete yet, and LAG is what a crash of the node would lose: how old the newest counts are that its replicas have.
+	return `Prints one line per node; -o json also prints all 1024 partitions. MOVING TO IT counts the partitions that the node will take over once it has a copy. FILLING counts copies that are not complete yet. LAG is how far the node's replicas are behind; a crash of the node would lose the hits of that time.
 
 Example:
 

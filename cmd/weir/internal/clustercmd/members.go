@@ -15,12 +15,12 @@ type drainCmd struct {
 	Node    string        `arg:"" help:"Id of the node, as weir cluster members shows it."`
 	Undo    bool          `help:"End the drain: partitions move to the node again."`
 	Wait    bool          `default:"true" negatable:"" help:"Wait until no partition is left on the node (default ${default})."`
-	MaxWait time.Duration `default:"30s" placeholder:"TIME" help:"Fail if partitions are left after this time; the drain goes on (default ${default})."`
+	MaxWait time.Duration `default:"30s" placeholder:"TIME" help:"Fail if partitions are left after this time; the drain continues (default ${default})."`
 }
 
 // Help is shown by --help.
 func (drainCmd) Help() string {
-	return `Moves all partitions of a node to others, with their counts, while they are in use, and gives it no new ones until --undo or a restart. Then it can be stopped at once. A node that is told to stop drains itself. Ctrl-C ends the waiting, not the drain.
+	return `Moves all partitions of a node to others, with their counts, while they are in use, and gives it no new ones until --undo or a restart. Then it can be stopped at once. A node that is told to stop drains itself. Ctrl-C stops waiting, but the drain continues.
 
 Example:
 
@@ -104,7 +104,7 @@ type removeCmd struct {
 
 // Help is shown by --help.
 func (removeCmd) Help() string {
-	return `Forgets a node that will never come back: it has no share of any limit and no vote any more. A node that answers is refused. One that comes back all the same joins like a new one.
+	return `Forgets a node that will never come back: it has no share of any limit and no vote any more. A node that still answers cannot be removed. If a removed node does come back, it joins as a new one.
 
 Example:
 

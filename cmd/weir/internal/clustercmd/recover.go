@@ -16,15 +16,15 @@ import (
 type recoverCmd struct {
 	DataDir string `required:"" placeholder:"DIR" help:"Data directory of the stopped survivor."`
 	DataKey string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Data keys of that node; default: data_key of the --config file (${env})."`
-	Yes     bool   `short:"y" help:"Do not ask."`
-	DryRun  bool   `help:"Say what would happen only."`
+	Yes     bool   `short:"y" help:"Do not ask for confirmation."`
+	DryRun  bool   `help:"Only show what would happen."`
 }
 
 // Help is shown by --help.
 func (recoverCmd) Help() string {
 	return `Makes a stopped node the only voter and member of its cluster, after most voters are lost for good. The cluster keeps its id, policies, history and snapshots. Changes that had not reached this node are lost.
 
-Recover one node only. If several survive, stop all, and take the one for which --dry-run shows the highest policy version, then the highest log index. Start it as before. All other nodes join it with empty data directories: with an old one, a node exits as soon as it reaches the recovered cluster.
+Recover one node only. If several survive, stop all, and take the one for which --dry-run shows the highest policy version, then the highest log index. Start it as before. All other nodes join it with empty data directories: a node with an old data directory exits as soon as it reaches the recovered cluster.
 
 Example:
 

@@ -14,7 +14,7 @@ import (
 
 type waitCmd struct {
 	nodes.Flags
-	Members uint `placeholder:"N" help:"Also wait until at least so many members are up."`
+	Members uint `placeholder:"N" help:"Also wait until at least this many members are up."`
 }
 
 // Help is shown by --help.

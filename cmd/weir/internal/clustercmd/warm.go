@@ -16,12 +16,12 @@ type warmCmd struct {
 	nodes.Flags
 	Domain string `placeholder:"DOMAIN" help:"The domain."`
 	All    bool   `help:"All domains."`
-	Reason string `placeholder:"TEXT" help:"Why, for the history."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (warmCmd) Help() string {
-	return `Ends the cold state that follows a loss of counts. Keys get back what cold_start supposed of them, and keep the hits that they have had since. Verdicts stop saying degraded: cold. A later loss is cold again. Wait for nodes that may return with the counts first: keys that are in use do not get them afterwards.
+	return `Ends the cold state that follows a loss of counts. The usage that cold_start assumed is removed, and hits since the loss stay counted. Verdicts stop saying degraded: cold. A later loss starts a new cold state. First wait for any node that may return with the counts: afterwards, keys that are in use do not get their old counts back.
 
 Example:
 
@@ -61,6 +61,6 @@ func printCold(s *console.Streams, members []body.Member) {
 		}
 	}
 	if len(cold) > 0 {
-		s.Printf("\ncold partitions: %s\ncold_start supposes the counts that they lost; weir cluster warm ends that\n", strings.Join(cold, ", "))
+		s.Printf("\ncold partitions: %s\ncold_start assumes the counts that they lost; weir cluster warm ends that\n", strings.Join(cold, ", "))
 	}
 }

@@ -91,7 +91,7 @@ func step(s *console.Streams, format string, args ...any) {
 func (t *traffic) report(s *console.Streams, nodes []Node) error {
 	judged, err := oracle.Judge(limits(), t.events, oracle.Config{Skew: 2 * time.Millisecond})
 	if err != nil {
-		return fmt.Errorf("demo: judge the answers: %w", err)
+		return fmt.Errorf("demo: evaluate the answers: %w", err)
 	}
 	r := newReport(judged, nodes, t)
 	if s.JSON {

@@ -187,7 +187,7 @@ func (r *Report) print(s *console.Streams) {
 	const shown = 12
 	title := "Not exact"
 	if r.onlyUnasked() {
-		title = "Not all was asked"
+		title = "Not every policy was exercised"
 	}
 	s.Printf("\n  %s:\n", title)
 	for _, f := range r.Findings[:min(shown, len(r.Findings))] {

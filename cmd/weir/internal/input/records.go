@@ -12,8 +12,8 @@ import (
 
 // Records are the flags that name records of clients and lists, for commands that need no node.
 type Records struct {
-	Clients []string `placeholder:"FILE" help:"Records of clients, a JSON object a line."`
-	Lists   []string `placeholder:"FILE" help:"Lists, a JSON object a line."`
+	Clients []string `placeholder:"FILE" help:"Client records, one JSON object per line."`
+	Lists   []string `placeholder:"FILE" help:"Lists, one JSON object per line."`
 }
 
 // Table reads the records.

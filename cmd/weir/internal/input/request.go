@@ -11,8 +11,8 @@ import (
 // attributes.
 type Request struct {
 	First    string   `arg:"" name:"domain" optional:"" help:"Domain of the policies."`
-	Pairs    []string `arg:"" name:"attributes" optional:"" placeholder:"KEY=VALUE" help:"What the request is, as user=42 path=/v1/orders."`
-	InDomain string   `name:"domain" placeholder:"NAME" help:"Domain of the policies, in place of the first argument."`
+	Pairs    []string `arg:"" name:"attributes" optional:"" placeholder:"KEY=VALUE" help:"Attributes of the request, such as user=42 path=/v1/orders."`
+	InDomain string   `name:"domain" placeholder:"NAME" help:"Domain of the policies, as an alternative to the first argument."`
 }
 
 // Read returns the domain and the attributes.

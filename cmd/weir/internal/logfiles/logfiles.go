@@ -22,11 +22,11 @@ import (
 
 // Flags say which logs to read, and how.
 type Flags struct {
-	Logs           []string          `arg:"" optional:"" name:"log" placeholder:"LOG" help:"Access logs, gzipped or not, and patterns of their names; - for standard input. They are merged by time."`
+	Logs           []string          `arg:"" optional:"" name:"log" placeholder:"LOG" help:"Access logs, gzipped or not, or file name patterns; - for standard input. They are merged by time."`
 	ClientFrom     string            `enum:"auto,peer,forwarded" default:"auto" placeholder:"SOURCE" help:"Which address of a line is the client: peer = the one that connected; forwarded = the last one of the list that proxies wrote (X-Forwarded-For); auto = forwarded if the peer is a trusted proxy (default ${default})."`
-	TrustedProxies httpattr.Proxies  `default:"loopback,private" placeholder:"CIDR,…" help:"Proxies whose list of addresses is believed (default ${default})."`
-	Field          map[string]string `placeholder:"NAME=FIELD" help:"Field of JSON lines that has an attribute, as client_ip=request.remote_ip. Names beyond the known ones make attributes of their own. Repeatable."`
-	Generate       int               `placeholder:"N" help:"Make N lines up instead, Zipf-like."`
+	TrustedProxies httpattr.Proxies  `default:"loopback,private" placeholder:"CIDR,…" help:"Proxies whose X-Forwarded-For list is trusted (default ${default})."`
+	Field          map[string]string `placeholder:"NAME=FIELD" help:"Read an attribute from a field of JSON lines, such as client_ip=request.remote_ip. A name that is not a standard attribute adds a new one. Repeatable."`
+	Generate       int               `placeholder:"N" help:"Generate N synthetic lines instead, with a Zipf-like distribution."`
 	Seed           uint64            `default:"1" placeholder:"S" help:"Seed of --generate: the same one makes the same lines (default ${default})."`
 }
 

@@ -108,7 +108,7 @@ func (sum *Summary) Print(s *console.Streams) {
 		s.Printf("  and %s more\n", console.Grouped(more))
 	}
 	if sum.Late > 0 {
-		s.Printf("  %s left out: more than %s lines from their place, or as many KiB; sort the log by time\n", console.Counted(sum.Late, "request"), console.Grouped(sum.Window))
+		s.Printf("  %s left out: more than %s lines (or as many KiB) out of order; sort the log by time\n", console.Counted(sum.Late, "request"), console.Grouped(sum.Window))
 	}
 	if sum.NoClient > 0 {
 		s.Printf("  %s no client address, so no policy keyed by client_ip applies to them\n", have(sum.NoClient, "request"))
@@ -121,7 +121,7 @@ func (sum *Summary) Print(s *console.Streams) {
 			"  if that field is X-Forwarded-For, give --client-from forwarded\n", have(sum.Unsure, "request"))
 	}
 	if sum.Doubted > 0 {
-		s.Printf("  %s a client named by a sender that is not a trusted proxy, which was not believed;\n  if the sender is yours, name it with --trusted-proxies\n", have(sum.Doubted, "request"))
+		s.Printf("  %s a client named by a sender that is not a trusted proxy, which was ignored;\n  if the sender is yours, name it with --trusted-proxies\n", have(sum.Doubted, "request"))
 	}
 }
 

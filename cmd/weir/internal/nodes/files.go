@@ -35,7 +35,7 @@ var secretLike = regexp.MustCompile(`weir_[a-z0-9]{12}_[\w-]{20}|^eyJ[\w-]+\.|--
 func readFile(flag, path string) ([]byte, error) {
 	text, err := smallfile.Read(path)
 	if _, unopened := errors.AsType[*fs.PathError](err); unopened && secretLike.MatchString(path) {
-		return nil, console.Usage("%s: takes the name of a file, not what stands in it; only WEIR_KEY holds a key itself", flag)
+		return nil, console.Usage("%s: takes the name of a file, not its content; only WEIR_KEY holds a key itself", flag)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}

@@ -16,20 +16,20 @@ type testCmd struct {
 	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Policy documents, or folders of them."`
 	input.Records
 	input.Geo
-	Tests []string `arg:"" placeholder:"TESTS" help:"Files of rows, or - for standard input."`
+	Tests []string `arg:"" placeholder:"TESTS" help:"Test files, or - for standard input."`
 }
 
 // Help is shown by --help.
 func (testCmd) Help() string {
-	return `Compares requests with the policies that should apply to them. Needs no node. A file is a list of rows in YAML:
+	return `Tests that the expected policies apply to sample requests. Needs no node. A test file is a list of rows in YAML:
 
   - {domain: shop, attributes: {client: acme, path: /v1/orders}, want: {pace: gold, cap: none}}
   - {domain: shop, client: {tier: gold}, at: "2027-03-01T23:00:00+01:00", want: {pace: night}, reason: ok}
 
-want names the policy that applies by its group, or none; groups of domain "*" are written as "*/GROUP".
-client is the record of the client that asks, and geo its place, as {country: DE}. reason is ok, exempt, no_policy or blocked.
+want gives, for each group, the policy that should apply, or none; groups of domain "*" are written as "*/GROUP".
+client is the record of the client that asks, and geo is its location, such as {country: DE}. reason is ok, exempt, no_policy or blocked.
 
-Exits 0 when all is as wanted, 3 when something differs.
+Exits 0 when all rows pass, 3 when a result differs.
 
 Example:
 

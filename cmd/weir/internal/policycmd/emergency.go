@@ -13,7 +13,7 @@ import (
 )
 
 type emergencyCmd struct {
-	Start  emergencyStartCmd  `cmd:"" set:"timeout=60s" help:"Put policies on top of those in force, for a time."`
+	Start  emergencyStartCmd  `cmd:"" set:"timeout=60s" help:"Temporarily add policies on top of those in force."`
 	Bypass emergencyBypassCmd `cmd:"" set:"timeout=60s" help:"Switch policies off, for a time."`
 	List   emergencyListCmd   `cmd:"" help:"List the emergencies that have not ended."`
 	End    emergencyEndCmd    `cmd:"" set:"timeout=60s" help:"End an emergency early."`
@@ -39,9 +39,9 @@ func startEmergency(ctx context.Context, s *console.Streams, flags *nodes.Flags,
 type emergencyStartCmd struct {
 	nodes.EachRegion
 	Name     string        `arg:"" help:"A name for the emergency."`
-	Policies []string      `short:"f" name:"file" aliases:"policies" required:"" placeholder:"FILE" help:"Documents whose policies are put on top."`
+	Policies []string      `short:"f" name:"file" aliases:"policies" required:"" placeholder:"FILE" help:"Documents with the policies to add."`
 	For      time.Duration `required:"" placeholder:"TIME" help:"How long, 1s to 7d."`
-	Reason   string        `placeholder:"TEXT" help:"What the emergency is, for the history."`
+	Reason   string        `placeholder:"TEXT" help:"Description of the emergency, recorded in the history."`
 }
 
 // Help is shown by --help.
@@ -71,12 +71,12 @@ type emergencyBypassCmd struct {
 	Name   string        `arg:"" help:"A name for the emergency."`
 	Off    []string      `arg:"" name:"policy" help:"Policies to switch off, each as DOMAIN/POLICY."`
 	For    time.Duration `required:"" placeholder:"TIME" help:"How long, 1s to 7d."`
-	Reason string        `placeholder:"TEXT" help:"What the emergency is, for the history."`
+	Reason string        `placeholder:"TEXT" help:"Description of the emergency, recorded in the history."`
 }
 
 // Help is shown by --help.
 func (emergencyBypassCmd) Help() string {
-	return `The policies count as off until the time is over, whatever their document says.
+	return `The policies are switched off until the emergency ends, whatever their document says.
 
 Example:
 
@@ -117,7 +117,7 @@ func (c *emergencyListCmd) Run(ctx context.Context, s *console.Streams) error {
 type emergencyEndCmd struct {
 	nodes.EachRegion
 	Name   string `arg:"" help:"The emergency."`
-	Reason string `placeholder:"TEXT" help:"Why, for the history."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.

@@ -28,15 +28,15 @@ type explainCmd struct {
 	input.Records
 	input.Geo
 	Hits     uint32   `default:"1" help:"What the request costs."`
-	At       string   `placeholder:"INSTANT" help:"When the request comes, as 2027-03-01T08:00:00Z; default: now."`
-	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Documents to be taken for those of their domains."`
+	At       string   `placeholder:"INSTANT" help:"Time of the request, such as 2027-03-01T08:00:00Z; default: now."`
+	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Documents to use instead of those in force for their domains."`
 	Version  uint64   `placeholder:"N" help:"Look at the domain as it was at this policy version."`
-	Offline  bool     `help:"Ask no node: the documents of -f, and the records of --clients and --lists, are all there is."`
+	Offline  bool     `help:"Do not contact a node: use only the documents of -f and the records of --clients and --lists."`
 }
 
 // Help is shown by --help.
 func (explainCmd) Help() string {
-	return `Shows the contest of every group: which policy applies, and why others do not; what the request is counted against, and which node does so; what is known of the client. Consumes nothing.
+	return `Shows which policy of each group applies, and why the others do not. Also shows which limits the request counts against, which node counts them, and what is known about the client. Consumes nothing.
 
 Examples:
 

@@ -16,11 +16,11 @@ import (
 
 type historyCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 	Policy   string `placeholder:"NAME" help:"Only changes of this policy."`
 	Before   uint64 `placeholder:"N" help:"Only changes before this version."`
-	Last     uint32 `default:"20" placeholder:"N" help:"At most so many, up to 1000 (default ${default})."`
+	Last     uint32 `default:"20" placeholder:"N" help:"Maximum number of changes, up to 1000 (default ${default})."`
 }
 
 // Help is shown by --help.
@@ -77,8 +77,8 @@ func revisionLine(r *weirv1.Revision) string {
 type showCmd struct {
 	nodes.Flags
 	Domain   string `arg:"" optional:"" help:"The domain."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
-	Version  uint64 `placeholder:"N" help:"Policy version; the newest without it."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
+	Version  uint64 `placeholder:"N" help:"Policy version; default: the newest."`
 }
 
 // Help is shown by --help.
@@ -113,17 +113,17 @@ func (c *showCmd) Run(ctx context.Context, s *console.Streams) error {
 type rollbackCmd struct {
 	nodes.Flags
 	Domain   string `arg:"" optional:"" help:"The domain."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 	To       uint64 `required:"" placeholder:"N" help:"Policy version to go back to."`
-	Reason   string `placeholder:"TEXT" help:"Why, for the history; needed to go back."`
-	Yes      bool   `short:"y" help:"Do not ask."`
+	Reason   string `placeholder:"TEXT" help:"Reason to record in the history; required except with --dry-run."`
+	Yes      bool   `short:"y" help:"Do not ask for confirmation."`
 	DryRun   bool   `help:"Print the plan only."`
 	usageFlag
 }
 
 // Help is shown by --help.
 func (rollbackCmd) Help() string {
-	return `Makes the document that the domain had at a version its newest one. Counts stay, and so do other domains, clients and lists. Prints the plan and asks.
+	return `Applies the document that the domain had at an earlier version as a new version. Counts, other domains, clients and lists are not changed. Prints the plan and asks for confirmation.
 
 Example:
 

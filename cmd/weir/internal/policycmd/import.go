@@ -12,16 +12,16 @@ import (
 )
 
 type importCmd struct {
-	From         string   `enum:"envoy" default:"envoy" help:"What the files are for: envoy, the rate limit service of Envoy."`
-	MergeDomains bool     `help:"Let several files be of one domain."`
+	From         string   `enum:"envoy" default:"envoy" help:"Format of the files: envoy, for Envoy's rate limit service."`
+	MergeDomains bool     `help:"Merge files that have the same domain."`
 	Configs      []string `arg:"" placeholder:"FILE" help:"Configurations, ConfigMaps or folders of them, or - for standard input."`
 }
 
 // Help is shown by --help.
 func (importCmd) Help() string {
-	return `Prints policies that limit the same requests alike, for nodes that Envoy asks. Needs no node.
+	return `Prints equivalent policies, for a cluster that serves as Envoy's rate limit service. Needs no node.
 
-Exits 0 when nothing is lost, 3 when some lines cannot be said in policies, 1 when the service would refuse the configuration too or the policies would not be valid. Standard error names the lines.
+Exits 0 when nothing is lost, 3 when some lines cannot be expressed as policies, 1 when the service would refuse the configuration too or the policies would not be valid. Standard error names the lines.
 
 Example:
 

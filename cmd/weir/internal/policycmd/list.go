@@ -37,13 +37,13 @@ func inForce(ctx context.Context, flags *nodes.Flags, domain string) (*weirv1.Ge
 
 type listCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 }
 
 // Help is shown by --help.
 func (listCmd) Help() string {
-	return `Prints one policy a line, with the policy version that last changed its domain.
+	return `Prints one policy per line, with the policy version that last changed its domain.
 
 Example:
 
@@ -105,18 +105,18 @@ func warnOfQuarantine(s *console.Streams, r *weirv1.GetPoliciesResponse) {
 type deleteCmd struct {
 	nodes.EachRegion
 	Domain    string  `arg:"" optional:"" help:"The domain whose policies are removed."`
-	InDomain  string  `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
-	Yes       bool    `short:"y" help:"Do not ask."`
+	InDomain  string  `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
+	Yes       bool    `short:"y" help:"Do not ask for confirmation."`
 	DryRun    bool    `help:"Print the plan only."`
 	IfVersion *uint64 `placeholder:"N" help:"Refuse if the domain changed after this policy version."`
-	Reason    string  `placeholder:"TEXT" help:"Why, for the history."`
+	Reason    string  `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (deleteCmd) Help() string {
-	return `Prints the plan and asks. The domain's clients and lists stay, and weir policy rollback brings the policies back. To remove one policy, apply the document without it.
+	return `Prints the plan and asks for confirmation. The domain's clients and lists stay, and weir policy rollback brings the policies back. To remove one policy, apply the document without it.
 
-Exits 0 when the policies are removed, 1 when the domain has no document, 3 when the answer is no.
+Exits 0 when the policies are removed, 1 when the domain has no document, 3 when you decline.
 
 Example:
 

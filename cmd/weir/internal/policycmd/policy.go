@@ -20,20 +20,20 @@ import (
 // Policy is the command weir policy.
 type Policy struct {
 	Validate  validateCmd  `cmd:"" help:"Check documents, offline."`
-	Apply     applyCmd     `cmd:"" set:"timeout=60s" help:"Make documents the policies of their domains."`
+	Apply     applyCmd     `cmd:"" set:"timeout=60s" help:"Apply documents, replacing the policies of their domains."`
 	Get       getCmd       `cmd:"" help:"Print the documents in force."`
 	List      listCmd      `cmd:"" help:"List the policies in force."`
 	Delete    deleteCmd    `cmd:"" set:"timeout=60s" help:"Remove all policies of a domain."`
-	Diff      diffCmd      `cmd:"" set:"timeout=60s" help:"Show what applying documents would change, or what changed since."`
+	Diff      diffCmd      `cmd:"" set:"timeout=60s" help:"Show what applying documents would change, or what changed between versions."`
 	History   historyCmd   `cmd:"" help:"List the changes that were made."`
 	Show      showCmd      `cmd:"" help:"Print a domain's document as it was at a version."`
 	Rollback  rollbackCmd  `cmd:"" set:"timeout=60s" help:"Bring back the document that a domain had at a version."`
 	Rollout   rolloutCmd   `cmd:"" help:"Try documents on a growing part of the keys, and compare."`
 	Emergency emergencyCmd `cmd:"" help:"Tighten limits or switch policies off, for a time."`
-	Explain   explainCmd   `cmd:"" help:"Say which policies a request meets, and why."`
+	Explain   explainCmd   `cmd:"" help:"Show which policies apply to a request, and why."`
 	Factors   factorsCmd   `cmd:"" help:"Show by which factors adaptive limits are scaled."`
 	Import    importCmd    `cmd:"" help:"Turn the configuration of another rate limiter into policies."`
-	Test      testCmd      `cmd:"" help:"Compare requests with the policies that should apply, offline."`
+	Test      testCmd      `cmd:"" help:"Test that the expected policies apply to sample requests, offline."`
 }
 
 type validateCmd struct {
@@ -43,7 +43,7 @@ type validateCmd struct {
 
 // Help is shown by --help.
 func (validateCmd) Help() string {
-	return `Reports every problem with file, line and remedy; needs no node. Warnings name what is valid and probably not meant; notes say what a document does that its words do not show.
+	return `Reports every problem with file, line and remedy; needs no node. Warnings point out what is valid but probably unintended. Notes point out behaviour that is not obvious from the document.
 
 Exits 0 when all documents can be applied together, 1 when not, or when --strict finds a warning.
 
@@ -64,7 +64,7 @@ func (c *validateCmd) Run(s *console.Streams) error {
 		notes = append(notes, d.Notes...)
 		warnings = append(warnings, endedSchedules(d, time.Now())...)
 		for _, list := range d.Lists() {
-			warnings = append(warnings, fmt.Sprintf("%s: policies name list %q: whether domain %s has it, only nodes know", d.File, list, d.Domain))
+			warnings = append(warnings, fmt.Sprintf("%s: policies name list %q: only a node can check whether domain %s has it", d.File, list, d.Domain))
 		}
 	}
 	refused := len(problems) > 0 || c.Strict && len(warnings) > 0
@@ -97,24 +97,24 @@ func (c *validateCmd) Run(s *console.Streams) error {
 
 // usageFlag is the flag of commands that change the numbers of limits.
 type usageFlag struct {
-	Usage string `enum:"additive,proportional,as_is,reset" default:"additive" placeholder:"WORD" help:"What becomes of counts if a limit's numbers change: what was used stays used (additive, the default), its part of the limit does (proportional), what is left stays left (as_is), or all begins anew (reset)."`
+	Usage string `enum:"additive,proportional,as_is,reset" default:"additive" placeholder:"WORD" help:"What happens to counts if a limit's numbers change: keep the amount used (additive, the default), keep the fraction used (proportional), keep the amount remaining (as_is), or start from zero (reset)."`
 }
 
 type applyCmd struct {
 	nodes.EachRegion
 	fileArgs
-	Yes       bool    `short:"y" help:"Do not ask."`
+	Yes       bool    `short:"y" help:"Do not ask for confirmation."`
 	DryRun    bool    `help:"Print the plan only."`
 	IfVersion *uint64 `placeholder:"N" help:"Refuse if one of the domains changed after this policy version."`
-	Reason    string  `placeholder:"TEXT" help:"Why, for the history."`
+	Reason    string  `placeholder:"TEXT" help:"Reason to record in the history."`
 	usageFlag
 }
 
 // Help is shown by --help.
 func (applyCmd) Help() string {
-	return `Prints the plan and asks. A document is one domain, whole: what it lacks goes, other domains stay. Nothing is applied if one of the domains changed between the plan and the answer; both changes are shown then.
+	return `Prints the plan and asks for confirmation. A document replaces all policies of its domain, so policies that it omits are removed. Other domains are not changed. Nothing is applied if one of the domains changed between the plan and your confirmation; both changes are shown then.
 
-Exits 0 when the documents are in force, or were before, 1 when they are refused, 3 when the answer is no.
+Exits 0 when the documents are in force, or were before, 1 when they are refused, 3 when you decline.
 
 Examples:
 
@@ -245,8 +245,8 @@ func notePlan(s *console.Streams, plan []*weirv1.PlanEntry) {
 
 type getCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 }
 
 // Help is shown by --help.
@@ -301,9 +301,9 @@ func MadeBy(d *weirv1.Document) string {
 type diffCmd struct {
 	nodes.Flags
 	fileArgs
-	Domain string  `placeholder:"NAME" help:"Compare versions of this domain in place of documents."`
-	From   *uint64 `placeholder:"N" help:"Policy version to begin with."`
-	To     uint64  `placeholder:"M" help:"Policy version to end with; the newest without it."`
+	Domain string  `placeholder:"NAME" help:"Compare two versions of this domain instead of documents."`
+	From   *uint64 `placeholder:"N" help:"Policy version to compare from."`
+	To     uint64  `placeholder:"M" help:"Policy version to compare to; default: the newest."`
 }
 
 // Help is shown by --help.

@@ -17,7 +17,7 @@ import (
 
 type rolloutCmd struct {
 	Start   rolloutStartCmd   `cmd:"" set:"timeout=60s" help:"Run documents beside those in force, for a growing part of the keys."`
-	Status  rolloutStatusCmd  `cmd:"" help:"Show the stage of rollouts and how their arms compare."`
+	Status  rolloutStatusCmd  `cmd:"" help:"Show the stage of each rollout, and how its two versions compare."`
 	Step    rolloutStepCmd    `cmd:"" set:"timeout=60s" help:"Take a rollout to its next stage."`
 	Promote rolloutPromoteCmd `cmd:"" set:"timeout=60s" help:"Make the candidate the domain's document."`
 	Abort   rolloutAbortCmd   `cmd:"" set:"timeout=60s" help:"Drop the candidate."`
@@ -30,15 +30,15 @@ type rolloutStartCmd struct {
 	Stages      []string      `placeholder:"STAGE" help:"canary, then rising percentages of the keys (default canary,25,100)."`
 	Step        time.Duration `placeholder:"TIME" help:"Advance after this time in each stage; without it nothing advances by itself."`
 	Canary      string        `placeholder:"NODE" help:"The node that tries the candidate first (default the leader)."`
-	AbortIf     []string      `placeholder:"NAME=VALUE" help:"Thresholds; each may be off (default deny_ratio=2,errors=1%,p99=20%)."`
+	AbortIf     []string      `placeholder:"NAME=VALUE" help:"Thresholds that abort the rollout; each may be set to off (default deny_ratio=2,errors=1%,p99=20%)."`
 	MinCompared *uint64       `placeholder:"N" help:"Requests to compare before the thresholds apply (default 200)."`
-	Reason      string        `placeholder:"TEXT" help:"Why, for the history; needed to start."`
+	Reason      string        `placeholder:"TEXT" help:"Reason to record in the history; required except with --dry-run."`
 	DryRun      bool          `help:"Print the plan only."`
 }
 
 // Help is shown by --help.
 func (rolloutStartCmd) Help() string {
-	return `Each document that changes something becomes the candidate of its domain. In the canary stage one node compares it with the document in force, and it decides nothing. Then it decides for a percentage of the keys. The leader aborts the rollout if a threshold is passed or a node cannot compile the candidate.
+	return `Each document that changes something becomes the candidate of its domain. In the canary stage one node compares it with the document in force, but the candidate decides no requests. In later stages it decides for a percentage of the keys. The leader aborts the rollout if a threshold is exceeded or a node cannot compile the candidate.
 
 Example:
 
@@ -76,8 +76,8 @@ func (c *rolloutStartCmd) Run(ctx context.Context, s *console.Streams) (err erro
 
 type rolloutStatusCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 }
 
 // Help is shown by --help.
@@ -125,8 +125,8 @@ func printRollout(s *console.Streams, r *body.Rollout) {
 type moveArgs struct {
 	nodes.Flags
 	Domain   string `arg:"" optional:"" help:"The domain."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
-	Reason   string `placeholder:"TEXT" help:"Why, for the history."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
+	Reason   string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 func (c *moveArgs) move(ctx context.Context, s *console.Streams, move weirv1.RolloutMove) error {

@@ -28,13 +28,13 @@ type Clients struct {
 	Get    clientGetCmd    `cmd:"" help:"Print the record of a client."`
 	List   clientListCmd   `cmd:"" help:"List clients that have a record."`
 	Remove clientRemoveCmd `cmd:"" set:"timeout=60s" help:"Remove the record of a client."`
-	Apply  clientApplyCmd  `cmd:"" set:"timeout=60s" help:"Write many records, one JSON object a line."`
+	Apply  clientApplyCmd  `cmd:"" set:"timeout=60s" help:"Write many records, one JSON object per line."`
 }
 
 // recordName is the domain and the name of a record, as DOMAIN NAME or with --domain.
 type recordName struct {
 	Words    []string `arg:"" name:"name" help:"DOMAIN and ID, or the id alone with --domain."`
-	InDomain string   `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	InDomain string   `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 }
 
 // split returns domain and name, and the words behind them.
@@ -74,19 +74,19 @@ func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, 
 type clientPutCmd struct {
 	nodes.EachRegion
 	recordName
-	Tier    string            `placeholder:"NAME" help:"What client.tier is for this client."`
-	Access  string            `enum:"none,allow,block" default:"none" placeholder:"WORD" help:"allow: no policy limits it; block: all is denied; none: policies decide (default ${default})."`
-	For     time.Duration     `placeholder:"TIME" help:"How long the access holds; for ever without it."`
+	Tier    string            `placeholder:"NAME" help:"Value of client.tier for this client."`
+	Access  string            `enum:"none,allow,block" default:"none" placeholder:"WORD" help:"allow: no policy limits it; block: all its requests are denied; none: policies decide (default ${default})."`
+	For     time.Duration     `placeholder:"TIME" help:"How long --access applies; default: forever."`
 	Limit   []string          `sep:"none" placeholder:"POLICY/LIMIT:FIELD=VALUE" help:"Change a field of a limit for this client; repeat it for more."`
-	Label   map[string]string `placeholder:"NAME=VALUE" help:"What client.label.NAME is for this client; repeat it for more."`
-	Expires string            `placeholder:"MOMENT" help:"When the record ends, as 2027-01-31T00:00:00Z."`
-	Note    string            `placeholder:"TEXT" help:"For people."`
-	Reason  string            `placeholder:"TEXT" help:"Why, for the history."`
+	Label   map[string]string `placeholder:"NAME=VALUE" help:"Value of client.label.NAME for this client; repeat it for more."`
+	Expires string            `placeholder:"MOMENT" help:"When the record expires, such as 2027-01-31T00:00:00Z."`
+	Note    string            `placeholder:"TEXT" help:"A free-text note."`
+	Reason  string            `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (clientPutCmd) Help() string {
-	return `Writes the whole record: what is not given is not in it. The client is named by the value of the attribute that the domain's document says, client without that.
+	return `Replaces the whole record, so fields that you omit are cleared. The id is the value of the attribute that identifies clients in the domain's document; by default that attribute is client.
 
 Examples:
 
@@ -199,16 +199,16 @@ func eachRecord(ctx context.Context, flags *nodes.Flags, get getRecords, in *wei
 
 type clientListCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 	Tier     string `placeholder:"NAME" help:"Only clients of this tier."`
 	Access   string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"Only clients with this access: none, allow or block."`
-	Prefix   string `placeholder:"TEXT" help:"Only clients whose id begins so."`
+	Prefix   string `placeholder:"TEXT" help:"Only clients whose id begins with this prefix."`
 }
 
 // Help is shown by --help.
 func (clientListCmd) Help() string {
-	return `With -o json it prints one record a line, which weir clients apply takes.
+	return `With -o json it prints one record per line, which weir clients apply takes.
 
 Example:
 
@@ -244,12 +244,12 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 type clientRemoveCmd struct {
 	nodes.EachRegion
 	recordName
-	Reason string `placeholder:"TEXT" help:"Why, for the history."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (clientRemoveCmd) Help() string {
-	return `The client is one without a record then: policies decide by what it sends.
+	return `Afterwards, policies decide only by the attributes that the client's requests have.
 
 Example:
 
@@ -268,15 +268,15 @@ func (c *clientRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 
 type clientApplyCmd struct {
 	nodes.EachRegion
-	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object a line; - for standard input."`
-	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that the files lack."`
-	AllowEmpty bool     `help:"Let --replace remove records although a file is empty, or the files have none of its domain."`
-	Reason     string   `placeholder:"TEXT" help:"Why, for the history."`
+	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object per line; - for standard input."`
+	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that are not in the files."`
+	AllowEmpty bool     `help:"Let --replace remove records even if a file is empty, or the files have no record of that domain."`
+	Reason     string   `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (clientApplyCmd) Help() string {
-	return `Checks all records first, then writes them in changes of up to 1 MiB. What --replace removes goes last.
+	return `Checks all records first, then writes them in changes of up to 1 MiB. With --replace, removals come last.
 
 Example:
 

@@ -31,15 +31,15 @@ type listPutCmd struct {
 	nodes.EachRegion
 	recordName
 	valueFiles
-	Of         string `required:"" name:"of" placeholder:"ATTRIBUTE" help:"The attribute whose values the list has, as client_ip."`
-	Action     string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"What happens to requests with a value of the list: allow, block, or none. Default: none, or with -f what the list has."`
-	AllowEmpty bool   `help:"Write the list without values even if it has some now, and take files that have none."`
-	Reason     string `placeholder:"TEXT" help:"Why, for the history."`
+	Of         string `required:"" name:"of" placeholder:"ATTRIBUTE" help:"The attribute whose values the list holds, such as client_ip."`
+	Action     string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"What happens to requests with a value of the list: allow, block, or none. Default: none, or with -f the list's current action."`
+	AllowEmpty bool   `help:"Allow emptying a list that has values, and accept files without values."`
+	Reason     string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (listPutCmd) Help() string {
-	return `Writes the whole list: values that are not given are not in it. With -f the exceptions and the action of the list stay. Lists of domain * are seen by all domains.
+	return `Replaces the whole list, so values that you omit are removed. With -f the exceptions and the action of the list stay. Lists of domain * are seen by all domains.
 
 Examples:
 
@@ -180,10 +180,10 @@ type listAddCmd struct {
 	nodes.EachRegion
 	recordName
 	valueFiles
-	For    time.Duration `placeholder:"TIME" help:"How long the values stay; for ever without it."`
-	Except bool          `help:"Take these values, or parts of networks, out of the list."`
-	Note   string        `placeholder:"TEXT" help:"For people."`
-	Reason string        `placeholder:"TEXT" help:"Why, for the history."`
+	For    time.Duration `placeholder:"TIME" help:"How long the values stay in the list; default: forever."`
+	Except bool          `help:"Add these values, or parts of networks, as exceptions to the list."`
+	Note   string        `placeholder:"TEXT" help:"A free-text note."`
+	Reason string        `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
@@ -209,7 +209,7 @@ func (c *listAddCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	if len(values) == 0 {
-		return console.Usage("give the values to add behind the list's name, or a file of them with -f")
+		return console.Usage("give the values to add after the list's name, or a file of them with -f")
 	}
 	entry := records.Entry{Except: c.Except, Note: c.Note}
 	if c.For != 0 {
@@ -238,7 +238,7 @@ type listRemoveCmd struct {
 	nodes.EachRegion
 	recordName
 	valueFiles
-	Reason string `placeholder:"TEXT" help:"Why, for the history."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
@@ -298,13 +298,13 @@ func (c *listGetCmd) Run(ctx context.Context, s *console.Streams) error {
 
 type listListCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"One domain; all without it."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, in place of the argument."`
+	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
 }
 
 // Help is shown by --help.
 func (listListCmd) Help() string {
-	return `With -o json it prints one list a line.
+	return `With -o json it prints one list per line.
 
 Example:
 

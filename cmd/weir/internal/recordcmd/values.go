@@ -21,7 +21,7 @@ import (
 
 // valueFiles is the flag that names files of a list's values.
 type valueFiles struct {
-	File   []string `short:"f" sep:"none" placeholder:"FILE" help:"Values, one a line, or a published list of addresses; - for standard input. Repeatable."`
+	File   []string `short:"f" sep:"none" placeholder:"FILE" help:"File with one value per line, or a published list of addresses; - for standard input. Repeatable."`
 	Select string   `placeholder:"NAME,…" help:"Read only these services or regions from the JSON of a cloud provider."`
 }
 

@@ -23,7 +23,7 @@ type side struct {
 	nodes.Flags
 	Name    string   `placeholder:"NAME" help:"The name of this region; needed only the first time."`
 	Address []string `placeholder:"HOST:PORT" help:"Where other regions reach the --region-addr of this one's nodes; needed only the first time."`
-	Reason  string   `placeholder:"TEXT" help:"Why, for the audit log."`
+	Reason  string   `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 type inviteCmd struct{ side }
@@ -62,12 +62,12 @@ func (c *inviteCmd) Run(ctx context.Context, s *console.Streams) error {
 type joinCmd struct {
 	side
 	Token         string `arg:"" help:"The token, a file with it, or - for standard input."`
-	DiscardCounts bool   `help:"Join even if this region's counts of global policies then start anew."`
+	DiscardCounts bool   `help:"Join even if this region's counts of global policies are lost as a result."`
 }
 
 // Help is shown by --help.
 func (joinCmd) Help() string {
-	return `Makes this region and that of the token peers, if each reaches all addresses of the other. If the answer
+	return `Joins this region with the region that made the token. Each must be able to reach all addresses of the other. If the answer
 is lost, repeat the command. After a change of addresses, join again with a new token.
 
 Example:
@@ -114,13 +114,13 @@ func (c *joinCmd) readToken(stdin io.Reader) ([]byte, error) {
 type removeCmd struct {
 	nodes.Flags
 	Name   string `arg:"" help:"The other region."`
-	Reason string `placeholder:"TEXT" help:"Why, for the audit log."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
 // Help is shown by --help.
 func (removeCmd) Help() string {
 	return `Removes a peer of this region. Its hits stop counting here, and its calls are refused. Other regions are
-not told, so run the command in each of them. A region that removes its last peer gets a new key at its next join,
+not notified, so run the command in each of them. A region that removes its last peer gets a new key at its next join,
 and may take a new name.
 
 Example:

@@ -18,7 +18,7 @@ type listCmd struct{ nodes.Flags }
 
 // Help is shown by --help.
 func (listCmd) Help() string {
-	return `Shows each other region as the member with the worst connection to it sees it. LAG is how far the counts
+	return `Shows each other region, as seen by the member with the worst connection to it. LAG is how far the counts
 are behind. POLICIES says whether its global policies are the same as here.
 
 Example:

@@ -25,7 +25,7 @@ type Detect struct {
 
 // Help is shown by --help.
 func (Detect) Help() string {
-	return `Finds attacks in access logs, in the logs' own time and with the detector of a node. No node is needed. It reads every format that weir simulate reads. Requests that an allow list or a client's record allows are not judged.
+	return `Finds attacks in access logs, using the logs' timestamps and the same detector as a node. No node is needed. It reads every format that weir simulate reads. Requests that an allow list or a client's record allows are not evaluated.
 
 The exit code is 0 with and without incidents. With -o json, each proposal has the document of its emergency.
 
@@ -56,7 +56,7 @@ func (c *Detect) Run(ctx context.Context, s *console.Streams) error {
 		err = printScan(s, found, sum)
 	}
 	if err == nil && ctx.Err() != nil {
-		err = errors.New("stopped before the end of the log: the incidents are of the part that was read")
+		err = errors.New("stopped before the end of the log: the incidents cover only the part that was read")
 	}
 	return err
 }

@@ -22,10 +22,10 @@ const followPause = 2 * time.Second
 type listCmd struct {
 	nodes.Flags
 	Follow bool   `help:"Print the open incidents, and then each one as it begins, changes and ends."`
-	Open   bool   `help:"Only incidents that go on."`
+	Open   bool   `help:"Only open incidents."`
 	Domain string `placeholder:"NAME" help:"Only incidents of this domain."`
-	Kind   string `placeholder:"KIND" help:"Only incidents of this kind, as flood or credential_stuffing."`
-	Limit  uint32 `default:"100" placeholder:"N" help:"The most incidents, up to 1000 (default ${default})."`
+	Kind   string `placeholder:"KIND" help:"Only incidents of this kind, such as flood or credential_stuffing."`
+	Limit  uint32 `default:"100" placeholder:"N" help:"Maximum number of incidents, up to 1000 (default ${default})."`
 }
 
 // Help is shown by --help.
@@ -51,7 +51,7 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	if missing := r.GetMissing(); len(missing) > 0 {
-		s.Warn("no answer from %s: the checks asked there were not judged", strings.Join(missing, ", "))
+		s.Warn("no answer from %s: the checks asked there were not evaluated", strings.Join(missing, ", "))
 	}
 	switch {
 	case c.Follow:
@@ -61,7 +61,7 @@ func (c *listCmd) Run(ctx context.Context, s *console.Streams) error {
 	case len(r.GetIncidents()) > 0:
 		printRows(s, r.GetIncidents()...)
 	case r.GetJudged() == nil:
-		s.Note("no checks were judged yet: ask again in a few seconds")
+		s.Note("no checks were evaluated yet: ask again in a few seconds")
 	default:
 		s.Note("no incidents")
 	}
@@ -95,7 +95,7 @@ func (c *listCmd) follow(ctx context.Context, s *console.Streams, r *weirv1.List
 		case nodes.Refused(err):
 			return err
 		case !lost && ctx.Err() == nil:
-			s.Warn("no answer, and the question is repeated: %v", err)
+			s.Warn("no answer, retrying: %v", err)
 		}
 		lost = err != nil
 	}

@@ -22,10 +22,10 @@ import (
 type Security struct {
 	List    listCmd    `cmd:"" help:"List or follow incidents, the open ones first."`
 	Show    showCmd    `cmd:"" help:"Show an incident with its evidence and its proposal."`
-	Apply   applyCmd   `cmd:"" help:"Put the proposal of an open incident in force."`
+	Apply   applyCmd   `cmd:"" help:"Apply the proposed response to an open incident."`
 	Undo    undoCmd    `cmd:"" help:"End the response to an incident at once."`
-	Dismiss dismissCmd `cmd:"" help:"Call an incident false, and quiet its subjects for a day."`
-	Rules   rulesCmd   `cmd:"" help:"Print the rules of detection, with their numbers and reasons."`
+	Dismiss dismissCmd `cmd:"" help:"Mark an incident as a false alarm, and raise no alarm for its subjects for a day."`
+	Rules   rulesCmd   `cmd:"" help:"Print the detection rules, with their thresholds and reasons."`
 }
 
 // ask is [nodes.Call] for the calls of weir.v1.Security.
@@ -49,7 +49,7 @@ func printMessage(s *console.Streams, m proto.Message) error {
 type answer struct {
 	nodes.Flags
 	ID     string `arg:"" help:"The incident, as weir security list names it."`
-	Reason string `placeholder:"TEXT" help:"Why, for the history."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 type answerCall = func(nodes.Service, context.Context, *weirv1.AnswerIncidentRequest, ...grpc.CallOption) (*weirv1.AnswerIncidentResponse, error)
@@ -109,7 +109,7 @@ func (c *undoCmd) Run(ctx context.Context, s *console.Streams) error {
 
 // Help is shown by --help.
 func (dismissCmd) Help() string {
-	return `The incident ends with its response. To spare a client for good, put it on an allow list.
+	return `The incident and its response both end. To exempt a client permanently, put it on an allow list.
 
 Example:
 

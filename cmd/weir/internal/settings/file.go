@@ -182,7 +182,7 @@ func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 		return bad("unknown setting: known are %s", strings.Join(known, ", "))
 	}
 	if before, ok := f.settings[flag]; ok {
-		return bad("stands in line %d too: keep one of them", before.line)
+		return bad("is also set in line %d: keep one of them", before.line)
 	}
 	if flag == tableFlag {
 		table, err := yamlfile.Strings(node.Value)

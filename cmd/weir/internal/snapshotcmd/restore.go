@@ -21,23 +21,23 @@ import (
 type restoreCmd struct {
 	nodes.Flags
 	snapshotFlags
-	DataDir      string `placeholder:"DIR" help:"Make this new data directory that of the cluster's first node, in place of asking a running cluster."`
+	DataDir      string `placeholder:"DIR" help:"Restore into this new data directory, for the cluster's first node, instead of into a running cluster."`
 	NodeID       string `name:"node-id" placeholder:"NAME" help:"Name of that node."`
 	NoPrincipals bool   `help:"With --data-dir, leave the principals out: no API key of the old cluster is valid then."`
-	Yes          bool   `short:"y" help:"Do not ask."`
-	DryRun       bool   `help:"Say what would happen only."`
-	Records      string `enum:"lists,clients," default:"" placeholder:"KIND" help:"Write the lists or the clients of the snapshot to a running cluster, in place of applying its policies."`
-	Counts       bool   `help:"Add the counts of the snapshot to those of a running cluster, in place of applying its policies. With --data-dir, give them to a stopped node."`
-	Reason       string `placeholder:"TEXT" help:"Why, for the history."`
+	Yes          bool   `short:"y" help:"Do not ask for confirmation."`
+	DryRun       bool   `help:"Only show what would happen."`
+	Records      string `enum:"lists,clients," default:"" placeholder:"KIND" help:"Write the lists or the clients of the snapshot to a running cluster, instead of applying its policies."`
+	Counts       bool   `help:"Add the counts of the snapshot to those of a running cluster, instead of applying its policies. With --data-dir, give them to a stopped node."`
+	Reason       string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (restoreCmd) Help() string {
-	return `With --data-dir, a cluster that is gone begins again on this machine: same id, policies, history, principals and counts. API keys that were revoked after the backup are valid again. Start a node on the directory; more nodes join it. The old cluster must be off for good.
+	return `With --data-dir, a lost cluster is recreated on this machine with the same id, policies, history, principals and counts. API keys that were revoked after the backup are valid again. Start a node on the directory; more nodes join it. The old cluster must never run again.
 
 Without it, the policies of the snapshot are applied to a running cluster, as by weir policy apply. Domains that the snapshot does not have stay as they are, and so do clients, lists and all counts. Restore --records lists before policies that name them, and --records clients after the policies whose limits they change.
 
-With --counts, hits that the snapshot has are counted in a running cluster on top of its own, as if they were reported now: for counts that were lost while the cluster runs. Do it once, since each time adds them again. Permits are left out: they are held by clients, or released. Partitions that cannot be used are left out too, and the command exits 1 then.
+With --counts, the snapshot's hits are added to a running cluster's counts, as if they were reported now. Use it if a running cluster has lost counts. Run it only once, since each run adds the hits again. Permits are left out: they are held by clients, or released. Partitions that cannot be used are left out too, and the command exits 1 then.
 
 With --counts and --data-dir, the counts go into the directory of a stopped node, as after weir cluster recover. At its start, each partition takes the newer of the two copies, so nothing is counted twice.
 

@@ -33,7 +33,7 @@ type saveCmd struct {
 func (saveCmd) Help() string {
 	return `Backs up policies, history, clients, lists, principals and counts.
 
-With --addr on the command line, it reads them from a running cluster. --to must be a place without a snapshot of that cluster.
+With --addr on the command line, it reads them from a running cluster. --to must not already hold a snapshot of that cluster.
 
 With --from, it copies the snapshot that the nodes write, whether they run or not. --from defaults to their setting in the environment or the --config file. Partitions that cannot be used are left out, and the command exits 1 then.
 

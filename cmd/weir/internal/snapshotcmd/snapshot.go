@@ -20,8 +20,8 @@ import (
 
 // Snapshot is the command weir snapshot.
 type Snapshot struct {
-	List    listCmd    `cmd:"" help:"List the clusters that a place has snapshots of."`
-	Inspect inspectCmd `cmd:"" help:"Show what the snapshot of a cluster has."`
+	List    listCmd    `cmd:"" help:"List the clusters that have snapshots in a location."`
+	Inspect inspectCmd `cmd:"" help:"Show the contents of a cluster's snapshot."`
 	Verify  verifyCmd  `cmd:"" help:"Read a snapshot as a whole and say whether it can be used."`
 	Save    saveCmd    `cmd:"" set:"timeout=10m" help:"Back up a running cluster, or copy a snapshot to another place."`
 	Restore restoreCmd `cmd:"" set:"timeout=60s" help:"Start a cluster again from a snapshot, or apply its policies."`
@@ -31,7 +31,7 @@ type Snapshot struct {
 type snapshotFlags struct {
 	From         string `env:"WEIR_SNAPSHOT" placeholder:"PLACE" help:"Where the snapshot is: file:DIR or redis://HOST:PORT/DB; default: snapshot of the --config file (${env})."`
 	PasswordFile string `env:"WEIR_SNAPSHOT_PASSWORD_FILE" placeholder:"FILE" help:"File with the password of a Redis server (${env})."`
-	Cluster      string `placeholder:"ID" help:"Id of the cluster, if the place has several."`
+	Cluster      string `placeholder:"ID" help:"Id of the cluster, if the location has snapshots of several."`
 	DataKey      string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Data keys: all decrypt what is read, the first encrypts what is written; default: data_key of the --config file (${env})."`
 
 	keys *seal.Keys // of DataKey, once a place is open
@@ -219,7 +219,7 @@ type inspectCmd struct{ snapshotFlags }
 
 // Help is shown by --help.
 func (inspectCmd) Help() string {
-	return `Shows policies, and how many buckets there are and how old they are. With --data-key, it also counts the values that each key has encrypted: a key that is not listed can be taken out.
+	return `Shows policies, and how many buckets there are and how old they are. With --data-key, it also counts the values that each key has encrypted: a key that is not listed can be removed from the key file.
 
 Example:
 
@@ -283,7 +283,7 @@ type verifyCmd struct{ snapshotFlags }
 
 // Help is shown by --help.
 func (verifyCmd) Help() string {
-	return `Reads everything as a node would that starts from it. Exits 0 if all of it can be used, 1 if not.
+	return `Reads the whole snapshot, as a node does when it starts from it. Exits 0 if all of it can be used, 1 if not.
 
 Example:
 

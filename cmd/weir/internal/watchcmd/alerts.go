@@ -18,7 +18,7 @@ type Alerts struct {
 
 // Help is shown by --help.
 func (Alerts) Help() string {
-	return `Prints every alert with its state, those that fire first, and how the receivers of notifications fare. The cluster judges its alerts itself, every 5 seconds.
+	return `Prints every alert with its state, firing alerts first, and the status of each notification receiver. The cluster evaluates its alerts itself, every 5 seconds.
 
 Examples:
 

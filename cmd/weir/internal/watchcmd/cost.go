@@ -23,7 +23,7 @@ type Cost struct {
 
 // Help is shown by --help.
 func (Cost) Help() string {
-	return `Prints the CPU time and the memory of all nodes by domain, and the policies that did nothing. _node is what no domain has caused. Money is shown if the node has --prices.
+	return `Prints the CPU time and the memory of all nodes by domain, and the policies that never matched or never denied. _node is the usage that no domain caused. Costs are shown if the node runs with --prices.
 
 Examples:
 

@@ -14,7 +14,7 @@ import (
 // WatchedKeys is this package's part of `weir keys`.
 type WatchedKeys struct {
 	Top    topCmd    `cmd:"" help:"Show the busiest or the most denied keys."`
-	Forget forgetCmd `cmd:"" help:"Erase what usage and violations hold of one person."`
+	Forget forgetCmd `cmd:"" help:"Erase one person's data from usage and violations."`
 }
 
 type topCmd struct {
@@ -23,7 +23,7 @@ type topCmd struct {
 	Window string `placeholder:"SPAN" help:"1m, 10m, 1h or 24h (default 10m)."`
 	Domain string `placeholder:"NAME" help:"Only keys of this domain's policies."`
 	Policy string `placeholder:"NAME" help:"Only keys of policies with this name."`
-	Limit  uint32 `placeholder:"N" help:"The most keys, up to 1000 (default 20)."`
+	Limit  uint32 `placeholder:"N" help:"Maximum number of keys, up to 1000 (default 20)."`
 }
 
 // Help is shown by --help.
@@ -70,8 +70,8 @@ func (c *topCmd) Run(ctx context.Context, s *console.Streams) error {
 
 type forgetCmd struct {
 	nodes.Flags
-	Pair   string `arg:"" name:"attribute" placeholder:"NAME=VALUE" help:"The attribute and its value, as user=42."`
-	Domain string `placeholder:"NAME" help:"Only in this domain; default: in all of the caller's."`
+	Pair   string `arg:"" name:"attribute" placeholder:"NAME=VALUE" help:"The attribute and its value, such as user=42."`
+	Domain string `placeholder:"NAME" help:"Only in this domain; default: all domains that the caller may access."`
 }
 
 // Help is shown by --help.

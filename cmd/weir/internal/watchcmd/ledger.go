@@ -93,7 +93,7 @@ func (c *Usage) sumRegions(ctx context.Context, s *console.Streams, regions []no
 		return nil, fmt.Errorf("%w\nno usage is printed, since its sums would lack a region", err)
 	}
 	if !slices.Contains(checked, true) {
-		s.Warn("no cluster tells this caller its regions: the sums are complete only if %s lists them all", c.Regions)
+		s.Warn("no cluster lists its regions for this caller: the sums are complete only if %s lists them all", c.Regions)
 	}
 	var rows [][]*weirv1.LedgerRow
 	for _, part := range parts {

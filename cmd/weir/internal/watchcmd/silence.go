@@ -22,14 +22,14 @@ type Silence struct {
 	Alert  string            `arg:"" help:"The name of the alert, as weir alerts lists it."`
 	Label  map[string]string `placeholder:"NAME=VALUE" help:"Silence only the instances with this label. Repeatable."`
 	For    time.Duration     `xor:"end" placeholder:"TIME" help:"How long the silence lasts, at most 30d."`
-	Until  string            `xor:"end" placeholder:"DATE" help:"When it ends, as 2027-01-31T08:00:00Z."`
+	Until  string            `xor:"end" placeholder:"DATE" help:"When it ends, such as 2027-01-31T08:00:00Z."`
 	End    bool              `xor:"end" help:"End the silence with these labels now."`
-	Reason string            `placeholder:"TEXT" help:"Why, for colleagues and the audit log."`
+	Reason string            `placeholder:"TEXT" help:"Reason, shown with the silence and recorded in the audit log."`
 }
 
 // Help is shown by --help.
 func (Silence) Help() string {
-	return `Keeps an alert from the receivers of notifications. A receiver that already knows of it still learns when it is resolved. weir alerts lists the silences.
+	return `Suppresses the notifications of an alert. A receiver that was already notified of it is still notified when it is resolved. weir alerts lists the silences.
 
 Examples:
 

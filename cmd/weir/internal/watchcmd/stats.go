@@ -13,14 +13,14 @@ type Stats struct {
 	nodes.Flags
 	Window string `placeholder:"SPAN" help:"1m, 10m, 1h, 24h or 7d (default 10m)."`
 	Domain string `placeholder:"NAME" help:"Only checks of this domain."`
-	Policy string `placeholder:"NAME" help:"Only checks that this policy of the domain has met."`
-	Limit  uint32 `placeholder:"N" help:"The most policies, up to 10000 (default 100)."`
-	Series bool   `help:"Print the counts over time in place of those by policy."`
+	Policy string `placeholder:"NAME" help:"Only checks that this policy of the domain applied to."`
+	Limit  uint32 `placeholder:"N" help:"Maximum number of policies, up to 10000 (default 100)."`
+	Series bool   `help:"Print the counts over time instead of by policy."`
 }
 
 // Help is shown by --help.
 func (Stats) Help() string {
-	return `Prints exact counts of the checks of all nodes, in all and by policy. SHADOW counts the checks that a shadow policy would have denied. ACCURACY is about a few sampled keys of all domains, and needs the scope *: OVER counts checks that were allowed wrongly, and UNDER those that were denied wrongly.
+	return `Prints exact counts of the checks of all nodes, in total and by policy. SHADOW counts the checks that a shadow policy would have denied. ACCURACY covers a few sampled keys of all domains, and needs the scope *: OVER counts checks that were allowed wrongly, and UNDER those that were denied wrongly.
 
 Examples:
 

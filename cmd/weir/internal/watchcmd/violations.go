@@ -25,19 +25,19 @@ type Violations struct {
 	nodes.Flags
 	Domain    string `placeholder:"NAME" help:"Only those of this domain's policies."`
 	Policy    string `placeholder:"NAME" help:"Only those of policies with this name."`
-	Attribute string `placeholder:"NAME=VALUE" help:"Only those whose key or attributes have this value, as user=42 or user:42."`
-	Since     string `placeholder:"TIME" help:"Only those with a denial of this age or newer, as 15m, or from a day or time on, as 2027-01-31."`
-	Limit     uint32 `default:"100" placeholder:"N" help:"The most violations of the list, up to 100000 (default ${default})."`
-	Cursor    string `placeholder:"TEXT" help:"Go on where an earlier list has ended."`
+	Attribute string `placeholder:"NAME=VALUE" help:"Only those whose key or attributes have this value, such as user=42 or user:42."`
+	Since     string `placeholder:"TIME" help:"Only those with a denial no older than a duration, such as 15m, or since a date or time, such as 2027-01-31."`
+	Limit     uint32 `default:"100" placeholder:"N" help:"Maximum number of violations to list, up to 100000 (default ${default})."`
+	Cursor    string `placeholder:"TEXT" help:"Continue where an earlier list ended."`
 	Follow    bool   `help:"Print events as they happen, until Ctrl-C; with --since, first the list."`
 }
 
 // Help is shown by --help.
 func (Violations) Help() string {
-	return "Lists the violations of all nodes, the newest first. A violation is a key that a policy denies, or would deny as a " +
-		"shadow, from its first denial until a minute passes without one." + `
+	return "Lists the violations of all nodes, the newest first. A violation is a key that a policy denies, or would deny in " +
+		"shadow mode, from its first denial until a minute passes without one." + `
 
-With --follow it prints a line for each event: violation, update or end. With -o json each is one line of JSON. If the node is lost, it goes on at the next address of --addr, behind the last event.
+With --follow it prints a line for each event: violation, update or end. With -o json each is one line of JSON. If the node is lost, it continues at the next address of --addr, after the last event.
 
 Examples:
 
@@ -64,7 +64,7 @@ func (c *Violations) Run(ctx context.Context, s *console.Streams) error {
 	case s.JSON:
 		return printJSON(s, r)
 	case len(r.GetViolations()) == 0:
-		s.Note("no violations%s: nothing was denied, or newer ones took their memory; a node that restarts forgets its own",
+		s.Note("no violations%s: nothing was denied, or newer ones evicted them; a node that restarts forgets its own",
 			filtered("domain", c.Domain, "policy", c.Policy, "attribute", c.Attribute, "since", c.Since))
 	default:
 		printViolations(s, r.GetViolations())
