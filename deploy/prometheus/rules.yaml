@@ -22,7 +22,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "If most voters are up, the replicas of its partitions have taken over with their copies of the counts. See why it ended before more do; without a majority of voters, policies and table stand still."
+          description: "If most voters are up, the replicas of its partitions have taken over with their copies of the counts. Find out why it stopped before more nodes do. Without a majority of voters, policies and the partition table cannot change."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnodedown
 
       - alert: WeirNoLeader
@@ -31,7 +31,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "no leader for 30 s"
-          description: "Checks go on, but policies and the table stand still, and rows of a node that dies now get no new owner. Admin writes name the voters that are missing."
+          description: "Checks continue, but policies and the partition table cannot change. If a node dies now, its partitions get no new owner. The errors of admin writes name the missing voters."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnoleader
 
       - alert: WeirChecksFail
@@ -42,7 +42,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of checks get no verdict"
-          description: "Shed for overload, out of time, or asked of a node that is still starting. What clients do without a verdict is up to them."
+          description: "These checks were refused for overload, timed out, or reached a node that is still starting. Each client decides what to do without a verdict."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirchecksfail
 
       - alert: WeirNodesDisagree
@@ -54,7 +54,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "nodes have followed different policies, tables or members for a minute"
+          summary: "nodes have had different policies, tables or members for a minute"
           description: "Compare weir_policy_version, weir_table_epoch and weir_members by instance. The one behind is cut off from the leader, or its log is stuck."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnodesdisagree
 
@@ -64,7 +64,7 @@ groups:
             / sum by (job) (increase(weir_accuracy_judged_total{job="weir"}[10m])) > 0.001
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the judged checks were admitted beyond their limit"
+          summary: "{{ $value | humanizePercentage }} of the evaluated checks were admitted beyond their limit"
           description: "Sampled keys got more than their policies allow, and the answers were not marked as degraded."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirinexact
 
@@ -74,7 +74,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "nodes have different policies at the same version"
-          description: "An acknowledged change was lost on some of them, as by a restored backup. /readyz of those that most others contradict says so. Move the data directory of each of them away and start it again."
+          description: "An acknowledged change was lost on some of them, for example by restoring a backup. The nodes that disagree with the majority say so at /readyz. Move the data directory of each of them away and start it again."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirpoliciesdiffer
 
       - alert: WeirAuditStopped
@@ -83,14 +83,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write its audit log"
-          description: "Changes are refused, and checks go on. The node's log says why. Look at the space and the permissions of audit_file."
+          description: "Changes are refused, but checks continue. The node's log says why. Look at the space and the permissions of audit_file."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirauditstopped
 
       - alert: WeirAttack
         expr: max by (job) (weir_incidents_open{job="weir", severity="critical"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: "an attack goes on"
+          summary: "an attack is in progress"
           description: "The command `weir security list --open` shows who attacks what, and the proposed response."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattack
 
@@ -150,7 +150,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "one in a hundred forwarded checks takes {{ $value | humanizeDuration }}"
-          description: "A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at its processor. From forward_timeout on (250 ms) such checks turn degraded."
+          description: "A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at its processor. Checks that take longer than forward_timeout (250 ms) are degraded."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirforwardsslow
 
       - alert: WeirMemoryNearlyFull
@@ -239,7 +239,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "messages to the receiver {{ $labels.receiver }} fail"
-          description: "The receiver hears of no alerts. The command `weir alerts` shows its answer."
+          description: "The receiver gets no notifications. The command `weir alerts` shows its answer."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnotificationsfail
 
       - alert: WeirCold
@@ -438,5 +438,5 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.domain }} had {{ $value | printf \"%.1f\" }} times the checks of the same day a week ago"
-          description: "See who has grown, and whether limits and nodes still fit."
+          description: "Find out whose traffic has grown, and whether the limits and the number of nodes are still adequate."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirusagegrows

@@ -85,7 +85,7 @@ tests:
           - exp_labels: {severity: critical, job: weir}
             exp_annotations:
               summary: 1% of checks get no verdict
-              description: Shed for overload, out of time, or asked of a node that is still starting. What clients do without a verdict is up to them.
+              description: These checks were refused for overload, timed out, or reached a node that is still starting. Each client decides what to do without a verdict.
               runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirchecksfail
 
   - name: a node learns of one policy version 45 s late, and of the next never
@@ -261,7 +261,7 @@ tests:
           - exp_labels: {severity: warning, job: weir}
             exp_annotations:
               summary: one in a hundred forwarded checks takes 95ms
-              description: A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at its processor. From forward_timeout on (250 ms) such checks turn degraded.
+              description: A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at its processor. Checks that take longer than forward_timeout (250 ms) are degraded.
               runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirforwardsslow
 
   - name: 0.5 % of forwarded calls take over 50 ms
@@ -534,7 +534,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: weir}
             exp_annotations:
-              summary: an attack goes on
+              summary: an attack is in progress
               description: The command `weir security list --open` shows who attacks what, and the proposed response.
               runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattack
 

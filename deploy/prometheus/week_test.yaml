@@ -25,5 +25,5 @@ tests:
           - exp_labels: {severity: info, job: weir, domain: double}
             exp_annotations:
               summary: double had 2.0 times the checks of the same day a week ago
-              description: See who has grown, and whether limits and nodes still fit.
+              description: Find out whose traffic has grown, and whether the limits and the number of nodes are still adequate.
               runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirusagegrows

@@ -17,8 +17,8 @@ var rules = []rule{
 		condition: "a node does not answer for 1 min",
 		summary:   "{{ $labels.instance }} does not answer",
 		description: "If most voters are up, the replicas of its partitions have taken over with their copies of the " +
-			"counts. See why it ended before more do; without a majority of voters, policies and table stand " +
-			"still.",
+			"counts. Find out why it stopped before more nodes do. Without a majority of voters, policies and " +
+			"the partition table cannot change.",
 	},
 	{
 		name: "WeirNoLeader", severity: critical, hold: 30 * time.Second,
@@ -27,8 +27,8 @@ var rules = []rule{
 		promQL:    `sum by (job) (weir_raft_state{job="weir", state="leader"}) == 0`,
 		condition: "no node leads for 30 s",
 		summary:   "no leader for 30 s",
-		description: "Checks go on, but policies and the table stand still, and rows of a node that dies now get no new " +
-			"owner. Admin writes name the voters that are missing.",
+		description: "Checks continue, but policies and the partition table cannot change. If a node dies now, its " +
+			"partitions get no new owner. The errors of admin writes name the missing voters.",
 	},
 	{
 		name: "WeirChecksFail", severity: critical, hold: 5 * minute,
@@ -38,8 +38,8 @@ var rules = []rule{
 			  / sum by (job) (rate(weir_checks_total{job="weir"}[5m])) > 0.001`,
 		condition: "over 0.1 % of checks end in an error for 5 min",
 		summary:   "{{ $value | humanizePercentage }} of checks get no verdict",
-		description: "Shed for overload, out of time, or asked of a node that is still starting. What clients do without " +
-			"a verdict is up to them.",
+		description: "These checks were refused for overload, timed out, or reached a node that is still starting. Each " +
+			"client decides what to do without a verdict.",
 	},
 	{
 		name: "WeirNodesDisagree", severity: critical, hold: minute,
@@ -51,7 +51,7 @@ var rules = []rule{
 			  or (max by (job) (weir_members{job="weir", state="up"})
 			    - min by (job) (weir_members{job="weir", state="up"}) > 0)`,
 		condition: "nodes have different policy versions, tables or members for 1 min",
-		summary:   "nodes have followed different policies, tables or members for a minute",
+		summary:   "nodes have had different policies, tables or members for a minute",
 		description: "Compare weir_policy_version, weir_table_epoch and weir_members by instance. The one behind is cut " +
 			"off from the leader, or its log is stuck.",
 	},
@@ -61,8 +61,8 @@ var rules = []rule{
 			per(metric("weir_accuracy_judged_total").in(10 * minute).sum()).above(0.001),
 		promQL: `sum by (job) (increase(weir_accuracy_wrong_total{job="weir", kind="over"}[10m]))
 			  / sum by (job) (increase(weir_accuracy_judged_total{job="weir"}[10m])) > 0.001`,
-		condition:   "over 0.1 % of the checks judged in 10 min were admitted wrongly",
-		summary:     "{{ $value | humanizePercentage }} of the judged checks were admitted beyond their limit",
+		condition:   "over 0.1 % of the checks evaluated in 10 min were admitted wrongly",
+		summary:     "{{ $value | humanizePercentage }} of the evaluated checks were admitted beyond their limit",
 		description: "Sampled keys got more than their policies allow, and the answers were not marked as degraded.",
 	},
 	{
@@ -71,8 +71,9 @@ var rules = []rule{
 		promQL:    `max by (job) (weir_policy_conflicts{job="weir"}) > 0`,
 		condition: "nodes have different policies at one version for 15 s",
 		summary:   "nodes have different policies at the same version",
-		description: "An acknowledged change was lost on some of them, as by a restored backup. /readyz of those that " +
-			"most others contradict says so. Move the data directory of each of them away and start it again.",
+		description: "An acknowledged change was lost on some of them, for example by restoring a backup. The nodes that " +
+			"disagree with the majority say so at /readyz. Move the data directory of each of them away and " +
+			"start it again.",
 	},
 	{
 		name: "WeirAuditStopped", severity: critical, hold: minute,
@@ -80,7 +81,7 @@ var rules = []rule{
 		promQL:    `weir_audit_up{job="weir"} == 0`,
 		condition: "a node cannot write its audit log for 1 min",
 		summary:   "{{ $labels.instance }} cannot write its audit log",
-		description: "Changes are refused, and checks go on. The node's log says why. Look at the space and the " +
+		description: "Changes are refused, but checks continue. The node's log says why. Look at the space and the " +
 			"permissions of audit_file.",
 	},
 	{
@@ -88,7 +89,7 @@ var rules = []rule{
 		when:        metric("weir_incidents_open", "severity=critical").max().above(0),
 		promQL:      `max by (job) (weir_incidents_open{job="weir", severity="critical"}) > 0`,
 		condition:   "a critical incident is open",
-		summary:     "an attack goes on",
+		summary:     "an attack is in progress",
 		description: "The command `weir security list --open` shows who attacks what, and the proposed response.",
 	},
 	{
@@ -147,7 +148,7 @@ var rules = []rule{
 		condition: "the p99 of forwarded calls is over 50 ms for 5 min",
 		summary:   "one in a hundred forwarded checks takes {{ $value | humanizeDuration }}",
 		description: "A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at " +
-			"its processor. From forward_timeout on (250 ms) such checks turn degraded.",
+			"its processor. Checks that take longer than forward_timeout (250 ms) are degraded.",
 	},
 	{
 		name: "WeirMemoryNearlyFull", severity: warning, hold: 5 * minute,
@@ -225,7 +226,7 @@ var rules = []rule{
 			  > 4 * sum by (job, domain) (rate(weir_checks_total{job="weir"}[1h] offset 10m))
 			and
 			count by (job, domain) (weir_checks_total{job="weir"} offset 1h)`,
-		condition:   "a domain has over 10 checks a second and four times its hour before, for 5 min",
+		condition:   "a domain has over 10 checks a second and four times its rate in the hour before, for 5 min",
 		summary:     "{{ $labels.domain }} gets {{ $value | humanize }} checks a second",
 		description: "That is over four times its rate in the hour before.",
 	},
@@ -238,13 +239,13 @@ var rules = []rule{
 			  or min by (job, receiver) (weir_receiver_up{job="weir"}) == 0`,
 		condition:   "messages to a receiver fail for 10 min",
 		summary:     "messages to the receiver {{ $labels.receiver }} fail",
-		description: "The receiver hears of no alerts. The command `weir alerts` shows its answer.",
+		description: "The receiver gets no notifications. The command `weir alerts` shows its answer.",
 	},
 	{
 		name: "WeirCold", severity: warning, hold: 10 * minute,
 		when:      metric("weir_cold_rows", "state=half").sum().above(0),
 		promQL:    `sum by (job) (weir_cold_rows{job="weir", state="half"}) > 0`,
-		condition: "limits suppose lost counts for 10 min",
+		condition: "limits assume usage for 10 min because counts were lost",
 		summary:   "{{ $value }} partitions have lost their counts",
 		description: "Their keys start as their cold_start says. If no node will return with the counts, `weir cluster " +
 			"warm` ends this.",
@@ -411,7 +412,7 @@ var rules = []rule{
 			count by (job, domain) (last_over_time(weir_checks_total{job="weir"}[1h] offset 7d23h))`,
 		condition:   "a domain's last day had over 1.5 times the checks of that day a week ago",
 		summary:     "{{ $labels.domain }} had {{ $value | printf \"%.1f\" }} times the checks of the same day a week ago",
-		description: "See who has grown, and whether limits and nodes still fit.",
+		description: "Find out whose traffic has grown, and whether the limits and the number of nodes are still adequate.",
 	},
 }
 
