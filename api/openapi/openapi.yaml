@@ -102,7 +102,7 @@ paths:
     post:
       operationId: envoyShouldRateLimit
       tags: [checks]
-      summary: Call Envoy's rate limit service, as at envoyproxy/ratelimit
+      summary: Call Envoy's rate limit service (compatible with envoyproxy/ratelimit)
       requestBody:
         required: true
         description: An envoy.service.ratelimit.v3.RateLimitRequest in the JSON form of protobuf, of at most 256 KiB.
@@ -116,7 +116,7 @@ paths:
     post:
       operationId: gubernatorGetRateLimits
       tags: [checks]
-      summary: Decide limits that requests bring along, as at Gubernator
+      summary: Decide requests with inline limits (compatible with Gubernator)
       requestBody:
         required: true
         description: A pb.gubernator.GetRateLimitsReq in the JSON form of protobuf, of at most 1,000 requests and 1 MiB.
@@ -129,7 +129,7 @@ paths:
     get:
       operationId: gubernatorHealthCheck
       tags: [node]
-      summary: Tell whether the node is ready, as at Gubernator
+      summary: Report whether the node is ready (compatible with Gubernator)
       security: []
       responses:
         "200": {description: A HealthCheckResp., content: {application/json: {schema: {type: object}}}}
@@ -139,7 +139,7 @@ paths:
     get:
       operationId: gubernatorLiveCheck
       tags: [node]
-      summary: Tell whether the process answers, as at Gubernator
+      summary: Report whether the process answers (compatible with Gubernator)
       security: []
       responses:
         "200": {description: An empty object., content: {application/json: {schema: {type: object}}}}
@@ -159,12 +159,12 @@ paths:
     get:
       operationId: getStats
       tags: [watching]
-      summary: Count checks in all, over time and by policy
+      summary: Count checks in total, over time and by policy
       parameters:
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h, 24h or 7d; empty for 10m."}
         - {name: domain, in: query, schema: {type: string}, description: Only checks of this domain.}
-        - {name: policy, in: query, schema: {type: string}, description: Only checks that this policy of the domain has met.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "The most policies of the answer: up to 10000, 0 for 100."}
+        - {name: policy, in: query, schema: {type: string}, description: Only checks that this policy of the domain applied to.}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of policies: up to 10000, 0 for 100."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Stats"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -179,7 +179,7 @@ paths:
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h or 24h; empty for 10m."}
         - {name: domain, in: query, schema: {type: string}, description: Only keys of this domain's policies.}
         - {name: policy, in: query, schema: {type: string}, description: Only keys of policies with this name.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "The most keys of the answer: up to 1000, 0 for 20."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of keys: up to 1000, 0 for 20."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/TopKeys"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -193,7 +193,7 @@ paths:
         - {name: by, in: query, schema: {type: string}, description: "One of watch_attributes, or domain, policy or hour; empty for domain."}
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h or 24h, and by domain, policy or hour also 7d; empty for 10m, and by hour for 24h."}
         - {name: domain, in: query, schema: {type: string}, description: Only checks of this domain.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "The most rows of the answer: up to 1000, 0 for 20. By hour, 0 is for all."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of rows: up to 1000, 0 for 20. By hour, 0 is for all."}
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: "With csv, the field Weir-Missing names members that did not answer."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/UsageRows"}}, text/csv: {}}}
@@ -208,11 +208,11 @@ paths:
         - {name: domain, in: query, schema: {type: string}, description: Domain of the policies. A credential with one domain may leave it out.}
         - {name: period, in: query, schema: {type: string}, description: "A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all."}
         - {name: by, in: query, schema: {type: string}, description: "day or month; empty for the unit in which period is written, or month."}
-        - {name: key, in: query, schema: {type: string}, description: "Only keys with this value, as acme or client=acme."}
+        - {name: key, in: query, schema: {type: string}, description: "Only keys with this value, such as acme or client=acme."}
         - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "About the most rows of a page: up to 5000, 0 for 1000."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Approximate maximum number of rows per page: up to 5000, 0 for 1000."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
-        - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: csv has all pages.}
+        - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: With csv the answer holds all pages.}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Ledger"}}, text/csv: {}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -226,8 +226,8 @@ paths:
         - {name: domain, in: query, schema: {type: string}, description: Only those of this domain's policies.}
         - {name: policy, in: query, schema: {type: string}, description: Only those of policies with this name.}
         - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key or attributes have this value."}
-        - {name: since, in: query, schema: {type: string}, description: "Only those whose last denial is of this time or later. RFC 3339, or a duration before now, as 10m."}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "The most violations of the page: up to 1000, 0 for 100."}
+        - {name: since, in: query, schema: {type: string}, description: "Only those whose last denial is of this time or later. RFC 3339, or a duration before now, such as 10m."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of violations per page: up to 1000, 0 for 100."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Violations"}}}}
@@ -243,8 +243,8 @@ paths:
         - {name: domain, in: query, schema: {type: string}, description: Only those of this domain's policies.}
         - {name: policy, in: query, schema: {type: string}, description: Only those of policies with this name.}
         - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key or attributes have this value."}
-        - {name: last_event_id, in: query, schema: {type: string}, description: "The id of the last event that was read: the stream goes on behind it. Empty: it begins now."}
-        - {name: Last-Event-ID, in: header, schema: {type: string}, description: It counts before last_event_id.}
+        - {name: last_event_id, in: query, schema: {type: string}, description: "The id of the last event that was read: the stream continues after it. If empty, the stream begins now."}
+        - {name: Last-Event-ID, in: header, schema: {type: string}, description: Takes precedence over last_event_id.}
       responses:
         "200": {description: The answer for the cluster., content: {text/event-stream: {}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -263,7 +263,7 @@ paths:
     get:
       operationId: getCost
       tags: [watching]
-      summary: Divide CPU time, memory and money among domains
+      summary: Show CPU time, memory and cost by domain
       parameters:
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h, 24h or 7d; empty for 1h."}
         - {name: domain, in: query, schema: {type: string}, description: Only this domain.}
@@ -299,8 +299,8 @@ paths:
         - {name: domain, in: query, schema: {type: string}, description: Only this domain.}
         - {name: id, in: query, schema: {type: string}, description: Only the incident with this id.}
         - {name: kind, in: query, schema: {type: string}, description: Only incidents of this kind.}
-        - {name: open, in: query, schema: {type: boolean}, description: Only incidents that go on.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0, maximum: 1000}, description: The most incidents; 0 for 100.}
+        - {name: open, in: query, schema: {type: boolean}, description: Only open incidents.}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0, maximum: 1000}, description: Maximum number of incidents; 0 for 100.}
       responses:
         "200": {description: The incidents of the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Incidents"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -332,7 +332,7 @@ paths:
     post:
       operationId: applyResponse
       tags: [watching]
-      summary: Put the proposal of an open incident in force
+      summary: Apply the proposed response to an open incident
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}, description: The id of the incident.}
       requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/IncidentAnswer"}}}}
@@ -356,7 +356,7 @@ paths:
     post:
       operationId: dismissIncident
       tags: [watching]
-      summary: Call an incident false, and quiet its subjects for a day
+      summary: Mark an incident as a false alarm, and raise no alarm for its subjects for a day
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}, description: The id of the incident.}
       requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/IncidentAnswer"}}}}
@@ -521,7 +521,7 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Question"}}}}
       responses:
         "200":
-          description: "Which policies a request meets, and why."
+          description: "Which policies apply to a request, and why."
           content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}
         default: {$ref: "#/components/responses/Problem"}
 
@@ -529,11 +529,11 @@ paths:
     post:
       operationId: putClients
       tags: [records]
-      summary: "Write many clients, one JSON object a line, all or none"
+      summary: "Write many clients, one JSON object per line, all or none"
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       requestBody: {required: true, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Client"}}}}
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   "/v1/clients/{domain}":
@@ -570,7 +570,7 @@ paths:
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Client"}}}}
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteClient
@@ -578,7 +578,7 @@ paths:
       summary: Remove a client
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   "/v1/lists/{domain}":
@@ -611,7 +611,7 @@ paths:
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/List"}}}}
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteList
@@ -619,7 +619,7 @@ paths:
       summary: Remove a list
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   "/v1/lists/{domain}/{name}/entries":
@@ -631,7 +631,7 @@ paths:
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/EntriesChange"}}}}
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/rollouts:
@@ -703,7 +703,7 @@ paths:
       summary: Start an emergency
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/EmergencyStart"}}}}
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   "/v1/emergencies/{name}":
@@ -714,7 +714,7 @@ paths:
       summary: End an emergency early
       parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/warm:
@@ -724,7 +724,7 @@ paths:
       summary: End the cold state of a domain or of all
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Warm"}}}}
       responses:
-        "200": {description: The policy version that the change took., content: {application/json: {schema: {$ref: "#/components/schemas/Warmed"}}}}
+        "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Warmed"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/members:
@@ -742,7 +742,7 @@ paths:
       tags: [cluster]
       summary: List the other regions
       responses:
-        "200": {description: The worst view that a member has., content: {application/json: {schema: {$ref: "#/components/schemas/Regions"}}}}
+        "200": {description: Each region as seen by the member with the worst connection to it., content: {application/json: {schema: {$ref: "#/components/schemas/Regions"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
   "/v1/members/{node}/drain":
@@ -880,7 +880,7 @@ components:
         attributes: {type: object, additionalProperties: {type: string}, description: At most 32 names with their values.}
         hits: {type: integer, minimum: 0, maximum: 4294967295, description: The cost of the request; 1 if absent.}
         peek: {type: boolean, description: Consume nothing.}
-        report: {type: boolean, description: Count the hits whether or not they fit.}
+        report: {type: boolean, description: Count the hits even if they exceed the limit.}
         refund: {type: boolean, description: Give the hits back.}
         reserve: {type: boolean, description: Return a reservation for /v1/settle.}
         idempotency_key: {type: string, maxLength: 255, description: A further report or refund with this key changes nothing.}
@@ -910,12 +910,12 @@ components:
         limit: {type: integer, minimum: 0, description: The most hits that are available at once.}
         remaining: {type: integer, minimum: 0}
         reset: {type: number, description: Seconds until the whole limit is available again.}
-        retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
+        retry_after: {type: number, description: Seconds until the hits would be allowed; -1 if they never would.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
-        window: {type: number, description: Seconds in which limit hits come back.}
+        window: {type: number, description: Seconds in which the whole limit is replenished.}
         degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
-        permit: {type: string, contentEncoding: base64, description: Names the places that were taken in a concurrency limit.}
-        degraded: {type: boolean, description: "The owner of the key did not decide in full, or supposes a count that was lost."}
+        permit: {type: string, contentEncoding: base64, description: Identifies the permits that were taken from a concurrency limit.}
+        degraded: {type: boolean, description: "The owner of the key did not decide in the normal way, or assumes a count that was lost."}
         policy_version: {type: integer, minimum: 0}
         others: {type: array, items: {$ref: "#/components/schemas/LimitStatus"}}
         reservation: {type: string, contentEncoding: base64}
@@ -934,11 +934,11 @@ components:
         limit: {type: integer, minimum: 0, description: The most hits that are available at once.}
         remaining: {type: integer, minimum: 0}
         reset: {type: number, description: Seconds until the whole limit is available again.}
-        retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
+        retry_after: {type: number, description: Seconds until the hits would be allowed; -1 if they never would.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
-        window: {type: number, description: Seconds in which limit hits come back.}
+        window: {type: number, description: Seconds in which the whole limit is replenished.}
         degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
-        permit: {type: string, contentEncoding: base64, description: Names the places that were taken in a concurrency limit.}
+        permit: {type: string, contentEncoding: base64, description: Identifies the permits that were taken from a concurrency limit.}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
     Denial:
@@ -992,13 +992,13 @@ components:
       anyOf: [{required: [hits]}, {required: [costs]}]
       properties:
         reservation: {type: string, contentEncoding: base64}
-        hits: {type: integer, minimum: 0, maximum: 4294967295, description: "The one cost; beside costs, that of the limits that count hits."}
+        hits: {type: integer, minimum: 0, maximum: 4294967295, description: "The final cost. If costs is set too, this applies only to the limits that count hits."}
         costs:
           description: Hits by the attribute that holds the cost. A cost that is not named stays as it was reserved.
           type: object
           maxProperties: 32
           additionalProperties: {type: integer, minimum: 0, maximum: 4294967295}
-        repeat: {type: boolean, description: "It may have been sent before. It is refused if a node of v0.3.0 or earlier could apply it twice."}
+        repeat: {type: boolean, description: "Set it if this settlement may have been sent before. It is then refused if a node of v0.3.0 or earlier could apply it twice."}
     Settled:
       description: What is left after a settlement.
       type: object
@@ -1038,7 +1038,7 @@ components:
       properties:
         domain: {type: string}
         attributes: {type: object, maxProperties: 32, additionalProperties: {type: string}}
-        policy: {type: string, description: "Take this policy, whether or not it matches."}
+        policy: {type: string, description: "Use this policy, whether or not it matches."}
     Inspection:
       type: object
       additionalProperties: false
@@ -1047,7 +1047,7 @@ components:
         buckets: {type: array, items: {$ref: "#/components/schemas/Bucket"}}
         policy_version: {type: integer, minimum: 0}
     Bucket:
-      description: What one limit says of a key, and where it is counted.
+      description: The state of one limit for a key and the node that counts it.
       type: object
       additionalProperties: false
       required: [allowed, policy, limit_name, algorithm, limit, remaining, reset, retry_after, wait, window, mode, partition, owner]
@@ -1059,9 +1059,9 @@ components:
         limit: {type: integer, minimum: 0, description: The most hits that are available at once.}
         remaining: {type: integer, minimum: 0}
         reset: {type: number, description: Seconds until the whole limit is available again.}
-        retry_after: {type: number, description: Seconds until the hits fit; -1 if they never do.}
+        retry_after: {type: number, description: Seconds until the hits would be allowed; -1 if they never would.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
-        window: {type: number, description: Seconds in which limit hits come back.}
+        window: {type: number, description: Seconds in which the whole limit is replenished.}
         degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
@@ -1134,7 +1134,7 @@ components:
         raft_suffrage: {type: string, enum: [voter, non-voter, none]}
         leader: {type: boolean}
         version: {type: string}
-        cold: {type: integer, minimum: 0, description: Partitions in which it supposes lost counts.}
+        cold: {type: integer, minimum: 0, description: Partitions in which it assumes usage because counts were lost.}
         quarantined: {type: array, items: {type: string}, description: Documents that it cannot put in force.}
         snapshot_lag_seconds: {type: integer, minimum: 0}
         clock_skew_seconds: {type: number}
@@ -1168,7 +1168,7 @@ components:
         undo: {type: boolean}
         epoch: {type: integer, minimum: 0, description: The epoch of the table that has the change.}
     Report:
-      description: How a service has fared since its previous report.
+      description: The latency and errors of a service since its previous report.
       type: object
       additionalProperties: false
       required: [domain, signal]
@@ -1198,18 +1198,18 @@ components:
         step: {type: integer, minimum: 0, description: The seconds that a point of the series covers.}
         totals: {$ref: "#/components/schemas/CheckCounts"}
         series: {type: array, items: {$ref: "#/components/schemas/CheckCounts"}, description: "A point for each step, the oldest first. The last one is still growing."}
-        policies: {type: array, items: {$ref: "#/components/schemas/PolicyCounts"}, description: "The policies that met checks: the most denying first, then the busiest."}
+        policies: {type: array, items: {$ref: "#/components/schemas/PolicyCounts"}, description: "The policies that applied to checks: the most denying first, then the busiest."}
         accuracy: {$ref: "#/components/schemas/Accuracy"}
     Accuracy:
-      description: "What the oracle says of the checks of a few sampled keys, over all domains. Only callers with the scope * get it."
+      description: "The accuracy of the checks of a few sampled keys, over all domains. Only callers with the scope * get it."
       type: object
       additionalProperties: false
       required: [judged, over, under, left_out]
       properties:
-        judged: {type: integer, minimum: 0, description: "Checks that were judged, the wrong ones included."}
-        over: {type: integer, minimum: 0, description: Checks that were allowed although they did not fit.}
-        under: {type: integer, minimum: 0, description: Checks that were denied although they fitted.}
-        left_out: {type: integer, minimum: 0, description: Checks that could not be judged.}
+        judged: {type: integer, minimum: 0, description: "Checks that were evaluated, the wrong ones included."}
+        over: {type: integer, minimum: 0, description: Checks that were allowed although they exceeded the limit.}
+        under: {type: integer, minimum: 0, description: Checks that were denied although they were within the limit.}
+        left_out: {type: integer, minimum: 0, description: Checks that could not be evaluated.}
     CheckCounts:
       description: "The checks of a span of time. Checks are allowed, denied or errors."
       type: object
@@ -1221,12 +1221,12 @@ components:
         allowed: {type: integer, minimum: 0, description: Checks that were allowed.}
         denied: {type: integer, minimum: 0, description: Checks that were denied.}
         errors: {type: integer, minimum: 0, description: Checks that were not decided.}
-        degraded: {type: integer, minimum: 0, description: Checks that something else than the full owner decided.}
+        degraded: {type: integer, minimum: 0, description: Checks that the owner did not decide in the normal way.}
         shadow_denied: {type: integer, minimum: 0, description: Checks that a shadow policy would have denied.}
         p50: {type: number, description: "The median time of a call in seconds, over all domains; 0 without calls."}
         p99: {type: number, description: Its 99th percentile.}
     PolicyCounts:
-      description: The checks that met one policy.
+      description: The checks that one policy applied to.
       type: object
       additionalProperties: false
       required: [domain, policy, checks, denied, shadow_denied]
@@ -1235,7 +1235,7 @@ components:
         policy: {type: string, description: Its name.}
         checks: {type: integer, minimum: 0, description: Checks that it applied to.}
         denied: {type: integer, minimum: 0, description: Checks that it denied.}
-        shadow_denied: {type: integer, minimum: 0, description: "Checks that it would have denied, as a shadow."}
+        shadow_denied: {type: integer, minimum: 0, description: "Checks that it would have denied in shadow mode."}
     TopKeys:
       description: "The top keys, the highest first."
       type: object
@@ -1257,7 +1257,7 @@ components:
         policy: {type: string, description: Its name.}
         key: {type: object, additionalProperties: {type: string}, description: The attributes of the key. Secret values are hashes.}
         checks: {type: integer, minimum: 0, description: Its checks.}
-        denied: {type: integer, minimum: 0, description: "Those that the policy denied, or would have denied as a shadow."}
+        denied: {type: integer, minimum: 0, description: "Those that the policy denied, or would have denied in shadow mode."}
         error: {type: integer, minimum: 0, description: How far the count that was asked for may be off.}
         mode: {type: string, description: enforce or shadow.}
     Ledger:
@@ -1320,7 +1320,7 @@ components:
         violations: {type: array, items: {$ref: "#/components/schemas/Violation"}, description: The newest first.}
         next_cursor: {type: string, description: "The cursor of the next page, empty after the last."}
     Violation:
-      description: "An episode: a key that a policy denies, or would deny as a shadow, from its first denial until a minute passes without one."
+      description: "An episode: a key that a policy denies, or would deny in shadow mode, from its first denial until a minute passes without one."
       type: object
       additionalProperties: false
       required: [id, since, last, ended, domain, policy, limit_name, key, denied, hits, limit, retry_after, reason, mode, nodes, owner, policy_version, attributes]
@@ -1336,7 +1336,7 @@ components:
         denied: {type: integer, minimum: 0, description: The checks that were denied.}
         hits: {type: integer, minimum: 0, description: The hits that they asked for.}
         limit: {type: integer, minimum: 0, description: The count of the limit.}
-        retry_after: {type: number, description: Seconds from the latest denial until its hits would fit; -1 for never.}
+        retry_after: {type: number, description: Seconds from the latest denial until its hits would be allowed; -1 for never.}
         reason: {type: string, description: "limited, blocked or unavailable."}
         mode: {type: string, description: enforce or shadow.}
         nodes: {type: array, items: {type: string}, description: The nodes that were asked.}
@@ -1344,7 +1344,7 @@ components:
         policy_version: {type: integer, minimum: 0, description: The version of the policies at the latest denial.}
         attributes: {type: object, additionalProperties: {type: string}, description: The watch_attributes of a denied request.}
     Forget:
-      description: "Names one value of an attribute, as user 7."
+      description: "Names one value of an attribute, such as user 7."
       type: object
       additionalProperties: false
       required: [attribute, value]
@@ -1372,9 +1372,9 @@ components:
         window: {type: string, description: The window that was used.}
         priced: {type: boolean, description: Whether the node has prices. Without them all money is 0.}
         totals: {$ref: "#/components/schemas/DomainCost"}
-        domains: {type: array, items: {$ref: "#/components/schemas/DomainCost"}, description: The most CPU time first. _node is what no domain has caused.}
-        never_matched: {type: array, items: {type: string}, description: "Policies that no check has met in the window, as DOMAIN/POLICY; at most 1000."}
-        never_denied: {type: array, items: {type: string}, description: "Policies that have met checks and denied none, as shadows too; at most 1000."}
+        domains: {type: array, items: {$ref: "#/components/schemas/DomainCost"}, description: The most CPU time first. _node is the usage that no domain caused.}
+        never_matched: {type: array, items: {type: string}, description: "Policies that matched no check in the window, as DOMAIN/POLICY; at most 1000."}
+        never_denied: {type: array, items: {type: string}, description: "Policies that matched checks and denied none, not even in shadow mode; at most 1000."}
         unsure: {type: boolean, description: "Set if some checks were not counted by policy, so that those lists may name too many."}
     DomainCost:
       description: What one domain has used.
@@ -1394,13 +1394,13 @@ components:
       additionalProperties: false
       required: [judge, alerts, receivers]
       properties:
-        judge: {type: string, description: "The node that judges them: the leader, or another while there is none."}
-        judged: {type: string, format: date-time, description: When it last did; absent before the first time.}
+        judge: {type: string, description: "The node that evaluates them: the leader, or another while there is none."}
+        judged: {type: string, format: date-time, description: When it last evaluated them; absent before the first time.}
         alerts:
           type: array
           items: {$ref: "#/components/schemas/Alert"}
           description: "Every alert: once for each instance that is pending or fires, and otherwise once as inactive. Firing ones come first."
-        receivers: {type: array, items: {$ref: "#/components/schemas/AlertReceiver"}, description: The receivers of notifications at the judge.}
+        receivers: {type: array, items: {$ref: "#/components/schemas/AlertReceiver"}, description: The receivers of notifications at the node that evaluates the alerts.}
         silences: {type: array, items: {$ref: "#/components/schemas/Silence"}, description: The silences in force.}
     PutSilence:
       description: A change of the silence with this alert and these labels.
@@ -1442,9 +1442,9 @@ components:
         name: {type: string, description: "As in deploy/prometheus, like WeirNodeDown."}
         severity: {type: string, enum: [critical, warning, info]}
         state: {type: string, enum: [inactive, pending, firing]}
-        labels: {type: object, additionalProperties: {type: string}, description: They tell its instances apart.}
+        labels: {type: object, additionalProperties: {type: string}, description: They distinguish its instances.}
         since: {type: string, format: date-time, description: Since when it is in this state; absent if it is inactive.}
-        summary: {type: string, description: "What is the case, or if it is inactive, when it fires."}
+        summary: {type: string, description: "What is happening. For an inactive alert, the condition under which it fires."}
         description: {type: string, description: "What it means, and what to do first."}
         runbook_url: {type: string, description: Its section of the runbooks.}
         silenced_until: {type: string, format: date-time, description: Until when it is silenced; absent if it is not.}
@@ -1456,7 +1456,7 @@ components:
       properties:
         name: {type: string, description: Its name in the file of notify.}
         type: {type: string, enum: [webhook, slack, pagerduty, alertmanager]}
-        waiting: {type: integer, minimum: 0, description: The messages that it has yet to take.}
+        waiting: {type: integer, minimum: 0, description: The messages that wait to be delivered to it.}
         failure: {type: string, description: Why the latest attempt failed; empty if it did not.}
     AuditRecords:
       type: object
@@ -1633,7 +1633,7 @@ components:
         text_kept: {type: boolean, description: Its documents can still be shown and brought back.}
         rollback_to: {type: integer, minimum: 0}
     Written:
-      description: The policy version that the change took.
+      description: The policy version that the change created.
       type: object
       additionalProperties: false
       required: [policy_version]
@@ -1711,7 +1711,7 @@ components:
       properties:
         documents: {type: array, items: {$ref: "#/components/schemas/Source"}}
         stages: {type: array, items: {anyOf: [{type: string}, {type: integer, minimum: 0}]}, description: The word canary and rising percentages.}
-        step: {type: string, description: "Duration of a stage, as 1m. Without it nothing advances by itself."}
+        step: {type: string, description: "Duration of a stage, such as 1m. Without it nothing advances by itself."}
         canary: {type: string, description: The node of the canary stage; by default the leader.}
         abort_if:
           anyOf: [{type: string}, {type: object}]
@@ -1835,7 +1835,7 @@ components:
         version: {type: integer, minimum: 0, description: Use the documents of this policy version.}
         documents: {type: array, items: {$ref: "#/components/schemas/Source"}}
     Explanation:
-      description: "Which policies a request meets, and why. It has a verdict only for now and the policies in force."
+      description: "Which policies apply to a request, and why. It has a verdict only for the current time and the policies in force."
       type: object
       additionalProperties: false
       required: [policy_version, at, reason, derived, ignored, client, lists, groups, charges]
@@ -1847,7 +1847,7 @@ components:
         by: {type: string}
         problem: {type: string, description: Why a check of this request would be refused as invalid.}
         derived: {type: object, additionalProperties: {type: string}, description: Attributes that come from records and geography.}
-        ignored: {type: array, items: {type: string}, description: Attributes of the request that change nothing.}
+        ignored: {type: array, items: {type: string}, description: Attributes of the request that have no effect.}
         client: {anyOf: [{$ref: "#/components/schemas/ExplainedClient"}, {type: "null"}]}
         lists: {type: array, items: {$ref: "#/components/schemas/ExplainedList"}}
         groups: {type: array, items: {$ref: "#/components/schemas/ExplainedGroup"}}
@@ -1940,28 +1940,28 @@ components:
       required: [incidents, missing]
       properties:
         incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}, description: "The open ones first, then the newest."}
-        judged: {type: string, format: date-time, description: "When requests were last judged; absent if they never were."}
+        judged: {type: string, format: date-time, description: "When requests were last evaluated; absent if they never were."}
         missing: {type: array, items: {type: string}, description: "The members whose requests were missing then."}
     Incident:
       type: object
-      description: "One attack. It names the checks from since to until that have one of its subjects and its target."
+      description: "One attack. It covers the checks between since and until that have one of its subjects and its target."
       additionalProperties: false
       required: [id, kind, severity, since, until, detected, subjects, target, checks, confidence, evidence, proposal, domain, state]
       properties:
         id: {type: string, description: "Identifies the incident."}
         kind: {type: string, description: "flood, distributed_flood, credential_stuffing, scraping, slow_drip, key_rotation or enumeration."}
-        severity: {type: string, description: "info is a remark; warning and critical are alarms."}
+        severity: {type: string, description: "info is only informational; warning and critical are alarms."}
         since: {type: string, format: date-time, description: "The first check."}
         until: {type: string, format: date-time, description: "The latest check."}
         detected: {type: string, format: date-time, description: "When the alarm was raised."}
         subjects: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Who attacks: at most 2000 values of one attribute."}
         target: {$ref: "#/components/schemas/IncidentTarget", description: "What is attacked."}
-        checks: {type: integer, description: "How many checks it names; an estimate if checks were sampled."}
+        checks: {type: integer, description: "How many checks it covers; an estimate if checks were sampled."}
         confidence: {type: number, description: "A score from 0 to 1."}
         evidence: {type: array, items: {$ref: "#/components/schemas/IncidentEvidence"}, description: "The figures that raised it."}
-        proposal: {oneOf: [{$ref: "#/components/schemas/Proposal"}, {type: "null"}], description: "The response; null for a remark, and in a domain with respond: off."}
+        proposal: {oneOf: [{$ref: "#/components/schemas/Proposal"}, {type: "null"}], description: "The response; null for severity info, and in a domain with respond: off."}
         domain: {type: string, description: "The domain of the checks."}
-        state: {type: string, description: "open, ended, or false if an analyst has called it so."}
+        state: {type: string, description: "open, ended, or false if it was dismissed as a false alarm."}
         rule: {type: string, description: "The rule that raised it; absent if a node of release v0.3.0 did."}
     IncidentSubject:
       type: object
@@ -2008,14 +2008,14 @@ components:
         hit: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Up to 10 of those."}
     IncidentAnswer:
       type: object
-      description: "Names the incident to answer."
+      description: "The author and reason of an action on an incident."
       additionalProperties: false
       properties:
         actor: {type: string, description: "Who asks, for the history."}
         change_reason: {type: string, description: "Why, for the history."}
     AnsweredIncident:
       type: object
-      description: "The result of an answer."
+      description: "The result of an action on an incident."
       additionalProperties: false
       required: [incident]
       properties:

@@ -51,8 +51,8 @@ func loadCost(ctx context.Context, q *request) (any, error) {
 		GetCostResponse: r, Rows: r.GetDomains()[:min(len(r.GetDomains()), costRows)],
 		Milliseconds: func(d *weirv1.DomainCost) uint64 { return uint64(d.GetCpuSeconds() * 1000) },
 		Idle: []idlePolicies{
-			idle(r.GetNeverMatched(), "Never matched", "Requests may lack an attribute that these name.", "Every policy has met a check."),
-			idle(r.GetNeverDenied(), "Never denied", "These have met checks, and allowed all.", "Every policy that met checks has denied some."),
+			idle(r.GetNeverMatched(), "Never matched", "Requests may lack an attribute that these name.", "Every policy has matched a check."),
+			idle(r.GetNeverDenied(), "Never denied", "These matched checks, and allowed all of them.", "Every policy that matched checks has denied some."),
 		},
 	}, nil
 }

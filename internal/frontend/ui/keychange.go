@@ -117,7 +117,7 @@ func blockList(domain, attribute string) string {
 func blockingOf(q *request, s *subject) blocking {
 	b := blocking{Values: map[string]string{}}
 	if s.Policy == limiter.InlinePolicy {
-		b.Refusals = []string{"Lists do not apply to a limit that callers bring along."}
+		b.Refusals = []string{"Lists do not apply to inline limits."}
 		return b
 	}
 	table, now := q.cfg.Records(), q.cfg.Clock.Now()
@@ -176,17 +176,17 @@ func whyUnblockable(s *subject, attribute string, table *records.Table, now int6
 	case label.Hashed(value):
 		return "A list needs the whole value of " + attribute + ", not its hash. Search for the value under Customers."
 	case slices.ContainsFunc(strings.Fields(steps), func(step string) bool { return !strings.HasPrefix(step, "ipv") }):
-		return fmt.Sprintf("The policy spells %s by [%s], but a list compares values as they are sent. A block would miss other spellings.", attribute, steps)
+		return fmt.Sprintf("The policy normalises %s with [%s], but a list compares values as they are sent. A block would miss other forms of the value.", attribute, steps)
 	case invalid != nil:
 		return fmt.Sprintf("A list cannot hold this value of %s: %v.", attribute, invalid)
 	case noNetwork == nil && steps == "":
 		return "A list would take this value of " + attribute + " for a network, and block all addresses in it."
 	case !bounds.IsName(name):
-		return "The name " + attribute + " is too long for that of a list. Use weir lists put."
+		return "The name " + attribute + " is too long for a list name. Use weir lists put."
 	}
 	switch list := table.GetList(s.In, name); {
 	case list == nil && table.HasList(s.In, name):
-		return "A new list " + name + " would hide that of all domains. Use weir lists put with another name."
+		return "A new list " + name + " would hide the list of the same name in domain *. Use weir lists put with another name."
 	case list == nil:
 	case list.Attribute != attribute || list.Action != "block":
 		return "The list " + name + " exists, and does not block by " + attribute + ". Use weir lists put with another name."

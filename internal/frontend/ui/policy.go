@@ -83,15 +83,15 @@ func loadPolicy(ctx context.Context, q *request) (any, error) {
 func absentPolicy(name string) string {
 	switch list, isList := strings.CutPrefix(name, "list:"); {
 	case name == limiter.InlinePolicy:
-		return "This name stands for the limits that requests bring along. The callers set them, so they have no text here."
+		return "This name stands for inline limits, which are sent with requests. The callers set them, so they have no text here."
 	case name == "_other":
-		return "This name stands for the policies that watching had no room to count one by one. A higher watch_memory makes room."
+		return "This name stands for the policies that could not be counted separately for lack of memory. A higher watch_memory makes room."
 	case isList:
 		return "This name stands for the requests that the list " + printable.Text(list) + " decides. The command weir lists shows its entries."
 	case name == "client":
 		return "This name stands for the requests that the record of their client decides. The command weir clients shows the records."
 	}
-	return "No policy of this name is in force in this domain. If it was renamed or removed, the domain's versions tell when."
+	return "No policy of this name is in force in this domain. If it was renamed or removed, the domain's versions show when."
 }
 
 // policyText returns the lines of a policy in its document. The policy of an emergency has none.

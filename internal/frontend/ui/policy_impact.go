@@ -49,7 +49,7 @@ func impactsOf(ctx context.Context, q *request, text string, plan []*weirv1.Plan
 			continue
 		}
 		if len(impacts) == maxImpacts {
-			return append(impacts, impact{Policy: "Further policies", Unknown: "The plan changes too many to look at all of them."})
+			return append(impacts, impact{Policy: "Further policies", Unknown: "The plan changes too many policies to estimate all of them."})
 		}
 		impacts = append(impacts, impactOf(ctx, q, p))
 	}

@@ -39,7 +39,7 @@ var incidentAnswers = []incidentAnswer{
 		},
 	},
 	{
-		"dismiss", "Not an attack", "The incident ends with its response, and its subjects raise no alarm for a day.",
+		"dismiss", "Not an attack", "The incident and its response both end, and its subjects raise no alarm for a day.",
 		func(ctx context.Context, q *request, in *weirv1.AnswerIncidentRequest) (*weirv1.AnswerIncidentResponse, error) {
 			return q.cfg.Watch.DismissIncident(ctx, in)
 		},

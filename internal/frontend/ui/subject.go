@@ -236,7 +236,7 @@ func (s *subject) findViolations(ctx context.Context, q *request) {
 // makeRequest joins the key, the attributes of its latest violation and those that the user has added.
 func (s *subject) makeRequest(given map[string]string) {
 	if s.Policy == limiter.InlinePolicy {
-		s.Unasked = "The callers of this key bring their limit along, so no policy describes it. " +
+		s.Unasked = "This key has an inline limit, which its callers send, so no policy describes it. " +
 			"It cannot be inspected, reset or blocked here."
 		return
 	}
@@ -277,7 +277,7 @@ func (s *subject) whyUncounted(snapshot *policy.Snapshot, facts policy.Facts) st
 	for i := range s.spec.Key {
 		if part := &s.spec.Key[i]; string(r.AppendPart(nil, part)) != s.value(part.Attribute) {
 			return "The attributes below do not give this value of " + part.Attribute +
-				", which weir derives or spells itself. Add those of a request that has it."
+				", which weir derives or normalises itself. Add those of a request that has it."
 		}
 	}
 	return ""

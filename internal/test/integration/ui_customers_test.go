@@ -38,7 +38,7 @@ func TestCustomers(t *testing.T) {
 		s.next(keysOK, "api_key="+key, "user=<ann>", "method=GET")
 	}
 	search("user=<ann>", "&lt;ann&gt;", "5 of 100")
-	search("nobody", "No key with this whole value")
+	search("nobody", "No key with exactly this value")
 
 	// The fullest key was never denied and has no record, so only the ledger leads to it.
 	s.page(s.action(firstKey(search("", "3 of 4", "2 of 4", "5 of 100")), "reset"), url.Values{}, http.StatusOK, "0 of 4")

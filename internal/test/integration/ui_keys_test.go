@@ -158,8 +158,8 @@ func TestResetAndBlockChangeTheNextCheck(t *testing.T) {
 		{"two attributes", "pair", []string{"client=acme", "method=GET"}, "client", ""},
 		{"network", "network", []string{"client_ip=192.0.2.77"}, "client_ip", ""},
 		{"network of IPv6", "network", []string{"client_ip=2001:DB8::7"}, "client_ip", ""},
-		{"lower case", "mail", []string{"mail= Ann@Example.org"}, "", "other spellings"},
-		{"template", "endpoint", []string{"path=/orders/7"}, "", "other spellings"},
+		{"lower case", "mail", []string{"mail= Ann@Example.org"}, "", "other forms of the value"},
+		{"template", "endpoint", []string{"path=/orders/7"}, "", "other forms of the value"},
 		{"match beyond the key", "posts", []string{"author=bo", "method=POST", "plan=free"}, "author", ""},
 		{"tier of the request", "gold", []string{"member=cy", "client.tier=gold"}, "member", ""},
 		{"all domains", "device", []string{"device=d1"}, "device", ""},
@@ -197,7 +197,7 @@ func TestKeyPages(t *testing.T) {
 	run := func(name string, f func(keysSite)) { t.Run(name, func(t *testing.T) { f(keysSite{t, site.node}) }) }
 	run("empty", func(s keysSite) {
 		s.page("/ui/keys", nil, http.StatusOK, "No key was checked")
-		s.page("/ui/violations", nil, http.StatusOK, "No key is or was denied")
+		s.page("/ui/violations", nil, http.StatusOK, "No key has been denied")
 		s.page("/ui/usage", nil, http.StatusOK, "geo_db", "No check had")
 	})
 	run("hashes", func(s keysSite) {
@@ -224,7 +224,7 @@ func TestKeyPages(t *testing.T) {
 		s.page("/ui/keys/one/with?"+add.Encode(), nil, http.StatusOK, ">applies<", ">denied</span> by posts", "Remove plan")
 		s.page(one+"pair&value=acme", nil, http.StatusOK, `name="key.method"`)
 		s.page(one+"network&value=198.51.100.9", nil, http.StatusOK, "<bdi>198.51.100.0/24</bdi>")
-		s.page("/ui/keys/one/reset?domain=shop&policy=_inline&key.key=a&key.name=b", url.Values{}, http.StatusConflict, "bring their limit")
+		s.page("/ui/keys/one/reset?domain=shop&policy=_inline&key.key=a&key.name=b", url.Values{}, http.StatusConflict, "has an inline limit")
 	})
 	run("lists are kept", func(s keysSite) {
 		for _, user := range []string{"a", "b"} {
@@ -252,7 +252,7 @@ func TestKeyPages(t *testing.T) {
 		for i := range 2 * 60 {
 			s.check(fmt.Sprint("guest=g", i/2))
 		}
-		first := s.page("/ui/violations?policy=trial&since=10m", nil, http.StatusOK, "<bdi>g59<", ">shadow<", "going on")
+		first := s.page("/ui/violations?policy=trial&since=10m", nil, http.StatusOK, "<bdi>g59<", ">shadow<", "ongoing")
 		second := s.page(s.find(first, `rel="next" href="([^"]*)"`), nil, http.StatusOK, "<bdi>g0<", "Newest")
 		only := s.page("/ui/violations?attribute=guest%3Dg7", nil, http.StatusOK)
 		rows := func(page string) int { return strings.Count(page, `data-test="violation"`) }
