@@ -125,7 +125,7 @@ func (d *domainPolicies) misfit(e *entry, sc *choiceScratch) string {
 				return fmt.Sprintf("%s is %s, which is not in list %q", c.spec.Attribute, quoted(value), c.spec.Values[0])
 			}
 		} else if !c.spec.Matches(value, &sc.ips[c.attribute]) && !sc.endsFit(c) {
-			return fmt.Sprintf("%s is %s, which does not fit %.200s", c.spec.Attribute, quoted(value), c.spec)
+			return fmt.Sprintf("%s is %s, which does not match %.200s", c.spec.Attribute, quoted(value), c.spec)
 		}
 	}
 	for i := range e.keyer.parts {
@@ -152,7 +152,7 @@ func (sc *choiceScratch) lacks(p *keyPart, attribute string) string {
 	case value == "":
 		return fmt.Sprintf("key names %q, which the request lacks", attribute)
 	case p.canon.Templates() != nil:
-		return fmt.Sprintf("no template of %s fits %s", attribute, quoted(value))
+		return fmt.Sprintf("no template of %s matches %s", attribute, quoted(value))
 	default:
 		return fmt.Sprintf("key names %q, whose value is white space", attribute)
 	}
@@ -179,7 +179,7 @@ func better(winner, loser *entry) string {
 		}
 	}
 	if winner.shadow != loser.shadow {
-		return fmt.Sprintf("%q is a shadow, which wins ties among what is reported", name)
+		return fmt.Sprintf("%q is a shadow policy, which wins ties for reporting", name)
 	}
 	return fmt.Sprintf("%q comes first by name", name)
 }

@@ -103,7 +103,7 @@ func TestSpelling(t *testing.T) {
 		}
 	}
 	var c policy.Choice
-	if err := s.ByName(policy.Facts{}, "shop", "path", attributes("path", "/made/up"), &c); err == nil || !strings.Contains(err.Error(), `no template of path fits "/made/up"`) {
+	if err := s.ByName(policy.Facts{}, "shop", "path", attributes("path", "/made/up"), &c); err == nil || !strings.Contains(err.Error(), `no template of path matches "/made/up"`) {
 		t.Errorf("%v", err)
 	}
 	attrs := attributes("user", " Ann ", "client_ip", "2001:db8::1", "path", "/v1/orders/1")

@@ -99,7 +99,7 @@ func CompileNamed(
 	for i, d := range docs {
 		if i > 0 && docs[i-1].Domain == d.Domain {
 			problems = append(problems, document.Problem{File: d.File, Line: 1, Column: 1, Path: "domain",
-				Message: fmt.Sprintf("domain %q is in %s too: a document is one domain, whole; put both into one", d.Domain, cmp.Or(docs[i-1].File, "another document"))})
+				Message: fmt.Sprintf("domain %q is in %s too: a document holds all policies of one domain; put both into one", d.Domain, cmp.Or(docs[i-1].File, "another document"))})
 			continue
 		}
 		c := prev.unchanged(d, s.keys, warm)

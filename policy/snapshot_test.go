@@ -240,7 +240,7 @@ func TestExplain(t *testing.T) {
 		`all loses: "gold" is more specific by attributes named: 1 against 0`,
 		`old off: mode is off`,
 		"shop/h",
-		`other no_match: path is "/v2", which does not fit /v1/**`,
+		`other no_match: path is "/v2", which does not match /v1/**`,
 		"*/cap",
 		`cap wins: the first of its group that matches`,
 	}

@@ -73,11 +73,11 @@ func parseStep(word string, address bool) (step, error) {
 	switch {
 	case !sized && (what == trim || what == lower || what == nfc || what == template):
 		if address {
-			return step{}, fmt.Errorf("%s is for texts: an address has one spelling already; take ipv4/N or ipv6/N", what)
+			return step{}, fmt.Errorf("%s is for texts: an address is already normalised; take ipv4/N or ipv6/N", what)
 		}
 		return step{what: what}, nil
 	case what != ipv4 && what != ipv6:
-		return step{}, fmt.Errorf("%.32q is nothing that can be done to a value: take one of %s", word, Words)
+		return step{}, fmt.Errorf("%.32q is not a normalisation step: take one of %s", word, Words)
 	case !address:
 		return step{}, fmt.Errorf("%s is for client_ip alone, which requests from Envoy have beside remote_address", what)
 	}

@@ -75,7 +75,7 @@ func TestParseRefuses(t *testing.T) {
 	}{
 		{"upper", false, "take one of trim"},
 		{"ipv4/24", false, "for client_ip alone"},
-		{"lower", true, "one spelling already"},
+		{"lower", true, "already normalised"},
 		{"ipv4/33", true, "from 1 to 32"},
 		{"ipv4/0", true, "from 1 to 32"},
 		{"ipv6/064", true, "from 1 to 128"},

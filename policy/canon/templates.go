@@ -39,10 +39,10 @@ func (t *Templates) Add(text string) error {
 		switch {
 		case s == "**":
 			if more {
-				return errors.New("** stands at the end only: write {name} for one segment")
+				return errors.New("** is allowed only at the end: write {name} for one segment")
 			}
 			if at.rest != 0 {
-				return fmt.Errorf("it never fits: %q comes first", t.texts[at.rest-1])
+				return fmt.Errorf("it never matches: %q comes first", t.texts[at.rest-1])
 			}
 			at.rest = number
 			t.texts = append(t.texts, text)
@@ -67,7 +67,7 @@ func (t *Templates) Add(text string) error {
 		}
 	}
 	if at.ends != 0 {
-		return fmt.Errorf("it never fits: %q comes first", t.texts[at.ends-1])
+		return fmt.Errorf("it never matches: %q comes first", t.texts[at.ends-1])
 	}
 	at.ends = number
 	t.texts = append(t.texts, text)

@@ -71,7 +71,7 @@ func TestDifferences(t *testing.T) {
 		t.Fatal(err)
 	}
 	differs, err := all[0].Run(s, nil, 0)
-	want := `group caller: got silver, want gold: gold: client.tier is "silver", which does not fit gold; reason: got ok, want exempt`
+	want := `group caller: got silver, want gold: gold: client.tier is "silver", which does not match gold; reason: got ok, want exempt`
 	if got := strings.Join(differs, "; "); err != nil || got != want {
 		t.Errorf("%v, %s\nwant %s", err, got, want)
 	}

@@ -31,7 +31,7 @@ func (r *reader) adviseGlob(attribute string, n ast.Node, path string, p pattern
 		}
 	}
 	if across, ok := p.Across(); ok && attribute == httpattr.NamePath && !p.FitsPath() {
-		r.warn(n.GetToken(), path, "%s fits no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across))
+		r.warn(n.GetToken(), path, "%s matches no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across))
 		return
 	}
 	r.adviseSpelling(n.GetToken(), path, attribute, p.Text, strings.Contains(p.Text, "*"))
@@ -90,7 +90,7 @@ func (r *reader) adviseForestalled(p *Policy, f *strictyaml.Field) {
 		for j := range p.Limits {
 			l, other := &p.Limits[i], &p.Limits[j]
 			if i != j && l.Cost == other.Cost && forestalls(&other.Numbers, &l.Numbers) && (j < i || !forestalls(&l.Numbers, &other.Numbers)) {
-				r.warn(f.Key, f.Path, "limit %q never refuses: what %q admits always fits into it; remove it, or make it smaller", l.Name, other.Name)
+				r.warn(f.Key, f.Path, "limit %q never refuses: it allows everything that %q admits; remove it, or make it smaller", l.Name, other.Name)
 				break
 			}
 		}

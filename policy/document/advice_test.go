@@ -7,7 +7,7 @@ import (
 
 func TestWarnings(t *testing.T) {
 	for _, tt := range []struct{ match, want string }{
-		{`path: "*bot*"`, `test.yaml:3:29: policies[0].match.path: "*bot*" fits no path, since paths begin with a slash and * does not cross one: write "**bot**"`},
+		{`path: "*bot*"`, `test.yaml:3:29: policies[0].match.path: "*bot*" matches no path, since paths begin with a slash and * does not cross one: write "**bot**"`},
 		{`path: ["/v1/*", "bot*"]`, `write "bot**"`},
 		{`path: 'a\*b*'`, `write "a\\*b**"`},
 		{`user_agent: ["*bot*", curl]`, ""}, // its stars cross slashes

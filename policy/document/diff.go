@@ -193,7 +193,7 @@ func fresh(o, p *Policy) string {
 	case !slices.EqualFunc(o.Key, p.Key, func(a, b KeyPart) bool { return a.Attribute == b.Attribute }):
 		why = append(why, "the key's attributes change")
 	case keyText(o.Key) != keyText(p.Key):
-		why = append(why, "the spelling of the key's values changes")
+		why = append(why, "the normalisation of the key's values changes")
 	}
 	for i := range p.Key {
 		if !sameTemplates(o.Key, &p.Key[i]) {

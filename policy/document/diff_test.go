@@ -37,7 +37,7 @@ func TestDiff(t *testing.T) {
 		{"labels", []string{"name: a, labels: {owner: growth, ticket: A-1}"}, []string{"name: a, labels: {owner: sales, tier: x}"},
 			[]document.PlanEntry{{Domain: "shop", Policy: "a", Action: document.Change, Changes: []string{"labels.owner: growth -> sales", "labels.ticket: A-1 -> none", "labels.tier: none -> x"}}}},
 		{"spelling of the key", []string{"name: a, key: [user]"}, []string{"name: a, key: [{user: [trim, lower]}]"},
-			[]document.PlanEntry{{Domain: "shop", Policy: "a", Action: document.Change, Changes: []string{"key: [user] -> [{user: [trim, lower]}]"}, FreshKeys: "the spelling of the key's values changes"}}},
+			[]document.PlanEntry{{Domain: "shop", Policy: "a", Action: document.Change, Changes: []string{"key: [user] -> [{user: [trim, lower]}]"}, FreshKeys: "the normalisation of the key's values changes"}}},
 		{"id", []string{"name: a"}, []string{"name: a, id: b"},
 			[]document.PlanEntry{{Domain: "shop", Policy: "a", Action: document.Change, Changes: []string{"id: a -> b"}, FreshKeys: "the id changes"}}},
 		{"limit renamed", []string{"name: a, limits: [{name: x, algorithm: token_bucket, rate: 1/s}]"}, []string{"name: a, limits: [{name: y, algorithm: token_bucket, rate: 1/s}]"},

@@ -45,7 +45,7 @@ func Load(sources []Source) ([]*Document, error) {
 			here := fmt.Sprintf("%s:%d", src.Name, line)
 			if there, ok := first[d.Domain]; ok {
 				problems = append(problems, Problem{File: src.Name, Line: line, Column: 1, Path: "domain",
-					Message: fmt.Sprintf("domain %q is at %s too: a document is one domain, whole; put both into one", d.Domain, there)})
+					Message: fmt.Sprintf("domain %q is at %s too: a document holds all policies of one domain; put both into one", d.Domain, there)})
 				continue
 			}
 			first[d.Domain] = here

@@ -298,6 +298,6 @@ func (r *reader) faultModes(p *Policy, fields map[string]*strictyaml.Field) {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict admits nothing without the owner: write fail_mode closed, or partition_mode balanced")
 	}
 	if f := fields["cold_start"]; strict && p.ColdStart == bucket.ColdHalf {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict takes lost counts for used up: write cold_start empty, leave it out, or write partition_mode balanced")
+		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict treats lost counts as used up: write cold_start empty, leave it out, or write partition_mode balanced")
 	}
 }

@@ -82,7 +82,7 @@ func (r *reader) keyPart(n ast.Node, path string) (part KeyPart, ok bool) {
 		f := &fields[0]
 		part.Attribute = f.Name
 		if strictyaml.Blank(f.Value) {
-			r.Report(f.Key, f.Path, "blank: say how values are spelled (%s), or write the name alone", canon.Words)
+			r.Report(f.Key, f.Path, "blank: say how values are normalised (%s), or write the name alone", canon.Words)
 			return part, false
 		}
 		steps := []ast.Node{f.Value}

@@ -84,7 +84,7 @@ func (r *reader) list(f strictyaml.Field, list *ast.SequenceNode) Condition {
 			continue
 		}
 		if s == "*" {
-			r.Report(v.GetToken(), path, "a star in a list fits any value: write %s: \"*\" alone", f.Name)
+			r.Report(v.GetToken(), path, "a star in a list matches any value: write %s: \"*\" alone", f.Name)
 			continue
 		}
 		p := r.pattern(f, v, path, s)
@@ -96,7 +96,7 @@ func (r *reader) list(f strictyaml.Field, list *ast.SequenceNode) Condition {
 		patterns = append(patterns, p)
 	}
 	if len(list.Values) == 0 {
-		r.Report(f.Key, f.Path, "an empty list fits nothing: give it a value or remove it")
+		r.Report(f.Key, f.Path, "an empty list matches nothing: give it a value or remove it")
 	}
 	return Condition{f.Name, pattern.AnyOf(patterns)}
 }

@@ -36,7 +36,7 @@ var spellings = map[string]spelling{
 	reserved.AgentClass:    classSpelling,
 	reserved.AgentBot:      botSpelling,
 	reserved.AgentVerified: verifiedSpelling,
-	ClientIP:               {"an address has one spelling", address, nil},
+	ClientIP:               {"addresses are normalised to one form", address, nil},
 	httpattr.NameMethod:    {"methods of HTTP are in upper case", method, methodGlob},
 	httpattr.NameHost:      {"hosts of HTTP requests are ASCII in lower case, without scheme, port and path", host, host},
 	httpattr.NamePath:      {"paths of HTTP requests begin with a slash, are decoded and have no query", cleanPath, cleanPath},
@@ -157,7 +157,7 @@ func misfit(attribute, text string, glob bool) string {
 		return ""
 	}
 	if values := several(attribute, text); values != nil {
-		return fmt.Sprintf("%s is one value, which fits no %s: name each by itself, as in [%s]",
+		return fmt.Sprintf("%s is one value, which matches no %s: name each by itself, as in [%s]",
 			strictyaml.Clip(text), attribute, strings.Join(values, ", "))
 	}
 	if glob {
@@ -171,7 +171,7 @@ func unlike(attribute, text, want string) string {
 	if want == text {
 		return ""
 	}
-	format := "%s fits no %s, since %s"
+	format := "%s matches no %s, since %s"
 	if reserved.OfAgent(attribute) {
 		format = "%s matches only requests that send their own %s, since %s"
 	}

@@ -179,7 +179,7 @@ func (c *config) descriptors(v *value, path string) []*descriptor {
 		}
 		name := d.name()
 		if seen[name] {
-			c.refuse(item.at, at, "%q is there already: a key and a value stand once in a list", name)
+			c.refuse(item.at, at, "%q is there already: a key and value may appear only once in a list", name)
 			continue
 		}
 		seen[name] = true

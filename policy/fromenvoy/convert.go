@@ -43,7 +43,7 @@ func Convert(files []document.Source, merge bool) Result {
 		case i < 0:
 			domains = append(domains, d)
 		case domains[i].name != d.name:
-			c.refuse(v.at, "domain", "%q is spelled %q in policies, as this domain is: rename one of them",
+			c.refuse(v.at, "domain", "%q is normalised to %q in policies, and so is this domain: rename one of them",
 				domains[i].name, envoyattr.Name(d.name))
 		case !merge:
 			c.refuse(v.at, "domain", "%q has another configuration too: give --merge-domains to have both", d.name)
@@ -102,7 +102,7 @@ func (w *writer) domain(d *domain) {
 		}
 		attributes, all := envoyattr.Names(keys)
 		if spelled[all] {
-			w.config.lose(rules[len(rules)-1].last().at, "key", "other keys are spelled %q in policies too: left out", all)
+			w.config.lose(rules[len(rules)-1].last().at, "key", "other keys are normalised to %q in policies too: left out", all)
 			continue
 		}
 		spelled[all] = true

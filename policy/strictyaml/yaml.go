@@ -118,7 +118,7 @@ func strip(text string, firstLine int, report func(line, column int, message str
 		case isMarker([]byte(line), "...") && Empty([]byte(text[at+len(line):])):
 			return text[:at]
 		case isMarker([]byte(line), "..."), isMarker([]byte(line), "---"):
-			report(number, 1, "the text goes on after its document: a document is one domain, whole; several in one file are divided by lines of ---")
+			report(number, 1, "the text goes on after its document: a document holds all policies of one domain; several in one file are divided by lines of ---")
 			return text[:at]
 		}
 		at += len(line)
