@@ -102,7 +102,7 @@ func (m *importer) applyBatch(p *partition, entries []entry, at int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.state != Shadow {
-		return fmt.Errorf("it is %v, not a shadow", p.state)
+		return fmt.Errorf("it is %v, not a replica", p.state)
 	}
 	for i := range entries {
 		p.touch(entries[i].bucket) // so that the cache misses overlap

@@ -29,7 +29,7 @@ func (e *DeniedError) text() string {
 	case e.Why != "":
 		return text + ": " + e.Why
 	case e.Verdict.RetryAfter == Never:
-		return text + ": the hits never fit"
+		return text + ": the hits can never be allowed"
 	case e.Verdict.RetryAfter > 0:
 		return text + fmt.Sprintf(": again in %v", e.Verdict.RetryAfter)
 	}

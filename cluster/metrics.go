@@ -28,25 +28,25 @@ func newMetrics(n *Node) *metrics {
 	return &metrics{
 		node: n,
 		batchItems: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "weir_peer_batch_items", Help: "Items of the frames sent to peers.",
+			Name: "weir_peer_batch_items", Help: "Items per frame sent to a peer.",
 			Buckets: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10000},
 		}),
 		refundsUnsure: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "weir_refunds_unsure_total",
-			Help: "Takes that may stay counted although no verdict rests on them, as an answer or a refund was lost: too little may be admitted.",
+			Help: "Denied or failed requests that may still be counted, because an answer or a refund was lost. Too few hits may be admitted as a result.",
 		}),
 		queueItems:      desc("weir_peer_queue_items", "Charges that wait to be sent to a peer.", "peer"),
 		breakerState:    desc("weir_peer_breaker_state", "Whether the circuit breaker of a peer is open: 0 closed, 1 open.", "peer"),
 		policyConflicts: desc("weir_policy_conflicts", "Members that have other policies than this node at the same version."),
 		skew:            desc("weir_clock_skew_seconds", "By how much the clock of this node is ahead of the median of the members that answer it; negative if it is behind."),
-		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancels of other nodes that were repeated, or came after the answer to their take was forgotten."),
+		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancellations from other nodes that were ignored because they were repeated or came too late."),
 		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all members speak."),
 		repeated:        desc("weir_denials_repeated_total", "Checks that this node denied without asking their owner, which had just denied the same check."),
 		epoch:           desc("weir_table_epoch", "Epoch of the newest applied table."),
 		members:         desc("weir_members", "Members in the table's list, by state.", "state"),
-		buckets:         desc("weir_buckets", "Buckets of the rows this node owns."),
+		buckets:         desc("weir_buckets", "Buckets in the partitions that this node owns."),
 		bytes:           desc("weir_bucket_bytes", "Bytes of the memory for buckets, used or not."),
-		rights:          desc("weir_right_buckets", "Buckets counted on this node's rights while owners were out of reach."),
+		rights:          desc("weir_right_buckets", "Buckets counted on this node's share of a limit while their owners were unreachable."),
 	}
 }
 

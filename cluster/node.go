@@ -219,7 +219,7 @@ func (n *Node) Ready() error {
 		return errors.New("the cluster has no table yet")
 	}
 	if err := n.noLeader(); err != nil {
-		return fmt.Errorf("the table does not name this start of the node yet, and %w", err)
+		return fmt.Errorf("the table does not name this node's current process yet, and %w", err)
 	}
 	return fmt.Errorf("the table does not name this node yet: its log may be behind, or the leader %q does not see it", n.leader())
 }

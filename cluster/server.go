@@ -121,7 +121,7 @@ func (n *Node) atLeader(ctx context.Context, here func() error, there func(conte
 	id, _ := n.cfg.Proposer.Leader()
 	p := n.peer(id)
 	if md, ok := metadata.FromIncomingContext(ctx); p == nil || ok && len(md.Get(relayedKey)) > 0 {
-		return status.Errorf(codes.Unavailable, "%s does not lead; it takes %q for the leader", n.cfg.Self.ID, id)
+		return status.Errorf(codes.Unavailable, "%s does not lead; it believes that %q is the leader", n.cfg.Self.ID, id)
 	}
 	return there(metadata.AppendToOutgoingContext(ctx, relayedKey, "1"), p.Control())
 }

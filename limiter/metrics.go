@@ -88,21 +88,21 @@ func newMetrics(r prometheus.Registerer, policies func() *policy.Snapshot) *metr
 	}, []string{"domain", "policy"})
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "weir_check_duration_seconds",
-		Help:    "Time from requests read to verdicts ready, one observation a call of one or more checks; forwarded where an owner elsewhere was asked.",
+		Help:    "Time from reading a call's requests until its verdicts are ready, observed once per call; the path is forwarded if another node was asked.",
 		Buckets: []float64{1e-6, 2.5e-6, 1e-5, 2.5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2, 2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1},
 	}, []string{"path"})
 	m.local, m.forwarded = durations.WithLabelValues("local"), durations.WithLabelValues("forwarded")
 	degradedTotal := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_degraded_total",
-		Help: "Verdicts that something else than the full owner decided, by what; cold, those that rest on a supposed count; " +
-			"region, those that lack the latest hits of another region.",
+		Help: "Verdicts that the owner did not decide in the normal way, by reason; cold means that they use an assumed count, and " +
+			"region that they lack the latest hits of another region.",
 	}, []string{"reason"})
 	m.when = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_when_errors_total",
 		Help: "Conditions of policies (when) that could not be evaluated for a request, by domain; their policies did not match.",
 	}, []string{"domain"})
 	m.unavailable = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "weir_unavailable_total", Help: "Checks that were denied because no node could count them. They are no violations.",
+		Name: "weir_unavailable_total", Help: "Checks that were denied because no node could count them. They are not violations.",
 	})
 	for i, name := range degradedNames {
 		if name != "" {

@@ -33,7 +33,7 @@ func (s *series) addShadows(snapshot *policy.Snapshot, v *Verdict, t *tally) {
 }
 
 var limitDesc = prometheus.NewDesc("weir_policy_limit",
-	"The count of a limit as its policy has it: hits in a period, or permits.", []string{"domain", "policy", "limit"}, nil)
+	"The count of a limit as written in its policy: hits in a period, or permits.", []string{"domain", "policy", "limit"}, nil)
 
 // policyCounters collects the counters by policy, also those of policies that have met no check yet.
 type policyCounters struct {

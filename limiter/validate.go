@@ -28,7 +28,7 @@ func (c *checked) validate(r *Request) *Error {
 		return &Error{Code: InvalidArgument, Field: "hits", Message: fmt.Sprintf("%d is negative: give what the request costs; 0 means 1", r.Hits)}
 	}
 	if r.Inline != nil && !r.Inline.Overrides && len(r.Attributes) > 0 {
-		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request that brings its limit along has no attributes: no policy is asked"}
+		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request with an inline limit has no attributes: no policy is asked"}
 	}
 	if r.Intent != bucket.Ask && (r.Peek || r.Reserve) || r.Peek && r.Reserve {
 		return errExclusive

@@ -25,7 +25,7 @@ func Listen(addr string) (net.Listener, error) {
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode()&os.ModeSocket != 0 {
 		if conn, err := net.Dial("unix", path); err == nil {
-			return nil, errors.Join(fmt.Errorf("listen at %s: another process does", addr), conn.Close())
+			return nil, errors.Join(fmt.Errorf("listen at %s: another process listens there", addr), conn.Close())
 		}
 		if err := os.Remove(path); err != nil {
 			return nil, fmt.Errorf("replace an old socket: %w", err)

@@ -203,7 +203,7 @@ func (c *Config) validateWatch(bad func(flag, format string, args ...any)) {
 			if !bounds.IsName(name) {
 				bad(flag, "%.80q is not a name: use %s", name, bounds.NameRule)
 			} else if slices.Contains(all[:i], name) {
-				bad(flag, "%q stands twice: give it once", name)
+				bad(flag, "%q appears twice: give it once", name)
 			}
 		}
 	}

@@ -159,7 +159,7 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 		return nil, nil, nil, unusableLog(cfg.Dir, err)
 	}
 	if err := migrate.NameLogFormat(g.bolt); err != nil {
-		return nil, nil, nil, fmt.Errorf("note the format of raft's log %s: %w", path, err)
+		return nil, nil, nil, fmt.Errorf("record the format of raft's log %s: %w", path, err)
 	}
 	last, err := g.bolt.LastIndex()
 	if err == nil {

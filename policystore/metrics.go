@@ -10,7 +10,7 @@ var _ prometheus.Collector = (*Store)(nil)
 
 var (
 	versionDesc     = prometheus.NewDesc("weir_policy_version", "Policy version this node applies.", nil, nil)
-	raftStateDesc   = prometheus.NewDesc("weir_raft_state", "Whether raft is in a state here: 1 for the present one.", []string{"state"}, nil)
+	raftStateDesc   = prometheus.NewDesc("weir_raft_state", "Raft state of this node: 1 for the current state, else 0.", []string{"state"}, nil)
 	raftIndexDesc   = prometheus.NewDesc("weir_raft_index", "Newest entry of raft's log on this node that is written, known to be committed, or applied.", []string{"entry"}, nil)
 	contactDesc     = prometheus.NewDesc("weir_raft_leader_contact_seconds", "Time since raft's leader was heard; 0 at the leader, absent if it never was.", nil, nil)
 	diskDesc        = prometheus.NewDesc("weir_disk_writable", "Whether the disk of the data directory takes writes.", nil, nil)

@@ -32,7 +32,7 @@ func (s *Store) startVotes(fresh bool, mark *raftdisk.Mark) (func() raftnet.Trus
 		s.votes.Store(!fresh)
 	case fresh || !dir.Votes():
 		if err := dir.SetVotes(false); err != nil {
-			return nil, fmt.Errorf("note that the log began empty: %w", err)
+			return nil, fmt.Errorf("record that the log began empty: %w", err)
 		}
 		s.log.Info("raft's log began empty: this node does not vote before it has caught up or founded a cluster")
 	case mark.Restored():

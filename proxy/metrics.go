@@ -23,7 +23,7 @@ type metrics struct {
 // newMetrics returns metrics that are registered with r, unless that is nil.
 func newMetrics(r prometheus.Registerer) (*metrics, error) {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "weir_proxy_requests_total", Help: "Requests by what the limits made of them, and the class of their status.",
+		Name: "weir_proxy_requests_total", Help: "Requests by rate limit outcome and status class.",
 	}, []string{"outcome", "status"})
 	m := &metrics{
 		answer: prometheus.NewHistogram(prometheus.HistogramOpts{

@@ -21,19 +21,19 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	m := &metrics{
-		bytes: prometheus.NewCounter(prometheus.CounterOpts{Name: "weir_snapshot_bytes_total", Help: "Bytes of cold copies that this node stored."}),
+		bytes: prometheus.NewCounter(prometheus.CounterOpts{Name: "weir_snapshot_bytes_total", Help: "Bytes that this node wrote to the snapshot store."}),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "weir_snapshot_errors_total", Help: "Calls to the snapshot store that failed, by what was asked, and looks that found copies lost.",
+			Name: "weir_snapshot_errors_total", Help: "Failed calls to the snapshot store, by operation; lost counts the times that stored copies were found missing.",
 		}, []string{"op"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "weir_snapshot_refused_total", Help: "Partitions whose cold copy was not believed, by why.",
+			Name: "weir_snapshot_refused_total", Help: "Partitions whose snapshot was refused, by reason.",
 		}, []string{"why"}),
 	}
 	m.lag = prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "weir_snapshot_lag_seconds", Help: "Age of the oldest change that the snapshot store may lack.",
 	}, func() float64 { return m.lagging(time.Now()).Seconds() })
 	m.cold = prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "weir_cold_rows", Help: "Partitions that this node owns and whose earlier counts were lost, by what is known of them.",
+		Name: "weir_cold_rows", Help: "Partitions that this node owns and whose earlier counts were lost, by state: half (usage is assumed), replaying (a copy is being read).",
 		ConstLabels: prometheus.Labels{"state": "replaying"},
 	}, func() float64 { return float64(m.replaying.Load()) })
 	// An alert sees a counter rise only if the counter was there before.

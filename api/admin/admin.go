@@ -295,7 +295,7 @@ func changeError(ctx context.Context, err error) *limiter.Error {
 	case errors.Is(err, policystore.ErrAudit):
 		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}
 	case ctx.Err() != nil:
-		return &limiter.Error{Code: limiter.DeadlineExceeded, Message: "the deadline was over before the change was confirmed; it may still come into force: " + err.Error()}
+		return &limiter.Error{Code: limiter.DeadlineExceeded, Message: "the deadline passed before the change was confirmed; it may still come into force: " + err.Error()}
 	case errors.Is(err, policystore.ErrNoLeader), errors.Is(err, policystore.ErrNotLeader), errors.Is(err, policystore.ErrClosed), errors.Is(err, policystore.ErrLags),
 		errors.Is(err, context.DeadlineExceeded):
 		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}

@@ -180,7 +180,7 @@ func queryOf(r *http.Request, numbers, texts []string) (map[string]uint64, map[s
 	}
 	query, err := url.ParseQuery(raw)
 	if err != nil {
-		return nil, nil, &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("the query cannot be read: %v: part parameters by & and escape what is special in them", err)}
+		return nil, nil, &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("the query cannot be read: %v: separate parameters with & and escape special characters", err)}
 	}
 	gotNumbers, gotTexts := map[string]uint64{}, map[string]string{}
 	for name, values := range query {
@@ -214,7 +214,7 @@ func changeOf(r *http.Request) (*weirv1.ApplyPoliciesRequest, *limiter.Error) {
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery) // unlike Query it says what it cannot read: it may have been dry_run
 	if err != nil {
-		return bad("", "the query cannot be read: %v: part parameters by & and escape what is special in them", err)
+		return bad("", "the query cannot be read: %v: separate parameters with & and escape special characters", err)
 	}
 	for name, values := range query {
 		var err error

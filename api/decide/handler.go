@@ -76,7 +76,7 @@ func (x *exchange) release() {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, err := parse(r.URL.RawQuery, auth.CallerOf(r.Context()))
 	if err != nil {
-		h.log.Warn("a question to /v1/decide was refused: its query is wrong",
+		h.log.Warn("a request to /v1/decide was refused: its query is wrong",
 			"parameter", fmt.Sprintf("%.80s", err.Field), "error", err.Message)
 		problem.Write(w, err)
 		return
@@ -95,7 +95,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer x.release()
 	if odd := h.describe(x, q, r); odd != "" {
 		if odd == httpattr.NameHost {
-			h.log.Warn("a question to /v1/decide names different hosts and was refused: let the proxy send one",
+			h.log.Warn("a request to /v1/decide names different hosts and was refused: let the proxy send one",
 				"domain", q.domain)
 		}
 		q.refuse(w, odd)

@@ -25,7 +25,7 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 	clientField := httpsource.ClientField(q.sources)
 	for _, s := range q.sources {
 		if s.Ignored() {
-			h.log.Warn("a question to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name)
+			h.log.Warn("a request to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name)
 		}
 	}
 	peer := httpattr.Peer(r.RemoteAddr)
@@ -35,19 +35,19 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 			"caller", peer.String(), "field", clientField)
 	case httpattr.NamesClient(clientField, r.Header.Values(clientField)):
 	case clientField != httpsource.ForwardedFor || trusted && h.needs(q.domain, byAddress...):
-		h.log.Warn("a question to /v1/decide names no client, so it counts as the caller's address: "+
+		h.log.Warn("a request to /v1/decide names no client, so it counts as the caller's address: "+
 			"send the field, or name another with header.client_ip",
 			"domain", q.domain, "caller", peer.String(), "field", clientField)
 	}
 	namesAgent := func(s httpsource.Source) bool { return s.Name == httpattr.NameUserAgent || reserved.OfAgent(s.Name) }
 	if h.needs(q.domain, byAgent...) && !slices.ContainsFunc(q.sources, namesAgent) {
-		h.log.Warn("a question to /v1/decide has no user_agent, so agent.class is none: add header.user_agent=User-Agent",
+		h.log.Warn("a request to /v1/decide has no user_agent, so agent.class is none: add header.user_agent=User-Agent",
 			"domain", q.domain)
 	}
 	for _, name := range described {
 		has := slices.ContainsFunc(attributes, func(a policy.Attribute) bool { return a.Key == name })
 		if !has && h.needs(q.domain, name) {
-			h.log.Warn("a question to /v1/decide lacks an attribute that policies need: name its field with header.NAME",
+			h.log.Warn("a request to /v1/decide lacks an attribute that policies need: name its field with header.NAME",
 				"domain", q.domain, "attribute", name)
 		}
 	}

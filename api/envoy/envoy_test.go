@@ -347,7 +347,7 @@ func TestSettings(t *testing.T) {
 	if h := r.GetResponseHeadersToAdd(); len(h) != 3 || h[0].GetKey() != "RateLimit-Limit" || h[0].GetValue() != "15" || h[1].GetValue() != "0" || h[2].GetValue() != "2800" {
 		t.Errorf("header fields %v, want the limit of 15, 0 left and 2800 s", h)
 	}
-	want := `# HELP weir_envoy_hits_total Hits that Envoy asked for, by policy and state: total; within its limit, and near of these above 80 % of it; over, all of a refused request; shadow, that a shadow policy would have refused.
+	want := `# HELP weir_envoy_hits_total Hits that Envoy asked for, by policy and state: total, within (within the limit), near (within it, but above 80 % of it), over (all hits of a refused request), shadow (a shadow policy would have refused them).
 # TYPE weir_envoy_hits_total counter
 weir_envoy_hits_total{domain="edge",policy="fifteen",state="near"} 3
 weir_envoy_hits_total{domain="edge",policy="fifteen",state="over"} 1

@@ -38,7 +38,7 @@ type known struct {
 func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{hits: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_envoy_hits_total",
-		Help: "Hits that Envoy asked for, by policy and state: total; within its limit, and near of these above 80 % of it; over, all of a refused request; shadow, that a shadow policy would have refused.",
+		Help: "Hits that Envoy asked for, by policy and state: total, within (within the limit), near (within it, but above 80 % of it), over (all hits of a refused request), shadow (a shadow policy would have refused them).",
 	}, []string{"domain", "policy", "state"})}
 	m.current.Store(&known{})
 	if r != nil {

@@ -9,23 +9,23 @@ import (
 var _ prometheus.Collector = (*Plane)(nil)
 
 var (
-	rowsDesc = prometheus.NewDesc("weir_rows", "Partitions of this node, by what it is to them: owner, cut (stopped for a hand-over), replica, filling (its copy is not complete).", []string{"state"}, nil)
+	rowsDesc = prometheus.NewDesc("weir_rows", "Partitions of this node, by its role: owner, cut (paused for a hand-over), replica, filling (its copy is not complete).", []string{"state"}, nil)
 	// The state replaying of this metric is package snapshot's: name, help and labels must be alike.
-	coldDesc    = prometheus.NewDesc("weir_cold_rows", "Partitions that this node owns and whose earlier counts were lost, by what is known of them.", nil, prometheus.Labels{"state": "half"})
-	lagDesc     = prometheus.NewDesc("weir_replica_lag_seconds", "Replicas have every change that is older than this: what a crash of this node would lose. Logs above 256 entries may be 0.4 s older. 0 without replicas.", nil, nil)
+	coldDesc    = prometheus.NewDesc("weir_cold_rows", "Partitions that this node owns and whose earlier counts were lost, by state: half (usage is assumed), replaying (a copy is being read).", nil, prometheus.Labels{"state": "half"})
+	lagDesc     = prometheus.NewDesc("weir_replica_lag_seconds", "How far this node's replicas are behind; a crash of this node would lose the changes of this time. Sliding logs of more than 256 entries may be 0.4 s further behind. 0 without replicas.", nil, nil)
 	leaseDesc   = prometheus.NewDesc("weir_lease_seconds", "How long this node may still decide as an owner if the leader does not answer it again.", nil, nil)
-	movesDesc   = prometheus.NewDesc("weir_moves_total", "Partitions that changed their owner: handed_over by this node; taken warm, with all counts, cold, without, or new, as the first owner; taken_back, a hand-over that did not succeed; deposed, lost by force in spite of a lease, which must stay 0.", []string{"how"}, nil)
+	movesDesc   = prometheus.NewDesc("weir_moves_total", "Partitions that changed owner: handed_over (by this node), warm (taken over with all counts), cold (taken over without counts), new (this node is the first owner), taken_back (a hand-over failed), deposed (lost despite a valid lease; must stay 0).", []string{"how"}, nil)
 	unfitDesc   = prometheus.NewDesc("weir_member_unfit", "1 for each member that the leader gives no partitions, by the reason: returned, clock_off, clock_wrong, gray, fenced. Only the leader has it.", []string{"member", "why"}, nil)
-	refusedDesc = prometheus.NewDesc("weir_replication_refused_total", "What was refused between nodes: stream, one that this node ended because it was malformed, foreign or of an earlier process; flush and ack, one that was repeated or stale; copy, a partition that this node had to send again; memory, a copy that this node had no room for.", []string{"what"}, nil)
-	overlayDesc = prometheus.NewDesc("weir_overlay_buckets", "Buckets with hits that this node admitted on rights and that no owner has counted yet.", nil, nil)
-	chunksDesc  = prometheus.NewDesc("weir_heal_chunks_total", "Chunks of hits that were admitted on rights: delivered to an owner or resent by this node; malformed, of another node; no_room, refused for now because memory is full.", []string{"how"}, nil)
-	droppedDesc = prometheus.NewDesc("weir_heal_dropped_buckets_total", "Buckets whose hits on rights this node had no memory for as their owner.", nil, nil)
-	ignoredDesc = prometheus.NewDesc("weir_notes_ignored_total", "Loans, chunks and reports that were stale or repeated, or came from a node that is no member.", nil, nil)
+	refusedDesc = prometheus.NewDesc("weir_replication_refused_total", "Replication messages that were refused: stream (ended by this node because it was malformed, foreign or from an earlier process), flush and ack (repeated or stale), copy (this node had to send a partition again), memory (this node had no room for a copy).", []string{"what"}, nil)
+	overlayDesc = prometheus.NewDesc("weir_overlay_buckets", "Buckets with hits that this node admitted on its share of a limit and that no owner has counted yet.", nil, nil)
+	chunksDesc  = prometheus.NewDesc("weir_heal_chunks_total", "Chunks of hits that were admitted on a node's share of a limit: delivered (to an owner), resent (by this node), malformed (from another node), no_room (refused for now because memory is full).", []string{"how"}, nil)
+	droppedDesc = prometheus.NewDesc("weir_heal_dropped_buckets_total", "Buckets with hits admitted on shares that this node, as their owner, dropped for lack of memory.", nil, nil)
+	ignoredDesc = prometheus.NewDesc("weir_notes_ignored_total", "Loans, chunks and reports that were stale or repeated, or came from a node that is not a member.", nil, nil)
 	cutDesc     = prometheus.NewDesc("weir_longest_cut_seconds", "Longest time for which a partition was stopped here to be handed over.", nil, nil)
 )
 
 var recalledDesc = prometheus.NewDesc("weir_copies_taken_total",
-	"Copies that nodes handed in for cold partitions of this one: restored or refused.", []string{"result"}, nil)
+	"Copies that nodes sent for this node's cold partitions: restored or refused.", []string{"result"}, nil)
 
 // Describe implements prometheus.Collector.
 func (p *Plane) Describe(ch chan<- *prometheus.Desc) {

@@ -131,7 +131,7 @@ func (p *Plane) Finish(ctx context.Context) {
 // logUnfinished tells operators of the buckets and rows that Finish has waited for in vain.
 func (p *Plane) logUnfinished(unsent, expected int) {
 	if unsent > 0 {
-		p.log.Warn("hits that were admitted on rights are lost: no owner has counted them", "buckets", unsent)
+		p.log.Warn("hits that were admitted on this node's share are lost: no owner has counted them", "buckets", unsent)
 	}
 	if expected > 0 {
 		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)

@@ -191,7 +191,7 @@ func (d *Dir) MarkMigrated() error {
 		return nil
 	}
 	if err := d.save(d.meta.current()); err != nil {
-		return fmt.Errorf("data dir %s: note its format: %w", d.path, err)
+		return fmt.Errorf("data dir %s: record its format: %w", d.path, err)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (d *Dir) saveKeys(ids string) error {
 	next := d.meta
 	next.DataKeys, next.Refusal = ids, "release v0.2.0 cannot read this encrypted directory"
 	if err := d.save(next); err != nil {
-		return fmt.Errorf("data dir %s: note its data key: %w", d.path, err)
+		return fmt.Errorf("data dir %s: record its data key: %w", d.path, err)
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []s
 	if found == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("limits of %d clients of domain %s will change nothing then, as of %s", found, domain, first)}
+	return []string{fmt.Sprintf("limits of %d clients of domain %s will have no effect then, for example %s", found, domain, first)}
 }
 
 // recordPlan returns a change of records in a few lines.

@@ -178,7 +178,7 @@ func (j *judge) apply(ctx context.Context, c *incident, o *order) *limiter.Error
 	own, _, _ := j.running(o.ID, c.GetDomain())
 	switch {
 	case c.GetState() != Open:
-		return refusal("incident %s is over, so there is nothing to answer", o.ID)
+		return refusal("incident %s is over, so there is nothing to respond to", o.ID)
 	case j.cfg.Policies().Respond(c.GetDomain()) == document.RespondOff:
 		return refusal("domain %s has respond: off: change that in its document first", c.GetDomain())
 	case c.GetProposal() == nil:
@@ -231,7 +231,7 @@ func (j *judge) dismiss(ctx context.Context, c *incident, o *order) *limiter.Err
 			d.quiet = append(d.quiet, q)
 		}
 		c.State, c.found, j.quiet[o.ID] = Dismissed, nil, q.until
-		j.cfg.Logger.Info("incident called false", "incident", o.ID, "domain", c.GetDomain())
+		j.cfg.Logger.Info("incident dismissed as a false alarm", "incident", o.ID, "domain", c.GetDomain())
 		return nil
 	}))
 }

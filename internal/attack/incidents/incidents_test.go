@@ -389,7 +389,7 @@ func TestDomainWithoutRoomIsLoggedOnce(t *testing.T) {
 			}
 			r.rounds(t, 1)
 		}
-		if log := r.log.String(); strings.Count(log, "not judged") != 1 || !strings.Contains(log, "domain=made-up-8") {
+		if log := r.log.String(); strings.Count(log, "not evaluated") != 1 || !strings.Contains(log, "domain=made-up-8") {
 			t.Errorf("the log is %q, want one warning of the ninth domain", log)
 		}
 	})

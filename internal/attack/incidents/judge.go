@@ -162,7 +162,7 @@ func (j *judge) detect(ctx context.Context, events map[string][]detect.Event) (r
 		}
 		found, err := j.step(ctx, name, d, events[name])
 		if err != nil && ctx.Err() == nil {
-			j.cfg.Logger.Error("the checks of a domain were not judged for attacks", "domain", name, "err", err)
+			j.cfg.Logger.Error("the checks of a domain were not evaluated for attacks", "domain", name, "err", err)
 		}
 		for i := range found {
 			raised = j.note(name, &found[i]) || raised

@@ -36,7 +36,7 @@ func (t *Tracker) register() {
 	})}
 	for _, severity := range severities {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "weir_incidents_open", Help: "Incidents that go on; 0 at all nodes but the leader.",
+			Name: "weir_incidents_open", Help: "Open incidents; 0 at all nodes but the leader.",
 			ConstLabels: prometheus.Labels{"severity": severity},
 		}, func() float64 { return t.open(severity) }))
 	}

@@ -26,7 +26,7 @@ var labels = [...]string{
 	Queue: "queue",
 }
 
-var desc = prometheus.NewDesc("weir_shed_total", "Work that the node refused for overload, by the bound that it met.",
+var desc = prometheus.NewDesc("weir_shed_total", "Work that the node refused for overload, by the limit that was reached.",
 	[]string{"where"}, nil)
 
 // Counts are the refusals at each place. The zero Counts is ready, and the nil Counts counts nothing.

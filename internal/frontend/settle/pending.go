@@ -27,7 +27,7 @@ const (
 
 // NoLeader says why a node knows no leader. One of an earlier release gives no reason.
 func NoLeader(r *weirv1.ListMembersResponse) string {
-	return "no leader: " + cmp.Or(r.GetQuorumWarning(), "policies and table stand still until most voters see each other")
+	return "no leader: " + cmp.Or(r.GetQuorumWarning(), "policies and the partition table cannot change until most voters see each other")
 }
 
 // CountUp returns how many members of a table are up.

@@ -23,7 +23,7 @@ import (
 func (s *Service) readQuery(r *http.Request, in proto.Message, others ...string) (url.Values, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, watch.Invalid("", "the query cannot be read: %v: part parameters by & and escape what is special in them", err)
+		return nil, watch.Invalid("", "the query cannot be read: %v: separate parameters with & and escape special characters", err)
 	}
 	m := in.ProtoReflect()
 	fields := m.Descriptor().Fields()

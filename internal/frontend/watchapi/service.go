@@ -85,7 +85,7 @@ func (s *Service) Label(attribute, value string) string {
 	return s.cfg.Namer.Value(s.cfg.Policies(), attribute, value)
 }
 
-var errOff = &limiter.Error{Code: problem.Conflict, Message: "this node notes no usage or violations: start it without --watch=false"}
+var errOff = &limiter.Error{Code: problem.Conflict, Message: "this node records no usage or violations: start it without --watch=false"}
 
 // answer has a part answer a question when its turn has come.
 func answer[Q, A any](ctx context.Context, s *Service, in Q, part func(context.Context, Q) (A, error)) (none A, _ error) {

@@ -42,7 +42,7 @@ type Change struct {
 var (
 	ErrInvalid  = errors.New("the change is malformed")
 	ErrNotFound = errors.New("there is no such principal or key")
-	ErrConflict = errors.New("the change does not fit the principals as they are")
+	ErrConflict = errors.New("the change conflicts with the current principals")
 )
 
 // A refusal says in its own words why a change is not made.

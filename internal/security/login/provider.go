@@ -25,7 +25,7 @@ const (
 
 var (
 	errNoKeys    = errors.New("the provider's keys cannot be read")
-	errSignature = errors.New("no key of the provider fits the signature")
+	errSignature = errors.New("no key of the provider matches the signature")
 )
 
 // A provider holds the public keys of an OpenID provider. The library's RemoteKeySet is not used because it

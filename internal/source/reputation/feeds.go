@@ -82,7 +82,7 @@ func ReadFeeds(path string) ([]Feed, error) {
 	for _, item := range items {
 		f, err := feedOf(item, filepath.Dir(path))
 		if err == nil && slices.ContainsFunc(all, func(o Feed) bool { return o.domain == f.domain && o.list == f.list }) {
-			err = fmt.Errorf("list %s of domain %s stands twice: give each feed its own", f.list, f.domain)
+			err = fmt.Errorf("list %s of domain %s appears twice: give each feed its own", f.list, f.domain)
 		}
 		if all = append(all, f); err != nil {
 			errs = append(errs, fmt.Errorf("%s:%d: %w", path, strictyaml.TokenOf(item).Position.Line, err))

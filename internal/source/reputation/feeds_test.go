@@ -54,7 +54,7 @@ func TestWrongFeeds(t *testing.T) {
 		named + "file: f, action: deny":                   "none, allow, block",
 		named + "file: f, min_entries: 0":                 "from 1 to",
 		named + "file: f, maxage: 1d":                     "unknown field",
-		named + "file: f}\n  - {" + named + "file: other": ":3: list l of domain d stands twice",
+		named + "file: f}\n  - {" + named + "file: other": ":3: list l of domain d appears twice",
 		named + "file: f}\nother: {":                      "want one field",
 	} {
 		_, err := ReadFeeds(write(t, t.TempDir(), "feeds.yaml", "feeds:\n  - {"+fields+"}\n"))

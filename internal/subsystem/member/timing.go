@@ -20,7 +20,7 @@ func (m *Member) followClock(c follower) {
 		m.cfg.Log.Warn("the machine's clock was set forward: windows follow once most members agree, or if it stays so",
 			"by", by.Round(time.Millisecond), "after", clock.Confirmed)
 	} else if by < 0 {
-		m.cfg.Log.Warn("the machine's clock was set back: time passes at half speed until windows fit again",
+		m.cfg.Log.Warn("the machine's clock was set back: time passes at half speed until windows match the clock again",
 			"by", (-by).Round(time.Millisecond))
 	}
 }
@@ -28,6 +28,6 @@ func (m *Member) followClock(c follower) {
 // followDistance tells raft the round trip between the nodes.
 func (m *Member) followDistance() {
 	if err := m.Store.SetRoundTrip(m.Cluster.RoundTrip()); err != nil {
-		m.cfg.Log.Warn("elections do not follow the round trip between the nodes", "err", err)
+		m.cfg.Log.Warn("cannot adapt the election timeout to the round trip between the nodes", "err", err)
 	}
 }

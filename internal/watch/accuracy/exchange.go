@@ -99,7 +99,7 @@ func (b *book) turn(q *question, now int64, most int) (answer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.yieldsLocked(q.Judge, now) {
-		return answer{}, fmt.Errorf("%s is the judge", b.judge)
+		return answer{}, fmt.Errorf("%s is the node that evaluates accuracy", b.judge)
 	}
 	a := answer{Whole: b.judge == q.Judge && b.token == q.Last, Now: now}
 	b.judge, b.token, b.asked = q.Judge, q.Token, now

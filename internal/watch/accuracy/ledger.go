@@ -46,13 +46,13 @@ type ledger struct {
 
 func newLedger(metrics prometheus.Registerer) *ledger {
 	judged := prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "weir_accuracy_judged_total", Help: "Checks of sampled keys that the oracle has judged, at all nodes.",
+		Name: "weir_accuracy_judged_total", Help: "Checks of sampled keys that were evaluated for accuracy, at all nodes.",
 	})
 	wrong := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "weir_accuracy_wrong_total", Help: "Judged checks that were admitted (over) or denied (under) wrongly.",
+		Name: "weir_accuracy_wrong_total", Help: "Evaluated checks that were admitted (over) or denied (under) wrongly.",
 	}, []string{"kind"})
 	leftOut := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "weir_accuracy_left_out_total", Help: "Checks of sampled keys that could not be judged.",
+		Name: "weir_accuracy_left_out_total", Help: "Checks of sampled keys that could not be evaluated.",
 	}, []string{"reason"})
 	metrics.MustRegister(judged, wrong, leftOut)
 	l := &ledger{

@@ -104,7 +104,7 @@ func (a *Alerter) learn(read func([]byte) error, s *state) {
 		return
 	}
 	if err := read(s.Told); err != nil {
-		a.cfg.Logger.Warn("notifications of another judge may be repeated", "judge", s.Judge, "err", err)
+		a.cfg.Logger.Warn("notifications that another node has sent may be repeated", "judge", s.Judge, "err", err)
 	}
 }
 

@@ -66,7 +66,7 @@ func ReadReceivers(path string) ([]Receiver, error) {
 	for _, item := range items {
 		r, err := receiverOf(item, filepath.Dir(path))
 		if err == nil && slices.ContainsFunc(all, func(other Receiver) bool { return other.Name == r.Name }) {
-			err = fmt.Errorf("name %q stands twice: give each receiver its own", r.Name)
+			err = fmt.Errorf("name %q appears twice: give each receiver its own", r.Name)
 		}
 		if all = append(all, r); err != nil {
 			errs = append(errs, fmt.Errorf("%s:%d: %w", path, strictyaml.TokenOf(item).Position.Line, err))

@@ -50,7 +50,7 @@ func TestBadReceivers(t *testing.T) {
 		good + "  - {type: mail}":    ":3: type \"mail\" is not one of",
 		good + "  - {tipe: slack}":   "unknown field \"tipe\"",
 		good + "  - {type: [slack]}": "type needs a text",
-		good + "  - {type: slack, url: 'https://b.example'}":                         "stands twice",
+		good + "  - {type: slack, url: 'https://b.example'}":                         "appears twice",
 		good + "  - {type: webhook, url: a.example/s3cret}":                          "url is missing or no address",
 		good + "  - {type: webhook, url: 'https://a.example', secret: s3cret}":       "at least 16 bytes",
 		good + "  - {type: webhook, url: 'https://a.example', secret: whsec_s3cret}": "no base64",

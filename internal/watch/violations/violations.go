@@ -43,7 +43,7 @@ type Tracker struct {
 // New returns a Tracker. owner returns the node that owns a key.
 func New(cfg watch.Config, owner func(bucket.Hash) string) *Tracker {
 	dropped := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "weir_violations_dropped_total", Help: "Episodes and events that gave way to stay within watch_memory.",
+		Name: "weir_violations_dropped_total", Help: "Violations and events that were evicted to stay within watch_memory.",
 	}, []string{"where"})
 	if err := cfg.Metrics.Register(dropped); err != nil {
 		cfg.Logger.Warn("dropped violations are missing from the metrics", "err", err)
