@@ -97,7 +97,6 @@ ahead: ahead-download ahead-build ## download and compile what the steps of .ci/
 ahead-download:
 	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
 ahead-build:
-	-$(GO) list -export -test -deps ./... >/dev/null
 	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
 	-CGO_ENABLED=1 $(GO) list -race -export -test -deps $$($(RACE_OTHERS)) >/dev/null
 	-CGO_ENABLED=1 $(GO) list -race -export -test -deps -tags slow $(RACE_CLUSTERS) >/dev/null
@@ -166,8 +165,8 @@ docs-test: ## run the tutorial and the commands of the docs with the real binary
 	$(GO) test ./internal/test/repo -count=1 -args -commands
 
 .PHONY: examples-test
-examples-test: ## run the example middleware for Python and Node.js against a real node
-	$(GO) test -tags slow ./internal/test/examples
+examples-test: ## run the example middleware and the configurations of nginx, Caddy and HAProxy against real nodes
+	$(GO) test -tags slow -p 1 ./deploy/examples ./examples/http ./internal/test/examples
 
 .PHONY: sdk
 sdk: ## the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs
@@ -210,8 +209,8 @@ bench-protocol: build ## what replication and leases cost, on against off, and w
 
 .PHONY: bench-proxies
 bench-proxies: ## what limits cost before a service, beside nginx (see deploy/examples/fetch.sh)
-	$(GO) test ./deploy/examples -run='^$$' -bench=Proxies/.*/many -benchtime=20000x
-	$(GO) test ./deploy/examples -run='^$$' -bench=Proxies/.*/paced -benchtime=8000x
+	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies/.*/many -benchtime=20000x
+	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies/.*/paced -benchtime=8000x
 
 .PHONY: bench-cluster
 bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir measures that binary in turns

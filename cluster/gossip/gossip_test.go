@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) {
 	timers.Halve()
-	suite.Main(m)
+	suite.MainLight(m)
 }
 
 // testGossip is a gossip of a test.

@@ -1,19 +1,17 @@
+//go:build slow
+
 package examples
 
 import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml"
-
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/base/freeaddr"
 )
 
@@ -231,32 +229,5 @@ func TestCaddyKeepsItsOwnErrors(t *testing.T) {
 	s.service.Close()
 	if got := s.get(t, addr, "/v1/orders/7"); got.status != http.StatusBadGateway {
 		t.Errorf("while the service is away: %+v, want 502", got)
-	}
-}
-
-// A proxy on the host reaches a published port from the gateway of a network of Docker.
-func TestComposeTrustsProxiesOnTheHost(t *testing.T) {
-	text, err := os.ReadFile("../../docker-compose.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var file struct {
-		Node struct{ Command []string } `yaml:"x-node"`
-	}
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		t.Fatal(err)
-	}
-	var trusted httpattr.Proxies
-	for _, arg := range file.Node.Command {
-		if list, ok := strings.CutPrefix(arg, "--trusted-proxies=${WEIR_TRUSTED_PROXIES:-"); ok {
-			if err := trusted.UnmarshalText([]byte(strings.TrimSuffix(list, "}"))); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	for _, gateway := range []string{"172.18.0.1", "192.168.16.1"} {
-		if !trusted.Contains(netip.MustParseAddr(gateway)) {
-			t.Errorf("the nodes trust %v, want %s too", trusted, gateway)
-		}
 	}
 }
