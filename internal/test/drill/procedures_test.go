@@ -34,16 +34,17 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{t: t, etc: volume.InMemory(t), backups: volume.InMemory(t), machines: map[string]*node{}}
+	must(t, os.Mkdir(filepath.Join(s.etc, "keys"), 0o700))
 	for i, n := range newCluster(t, 9, "--bootstrap-expect", "3", "--auth", "on") {
 		n.ID = string(rune('a' + i))
 		s.machines[n.ID] = n
 		if i == 0 {
 			s.run(n, "weir cert ca --dir /etc/weir")
-			s.run(n, "weir cert key /etc/weir/data.key")
+			s.run(n, "weir cert key /etc/weir/keys/data.key")
 		}
 		s.run(n, "weir cert node --dir /etc/weir --host localhost --node-id "+n.ID)
 		n.Args = append(n.Args, s.words(n, fmt.Sprintf("--tls-ca /etc/weir/ca.crt --tls-cert /etc/weir/%s.crt --tls-key /etc/weir/%[1]s.key "+
-			"--gossip-keys /etc/weir/gossip.keys --data-key /etc/weir/data.key", n.ID))...)
+			"--gossip-keys /etc/weir/gossip.keys --data-key /etc/weir/keys/data.key", n.ID))...)
 	}
 	return s
 }
