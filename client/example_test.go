@@ -102,7 +102,7 @@ func ExampleClient_Check() {
 		time.Sleep(v.Wait) // a leaky bucket's; 0 for all others
 		log.Printf("%d of %d left", v.Remaining, v.Limit)
 	case v.RetryAfter == client.Never:
-		log.Printf("5 hits never fit into %s/%s", v.Policy, v.LimitName)
+		log.Printf("5 hits are never allowed by %s/%s", v.Policy, v.LimitName)
 	default:
 		log.Printf("denied by %s/%s: again in %v", v.Policy, v.LimitName, v.RetryAfter)
 	}
