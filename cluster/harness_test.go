@@ -23,7 +23,7 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-func TestMain(m *testing.M) { suite.MainLight(m) }
+func TestMain(m *testing.M) { suite.Main(m) }
 
 // patience bounds every wait; a test that runs into it has failed.
 const patience = 20 * time.Second

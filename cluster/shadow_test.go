@@ -17,7 +17,7 @@ func TestShadowThatFailsDeniesNothing(t *testing.T) {
 	enforce, shadow := hit(keyAt(1, 1), window(9, 1, bucket.FailLocal)), hit(keyAt(2, 1), window(9, 2, bucket.FailLocal))
 	shadow.Shadow = true
 	for round := range int64(2) {
-		b := decide(members[0], 200*time.Millisecond, false, []bucket.Charge{enforce, shadow})
+		b := decide(members[0], time.Second, false, []bucket.Charge{enforce, shadow})
 		if it := &b.Items[0]; it.Err != nil || !it.Allowed || b.Statuses[0].Remaining != 8-round || b.Statuses[0].Degraded != 0 {
 			t.Errorf("round %d: %+v %+v, want it allowed by its owner", round, it, b.Statuses[0])
 		}

@@ -77,7 +77,6 @@ func TestRowsCountFromTheStart(t *testing.T) {
 // While the queue to one owner is full, items of other owners are decided exactly, and their
 // circuit breakers stay closed.
 func TestFullQueueDelaysNoOtherOwner(t *testing.T) {
-	t.Parallel()
 	members := startMembers(t, 2)
 	withFullQueue(t, members, func(p int) int { return 1 + p%2 })
 	rule := window(100, 1, bucket.FailLocal)

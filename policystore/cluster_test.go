@@ -28,7 +28,7 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-func TestMain(m *testing.M) { suite.MainLight(m) }
+func TestMain(m *testing.M) { suite.Main(m) }
 
 const long = 20 * time.Second // bounds every wait; a test that runs into it has failed
 

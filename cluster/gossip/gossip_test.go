@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) {
 	timers.Halve()
-	suite.MainLight(m)
+	suite.Main(m)
 }
 
 // testGossip is a gossip of a test.

@@ -12,20 +12,13 @@ import (
 	"go.uber.org/goleak"
 )
 
-// How many parallel tests run at a time, also on a machine with fewer processors.
-const (
-	// atOnce is for tests of whole nodes. With more of them on two busy cores, nodes miss each other's pings.
-	atOnce = 6
-	// lightAtOnce is for tests of a node's parts, which need little processor time.
-	lightAtOnce = 16
-)
+// atOnce is how many parallel tests run at a time, also on a machine with fewer processors.
+const atOnce = 6
 
 // Overlap lets more tests run in parallel than the machine has processors, unless the command line sets -parallel.
 // A TestMain calls it before the flags are parsed.
-func Overlap() { overlap(atOnce) }
-
-func overlap(tests int) {
-	if err := flag.Set("test.parallel", strconv.Itoa(max(tests, runtime.GOMAXPROCS(0)))); err != nil {
+func Overlap() {
+	if err := flag.Set("test.parallel", strconv.Itoa(max(atOnce, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
 }
@@ -39,13 +32,8 @@ func CollectLess() {
 }
 
 // Main calls [Overlap], runs the tests and exits. It fails if they leave a goroutine behind.
-func Main(m *testing.M) { run(m, atOnce) }
-
-// MainLight is [Main] for tests that need little processor time. It runs more of them at a time.
-func MainLight(m *testing.M) { run(m, lightAtOnce) }
-
-func run(m *testing.M, tests int) {
-	overlap(tests)
+func Main(m *testing.M) {
+	Overlap()
 	// memberlist does not wait for a probe that is under way when it is shut down. The probe ends by itself.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
