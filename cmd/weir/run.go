@@ -8,7 +8,6 @@ import (
 	"os"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -107,6 +106,9 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 	var c cli
 	file, env := &settings.File{}, &environment{}
 	parser, err := newParser(ctx, &c, s, file, env, withoutOtherCommands(args))
+	if err == nil && len(settings.UnknownVariables(os.Environ(), parser.Model.Node)) > 0 {
+		parser, err = newParser(ctx, &c, s, file, env) // the variable may belong to a command that was left out
+	}
 	if err != nil {
 		return fmt.Errorf("command line: %w", err)
 	}
@@ -152,11 +154,10 @@ func newParser(ctx context.Context, c *cli, s *console.Streams, file *settings.F
 }
 
 // withoutOtherCommands leaves the commands that args do not name out of the parser, because building all of them
-// takes longer than most commands run. serve always stays, since its flags define the settings file. Completion and
-// the search for misspelled WEIR_ variables need every command.
+// takes longer than most commands run. serve always stays, since its flags define the settings file. Completion
+// needs every command.
 func withoutOtherCommands(args []string) kong.Option {
-	needsAll := func(v string) bool { return strings.HasPrefix(v, "WEIR_") || strings.HasPrefix(v, "COMP_LINE=") }
-	if len(args) == 0 || slices.ContainsFunc(os.Environ(), needsAll) {
+	if len(args) == 0 || os.Getenv("COMP_LINE") != "" {
 		return kong.IgnoreFields()
 	}
 	var others []string

@@ -327,6 +327,13 @@ func TestParserHasTheCommandsThatALineNeeds(t *testing.T) {
 			t.Errorf("the parser for %s has %v, want all commands", first, got)
 		}
 	}
+	t.Setenv("WEIR_ADDR", "127.0.0.1:1") // neither version nor serve reads it
+	if got := commands("version"); len(got) != 2 {
+		t.Errorf("with WEIR_ADDR, the parser for version has %v, want that command and serve", got)
+	}
+	if r := weir(t, "version").want(t, exitOK); r.err != "" {
+		t.Errorf("with WEIR_ADDR, weir version warns: %s", r.err)
+	}
 	t.Setenv("WEIR_ADR", "x")
 	weir(t, "version").want(t, exitOK, "did you mean WEIR_ADDR")
 }
