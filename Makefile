@@ -76,16 +76,16 @@ RACE_CLUSTERS := ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples
 RACE_NONE := /internal/test/(repo|monitoring|browser|drill|release)$$
 RACE_SKIP := TestSurface|TestHelp
 
-# Commands that list the packages to test, without the pure ones.
+# Commands that list the packages to test, without the pure ones. RACE_WITHOUT leaves out entries of RACE_CLUSTERS.
 NOT_PURE    = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket')"
 RACE_SERIAL = $(GO) list $(filter-out $(RACE_WITHOUT),$(RACE_CLUSTERS)) | $(NOT_PURE)
-RACE_OTHERS = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(RACE_SERIAL))" | grep -vE '$(RACE_NONE)'
+RACE_OTHERS = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_CLUSTERS))" | grep -vE '$(RACE_NONE)'
 
 .PHONY: race
 race: export CGO_ENABLED = 1
 race: export GOGC = 100
 race: export GORACE = atexit_sleep_ms=0
-race: ## tests with the race detector of all packages that start goroutines, but RACE_WITHOUT; needs a C compiler
+race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
 	@$(GO) test -race -vet=off $$($(RACE_OTHERS))
 	@$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$($(RACE_SERIAL) | grep -vE '/node$$')
 	@$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node -args -mistakes=2
