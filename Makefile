@@ -38,20 +38,27 @@ always:
 
 .DEFAULT_GOAL := help
 
+# The comment behind a target begins with one of these groups, under which `make help` lists it.
+HELP_GROUPS := Build Source Tests Faults Integrations Measurements Releases
+
 .PHONY: help
-help: ## list the targets
-	@grep -hE '^[a-z][a-z-]*:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | while IFS="$$(printf '\t')" read -r t d; do printf '  make %-14s %s\n' "$$t" "$$d"; done
+help: ## Build: list the targets
+	@for group in $(HELP_GROUPS); do \
+	  printf '\n%s\n' "$$group"; \
+	  sed -n "s/^\([a-z][a-z-]*\):.*## $$group: /\1 /p" $(MAKEFILE_LIST) | \
+	    while read -r target what; do printf '  make %-16s %s\n' "$$target" "$$what"; done; \
+	done
 
 .PHONY: build
-build: ## build the static binary: bin/weir
+build: ## Build: build the static binary: bin/weir
 	CGO_ENABLED=0 $(GO) build -o bin/weir ./cmd/weir
 
 .PHONY: demo
-demo: ## three nodes on loopback, real traffic, and the count against the exact answer
+demo: ## Build: three nodes on loopback, real traffic, and the count against the exact answer
 	$(GO) run ./cmd/weir demo
 
 .PHONY: run
-run: build ## run one node with sample policies, and say what to try next
+run: build ## Build: run one node with sample policies, and say what to try next
 	@echo 'one node with sample policies; in another terminal try:'
 	@echo
 	@echo '    bin/weir check demo user=alice path=/login'
@@ -59,7 +66,7 @@ run: build ## run one node with sample policies, and say what to try next
 	bin/weir serve
 
 .PHONY: test
-test: ## all tests, with the race detector where a C compiler is found
+test: ## Tests: all tests, with the race detector where a C compiler is found
 ifeq ($(CC_FOUND),)
 	@echo 'no C compiler found, which the race detector needs (cgo): testing without it'
 endif
@@ -85,7 +92,7 @@ RACE_OTHERS = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_C
 race: export CGO_ENABLED = 1
 race: export GOGC = 100
 race: export GORACE = atexit_sleep_ms=0
-race: ## tests with the race detector of all packages that start goroutines; needs a C compiler
+race: ## Tests: tests with the race detector of all packages that start goroutines; needs a C compiler
 	@$(GO) test -race -vet=off $$($(RACE_OTHERS))
 	@$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$($(RACE_SERIAL) | grep -vE '/node$$')
 	@$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node -args -mistakes=2
@@ -93,7 +100,7 @@ race: ## tests with the race detector of all packages that start goroutines; nee
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.
 .PHONY: ahead ahead-download ahead-build
-ahead: ahead-download ahead-build ## download and compile what the steps of .ci/run need
+ahead: ahead-download ahead-build ## Tests: download and compile what the steps of .ci/run need
 ahead-download:
 	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
 ahead-build:
@@ -107,147 +114,145 @@ SEEDS        ?= 20
 REGION_SEEDS ?= 2
 
 .PHONY: sim
-sim: ## the protocol in virtual time: SEEDS (20) seeds of each kind of run, and every rule broken once
+sim: ## Faults: the protocol in virtual time: SEEDS (20) seeds of each kind of run, and every rule broken once
 	$(GO) test ./chaos/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
 
 SCENARIO ?=
 DRIVER   ?= proc
 
 .PHONY: chaos
-chaos: ## real processes that are killed, stopped and cut off, judged by an oracle: SCENARIO=13 or all, DRIVER=compose in containers
+chaos: ## Faults: real processes that are killed, stopped and cut off, judged by an oracle: SCENARIO=13 or all, DRIVER=compose in containers
 	$(GO) run ./chaos -run='$(SCENARIO)' -driver='$(DRIVER)'
 
 .PHONY: chaos-smoke
-chaos-smoke: ## the same, briefly: a kill, two nodes cut off, a rolling restart; fails only for bounds that hold at any speed
+chaos-smoke: ## Faults: the same, briefly: a kill, two nodes cut off, a rolling restart; fails only for bounds that hold at any speed
 	$(GO) run ./chaos -short -firm -rate=200 -run=1,4,13
 
 DRILL ?=
 
 .PHONY: drills
-drills: ## total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
+drills: ## Faults: total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
 	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
-KEYS ?= 1000000
-
 .PHONY: drill-keys
-drill-keys: build ## restart and move KEYS keys on three nodes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(KEYS)
+drill-keys: build ## Faults: restart and move KEYS (1000000) keys on three nodes
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(or $(KEYS),1000000)
 
 .PHONY: drill-regions
-drill-regions: build ## three regions of real processes: accuracy, a cut with rolling restarts, and cost; takes ten minutes
+drill-regions: build ## Faults: three regions of real processes: accuracy, a cut with rolling restarts, and cost; takes ten minutes
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestRegions$(DRILL)' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -regions
 
 TURNS ?= 320
 
 .PHONY: bench-snapshots
-bench-snapshots: build ## what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
+bench-snapshots: build ## Measurements: what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
 	$(GO) test -tags slow ./internal/test/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
 
 MISTAKES ?= 20
 SEED     ?= 0
 
 .PHONY: mistakes
-mistakes: ## two clusters of the same ids, and 20 random operator mistakes
+mistakes: ## Faults: two clusters of the same ids, and 20 random operator mistakes
 	$(GO) test ./node/ -run TestMistakes -v -args -mistakes=$(MISTAKES) -mistakes-seed=$(SEED)
 
 .PHONY: browser
-browser: ## the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some
+browser: ## Tests: the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some
 	$(GO) test -tags slow ./internal/test/browser -count=1 -v -run='$(RUN)' -args -browser
 
 .PHONY: frameworks
-frameworks: ## test the examples for chi, gin, echo, fiber and connect, a module of their own
+frameworks: ## Integrations: test the examples for chi, gin, echo, fiber and connect, a module of their own
 	cd examples/frameworks && $(GO) test .
 
 .PHONY: docs-test
-docs-test: ## run the tutorial and the commands of the docs with the real binary
+docs-test: ## Tests: run the tutorial and the commands of the docs with the real binary
 	$(GO) test ./internal/test/repo -count=1 -args -commands
 
 .PHONY: examples-test
-examples-test: ## run the example middleware and the configurations of nginx, Caddy and HAProxy against real nodes
+examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy and HAProxy against real nodes
 	$(GO) test -tags slow -p 1 ./deploy/examples ./examples/http ./internal/test/examples
 
 .PHONY: sdk
-sdk: ## the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs
+sdk: ## Releases: the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs
 	sdk/build.sh dist/sdk
 
 .PHONY: sdk-test
-sdk-test: build ## install both packages, and run applications with them against real nodes; RUN=flask for some
+sdk-test: build ## Integrations: install both packages, and run applications with them against real nodes; RUN=flask for some
 	GO='$(GO)' sdk/test/run.sh -k '$(RUN)'
 
 .PHONY: bench-sdk
-bench-sdk: build ## a check from Python and Node.js beside INCR of redis-server
+bench-sdk: build ## Measurements: a check from Python and Node.js beside INCR of redis-server
 	GO='$(GO)' sdk/test/run.sh bench
 
 .PHONY: gubernator
-gubernator: ## Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
+gubernator: ## Integrations: Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
 	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -count=1 -v -run='$(RUN)' . -args $(FLAGS)
 
 .PHONY: schemas
-schemas: ## check the examples for Envoy and Istio against Envoy's types, and a node against the OpenAPI description
+schemas: ## Integrations: check the examples for Envoy and Istio against Envoy's types, and a node against the OpenAPI description
 	cd internal/test/schemas && $(GO) test -count=1 .
 
 .PHONY: helm-test
-helm-test: $(TOOLS)/helm ## lint, render and package the chart with helm, and decode it and its examples strictly
+helm-test: $(TOOLS)/helm ## Integrations: lint, render and package the chart with helm, and decode it and its examples strictly
 	$(TOOLS)/helm version --short
 	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 .
 
 .PHONY: helm-docker
-helm-docker: image ## the chart's containers under Docker, as root: updates, scaling, all pods killed; RUN=Sidecar for some
+helm-docker: image ## Integrations: the chart's containers under Docker, as root: updates, scaling, all pods killed; RUN=Sidecar for some
 	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 -v -timeout=30m -run='Docker$(RUN)' . -args -image='$(IMAGE)'
 
 .PHONY: cover
-cover: ## test coverage by function, and coverage.out for `go tool cover -html`
+cover: ## Tests: test coverage by function, and coverage.out for `go tool cover -html`
 	$(GO) test -tags slow -coverprofile=coverage.out -coverpkg=./... $(PKG)
 	$(GO) tool cover -func=coverage.out
 
 .PHONY: bench-protocol
-bench-protocol: build ## what replication and leases cost, on against off, and what an idle node costs
+bench-protocol: build ## Measurements: what replication and leases cost, on against off, and what an idle node costs
 	$(GO) test ./chaos -run='^$$' -bench=Protocol -benchtime=5x -timeout=30m
 	$(GO) test ./chaos -run='^$$' -bench=Idle -benchtime=7x -args -weir='$(CURDIR)/bin/weir'
 
 .PHONY: bench-proxies
-bench-proxies: ## what limits cost before a service, beside nginx (see deploy/examples/fetch.sh)
+bench-proxies: ## Measurements: what limits cost before a service, beside nginx (see deploy/examples/fetch.sh)
 	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies/.*/many -benchtime=20000x
 	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies/.*/paced -benchtime=8000x
 
 .PHONY: bench-cluster
-bench-cluster: build ## one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
+bench-cluster: build ## Measurements: one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
 	deploy/bench/run.sh cluster bin/weir $(OTHER)
 
 .PHONY: bench-overload
-bench-overload: build ## verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
+bench-overload: build ## Measurements: verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
 
 .PHONY: bench-ledger
-bench-ledger: build ## what metering costs, with KEYS (100000) metered keys
+bench-ledger: build ## Measurements: what metering costs, with KEYS (100000) metered keys
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=MeteredCost -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
 
 .PHONY: soak-domains
-soak-domains: build ## 200,000 invented domains, and 200 more a second for 20 minutes
+soak-domains: build ## Faults: 200,000 invented domains, and 200 more a second for 20 minutes
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m
 
 .PHONY: bench-security
-bench-security: build ## what credentials and TLS cost, on one node and on three
+bench-security: build ## Measurements: what credentials and TLS cost, on one node and on three
 	deploy/bench/run.sh security bin/weir
 
 .PHONY: bench-watch
-bench-watch: build ## what watching costs one node, with three pages and five streams open (needs curl)
+bench-watch: build ## Measurements: what watching costs one node, with three pages and five streams open (needs curl)
 	deploy/bench/run.sh watch bin/weir
 
 .PHONY: bench-redis
-bench-redis: build ## CL.THROTTLE beside INCR of redis-server
+bench-redis: build ## Measurements: CL.THROTTLE beside INCR of redis-server
 	deploy/bench/run.sh redis bin/weir
 
 .PHONY: bench
-bench: ## all benchmarks, with allocations (PKG=./bucket/ for one package)
+bench: ## Measurements: all benchmarks, with allocations (PKG=./bucket/ for one package)
 	$(GO) test -run='^$$' -bench=. -benchmem $(PKG)
 
 FUZZED = $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -r -n1 dirname | sort -u)
 
 .PHONY: fuzz
-fuzz: ## search with every fuzz target for FUZZTIME (10s); commit what it saves in testdata/fuzz with the fix
+fuzz: ## Tests: search with every fuzz target for FUZZTIME (10s); commit what it saves in testdata/fuzz with the fix
 	@set -e; for dir in $(FUZZED); do \
 	  for target in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | sed 's/^func //' | sort -u); do \
 	    echo "== $$dir $$target"; $(GO) test -run='^$$' -fuzz="^$$target\$$" -fuzztime=$(FUZZTIME) $$dir; \
@@ -255,68 +260,68 @@ fuzz: ## search with every fuzz target for FUZZTIME (10s); commit what it saves 
 	done
 
 .PHONY: fuzz-corpus
-fuzz-corpus: ## replay the seeds and saved inputs of every fuzz target, and nothing random
+fuzz-corpus: ## Tests: replay the seeds and saved inputs of every fuzz target, and nothing random
 	$(GO) test -run='^Fuzz' $(FUZZED)
 
 .PHONY: watch-accuracy
-watch-accuracy: ## hold top keys and distinct counts to plain counts of millions of checks through three nodes
+watch-accuracy: ## Measurements: hold top keys and distinct counts to plain counts of millions of checks through three nodes
 	$(GO) test -p 1 ./internal/test/integration ./internal/watch/usage -count=1 -v -run='Accuracy|ManyPolicies' -args -full-size
 
 LOGS ?= 1-20
 
 .PHONY: detect-accuracy
-detect-accuracy: ## the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
+detect-accuracy: ## Measurements: the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
 	$(GO) test -tags slow ./internal/test/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
 
 .PHONY: detect-restarts
-detect-restarts: ## the detector through a rolling restart of three nodes
+detect-restarts: ## Tests: the detector through a rolling restart of three nodes
 	$(GO) test ./internal/test/integration -count=1 -run=TestDetectionOutlastsRestarts -args -detect-restarts=3
 
 .PHONY: compat
-compat: ## hold this tree to the releases in internal/test/compat/releases.txt; needs their commits
+compat: ## Releases: hold this tree to the releases in internal/test/compat/releases.txt; needs their commits
 	$(GO) test -tags slow ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
 
 .PHONY: record-release
-record-release: ## make the testdata of a new release with its own binary: RELEASE=v1.2.3
+record-release: ## Releases: make the testdata of a new release with its own binary: RELEASE=v1.2.3
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestRecord -args -slow-builds -record='$(RELEASE)'
 
 .PHONY: generate
-generate: $(BUF) $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## generate the Go code of proto/
+generate: $(BUF) $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## Source: generate the Go code of proto/
 	$(BUF) generate
 
 .PHONY: fmt
-fmt: $(BUF) ## format Go code and protos
+fmt: $(BUF) ## Source: format Go code and protos
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go')
 	$(BUF) format -w
 
 .PHONY: lint
-lint: lint-js lint-examples lint-go $(BUF) ## all linters (the first run builds two tools, some minutes)
+lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (the first run builds two tools, some minutes)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 
 .PHONY: lint-go
-lint-go: $(TOOLS)/golangci-lint ## golangci-lint, also in the modules of tests
+lint-go: $(TOOLS)/golangci-lint ## Source: golangci-lint, also in the modules of tests
 	for dir in . internal/test/schemas; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
 	@export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMISED)"; \
 	for dir in deploy/helm internal/test/gubernator; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
 
 .PHONY: lint-examples
-lint-examples: ## lint the Python and Node.js packages and examples, and check their types; .ci/run needs lists the tools
+lint-examples: ## Source: lint the Python and Node.js packages and examples, and check their types; .ci/run needs lists the tools
 	internal/test/examples/lint.sh
 
 # A Node.js that is not Debian's does not look for Debian's modules by itself.
 .PHONY: lint-js
 lint-js: export NODE_PATH := $(NODE_PATH):/usr/share/nodejs
-lint-js: ## lint the dashboard's JavaScript and check its types; needs Debian's eslint and node-typescript
+lint-js: ## Source: lint the dashboard's JavaScript and check its types; needs Debian's eslint and node-typescript
 	eslint --config internal/frontend/ui/.eslintrc.json --format=unix --max-warnings=0 internal/frontend/ui/static internal/test/browser/testdata
 	tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/frontend/ui/static internal/frontend/ui/static/*.js
 
 .PHONY: tidy
-tidy: ## tidy all module files
+tidy: ## Source: tidy all module files
 	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
-check: ## what CI runs: tests, format, lint, race tests, generated files, tidy
+check: ## Tests: what CI runs: tests, format, lint, race tests, generated files, tidy
 	.ci/run
 
 TRIMPATH ?= -trimpath
@@ -325,37 +330,37 @@ TRIMPATH ?= -trimpath
 PACK = GO='$(GO)' TRIMPATH='$(TRIMPATH)' IMAGE='$(IMAGE)' deploy/release/build.sh
 
 .PHONY: release
-release: ## archives, .deb, .rpm, images, client packages, SBOMs and checksums in dist/release/: VERSION=v1.2.3, PLATFORMS=linux/amd64 for some
+release: ## Releases: archives, .deb, .rpm, images, client packages, SBOMs and checksums in dist/release/: VERSION=v1.2.3, PLATFORMS=linux/amd64 for some
 	$(PACK) release
 
 # It leaves out -trimpath and keeps Go's own CGO_ENABLED, so that it compiles nothing of weir anew.
 .PHONY: release-test
 release-test: TRIMPATH =
-release-test: ## a release for this machine alone: install, upgrade and remove it, and run its demo; needs Linux and root
+release-test: ## Releases: a release for this machine alone: install, upgrade and remove it, and run its demo; needs Linux and root
 	VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
 	$(GO) test -tags slow ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
 
 .PHONY: image
-image: ## the container image weir:dev, from scratch around a static binary; VERSION=v1.2.3 and IMAGE=NAME are optional
+image: ## Build: the container image weir:dev, from scratch around a static binary; VERSION=v1.2.3 and IMAGE=NAME are optional
 	$(PACK) image
 
 .PHONY: sbom
-sbom: ## the modules in the binary and their licences, as CycloneDX: dist/weir.cdx.json (the first run builds the tool)
+sbom: ## Releases: the modules in the binary and their licences, as CycloneDX: dist/weir.cdx.json (the first run builds the tool)
 	$(PACK) sbom
 
 .PHONY: compose-test
-compose-test: ## three containers: check through each, kill one, check again; needs a Docker engine
+compose-test: ## Integrations: three containers: check through each, kill one, check again; needs a Docker engine
 	WEIR_IMAGE=$(IMAGE) deploy/compose/test.sh
 
 .PHONY: regions-image
-regions-image: image ## the image, and the program that delays traffic in deploy/compose/regions.yml
+regions-image: image ## Integrations: the image, and the program that delays traffic in deploy/compose/regions.yml
 	CGO_ENABLED=0 GOOS=linux $(GO) build -o dist/distance ./internal/test/distance
 	chmod 755 dist/distance
 
 .PHONY: regions-test
-regions-test: regions-image ## three regions in containers: join, count together, heal after a cut; needs a Docker engine
+regions-test: regions-image ## Integrations: three regions in containers: join, count together, heal after a cut; needs a Docker engine
 	WEIR_IMAGE=$(IMAGE) deploy/compose/regions-test.sh
 
 .PHONY: clean
-clean: ## remove what was built
+clean: ## Build: remove what was built
 	rm -rf bin dist coverage.out
