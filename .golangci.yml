@@ -24,12 +24,9 @@ linters:
     - unused
     - usetesting
   settings:
-    # A pure package takes the time as an argument.
     forbidigo:
       analyze-types: true
       forbid:
-        - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$
-          msg: this package is pure (internal/test/repo/packages.txt); take the time as an argument
         # Adapters measure deadlines with package time. The date comes from package clock alone.
         - pattern: ^time\.Time\.Unix
           msg: the wall clock may jump; read the date from a clock.Clock
@@ -70,12 +67,7 @@ linters:
     generated: strict
     rules:
       - {linters: [forbidigo], path: _test\.go}
-      # The pure packages; internal/test/repo compares the list with packages.txt.
       - linters: [forbidigo]
-        text: this package is pure
-        path-except: ^(accesslog|adapt/loop|bounds|bucket|bucket/limit|bucket/overlay|chaos/oracle|chaos/sim|chaos/trace|charge|cluster/core|cluster/core/event|cluster/exchange|cluster/founding|cluster/heal|cluster/lead|cluster/lease|cluster/nodeinfo|cluster/note|cluster/reach|cluster/rights|cluster/route|cluster/rows|cluster/skew|cluster/wire|envoyattr|httpattr|httpverdict|internal/region/exchange|internal/security/audit/chain|internal/security/auth|internal/attack/detect|internal/attack/rules|internal/test/attacklog|internal/file/filetext|internal/base/format|internal/base/lineage|internal/base/loopback|internal/source/listedit|internal/base/minheap|internal/attribute/needs|internal/base/quorum|internal/storage/recall|internal/attribute/reserved|internal/attack/respond|internal/file/strictjson|internal/attribute/useragent|internal/frontend/ui/chart|internal/watch/label|internal/watch/sketch|internal/frontend/render|internal/file/yamlfile|policy|policy/canon|policy/cases|policy/document|policy/fromenvoy|policy/pattern|policy/records|policy/schedule|policy/strictyaml|policy/when|policystore/boltfile|policystore/history|policystore/state|printable|request|ring|rollout/compare|simulate|snapshot/chunk)/[^/]+$
-      - linters: [forbidigo]
-        text: the wall clock may jump
         path-except: ^(adapt|cluster|internal/storage/localcopy|internal/subsystem|limiter|node|policystore|rollout|snapshot)/
       # gosec runs on the packages of security, and on the files of other packages that handle keys.
       - linters: [gosec]

@@ -52,6 +52,7 @@ var apart = []struct {
 type pkg struct {
 	Dir, ImportPath, Name, Export string
 	GoFiles, CgoFiles, Imports    []string
+	IgnoredGoFiles                []string
 }
 
 // folder returns where the package lies below the module.
@@ -62,6 +63,17 @@ func (p pkg) files() []string {
 	var paths []string
 	for _, f := range slices.Concat(p.GoFiles, p.CgoFiles) {
 		paths = append(paths, filepath.Join(p.Dir, f))
+	}
+	return paths
+}
+
+// filesOfAllBuilds returns the paths of the files that are built with any tags and for any system, without the tests.
+func (p pkg) filesOfAllBuilds() []string {
+	paths := p.files()
+	for _, f := range p.IgnoredGoFiles {
+		if !strings.HasSuffix(f, "_test.go") {
+			paths = append(paths, filepath.Join(p.Dir, f))
+		}
 	}
 	return paths
 }
@@ -106,7 +118,7 @@ func listPackages(t *testing.T) []pkg {
 // list returns what `go list` says with these arguments.
 func list(t *testing.T, args ...string) []pkg {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-json=Dir,ImportPath,Name,Export,GoFiles,CgoFiles,Imports"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-json=Dir,ImportPath,Name,Export,GoFiles,CgoFiles,IgnoredGoFiles,Imports"}, args...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

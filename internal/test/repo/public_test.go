@@ -17,12 +17,10 @@ func TestNewPackagesAreInternal(t *testing.T) {
 	for _, p := range packages(t) {
 		folder := p.folder()
 		found = append(found, folder)
-		allowed := slices.ContainsFunc([]string{"internal", "cmd/weir/internal", "examples", "proto"}, func(dir string) bool {
-			return below(dir, folder)
-		})
+		internal := slices.Contains(strings.Split(folder, "/"), "internal")
+		allowed := internal || below("examples", folder) || below("proto", folder)
 		if !allowed && !slices.Contains(released, folder) {
-			t.Errorf("%s is new, and every later release would have to keep it: move it to internal/%s",
-				folder, folder[strings.LastIndex(folder, "/")+1:])
+			t.Errorf("%s is new, and every later release would have to keep it: move it below a folder named internal", folder)
 		}
 	}
 	for _, folder := range released {

@@ -33,7 +33,7 @@ func TestPure(t *testing.T) {
 		if !all[p.folder()].pure() {
 			continue
 		}
-		for _, file := range p.files() {
+		for _, file := range p.filesOfAllBuilds() {
 			fset := token.NewFileSet()
 			f, err := parser.ParseFile(fset, file, nil, parser.SkipObjectResolution)
 			if err != nil {
@@ -117,6 +117,7 @@ func TestPureSeen(t *testing.T) {
 		{`"time"`, "var _ = time.Now()", false, 1},
 		{`clock "time"`, "func f() { _ = clock.Since(clock.Time{}); <-clock.After(1); clock.NewTimer(1); clock.NewTicker(1) }", false, 4},
 		{`"time"`, "func f(now func() int64, d time.Duration) int64 { return now() + int64(time.Second) }", false, 0},
+		{`"time"`, "var now, sleep, later, tick, left = time.Now, time.Sleep, time.AfterFunc, time.Tick, time.Until", false, 5},
 		{`. "time"`, "var _ = Now()", false, 1},
 		{`"math/rand/v2"`, "var _ = rand.IntN(3)", false, 1},
 		{`"math/rand/v2"`, "func f(r *rand.Rand) int { return r.IntN(3) + rand.New(rand.NewPCG(1, 2)).IntN(3) }", false, 0},

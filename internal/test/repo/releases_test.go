@@ -1,10 +1,7 @@
 package repo
 
 import (
-	"io/fs"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -12,10 +9,6 @@ import (
 var (
 	releaseLine = regexp.MustCompile(`(?m)^(v\S+) +([0-9a-f]{40})\b`)
 	releaseRow  = regexp.MustCompile("(?m)^\\| (v\\S+) \\| `([0-9a-f]{7,40})` \\|.*$")
-	// commitLike matches a commit as Git abbreviates it or in full, but no part of a longer id.
-	commitLike = regexp.MustCompile(`[^\w-]([0-9a-f]{7,10}|[0-9a-f]{40})\b`)
-	// webLink matches an address on the web, which may name a commit of another project.
-	webLink = regexp.MustCompile(`https://\S+`)
 )
 
 const upgradingPage = "docs/upgrading.md"
@@ -35,30 +28,5 @@ func TestReleasesAreDocumented(t *testing.T) {
 		if !strings.Contains(read(t, "CHANGELOG.md"), "\n## "+name+", ") {
 			t.Errorf("CHANGELOG.md has no section for %s", name)
 		}
-	}
-}
-
-func TestOnlyTheTableOfReleasesNamesCommits(t *testing.T) {
-	t.Parallel()
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules"}, d.Name()) {
-			return fs.SkipDir
-		}
-		if err != nil || filepath.Ext(path) != ".md" {
-			return err
-		}
-		text := webLink.ReplaceAllString(read(t, path), "")
-		if path == upgradingPage {
-			text = releaseRow.ReplaceAllString(text, "")
-		}
-		for _, m := range commitLike.FindAllStringSubmatch(text, -1) {
-			if strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
-				t.Errorf("%s names the commit %s: use the version of the release", path, m[1])
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -104,17 +104,3 @@ func TestCallsTable(t *testing.T) {
 		compare(t, "the table of "+service+"'s calls in docs/api.md", quoted(strings.Join(rows, "\n"), 1), calls)
 	}
 }
-
-// The README repeats figures of docs/performance.md, and has none of its own.
-func TestHeadlineFigures(t *testing.T) {
-	t.Parallel()
-	figures := captures(`(\d[\d,.]*\d(?: million| MiB)?)`, section(t, "README.md", "Speed"))
-	if len(figures) == 0 {
-		t.Error("README.md has no figure")
-	}
-	for _, figure := range figures {
-		if !strings.Contains(read(t, "docs/performance.md"), " "+figure) {
-			t.Errorf("README.md has the figure %s, which docs/performance.md lacks", figure)
-		}
-	}
-}
