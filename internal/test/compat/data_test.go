@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	"github.com/weir-io/weir/policystore/state"
@@ -44,6 +46,9 @@ func TestDataOpensWhole(t *testing.T) {
 			}
 			for _, conn := range c.conns[:s.nodes] {
 				rec.awaitAnswers(t, conn, rec.Local)
+			}
+			if rec.Quotas != nil {
+				rec.Quotas.continuesAt(c.server(s.nodes), s.nodes == 1 && s.signal == syscall.SIGTERM)
 			}
 			next := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: document("later", "1/1s")}}, Actor: "admin"}
 			var made *weirv1.ApplyPoliciesResponse
@@ -101,9 +106,18 @@ func testRestore(t *testing.T, word, folder string) {
 			if s.secured {
 				c.key = filepath.Join(dir, dataKeyFile)
 			}
+			if r.has("backups") {
+				c.caller.key = rec.Keys.Admin
+			}
 			c.start(1)
 			rec.awaitAnswers(t, c.conns[0], rec.Questions)
 			must(t, rec.historyAt(t, c.conns[0], false))
+			if r.has("backups") {
+				rec.Keys.awaitAt(t, c.caller, c.nodes[0].Addresses().GRPC)
+			}
+			if rec.Quotas != nil {
+				rec.Quotas.continuesAt(c.server(0), false)
+			}
 		})
 	})
 }
@@ -120,6 +134,20 @@ type reopened struct {
 	seeds  []string
 	nodes  []*node.Node
 	conns  []*grpc.ClientConn
+
+	// notify and regionAddr are the settings of these names.
+	notify, regionAddr string
+}
+
+// server returns a node for calls. It has no process to start or stop.
+func (c *reopened) server(i int) *server {
+	n := c.nodes[i]
+	p := &server{
+		Node: &process.Node{ID: n.ID(), GRPC: n.Addresses().GRPC, HTTP: n.Addresses().HTTP},
+		t:    c.t, caller: &c.caller, conn: c.conns[i],
+	}
+	c.t.Cleanup(p.web.CloseIdleConnections)
+	return p
 }
 
 // Now implements clock.Clock.
@@ -129,8 +157,8 @@ func (c *reopened) Now() int64 { return c.rec.Time.Add(time.Minute + time.Since(
 func (c *reopened) start(size int) {
 	if c.began.IsZero() {
 		c.began = time.Now()
-		c.t.Cleanup(c.kill)
 	}
+	c.t.Cleanup(c.kill)
 	for i := range size {
 		c.launch(fmt.Sprint("n", i+1))
 	}
@@ -147,7 +175,7 @@ func (c *reopened) add(id string) {
 func (c *reopened) launch(id string) *node.Node {
 	cfg := nodetest.Config(c.t, id)
 	cfg.DataDir, cfg.Clock, cfg.Join = filepath.Join(c.dir, id), c, c.seeds
-	cfg.DataKey = c.key
+	cfg.DataKey, cfg.Notify, cfg.RegionAddr = c.key, c.notify, c.regionAddr
 	cfg.CountsWait = 0 // the node "new" does not come back
 	if c.caller.key != "" {
 		cfg.Auth = "on"

@@ -39,7 +39,18 @@ func TestRecord(t *testing.T) {
 	}
 	surface := surfaceOf(t, r, nil)
 	must(t, os.Mkdir(r.testdata(""), 0o777)) // what was recorded once stays
-	must(t, os.WriteFile(r.testdata("surface.txt"), []byte(strings.Join(surface, "\n")+"\n"), 0o666))
+	write := func(name string, lines []string) {
+		must(t, os.WriteFile(r.testdata(name), []byte(strings.Join(lines, "\n")+"\n"), 0o666))
+	}
+	write("surface.txt", surface)
+	if r.has("clients") {
+		for _, c := range clientPackages {
+			write(c.name+".txt", c.facts(t, c.dir(t, r)))
+		}
+	}
+	if r.has("regions") {
+		recordRegions(t, r)
+	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.
 		s.record(t, r, slices.Contains(surface, "setting snapshot") && (s.cold || !r.has("copies")))
@@ -55,6 +66,11 @@ func (s scene) record(t *testing.T, r release, cold bool) {
 	}
 	if r.has("copies") {
 		lags = append(lags, "weir_local_copy_lag_seconds")
+	}
+	var notices *receiver
+	if r.has("quotas") && !s.compacted {
+		notices = newReceiver(t)
+		args = append(args, "--notify", notices.file)
 	}
 	binary, nodes := r.binary(t), newCluster(t, dir, s.nodes, args...)
 	if s.secured {
@@ -87,6 +103,9 @@ func (s scene) record(t *testing.T, r release, cold bool) {
 	}
 	rec.change("search", "10/1s")
 	rec.changeAllElse()
+	if notices != nil {
+		rec.meter(binary, notices)
+	}
 	if len(lags) > 0 {
 		rec.spend(nodes[:min(s.nodes, 2)], lags)
 	}
@@ -111,6 +130,13 @@ func (r *recorder) pack(dir, path string) {
 	t := r.t
 	text, err := json.MarshalIndent(r.recording, "", " ")
 	must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, recordingFile), text, 0o600)))
+	// The file that reserves disk space has megabytes of random bytes, which nothing reads. Zeros can be compressed.
+	must(t, filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
+		if err != nil || info.Name() != "reserve" {
+			return err
+		}
+		return os.WriteFile(path, make([]byte, info.Size()), 0o600)
+	}))
 	var archive bytes.Buffer
 	packed := gzip.NewWriter(&archive)
 	files := tar.NewWriter(packed)
@@ -126,14 +152,20 @@ type recorder struct {
 
 // change gives a domain one limit for each user. No rate empties the domain.
 func (r *recorder) change(domain, rate string) {
+	r.changeTo(domain, document(domain, rate))
+	if rate == "" {
+		r.Changes[len(r.Changes)-1].Text = ""
+	}
+}
+
+// changeTo gives a domain a document.
+func (r *recorder) changeTo(domain, text string) {
 	n := len(r.Changes) + 1
-	c := change{Domain: domain, Actor: fmt.Sprint("pipeline-", n), Reason: fmt.Sprint("change № ", n), Text: document(domain, rate)}
+	c := change{Domain: domain, Actor: fmt.Sprint("pipeline-", n), Reason: fmt.Sprint("change № ", n), Text: text}
 	if r.caller.tls != nil {
 		c.Actor = "admin" // with auth on, the history names the principal
 	}
-	if c.Version = r.apply(c); rate == "" {
-		c.Text = ""
-	}
+	c.Version = r.apply(c)
 	r.Changes = append(r.Changes, c)
 }
 
@@ -229,7 +261,9 @@ func (r *recorder) askStatistics() {
 	for _, window := range []string{"1h", "24h", "7d"} {
 		poll.Eventually(r.t, "the denial in the statistics", poll.True(func() bool {
 			stats, _ := weirv1.NewWatchClient(r.conn).GetStats(r.t.Context(), &weirv1.GetStatsRequest{Window: window})
-			return stats.GetTotals().GetDenied() > 0
+			return slices.ContainsFunc(stats.GetPolicies(), func(p *weirv1.PolicyCounts) bool {
+				return p.GetDomain() == "shop" && p.GetDenied() > 0
+			})
 		}))
 		answer := r.askLocal("Watch", "GetStats", fmt.Sprintf(`{"window": %q}`, window))
 		// The other fields follow from the time and from the nodes that run.

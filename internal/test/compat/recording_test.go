@@ -80,8 +80,12 @@ type recording struct {
 	Changes   []change
 	Questions []question
 	Keys      apiKeys
-	// Local asks for what only data directories hold, and no backup: principals, audit records and statistics.
+	// Local asks for what data directories hold, but not every backup: principals, audit records and statistics.
 	Local []question
+	// Quotas is nil if the release has none, and in a compacted scene.
+	Quotas *quotaRecording `json:",omitempty"`
+	// Regions has the region_addr of each region in regionsScene.
+	Regions map[string]string `json:",omitempty"`
 }
 
 // A change is one version of a domain. No text stands for an emptied domain.

@@ -23,7 +23,8 @@ import (
 )
 
 // Three nodes of a release are replaced one by one under load, and then replaced by that release again. No
-// check fails, every count is exact, and each node takes a change after each step.
+// check fails, every count is exact, and each node takes a change after each step. If the release has quotas, the load
+// is metered and its ledger is exact too, and a reservation and a report that one binary took count once at the other.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	forReleases(t, "rolling", func(t *testing.T, r release) { roll(t, r, false) })
@@ -47,7 +48,12 @@ func roll(t *testing.T, r release, secured bool) {
 	if secured {
 		nodes[0].bootstrap()
 	}
-	nodes[0].apply(change{Domain: "shop", Text: slowQuota})
+	metered, policies := r.has("quotas"), slowQuota
+	if metered {
+		policies += "    meter: true\n"
+		nodes[0].apply(change{Domain: "llm", Text: budgets})
+	}
+	nodes[0].apply(change{Domain: "shop", Text: policies})
 	settle(t, nodes)
 	l := startLoad(t, nodes)
 	_, audited := auditLog(t, nodes[0].Dir)
@@ -55,6 +61,10 @@ func roll(t *testing.T, r release, secured bool) {
 	changes := 0
 	for _, binary := range []string{present, old} {
 		for _, p := range nodes {
+			finishCalls := func() {}
+			if metered {
+				finishCalls = beginCalls(p, nodes, fmt.Sprint("client-", changes))
+			}
 			process.Stop(syscall.SIGTERM, p)
 			start(binary, p)
 			for _, through := range nodes {
@@ -63,6 +73,7 @@ func roll(t *testing.T, r release, secured bool) {
 			}
 			settle(t, nodes)
 			l.await(200)
+			finishCalls()
 			if secured {
 				changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
 			}
@@ -79,6 +90,9 @@ func roll(t *testing.T, r release, secured bool) {
 	l.stop()
 	for _, p := range nodes {
 		poll.Eventually(t, "exact counts at "+p.ID, func() error { return l.countedBy(p) })
+		if metered {
+			poll.Eventually(t, "an exact ledger at "+p.ID, func() error { return l.bookedBy(p) })
+		}
 		got, err := p.admin().GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{Domain: "search"})
 		must(t, err)
 		if want := document("search", fmt.Sprint(changes, "/1s")); got.GetDocuments()[0].GetText() != want {
@@ -90,6 +104,33 @@ func roll(t *testing.T, r release, secured bool) {
 		}
 	}
 	t.Logf("%d checks, %d of them degraded", l.checks.Load(), l.degraded.Load())
+}
+
+// beginCalls makes a reservation and a report with an idempotency key through a node, for several clients so that
+// every node owns some. The function that it returns repeats the reports and settles through all nodes, and checks
+// that each call has counted once.
+func beginCalls(p *server, nodes []*server, prefix string) (finish func()) {
+	report := func(client string) *weirv1.CheckRequest {
+		r := spending(client, 7)
+		r.Report, r.IdempotencyKey = true, "job-1"
+		return r
+	}
+	reservations := map[string][]byte{}
+	for i := range 8 {
+		client := fmt.Sprint(prefix, "-", i)
+		reservations[client] = p.reserve(client, 300)
+		p.check(report(client))
+	}
+	return func() {
+		for client, reservation := range reservations {
+			p.settle(reservation, 100, false)
+			for _, through := range nodes {
+				through.settle(reservation, 100, true)
+				through.check(report(client))
+			}
+			poll.Eventually(p.t, "each call to count once", func() error { return p.hasUsed(client, 107) })
+		}
+	}
 }
 
 // changeKeys rotates the gossip key and makes a principal through one node, and checks that all nodes follow.
@@ -189,7 +230,7 @@ const (
 type load struct {
 	t                *testing.T
 	stop             func()
-	admitted         [workers][usersPerWorker]uint64 // each worker writes its own
+	admitted, denied [workers][usersPerWorker]uint64 // each worker writes its own
 	checks, degraded atomic.Int64
 }
 
@@ -233,6 +274,8 @@ func (l *load) check(c *client.Client, worker, i int, hits uint32) {
 	}
 	if v.Allowed {
 		*admitted += uint64(hits)
+	} else {
+		l.denied[worker][i]++
 	}
 	if l.checks.Add(1); v.Degraded {
 		l.degraded.Add(1)
@@ -265,4 +308,31 @@ func (l *load) countedBy(p *server) error {
 		return errors.New(strings.Join(wrong, ", "))
 	}
 	return nil
+}
+
+// bookedBy returns an error unless a node's ledger has exactly what each user was admitted and denied, and tells of no
+// loss. The load has stopped.
+func (l *load) bookedBy(p *server) error {
+	rows, err := p.ledgerRows("shop", "")
+	if err != nil {
+		return err
+	}
+	used, denied := map[string]uint64{}, map[string]uint64{}
+	for _, row := range rows {
+		if strings.Contains(row.GetMark(), "lost") {
+			return fmt.Errorf("a row tells of a loss: %v", row)
+		}
+		used[row.GetKey()["user"]] += uint64(row.GetUsed())
+		denied[row.GetKey()["user"]] += row.GetDenied()
+	}
+	var wrong []error
+	for worker := range l.admitted {
+		for i, admitted := range l.admitted[worker] {
+			if user := userOf(worker, i); used[user] != admitted || denied[user] != l.denied[worker][i] {
+				wrong = append(wrong, fmt.Errorf("%s has %d used and %d denied, want %d and %d",
+					user, used[user], denied[user], admitted, l.denied[worker][i]))
+			}
+		}
+	}
+	return errors.Join(wrong...)
 }

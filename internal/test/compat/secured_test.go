@@ -59,10 +59,15 @@ func (c *caller) dial(t *testing.T, addr string) *grpc.ClientConn {
 
 // command runs a command of weir against the node at addr.
 func (c *caller) command(t *testing.T, binary, addr string, args ...string) error {
+	_, err := c.output(t, binary, addr, args...)
+	return err
+}
+
+// output is command for one whose standard output is needed.
+func (c *caller) output(t *testing.T, binary, addr string, args ...string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), binary, slices.Concat(args, []string{"--addr", addr})...)
 	cmd.Env = append(os.Environ(), "WEIR_TLS_CA="+c.ca, "WEIR_KEY="+c.key)
-	_, err := process.Output(cmd)
-	return err
+	return process.Output(cmd)
 }
 
 // secure turns on TLS, gossip keys, auth and a data key, with files that a binary makes. Only the data key is put

@@ -44,8 +44,11 @@ func TestSurface(t *testing.T) {
 }
 
 // surface returns the recorded result of surfaceOf.
-func (r release) surface(t *testing.T) []string {
-	text, err := os.ReadFile(r.testdata("surface.txt"))
+func (r release) surface(t *testing.T) []string { return r.lines(t, "surface.txt") }
+
+// lines returns the lines of a recorded file.
+func (r release) lines(t *testing.T, name string) []string {
+	text, err := os.ReadFile(r.testdata(name))
 	must(t, err)
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }

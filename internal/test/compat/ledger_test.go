@@ -1,0 +1,154 @@
+//go:build slow
+
+package compat
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// A ledgerExport has the rows of one export by their id and period. A row of CSV has its cells by the number and the
+// name of their column, such as "6 used", so that [lacks] accepts further columns only at the end.
+type ledgerExport map[string]map[string]any
+
+// ledgerExports returns a domain's ledger as a binary and the node's HTTP API export it, by day and by month.
+func (p *server) ledgerExports(binary, domain string) (map[string]ledgerExport, error) {
+	exports := map[string]ledgerExport{}
+	for format, by := range map[string]string{"csv": "day", "json": "month"} {
+		text, err := p.caller.output(p.t, binary, p.GRPC,
+			"usage", "--domain", domain, "--period", "all", "--by", by, "--format", format)
+		if err != nil {
+			return nil, err
+		}
+		export := ledgerExport{}
+		if _, err := export.add(format, text); err != nil {
+			return nil, err
+		}
+		exports["weir usage in "+format] = export
+	}
+	for format, by := range map[string]string{"csv": "month", "json": "day"} {
+		export, err := p.getLedger(domain, format, by)
+		if err != nil {
+			return nil, err
+		}
+		exports["/v1/ledger in "+format] = export
+	}
+	return exports, nil
+}
+
+// getLedger reads all pages of GET /v1/ledger.
+func (p *server) getLedger(domain, format, by string) (ledgerExport, error) {
+	export, query := ledgerExport{}, url.Values{"domain": {domain}, "by": {by}, "format": {format}}
+	for {
+		r, text, err := p.request(http.MethodGet, "/v1/ledger?"+query.Encode())
+		if err != nil {
+			return nil, err
+		}
+		if r.StatusCode != http.StatusOK {
+			return nil, fmt.Errorf("%s: %s", r.Status, text)
+		}
+		next, err := export.add(format, text)
+		if err != nil || next == "" {
+			return export, err
+		}
+		query.Set("cursor", next)
+	}
+}
+
+// add adds the rows of one page, and returns the cursor of the next.
+func (e ledgerExport) add(format, text string) (next string, err error) {
+	if format == "csv" {
+		return "", e.addCSV(text)
+	}
+	var page struct {
+		Rows []map[string]any
+		Next string `json:"next_cursor"`
+	}
+	err = json.Unmarshal([]byte(text), &page)
+	for _, row := range page.Rows {
+		e[fmt.Sprint(row["id"], " ", row["period"])] = row
+	}
+	return page.Next, err
+}
+
+func (e ledgerExport) addCSV(text string) error {
+	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
+	if err != nil || len(lines) == 0 {
+		return err
+	}
+	for _, cells := range lines[1:] {
+		row, byName := map[string]any{}, map[string]string{}
+		for i, name := range lines[0] {
+			row[fmt.Sprint(i+1, " ", name)], byName[name] = cells[i], cells[i]
+		}
+		e[byName["id"]+" "+byName["period"]] = row
+	}
+	return nil
+}
+
+// continues returns an error unless the export has just the rows of a release's export, with all their values. After
+// a crash or a restore the rows may have other marks, so those count only if exact is set.
+func (e ledgerExport) continues(released ledgerExport, exact bool) error {
+	if !exact {
+		e, released = e.withoutMarks(), released.withoutMarks()
+	}
+	if len(e) != len(released) {
+		return fmt.Errorf("it has %d rows, want %d: %v", len(e), len(released), e)
+	}
+	for id, want := range released {
+		if err := lacks("row "+id, e[id], want); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutMarks returns a copy without the marks, and without the last row of a CSV, which has only a mark.
+func (e ledgerExport) withoutMarks() ledgerExport {
+	rest := ledgerExport{}
+	for id, row := range e {
+		if strings.TrimSpace(id) != "" {
+			rest[id] = maps.Clone(row)
+			maps.DeleteFunc(rest[id], func(name string, _ any) bool { return strings.HasSuffix(name, "mark") })
+		}
+	}
+	return rest
+}
+
+func TestLedgerExportsMayOnlyGrow(t *testing.T) {
+	const (
+		inCSV  = "period,used,id,mark\n2026-12,70,a1,\n"
+		inJSON = `{"rows": [{"period": "2026-12", "used": 70, "id": "a1"}]}`
+	)
+	for _, tt := range []struct {
+		what, format, released, later string
+		accepted                      bool
+	}{
+		{"a column at the end", "csv", inCSV, "period,used,id,mark,price\n2026-12,70,a1,,3\n", true},
+		{"a column in the middle", "csv", inCSV, "period,price,used,id,mark\n2026-12,3,70,a1,\n", false},
+		{"a renamed column", "csv", inCSV, "period,hits,id,mark\n2026-12,70,a1,\n", false},
+		{"another figure", "csv", inCSV, "period,used,id,mark\n2026-12,71,a1,\n", false},
+		{"a mark", "csv", inCSV, "period,used,id,mark\n2026-12,70,a1,lost\n", false},
+		{"no row", "csv", inCSV, "period,used,id,mark\n", false},
+		{"a second row", "csv", inCSV, inCSV + "2026-12,1,b2,\n", false},
+		{"a new field", "json", inJSON, `{"rows": [{"period": "2026-12", "used": 70, "id": "a1", "price": 3}]}`, true},
+		{"a number as text", "json", inJSON, `{"rows": [{"period": "2026-12", "used": "70", "id": "a1"}]}`, false},
+		{"a missing field", "json", inJSON, `{"rows": [{"period": "2026-12", "id": "a1"}]}`, false},
+	} {
+		read := func(text string) ledgerExport {
+			export := ledgerExport{}
+			_, err := export.add(tt.format, text)
+			must(t, err)
+			return export
+		}
+		if err := read(tt.later).continues(read(tt.released), true); (err == nil) != tt.accepted {
+			t.Errorf("%s in %s: got %v, want accepted = %t", tt.what, tt.format, err, tt.accepted)
+		}
+	}
+}
