@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/weir-io/weir/chaos/trace"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -131,7 +131,7 @@ const (
 
 // Until waits until check returns nil. The error says what was awaited.
 func Until(ctx context.Context, what string, check func() error) error {
-	return poll.Every(ctx, lookEvery, what, check)
+	return await.Every(ctx, lookEvery, what, check)
 }
 
 // Stop tells all running nodes to end at once, and waits for them. It is an error if an exit code is not 0.

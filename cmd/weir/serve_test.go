@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/clustercmd"
 	"github.com/weir-io/weir/cmd/weir/internal/demo"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -94,7 +95,7 @@ func (s *servedNode) ready(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
-	err := poll.Every(ctx, 40*time.Millisecond, "the healthcheck to pass", func() error {
+	err := await.Every(ctx, 40*time.Millisecond, "the healthcheck to pass", func() error {
 		if r := weir(t, "healthcheck", "--http-addr", s.http); r.code != exitOK {
 			return fmt.Errorf("%s", r.err)
 		}

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/node"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -306,9 +306,9 @@ func (c *Cluster) Apply(ctx context.Context, n *Node, document string) (version 
 	return r.GetPolicyVersion(), c.Agree(ctx)
 }
 
-// until is poll.Until, bounded by patience.
+// until is await.Until, bounded by patience.
 func until(ctx context.Context, what string, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return poll.Until(ctx, what, check)
+	return await.Until(ctx, what, check)
 }

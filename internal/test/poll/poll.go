@@ -1,6 +1,6 @@
-// Package poll waits for conditions that nothing announces, by asking again and again.
+// Package poll lets tests wait for conditions that nothing announces, by asking again and again.
 //
-// [Until] is for programs, [Eventually] for tests. If there is an event to wait for, wait
+// Programs use package await. If there is an event to wait for, wait
 // for that instead. The time comes from the runtime. Only [Stalls] starts a goroutine,
 // which ends with the test.
 package poll
@@ -10,50 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/await"
 )
 
-const (
-	// interval lies between the first attempts, and longestInterval between those of a long wait.
-	interval        = 5 * time.Millisecond
-	longestInterval = 50 * time.Millisecond
-	// Patience bounds every wait of Eventually. It is far above what anything takes on a
-	// busy machine: a test that runs into it has failed.
-	Patience = time.Minute
-)
-
-// Until calls check until it returns nil. If ctx ends before that, the error names what
-// was waited for and wraps the last error of check and that of ctx.
-//
-// The time between two checks grows with the time that has passed, so that a long wait leaves the processors to
-// the nodes that it waits for.
-func Until(ctx context.Context, what string, check func() error) error {
-	began := time.Now()
-	return repeat(ctx, what, check, func() time.Duration { return min(interval+time.Since(began)/16, longestInterval) })
-}
-
-// Every is [Until] with a given time between two checks.
-func Every(ctx context.Context, interval time.Duration, what string, check func() error) error {
-	return repeat(ctx, what, check, func() time.Duration { return interval })
-}
-
-// repeat is [Until]. pause returns the time from the start of one check to the start of the next.
-func repeat(ctx context.Context, what string, check func() error, pause func() time.Duration) error {
-	for {
-		next := time.After(pause())
-		err := check()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-next:
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.Canceled) {
-				return fmt.Errorf("stopped while waiting for %s: %w", what, ctx.Err())
-			}
-			return fmt.Errorf("waited too long for %s: %w (%w)", what, err, ctx.Err())
-		}
-	}
-}
+// Patience bounds every wait of Eventually. It is far above what anything takes on a
+// busy machine: a test that runs into it has failed.
+const Patience = time.Minute
 
 // TB is what Eventually needs of testing.TB.
 type TB interface {
@@ -75,7 +38,7 @@ func Within(t TB, limit time.Duration, what string, check func() error) {
 	// Not the test's own context: cleanups wait too, when that one has ended.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), limit)
 	defer cancel()
-	if err := Until(ctx, what, check); err != nil {
+	if err := await.Until(ctx, what, check); err != nil {
 		t.Fatalf("%v", err)
 	}
 }

@@ -1,8 +1,6 @@
 package poll_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,33 +9,6 @@ import (
 
 	"github.com/weir-io/weir/internal/test/poll"
 )
-
-func TestUntil(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		calls := 0
-		err := poll.Until(t.Context(), "the third call", func() error {
-			if calls++; calls < 3 {
-				return errors.New("too few")
-			}
-			return nil
-		})
-		if err != nil || calls != 3 {
-			t.Errorf("Until = %v after %d calls, want nil after 3", err, calls)
-		}
-		never := errors.New("the disk is away")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
-		err = poll.Until(ctx, "the disk", func() error { return never })
-		if !errors.Is(err, never) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the disk") {
-			t.Errorf("Until = %v, want what was waited for, the last error and that of the context", err)
-		}
-		ctx, cancel = context.WithCancel(t.Context())
-		cancel()
-		if err := poll.Until(ctx, "the disk", func() error { return never }); !errors.Is(err, context.Canceled) {
-			t.Errorf("Until = %v, want context.Canceled", err)
-		}
-	})
-}
 
 func TestUntilAsksLessOftenInALongWait(t *testing.T) {
 	for _, tt := range []struct {

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// interval lies between two looks at the clock.
+const interval = 5 * time.Millisecond
+
 // Unanswered is how long a process of a test may stand still before its nodes rightly give up on
 // each other: answers are degraded then, and tests judge only that they are exact.
 const Unanswered = 200 * time.Millisecond
