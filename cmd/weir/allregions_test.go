@@ -37,6 +37,7 @@ func TestAllRegions(t *testing.T) {
 		weir(t, "check", "shop", "user=acme", "--hits=5", "--addr", b).want(t, exitOK, "94")
 	}
 	const usage = "usage --domain shop --period all --format csv"
+	all("usage --domain shop --by month", "").want(t, exitOK, "PERIOD", "user=acme")
 	nodetest.Eventually(t, "one row for both regions, before and after the switch", func() error {
 		if r := all(usage, ""); !strings.Contains(r.out, ",plan,1,user=acme,,14,") || strings.Count(r.out, "\n") != 2 {
 			return fmt.Errorf("%+v", r)

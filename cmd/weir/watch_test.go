@@ -49,6 +49,24 @@ func says(t *testing.T, b *buffer, text string) {
 	})
 }
 
+func TestUsageByDayOrMonthReadsTheLedger(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 1, func(cfg *node.Config) {
+		cfg.Watch, cfg.KeyNames, cfg.WatchAttributes = true, true, []string{"month"}
+	})
+	c.Apply(c.Nodes[0], meteredShop)
+	at := func(line string) result {
+		return weir(t, append(strings.Fields(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
+	}
+	at("check shop user=acme month=june --hits 7").want(t, exitOK)
+	at("usage --domain shop --by day --format csv").want(t, exitOK, ",plan,1,user=acme,,7,")
+	at("usage --domain shop --by Day").want(t, exitOK, "PERIOD", "user=acme")
+	at("usage --domain shop --by day --window 1h").want(t, exitUsage, "--period")
+	// A watched attribute of that name keeps its meaning.
+	at("usage --domain shop --by month").want(t, exitOK, "CHECKS", "june")
+	at("usage --domain shop --by month --period all").want(t, exitOK, "PERIOD", "user=acme")
+}
+
 func TestWatchCommands(t *testing.T) {
 	t.Parallel()
 	n := watched(t, 1).Nodes[0]

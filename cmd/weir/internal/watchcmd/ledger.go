@@ -22,6 +22,11 @@ func (c *Usage) metered() bool {
 	return c.Period != "" || c.Customer != "" || c.Policy != ""
 }
 
+// byPeriod reports whether --by names a period of the ledger.
+func (c *Usage) byPeriod() bool {
+	return strings.EqualFold(c.By, "day") || strings.EqualFold(c.By, "month")
+}
+
 // printLedger prints all rows of the ledger that the flags ask for.
 func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []nodes.Region) (err error) {
 	if c.Window != "" || c.Limit != 0 {

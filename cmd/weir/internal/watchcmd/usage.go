@@ -5,6 +5,9 @@ import (
 	"context"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/frontend/render"
@@ -15,7 +18,7 @@ import (
 type Usage struct {
 	nodes.Flags
 	nodes.RegionFlags
-	By       string `default:"domain" placeholder:"WHAT" help:"One of the nodes' --watch-attributes, or domain, policy or hour (default ${default}). Metered usage is by day or month."`
+	By       string `default:"domain" placeholder:"WHAT" help:"One of the nodes' --watch-attributes, or domain, policy or hour (default ${default}). Day and month read metered usage."`
 	Window   string `placeholder:"SPAN" help:"1m, 10m, 1h or 24h, and by domain, policy or hour also 7d (default 10m, by hour 24h)."`
 	Domain   string `placeholder:"NAME" help:"Only checks of this domain."`
 	Limit    uint32 `placeholder:"N" help:"Maximum number of rows, up to 1000 (default 20, by hour all)."`
@@ -27,7 +30,7 @@ type Usage struct {
 
 // Help is shown by --help.
 func (Usage) Help() string {
-	return `With --period, --customer or --policy, prints exactly what the keys of metered policies have used. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. MARGIN says how far CHECKS may be off.
+	return `With --period, --customer, --policy, --by day or --by month, prints exactly what the keys of metered policies have used. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. MARGIN says how far CHECKS may be off.
 
 Examples:
 
@@ -48,12 +51,16 @@ func (c *Usage) Run(ctx context.Context, s *console.Streams) error {
 	switch {
 	case err != nil:
 		return err
-	case c.metered():
+	case c.metered(), c.AllRegions && c.byPeriod():
 		return c.printLedger(ctx, s, regions)
 	case c.AllRegions:
-		return console.Usage("--all-regions adds up metered usage only: give --period, --customer or --policy")
+		return console.Usage("--all-regions adds up metered usage only: give --period, --customer, --policy, or --by day or month")
 	}
 	r, err := ask(ctx, &c.Flags, nodes.Service.GetUsage, &weirv1.GetUsageRequest{By: c.By, Window: c.Window, Domain: c.Domain, Limit: c.Limit})
+	// Nodes whose watch_attributes has an attribute named day or month answer with its values, as in earlier releases.
+	if c.byPeriod() && status.Code(err) == codes.InvalidArgument {
+		return c.printLedger(ctx, s, nil)
+	}
 	if err != nil {
 		return err
 	}
