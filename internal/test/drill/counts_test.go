@@ -67,6 +67,17 @@ func chargeCustomers(n *node) {
 	must(n.t, exact(n))
 }
 
+// replicated waits until the replicas have all that the nodes have admitted so far.
+func replicated(nodes ...*node) {
+	began := time.Now()
+	for _, n := range nodes {
+		poll.Eventually(n.t, "the replicas of "+n.ID, poll.True(func() bool {
+			since := time.Since(began).Seconds() // is read first, so that a slow answer cannot pass for a small lag
+			return n.metric("weir_replica_lag_seconds") < since
+		}))
+	}
+}
+
 // copiedLocally waits until the data directories have all that the nodes have admitted or replicated so far.
 func copiedLocally(nodes ...*node) {
 	began := time.Now().Add(time.Second)
@@ -130,7 +141,7 @@ func TestCountsComeBackAfterAPause(t *testing.T) {
 	start(nodes[3:]...)
 	sharing(nodes...)
 	chargeCustomers(nodes[0])
-	time.Sleep(time.Second) // the replicas need the last hits
+	replicated(nodes...)
 	for _, n := range nodes[3:] {
 		must(t, n.Signal(syscall.SIGSTOP))
 	}

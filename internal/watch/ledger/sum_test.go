@@ -1,46 +1,85 @@
 package ledger
 
 import (
-	"fmt"
-	"strings"
+	"reflect"
 	"testing"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestSum(t *testing.T) {
-	// A row is "id key flags" and has used 1. Bars stand between regions, and # begins a hash.
-	for _, tt := range []struct{ rows, want string }{
-		{"a acme -, b bob - | c acme lost", "a=2lost b=1"},
-		{"a acme superseded, b acme global", "b=2"},
-		{"a acme -, b acme -", "a=1 b=1"},
-		{"a - -, b - superseded", "a=1 b=1"},
-		{"a #1 global | b #2 superseded, a #2 global", "a=3"},
-		{"a #1 - | b #1 -", "a=1partial b=1partial"},
-		{"a acme global | a - global", "a=2"},
+	// Each row has used 1. A client that begins with # is a hash, and an empty one was forgotten.
+	type row struct {
+		id, client, mark   string
+		global, superseded bool
+	}
+	type region []row
+	type sum struct {
+		id   string
+		used int64
+		mark string
+	}
+	const hash1, hash2 = "#000000000001", "#000000000002"
+	for _, tt := range []struct {
+		name    string
+		regions []region
+		want    []sum
+	}{
+		{
+			"one name in two regions is one row, with the mark of either",
+			[]region{{{id: "a", client: "acme"}, {id: "b", client: "bob"}}, {{id: "c", client: "acme", mark: "lost"}}},
+			[]sum{{id: "a", used: 2, mark: "lost"}, {id: "b", used: 1}},
+		},
+		{
+			"a superseded row is added to its successor",
+			[]region{{{id: "a", client: "acme", superseded: true}, {id: "b", client: "acme", global: true}}},
+			[]sum{{id: "b", used: 2}},
+		},
+		{
+			"equal names in one region stay apart",
+			[]region{{{id: "a", client: "acme"}, {id: "b", client: "acme"}}},
+			[]sum{{id: "a", used: 1}, {id: "b", used: 1}},
+		},
+		{
+			"forgotten keys stay apart",
+			[]region{{{id: "a"}, {id: "b", superseded: true}}},
+			[]sum{{id: "a", used: 1}, {id: "b", used: 1}},
+		},
+		{
+			"the hashes of a global key are matched by its id",
+			[]region{
+				{{id: "a", client: hash1, global: true}},
+				{{id: "b", client: hash2, superseded: true}, {id: "a", client: hash2, global: true}},
+			},
+			[]sum{{id: "a", used: 3}},
+		},
+		{
+			"the hashes of a regional key cannot be matched",
+			[]region{{{id: "a", client: hash1}}, {{id: "b", client: hash1}}},
+			[]sum{{id: "a", used: 1, mark: "partial"}, {id: "b", used: 1, mark: "partial"}},
+		},
+		{
+			"a global key that one region has forgotten is matched by its id",
+			[]region{{{id: "a", client: "acme", global: true}}, {{id: "a", global: true}}},
+			[]sum{{id: "a", used: 2}},
+		},
 	} {
-		var regions [][]*weirv1.LedgerRow
-		for region := range strings.SplitSeq(strings.ReplaceAll(tt.rows, "#", "#00000000000"), "|") {
-			var rows []*weirv1.LedgerRow
-			for text := range strings.SplitSeq(region, ",") {
-				f := strings.Fields(text)
-				row := &weirv1.LedgerRow{Id: f[0], Used: 1, Global: f[2] == "global", Superseded: f[2] == "superseded"}
-				if f[1] != "-" {
-					row.Key = map[string]string{"client": f[1]}
+		regions := make([][]*weirv1.LedgerRow, len(tt.regions))
+		for i, rows := range tt.regions {
+			for _, r := range rows {
+				row := &weirv1.LedgerRow{Id: r.id, Used: 1, Mark: r.mark, Global: r.global, Superseded: r.superseded}
+				if r.client != "" {
+					row.Key = map[string]string{"client": r.client}
 				}
-				if f[2] == "lost" {
-					row.Mark = f[2]
-				}
-				rows = append(rows, row)
+				regions[i] = append(regions[i], row)
 			}
-			regions = append(regions, rows)
 		}
-		var got []string
+		var got []sum
 		for _, row := range Sum(regions...) {
-			got = append(got, fmt.Sprintf("%s=%d%s", row.GetId(), row.GetUsed(), row.GetMark()))
+			got = append(got, sum{row.GetId(), row.GetUsed(), row.GetMark()})
 		}
-		if strings.Join(got, " ") != tt.want {
-			t.Errorf("Sum(%s) = %v, want %s", tt.rows, got, tt.want)
+		if !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
 }
