@@ -2,8 +2,8 @@
 // to all members.
 //
 // Each node notes the checks that clients ask of it, whichever node owns their keys. A node that is asked
-// for usage or violations merges the notes of all members. Nothing is replicated, so the notes of a node are
-// missing while it is down, and the answer names it.
+// for usage or violations merges the notes of all members. These notes are not replicated, so those of a node are
+// missing while it is down, and the answer names it. Only the ledger is kept by the owners of the keys, and replicated.
 package watch
 
 import (

@@ -5,6 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // These tests compare the reference tables of the documentation with the code.
@@ -96,11 +101,66 @@ func TestRoutesTable(t *testing.T) {
 	compare(t, "the table of routes in docs/api.md", listed, described)
 }
 
+// betweenNodes are the services that only other nodes and regions call.
+var betweenNodes = []protoreflect.Name{"Peer", "Control", "RegionLink", "RegionInvitations"}
+
+// The table of calls has every call of every service for clients, as the descriptors list them.
 func TestCallsTable(t *testing.T) {
 	t.Parallel()
-	for _, service := range []string{"Limiter", "Admin", "Auth", "Audit", "Watch", "Security"} {
-		rows := captures(`(?m)^(\| `+service+` \|.*)$`, section(t, "docs/api.md", "gRPC"))
-		calls := captures(`(?m)^ +rpc (\w+)\(`, read(t, "proto/weir/v1/"+strings.ToLower(service)+".proto"))
-		compare(t, "the table of "+service+"'s calls in docs/api.md", quoted(strings.Join(rows, "\n"), 1), calls)
+	var listed, described []string
+	for line := range strings.Lines(section(t, "docs/api.md", "gRPC")) {
+		for _, call := range quoted(line, 1) {
+			listed = append(listed, strings.TrimSpace(strings.Split(line, "|")[1])+"."+call)
+		}
 	}
+	protoregistry.GlobalFiles.RangeFilesByPackage("weir.v1", func(file protoreflect.FileDescriptor) bool {
+		for i := range file.Services().Len() {
+			service := file.Services().Get(i)
+			if slices.Contains(betweenNodes, service.Name()) {
+				continue
+			}
+			for _, call := range namesOf(service.Methods()) {
+				described = append(described, string(service.Name())+"."+call)
+			}
+		}
+		return true
+	})
+	compare(t, "the table of calls in docs/api.md", listed, described)
+}
+
+// The tables of a request and a verdict have the fields and the reasons that the descriptors list.
+func TestFieldsTables(t *testing.T) {
+	t.Parallel()
+	fields := func(m protoreflect.ProtoMessage) []string { return namesOf(m.ProtoReflect().Descriptor().Fields()) }
+	words := func(e protoreflect.Enum, prefix string) (all []string) {
+		for _, name := range namesOf(e.Descriptor().Values())[1:] { // the first one is "unspecified"
+			all = append(all, strings.ToLower(strings.TrimPrefix(name, prefix)))
+		}
+		return all
+	}
+	for _, tt := range []struct {
+		heading, firstColumn string
+		described            []string
+	}{
+		{"A request", "field", fields(new(weirv1.CheckRequest))},
+		{"A verdict", "field", fields(new(weirv1.CheckResponse))},
+		{"A verdict", "reason", words(weirv1.Reason(0), "REASON_")},
+		// Only the Go client gives the reason no_answer.
+		{"A verdict", "degraded_reason", append(words(weirv1.DegradedReason(0), "DEGRADED_REASON_"), "no_answer")},
+	} {
+		_, table, _ := strings.Cut(section(t, "docs/api.md", tt.heading), "\n| "+tt.firstColumn+" |")
+		table, _, _ = strings.Cut(table, "\n\n")
+		compare(t, "the table of each "+tt.firstColumn+" under \""+tt.heading+"\" in docs/api.md", quoted(table, 0), tt.described)
+	}
+}
+
+// namesOf returns the names in a list of descriptors.
+func namesOf[D protoreflect.Descriptor](list interface {
+	Len() int
+	Get(int) D
+}) (names []string) {
+	for i := range list.Len() {
+		names = append(names, string(list.Get(i).Name()))
+	}
+	return names
 }
