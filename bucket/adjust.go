@@ -1,6 +1,9 @@
 package bucket
 
-import "github.com/weir-io/weir/bucket/limit"
+import (
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
 
 // An Intent says what a charge wants of its bucket.
 type Intent uint8
@@ -15,15 +18,15 @@ const (
 // adjust does what a charge wants that no bucket can refuse: it reports hits or returns
 // them. If take is not set, it only says how the bucket stands.
 func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take bool) {
-	take = take && s.applies(p, p.time(now), c)
+	take = take && p.applies(p.Time(now), c)
 	if !take {
-		s.askAll(status, p, c.Bucket(), p.time(now), c.Rule, 0, false)
-	} else if !s.adjustIn(status, p, c.Bucket(), p.time(now), c) {
+		s.askAll(status, p, c.Bucket(), p.Time(now), c.Rule, 0, false)
+	} else if !s.adjustIn(status, p, c.Bucket(), p.Time(now), c) {
 		s.adjustFull(status, now, c)
 	}
 	status.Allowed, status.RetryAfter = true, 0
 	if take {
-		p.bookTaken(status, p.time(now), c)
+		p.bookApplied(status, p.Time(now), c)
 	}
 }
 
@@ -33,9 +36,9 @@ func (s *Store) adjustFull(status *Status, now int64, c *Charge) {
 	*status = Status{Limit: most, Remaining: most}
 	if c.Rule.FailMode == FailLocal {
 		r := &s.reserve
-		r.mu.Lock()
+		r.Lock()
 		s.adjustIn(status, r, s.reserveOf(c), now, c)
-		r.mu.Unlock()
+		r.Unlock()
 	}
 	status.Degraded = Memory
 }
@@ -43,53 +46,37 @@ func (s *Store) adjustFull(status *Status, now int64, c *Charge) {
 // adjustIn adjusts one bucket at a time of its partition, and reports false if memory has
 // no room for what is to be remembered.
 func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *Charge) (ok bool) {
-	i := p.find(name)
-	if i < 0 {
-		if c.Intent == Return || c.Hits == 0 || c.Rule.Limit.Count == 0 {
-			return s.askAll(status, p, name, now, c.Rule, 0, false)
-		}
-		if i = s.begin(p, name, now, s.adapted(c.Rule)); i < 0 {
-			return false
-		}
+	rule := s.adapted(c.Rule)
+	addsNothing := c.Intent == Return || c.Hits == 0 || c.Rule.Limit.Count == 0
+	if addsNothing && !p.Has(name) {
+		return s.askAll(status, p, name, now, c.Rule, 0, false)
 	}
-	sl := &p.slots[i]
-	at := max(now, sl.last)
-	l := s.limitAt(p, sl, i, s.adapted(c.Rule), at)
-	defer func(was int64) {
-		if !p.countChange(i, at, was) {
-			status.Degraded = Memory // the hits count in this region only
-		}
-	}(p.ownBacklog(i, at))
-	defer p.reweigh(sl, p.weight(sl))
-	m := limit.Place{Heap: &p.heap, Stunted: p.stunted(sl, l)}
-	if c.Intent == Return {
-		l.GiveBack(&sl.state, &m, at, c.Hits)
-	} else if !l.Report(&sl.state, &m, at, c.Hits) {
+	if !p.Ensure(name, rule, now) {
 		return false
 	}
-	if sl.last < at { // else it may have begun just now
-		sl.used(at)
+	p.Adopt(name, rule, now)
+	shared := p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
+		m := limit.Place{Heap: p.Heap(), Stunted: p.Stunted(sl, l)}
+		if c.Intent == Return {
+			l.GiveBack(&sl.State, &m, at, c.Hits)
+		} else if !l.Report(&sl.State, &m, at, c.Hits) {
+			return false
+		}
+		if sl.Last < at { // else it may have begun just now
+			sl.Use(at)
+		}
+		l.Step(status, &sl.State, &m, at, 0, false)
+		p.narrow(status, c, l, sl.State, m.Heap, at, 0)
+		status.Cold = p.Uncertain(sl, c.Rule, at)
+		if sl.Until > at {
+			status.Block(sl.Until - at)
+		}
+		status.Round(at - now)
+		ok = true
+		return true
+	})
+	if !shared {
+		status.Degraded = Memory // the hits count in this region only
 	}
-	p.changed(i)
-	l.Step(status, &sl.state, &m, at, 0, false)
-	s.narrow(status, p, c, ownState{l, sl.state, &m.Arena}, at, 0)
-	status.Cold = sl.gen&startedCold != 0 || p.provisional && p.row.coldAt(c.Rule, at)
-	if sl.until > at {
-		status.Block(sl.until - at)
-	}
-	status.Round(at - now)
-	return true
-}
-
-// begin gives a key without a slot one, and returns its place; -1 if memory has no room.
-func (s *Store) begin(p *partition, name Hash, now int64, rule *Rule) int {
-	p.sweep(now, looks)
-	var st limit.State
-	if !p.admit(rule, now) || !s.start(p, &st, rule, now) {
-		return -1
-	}
-	i := p.add(name, s.rules.acquire(rule))
-	p.slots[i].state, p.slots[i].last = st, max(now, p.row.begin)
-	p.markCold(i, rule, now)
-	return i
+	return ok
 }

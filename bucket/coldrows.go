@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -41,14 +43,13 @@ func (s *Store) Cold(now int64) int {
 	var cold [Partitions]bool
 	var all, unreplayed []rowLoss // for rules that distrust copies, and for the others
 	for i := range s.partitions {
-		p := &s.partitions[i]
-		p.mu.Lock()
-		h, ahead, own := Header{ColdSince: p.row.cold, Replayed: p.row.replayed, Gap: p.row.gap}, p.time(now)-now, p.state != Shadow
-		p.mu.Unlock()
-		if !own || h.ColdSince == 0 {
+		p := s.locked(i)
+		h, ahead, own := *p.Cold(), p.Time(now)-now, p.State() != Shadow
+		p.Unlock()
+		if !own || h.Since == 0 {
 			continue
 		}
-		all = append(all, rowLoss{i, h.ColdSince, h.ColdSince - ahead})
+		all = append(all, rowLoss{i, h.Since, h.Since - ahead})
 		if lost := h.Lost(); lost != 0 {
 			unreplayed = append(unreplayed, rowLoss{i, lost, lost - ahead})
 			cold[i] = !h.Replayed && lost > force.WarmAny && now+ahead-lost < leastCold
@@ -62,10 +63,10 @@ func (s *Store) Cold(now int64) int {
 	slices.SortFunc(unreplayed, newestFirst)
 	for rule, warm := range s.coldRules(force) {
 		left := &all
-		if rule.trustsCopy() {
+		if rules.TrustsCopy(rule) {
 			left = &unreplayed
 		}
-		for len(*left) > 0 && (*left)[0].at > warm && rule.remembers((*left)[0].when, now) {
+		for len(*left) > 0 && (*left)[0].at > warm && rules.Remembers(rule, (*left)[0].when, now) {
 			cold[(*left)[0].partition], *left = true, (*left)[1:]
 		}
 	}
@@ -76,11 +77,10 @@ func (s *Store) Cold(now int64) int {
 func (s *Store) coldRules(force InForce) iter.Seq2[*Rule, int64] {
 	var used []*Rule
 	warm := map[Hash]int64{} // a bucket learns that its limit is warm only when it is charged
-	list := *s.rules.list.Load()
-	for i := range list {
+	for rule := range s.commons.Rules.All() {
 		// Inline limits have version 0.
-		if n := list[i].Load(); n != nil && n.rule.Hash != s.counted.Hash && (force.Rules == nil || n.rule.Version == 0) {
-			used, warm[n.rule.Hash] = append(used, n.rule), max(warm[n.rule.Hash], n.rule.WarmSince, force.WarmAll)
+		if !record.Is(rule) && (force.Rules == nil || rule.Version == 0) {
+			used, warm[rule.Hash] = append(used, rule), max(warm[rule.Hash], rule.WarmSince, force.WarmAll)
 		}
 	}
 	return func(yield func(*Rule, int64) bool) {

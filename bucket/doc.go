@@ -1,5 +1,6 @@
 // Package bucket decides limits: it has the store that keeps one bucket for each limit and key.
-// The arithmetic of a bucket is that of package limit, whose types have aliases here.
+// The arithmetic of a bucket is that of package limit. Packages below internal keep the rules, the table of slots, the
+// ledger and the states of other regions. Their types, and those of package limit, have aliases here.
 //
 // A [Limit] is the numbers of one limit. A [Rule] is a Limit as policies and peers name
 // it: with the hash that tells its buckets apart, the policy version that its numbers come
@@ -20,7 +21,7 @@
 //
 // # Memory
 //
-// Each [Rule.Domain] has an account, and gets slots only while it leaves memory free for others: see
+// The domain of each rule has an account, and gets slots only while it leaves memory free for others: see
 // [Store.SetSharing]. Keys that get none are decided by their fail mode. The caller repeats [Store.Sweep].
 //
 // # Moving partitions
@@ -37,8 +38,14 @@
 // While no owner decides, other nodes read a bucket with [Store.Base] and count beside it, in package
 // overlay. The owner adds those hits later with [Store.Heal].
 //
+// # The ledger
+//
+// A charge with a [Charge.Day] is booked in records beside its bucket, which are copied and moved with it: see
+// docs/adr/0059. book.go has the points at which a decision calls the ledger, and [Store.Ledger] reads it.
+//
 // # Regions
 //
 // The buckets of a global rule also count the hits of the clusters that [Store.SetRegions] names. [Store.ReadUpdate]
 // reads this region's part of them, and [Store.TakeUpdates] applies that of another: see docs/adr/0061.
+// global.go has the points at which a decision calls the code of regions.
 package bucket

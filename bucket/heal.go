@@ -3,11 +3,10 @@ package bucket
 import (
 	"errors"
 	"fmt"
-	"math"
-	"time"
 
-	"github.com/zeebo/xxh3"
-
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -15,7 +14,7 @@ import (
 // of a bucket which the store does not have.
 type Generation uint32
 
-func (s *slot) generation() Generation { return Generation(s.gen&^startedCold) + 1 }
+func generation(sl *slots.Slot) Generation { return Generation(sl.Resets()) + 1 }
 
 // Stamp turns the receipt of hits that were taken on rights, and healed since, into one of their bucket.
 func (g Generation) Stamp(receipt Receipt) Receipt { return stamp(receipt, uint32(max(g, 1)-1)) }
@@ -25,42 +24,35 @@ func (g Generation) Stamp(receipt Receipt) Receipt { return stamp(receipt, uint3
 // round durations.
 func (s *Store) Base(status *Status, now int64, c *Charge, n int64) Generation {
 	p, rule := s.of(c), s.adapted(c.Rule)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	defer c.Rule.retryScaled(status, n)
-	now = p.time(limit.Clamp(now))
-	m := limit.Place{Heap: &p.heap}
-	i := p.find(c.Bucket())
-	if i < 0 {
-		var st limit.State
-		if !s.start(p, &st, rule, now) { // full memory must not make a cold key look unused
-			m = s.memory(p, &rule.Limit, rule.coldHits(), true)
-			m.Heap = &limit.Heap{Budget: limit.NewBudget(math.MaxInt64)}
-			rule.Limit.Step(status, &st, &m, p.row.cold, rule.coldHits(), true)
+	p.Lock()
+	defer p.Unlock()
+	defer rules.RetryScaled(c.Rule, status, n)
+	now = p.Time(limit.Clamp(now))
+	m := limit.Place{Heap: p.Heap()}
+	sl, current := p.Get(c.Bucket())
+	st := sl.State
+	if current == nil {
+		if room := p.Start(&st, rule, now); !room { // full memory must not make a cold key look unused
+			m.Heap = slots.UnboundedHeap()
+			p.StartIn(m.Heap, &st, rule)
 		}
 		rule.Limit.Step(status, &st, &m, now, n, false)
-		s.narrow(status, p, c, ownState{&rule.Limit, st, &m.Arena}, now, n)
+		p.narrow(status, c, &rule.Limit, st, m.Heap, now, n)
 		rule.Limit.Clear(&st, &m.Arena)
 		return 0
 	}
-	sl := &p.slots[i]
-	now = max(now, sl.last)
-	current, st := p.rules.get(sl.rule).rule, sl.state
-	if how, replaces := rule.Replaces(current); replaces {
-		if m.Heap = (&limit.Heap{Budget: limit.NewBudget(math.MaxInt64)}); current.Limit.Holds() {
-			current.Limit.Hold(&st, current.Limit.AppendCells(nil, &sl.state, &p.heap.Arena, now), m.Heap)
-		}
-		if !rule.rescales(current) {
-			rule.Limit.Convert(&current.Limit, how, &st, &m, now, s.NewPermit)
-		}
+	now = max(now, sl.Last)
+	if _, replaces := rule.Replaces(current); replaces {
+		st, m.Heap = p.Detach(&sl, now)
+		rules.Convert(current, rule, &st, &m, now, s.NewPermit)
 		current = rule
 	}
 	current.Limit.Step(status, &st, &m, now, n, false)
-	s.narrow(status, p, c, ownState{&current.Limit, st, &m.Arena}, now, n)
-	if sl.until > now {
-		status.Block(sl.until - now)
+	p.narrow(status, c, &current.Limit, st, m.Heap, now, n)
+	if sl.Until > now {
+		status.Block(sl.Until - now)
 	}
-	return sl.generation()
+	return generation(&sl)
 }
 
 // A Tally is what another node admitted of one bucket on its rights.
@@ -87,15 +79,6 @@ var ErrNotServing = errors.New("the partition does not serve")
 // ErrCounted is returned by Heal for a chunk that was counted before. It is not to be sent again.
 var ErrCounted = errors.New("the chunk was counted before")
 
-// The highest number counted of each sender is kept in a bucket of the partition, under this rule.
-// So it is replicated, handed over and forgotten after an hour like any count, and reaches the next
-// owner together with the hits that it stands for.
-func newCountedRule() *Rule {
-	return &Rule{Limit: Limit{Algorithm: SlidingWindow, Count: MaxCount, Period: time.Hour}, Hash: Hash{Hi: countedHash, Lo: countedHash}}
-}
-
-const countedHash = math.MaxUint64
-
 // Heal adds a chunk to its partition, once. sender names a process, and
 // sent is the time of that process when the chunk arrived, as well as the caller knows it.
 //
@@ -105,27 +88,22 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 	if !c.possible() || sent != limit.Clamp(sent) {
 		return 0, fmt.Errorf("%w chunk %d of partition %d", ErrMalformed, c.Number, c.Partition)
 	}
-	p := &s.partitions[c.Partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.state != Serving {
+	p := s.locked(c.Partition)
+	defer p.Unlock()
+	if p.State() != Serving {
 		return 0, ErrNotServing
 	}
-	now = p.time(limit.Clamp(now))
-	name := Hash(xxh3.HashString128(sender))
-	i := p.find(name)
+	now = p.Time(limit.Clamp(now))
+	from := record.SenderOf(&p.Table, sender)
 	switch {
-	case i >= 0 && p.rules.get(p.slots[i].rule).rule.Hash != s.counted.Hash:
+	case from.Taken():
 		return 0, fmt.Errorf("%w sender: a bucket has its name", ErrMalformed)
-	case i >= 0 && p.slots[i].state.B >= c.Number:
+	case from.LastChunk() >= c.Number:
 		return 0, ErrCounted
-	case i < 0 && !p.spareRoom(now):
-		return 0, ErrNoRoom
-	case i < 0:
-		i = p.add(name, s.rules.acquire(s.counted))
 	}
-	p.slots[i].state, p.slots[i].last = limit.State{A: now, B: c.Number}, now
-	p.changed(i)
+	if room := from.SetLastChunk(now, c.Number); !room {
+		return 0, ErrNoRoom
+	}
 	for i := range c.Tallies {
 		if !s.addTally(p, now, now-sent, &c.Tallies[i]) {
 			dropped++
@@ -150,20 +128,20 @@ func (s *Store) addTally(p *partition, now, shift int64, t *Tally) (room bool) {
 		return true
 	}
 	name, rule := t.Hash.Xor(t.Rule.Hash), s.adapted(t.Rule)
-	i := p.find(name)
-	if i < 0 {
-		if i = s.begin(p, name, now, rule); i < 0 {
-			return false
-		}
+	if !p.Ensure(name, rule, now) {
+		return false
 	}
-	sl := &p.slots[i]
-	if t.Base != 0 && t.Base < sl.generation() || rule.Version < p.rules.get(sl.rule).rule.AfreshSince && rule.Limit.Algorithm != Concurrency {
+	sl, has := p.Get(name)
+	wasReset := t.Base != 0 && t.Base < generation(&sl)
+	beganAfresh := rule.Version < has.AfreshSince && rule.Limit.Algorithm != Concurrency
+	if wasReset || beganAfresh {
 		return true
 	}
-	sl.last = max(now, sl.last)
-	l := s.limitAt(p, sl, i, rule, sl.last)
-	p.changed(i)
-	defer func(at, was int64) { room = p.countChange(i, at, was) && room }(sl.last, p.ownBacklog(i, sl.last))
-	defer p.reweigh(sl, p.weight(sl))
-	return l.Add(&rule.Limit, &sl.state, &limit.Place{Heap: &p.heap}, sl.last, shift, t.Tally)
+	p.Adopt(name, rule, now)
+	shared := p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
+		sl.Last = at
+		room = l.Add(&rule.Limit, &sl.State, &limit.Place{Heap: p.Heap()}, at, shift, t.Tally)
+		return true
+	})
+	return room && shared
 }

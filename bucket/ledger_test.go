@@ -8,6 +8,13 @@ import (
 	"time"
 )
 
+const (
+	milli     = int64(time.Millisecond)
+	dayLength = int64(24 * time.Hour)
+	// recordBytes is how much of a name one record holds.
+	recordBytes = 21
+)
+
 // testBooks is one metered key in a store, on 31 January 2027.
 type testBooks struct {
 	*Store

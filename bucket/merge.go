@@ -3,6 +3,9 @@ package bucket
 import (
 	"fmt"
 
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -41,131 +44,127 @@ func (s *Store) Merge(now int64, partition int, m Merge) (buckets int, err error
 // holds the lock throughout, so the header names the base of every bucket.
 func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error) {
 	p, from := &s.partitions[partition], &m.From.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.state != Serving {
-		return false, fmt.Errorf("merge into partition %d: it is %v", partition, p.state)
+	p.Lock()
+	defer p.Unlock()
+	if p.State() != Serving {
+		return false, fmt.Errorf("merge into partition %d: it is %v", partition, p.State())
 	}
-	p.unlink()
-	cold = p.replayable() == nil
+	p.links.Unlink()
+	cold = p.AwaitsCopy()
 	if cold && m.Provisional != 0 {
-		p.setGap(m.Provisional)
+		p.SetCold(rules.Cold{Since: p.Cold().Since, Gap: m.Provisional})
 	}
-	base, at := p, p.time(now)
+	base, at := p, p.Time(now)
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
 	}
-	for j := range from.slots {
-		newer := &from.slots[j]
-		if newer.rule == 0 {
-			continue
-		}
-		i := p.find(newer.bucket)
-		if cold && (i < 0 || p.awaitsCopy(&p.slots[i])) {
+	for sl, rule := range from.All() {
+		live := p.version(sl.Name())
+		if cold && (live.missing() || p.LacksCopy(&live.Slot)) {
 			continue
 		}
 		mend := s.mend
-		if from.version(j).limitRule().kind() != 0 {
-			mend, p.books.examined, p.books.notified = s.mendRecord, false, false
+		if record.Is(rule) {
+			mend = s.mendRecord
 		}
-		if !mend(p.version(i), base.version(base.find(newer.bucket)), from.version(j), at) {
+		if room := mend(&live, new(base.version(sl.Name())), &version{sl, rule, from}, at); !room {
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
 		}
 	}
 	return cold, err
 }
 
-// A version is a bucket as one store has it. Its slot is nil if that store lacks the bucket.
+// A version is a bucket as one store has it.
 type version struct {
-	*slot
-	in    *partition
-	place int
+	slots.Slot
+	// rule is nil if that store lacks the bucket.
+	rule *Rule
+	in   *partition
 }
 
-func (p *partition) version(i int) version {
-	if i < 0 {
-		return version{in: p}
-	}
-	return version{&p.slots[i], p, i}
+func (p *partition) version(name Hash) version {
+	sl, rule := p.Get(name)
+	return version{sl, rule, p}
 }
 
-func (v version) limitRule() *Rule { return v.in.rules.get(v.rule).rule }
-func (v version) beganCold() bool  { return v.slot != nil && v.gen&startedCold != 0 }
+func (v *version) missing() bool { return v.rule == nil }
 
 // hits returns how many hits the bucket counts at a time, without those that a cold start assumed.
-func (v version) hits(at int64) int64 {
-	if v.slot == nil || v.in.forgettable(v.slot, at) {
+func (v *version) hits(at int64) int64 {
+	if v.missing() || v.in.Forgettable(&v.Slot, at) {
 		return 0
 	}
-	rule := v.limitRule()
-	hits := rule.Limit.Used(&v.state, &v.in.heap.Arena, max(at, v.last))
-	if assumed := v.in.row.supposed(rule); v.beganCold() && rule.remembers(assumed.at, at) {
-		hits -= assumed.hits
+	hits := v.in.Hits(&v.Slot, max(at, v.Last))
+	if assumed := v.in.Cold().Assumed(v.rule); v.BeganCold() && rules.Remembers(v.rule, assumed.At, at) {
+		hits -= assumed.Hits
 	}
 	return max(hits, 0)
 }
 
 // equals reports whether nothing has happened to a bucket between two versions.
-func (v version) equals(o version, at int64) bool {
-	return v.slot != nil && o.slot != nil && v.last == o.last && v.gen == o.gen && v.hits(at) == o.hits(at)
+func (v *version) equals(o *version, at int64) bool {
+	return !v.missing() && !o.missing() && v.Last == o.Last && v.Gen == o.Gen && v.hits(at) == o.hits(at)
+}
+
+// copyInto makes a version the bucket's whole state in a partition, and reports whether memory has room. It does nothing
+// if the version says nothing at a time, because a removal would not reach the replica.
+func (s *Store) copyInto(p *partition, v *version, at int64) bool {
+	var e slots.Entry
+	cells := v.in.CopyOut(&e, &v.Slot, at, nil)
+	if e.Rule == nil {
+		return true
+	}
+	e.Rule = s.Intern(e.Rule)
+	return p.Replace(&e, cells, at)
 }
 
 // mend gives the live bucket what has happened between its base and a newer version, and reports whether memory
 // has room for that. Permits are left out, because their holders may have released them since.
-func (s *Store) mend(live, base, newer version, at int64) bool {
-	p, rule, baseKnown := live.in, newer.limitRule(), base.in != live.in
+func (s *Store) mend(live, base, newer *version, at int64) (room bool) {
+	p, baseKnown := live.in, base.in != live.in
+	untouched := baseKnown && live.equals(base, at) && !live.BeganCold() && !newer.BeganCold()
 	switch {
-	case rule.Limit.Algorithm == Concurrency, rule.Hash == s.counted.Hash, live.equals(newer, at):
+	case newer.rule.Limit.Algorithm == Concurrency, live.equals(newer, at):
 		return true
-	case baseKnown && base.slot != nil && newer.last <= base.last:
+	case baseKnown && !base.missing() && newer.Last <= base.Last:
 		return true
-	case live.slot == nil, baseKnown && live.equals(base, at) && !live.beganCold() && !newer.beganCold():
-		var e entry
-		cells := newer.in.copyOut(&e, newer.slot, at, nil)
-		if e.rule == nil {
-			break // a removal would not reach the replica
-		}
-		e.rule = s.Intern(e.rule)
-		return p.replace(&e, cells, at)
-	}
-	if live.slot == nil || live.generation() > newer.generation() || rule.Version < live.limitRule().AfreshSince {
-		return true // the copy's hits have expired, or were reset
+	case live.missing(), untouched && !newer.in.Forgettable(&newer.Slot, at):
+		return s.copyInto(p, newer, at)
+	case live.Resets() > newer.Resets() || newer.rule.Version < live.rule.AfreshSince:
+		return true // the copy's hits were reset
 	}
 	missed := newer.hits(at)
-	if !baseKnown || !newer.beganCold() || base.beganCold() { // otherwise newer has none of the base's hits
+	if !baseKnown || !newer.BeganCold() || base.BeganCold() { // otherwise newer has none of the base's hits
 		missed -= base.hits(at)
 	}
-	defer p.reweigh(live.slot, p.weight(live.slot))
-	p.changed(live.place)
-	l, place := &live.limitRule().Limit, &limit.Place{Heap: &p.heap}
-	live.last, live.until = max(live.last, at), max(live.until, newer.until)
-	if missed < 0 && baseKnown && newer.generation() > base.generation() {
-		l.GiveBack(&live.state, place, live.last, -missed)
-	}
-	return l.Report(&live.state, place, live.last, max(missed, 0))
+	p.Change(live.Name(), func(sl *slots.Slot, rule *Rule) bool {
+		place := &limit.Place{Heap: p.Heap()}
+		sl.Last, sl.Until = max(sl.Last, at), max(sl.Until, newer.Until)
+		if missed < 0 && baseKnown && newer.Resets() > base.Resets() {
+			rule.Limit.GiveBack(&sl.State, place, sl.Last, -missed)
+		}
+		room = rule.Limit.Report(&sl.State, place, sl.Last, max(missed, 0))
+		return true
+	})
+	return room
 }
 
-// mendRecord is mend for a record of the ledger.
-func (s *Store) mendRecord(live, base, newer version, at int64) bool {
+// mendRecord is mend for a record.
+func (s *Store) mendRecord(live, base, newer *version, at int64) (room bool) {
+	p := live.in
+	if !record.Merges(newer.rule) {
+		return true
+	}
+	p.books.Merged()
 	switch {
-	case live.slot == nil:
-		var e entry
-		if cells := newer.in.copyOut(&e, newer.slot, at, nil); e.rule != nil {
-			e.rule = s.Intern(e.rule)
-			return live.in.replace(&e, cells, at)
-		}
-	case base.in == live.in:
-		live.in.mergeRecord(live.place, newer.slot, nil)
-	case base.slot == nil, newer.beganCold() && !base.beganCold():
-		live.in.mergeRecord(live.place, newer.slot, new(limit.State))
-	case newer.last >= base.last:
-		live.in.mergeRecord(live.place, newer.slot, &base.state)
+	case live.missing():
+		return s.copyInto(p, newer, at)
+	case base.in == p:
+		record.Merge(&p.Table, live.Name(), &newer.Slot, nil)
+	case base.missing(), newer.BeganCold() && !base.BeganCold():
+		record.Merge(&p.Table, live.Name(), &newer.Slot, new(limit.State))
+	case newer.Last >= base.Last:
+		record.Merge(&p.Table, live.Name(), &newer.Slot, &base.State)
 	}
 	return true
-}
-
-// setGap sets the Gap of the partition's header, after its other fields.
-func (p *partition) setGap(gap int64) {
-	p.row.gap = gap
-	p.provisional = gap != 0 && !p.row.replayed
 }

@@ -37,3 +37,27 @@ func (s *Store) NewPermit(n int64) Receipt {
 	binary.LittleEndian.PutUint64(count[:], s.permits.Add(1))
 	return Receipt(siphash.Hash(s.seed, ^s.seed, count[:]))<<limit.PermitBits&^ofReserve | Receipt(n)
 }
+
+// place returns where l remembers n hits in a partition.
+func (s *Store) place(p *partition, l *Limit, n int64, take bool) limit.Place {
+	m := limit.Place{Heap: p.Heap()}
+	if take && l.Algorithm == Concurrency {
+		m.Permit = s.NewPermit(n) | p.reserved()
+	}
+	return m
+}
+
+// receipt makes what a step says it took the receipt of a bucket. A permit's is whole.
+func (p *partition) receipt(status *Status, l *Limit, gen uint32) {
+	if l.Algorithm != Concurrency {
+		status.Receipt = stamp(status.Receipt, gen) | p.reserved()
+	}
+}
+
+// reserved returns the bit that the receipts of a partition have.
+func (p *partition) reserved() Receipt {
+	if p.IsReserve() {
+		return ofReserve
+	}
+	return 0
+}

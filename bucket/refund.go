@@ -1,6 +1,9 @@
 package bucket
 
-import "github.com/weir-io/weir/bucket/limit"
+import (
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
 
 // Refund gives back what a Take of c took, named by its receipt, and reports whether
 // there was something to give back: nothing is left of what was taken before a reset,
@@ -10,12 +13,12 @@ import "github.com/weir-io/weir/bucket/limit"
 // that does not serve gives nothing back, and Refund returns its state.
 func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in PartitionState) {
 	p := s.of(c)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.state != Serving {
-		return false, p.state
+	p.Lock()
+	defer p.Unlock()
+	if p.State() != Serving {
+		return false, p.State()
 	}
-	if !s.applies(p, p.time(limit.Clamp(now)), c) {
+	if !p.applies(p.Time(limit.Clamp(now)), c) {
 		return false, Serving
 	}
 	return s.giveBack(p, limit.Clamp(now), c, &s.adapted(c.Rule).Limit, receipt), Serving
@@ -26,39 +29,28 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt Receipt) bool {
 	// The ledger also credits hits that the bucket has forgotten, and those of a settlement that were taken on rights.
 	if c.Day != 0 && receipt&ofReserve == 0 && (receipt != 0 || c.Extra != nil) {
-		p.book(p.time(now), c, usedRecord, -c.Hits)
+		p.books.Refunded(p.Time(now), c.account(), c.Hits)
 	}
 	if receipt == 0 || c.Hits <= 0 {
 		return false
 	}
 	if receipt&ofReserve == 0 {
-		return p.refund(p.time(now), c.Bucket(), c.Hits, by, receipt)
+		return p.refund(p.Time(now), c.Bucket(), c.Hits, by, receipt)
 	}
 	r := &s.reserve
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.Lock()
+	defer r.Unlock()
 	return r.refund(now, s.reserveOf(c), c.Hits, by, receipt)
 }
 
 // refund gives n hits back to one bucket.
-func (p *partition) refund(now int64, name Hash, n int64, by *Limit, receipt Receipt) bool {
-	i := p.find(name)
-	if i < 0 {
-		return false
-	}
-	sl := &p.slots[i]
-	l := &p.rules.get(sl.rule).rule.Limit
-	if l.Algorithm != Concurrency && !stampedBy(receipt, sl.gen) {
-		return false
-	}
-	at := max(now, sl.last)
-	defer p.countChange(i, at, p.ownBacklog(i, at))
-	defer p.reweigh(sl, p.weight(sl))
-	ok := l.Refund(by, &sl.state, &p.heap.Arena, at, sl.last, n, receipt)
-	if ok {
-		p.changed(i)
-	}
-	return ok
+func (p *partition) refund(now int64, name Hash, n int64, by *Limit, receipt Receipt) (back bool) {
+	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
+		valid := l.Algorithm == Concurrency || stampedBy(receipt, sl.Gen)
+		back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, n, receipt)
+		return back
+	})
+	return back
 }
 
 // Release frees the permits a Take took and returns how many: 0 if they had expired or
@@ -70,16 +62,12 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 		return s.releaseReserve(now, c.Rule.Hash.Hi, receipt), Serving
 	}
 	p := s.of(c)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.state != Serving {
-		return 0, p.state
+	p.Lock()
+	defer p.Unlock()
+	if p.State() != Serving {
+		return 0, p.State()
 	}
-	i := p.find(c.Bucket())
-	if i < 0 {
-		return 0, Serving
-	}
-	return p.release(p.time(now), i, receipt), Serving
+	return p.release(p.Time(now), c.Bucket(), receipt), Serving
 }
 
 // releaseReserve frees permits of the reserve, of one of the limits with the same upper
@@ -87,33 +75,27 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 // is short of memory.
 func (s *Store) releaseReserve(now int64, hi uint64, receipt Receipt) int64 {
 	r := &s.reserve
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for i := range r.slots {
-		sl := &r.slots[i]
-		if sl.rule == 0 || sl.bucket.Hi != hi {
+	r.Lock()
+	defer r.Unlock()
+	for sl := range r.All() {
+		if sl.Name().Hi != hi {
 			continue
 		}
-		if n := r.release(now, i, receipt); n > 0 {
+		if n := r.release(now, sl.Name(), receipt); n > 0 {
 			return n
 		}
 	}
 	return 0
 }
 
-// release frees permits of one slot.
-func (p *partition) release(now int64, i int, receipt Receipt) int64 {
-	sl := &p.slots[i]
-	l := &p.rules.get(sl.rule).rule.Limit
-	if l.Algorithm != Concurrency {
-		return 0
-	}
-	was := l.ChunkBytes(&sl.state)
-	n := limit.ReleasePermits(&sl.state, &p.heap.Arena, max(now, sl.last), receipt)
-	p.bill(sl, l.ChunkBytes(&sl.state)-was)
-	if n > 0 {
-		p.changed(i)
-	}
+// release frees permits of one bucket.
+func (p *partition) release(now int64, name Hash, receipt Receipt) (n int64) {
+	p.Change(name, func(sl *slots.Slot, rule *Rule) bool {
+		if rule.Limit.Algorithm == Concurrency {
+			n = limit.ReleasePermits(&sl.State, &p.Heap().Arena, max(now, sl.Last), receipt)
+		}
+		return n > 0
+	})
 	return n
 }
 
@@ -123,30 +105,26 @@ func (p *partition) release(now int64, i int, receipt Receipt) int64 {
 // Reset returns its state.
 func (s *Store) Reset(now int64, c *Charge) PartitionState {
 	p := s.of(c)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.state != Serving {
-		return p.state
+	p.Lock()
+	defer p.Unlock()
+	if p.State() != Serving {
+		return p.State()
 	}
-	now = p.time(limit.Clamp(now))
+	now = p.Time(limit.Clamp(now))
 	if c.Rule.Global {
-		if p.holdsOther(c.Bucket(), c.Rule.Hash) {
+		if p.HoldsOther(c.Bucket(), c.Rule.Hash) {
 			return Serving
 		}
-		s.resetGlobal(p, c.Bucket(), now)
+		p.links.Reset(c.Bucket(), now)
 	}
-	i := p.find(c.Bucket())
-	if i < 0 {
-		if !p.row.coldAt(c.Rule, now) || !p.room(now) {
-			return Serving
-		}
-		i = p.add(c.Bucket(), p.rules.acquire(c.Rule)) // or it would start cold
+	if !p.Has(c.Bucket()) && p.Cold().Affects(c.Rule, now) && p.Room(now) {
+		p.Add(c.Bucket(), c.Rule) // or it would start cold
 	}
-	sl := &p.slots[i]
-	defer p.reweigh(sl, p.weight(sl))
-	p.rules.get(sl.rule).rule.Limit.Clear(&sl.state, &p.heap.Arena)
-	sl.gen = (sl.gen + 1) &^ startedCold
-	sl.until, sl.last = 0, max(sl.last, now)
-	p.changed(i)
+	p.Change(c.Bucket(), func(sl *slots.Slot, rule *Rule) bool {
+		rule.Limit.Clear(&sl.State, &p.Heap().Arena)
+		sl.Gen = (sl.Gen + 1) &^ slots.StartedCold
+		sl.Until, sl.Last = 0, max(sl.Last, now)
+		return true
+	})
 	return Serving
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -13,7 +16,7 @@ var ErrKnown = errors.New("the partition knows its buckets")
 
 // Replay gives a partition that lost buckets what a cold copy of them knows, which was
 // imported into the same partition of another store. The copy's counts replace those that
-// the keys' ColdStart supposed, and the charges since the loss are added to them. Keys that
+// the keys' ColdStart assumed, and the charges since the loss are added to them. Keys that
 // were known all along stay as they are. After that the partition counts as replayed:
 // unknown keys of a rule with [ColdFresh] or [ColdReplay] begin fresh, and no other copy has any effect.
 // If the header of the other store says that the copy itself lacks keys, unknown keys begin
@@ -44,25 +47,11 @@ func (s *Store) add(now int64, partition int, from *Store, end replayEnd) (bucke
 	now = limit.Clamp(now)
 	p, source := &s.partitions[partition], &from.partitions[partition]
 	gap := from.Header(now, partition).Lost()
-	var entries []entry
 	var still []coldBucket
-	var cells []limit.Cell
-	for next, more := 0, true; more; {
-		entries, cells = entries[:0], cells[:0]
-		source.mu.Lock()
-		for ; next < len(source.slots) && len(entries) < batchEntries && len(cells) < batchCells; next++ {
-			if source.slots[next].rule == 0 {
-				continue
-			}
-			var e entry
-			if cells = source.copyOut(&e, &source.slots[next], now, cells); e.rule != nil {
-				e.rule = s.Intern(e.rule)
-				entries = append(entries, e)
-			}
-		}
-		more = next < len(source.slots)
-		source.mu.Unlock()
-		n, err := s.replay(p, now, entries, cells, &row{cold: gap}, &still)
+	var batch slots.Cursor
+	for more := true; more; {
+		more = batch.Read(&source.Table, now)
+		n, err := s.replay(p, now, &batch, &rules.Cold{Since: gap}, &still)
 		buckets += n
 		if err != nil {
 			return buckets, fmt.Errorf("replay partition %d: %w", partition, err)
@@ -73,26 +62,29 @@ func (s *Store) add(now int64, partition int, from *Store, end replayEnd) (bucke
 
 // A coldBucket is a bucket that had begun cold when it was copied.
 type coldBucket struct {
-	bucket Hash
-	supposition
+	bucket  Hash
+	assumed rules.Assumption
 }
 
-// replay is Replay for a few buckets of a copy, whose row is of. It appends to still those that
-// the copy gave a supposition of an earlier loss.
-func (s *Store) replay(p *partition, now int64, entries []entry, cells []limit.Cell, of *row, still *[]coldBucket) (buckets int, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// replay is Replay for a few buckets of a copy, which has lost keys as of says. It appends to still those that
+// the copy gave an assumption of an earlier loss.
+func (s *Store) replay(p *partition, now int64, batch *slots.Cursor, of *rules.Cold, still *[]coldBucket) (buckets int, err error) {
+	p.Lock()
+	defer p.Unlock()
 	if err := p.replayable(); err != nil {
 		return 0, err
 	}
-	at := p.time(now)
-	for i := range entries {
-		e := &entries[i]
-		if j := p.find(e.bucket); j < 0 || p.awaitsCopy(&p.slots[j]) {
-			if sup := of.supposed(e.rule); e.gen&startedCold != 0 && (e.rule.misses(sup.at, at) || e.rule.kind() != 0 && of.cold != 0) {
-				*still = append(*still, coldBucket{e.bucket, sup})
+	at := p.Time(now)
+	for i := range batch.Entries {
+		e := &batch.Entries[i]
+		e.Rule = s.Intern(e.Rule)
+		if live := p.version(e.Name); live.missing() || p.LacksCopy(&live.Slot) {
+			assumed := of.Assumed(e.Rule)
+			stillCold := rules.Misses(e.Rule, assumed.At, at) || record.Is(e.Rule) && of.Since != 0
+			if e.Gen&slots.StartedCold != 0 && stillCold {
+				*still = append(*still, coldBucket{e.Name, assumed})
 			}
-			if !s.recall(p, j, e, cells, at) {
+			if room := p.recall(&live, e, batch.Cells, at); !room {
 				return buckets, ErrNoRoom
 			}
 		}
@@ -102,99 +94,72 @@ func (s *Store) replay(p *partition, now int64, entries []entry, cells []limit.C
 }
 
 func (p *partition) replayable() error {
-	if p.state != Serving {
-		return fmt.Errorf("it is %v", p.state)
+	if p.State() != Serving {
+		return fmt.Errorf("it is %v", p.State())
 	}
-	if p.row.cold == 0 || p.row.replayed {
+	if !p.AwaitsCopy() {
 		return ErrKnown
 	}
 	return nil
 }
 
-// recall gives one bucket what a copy knows of it, and reports whether memory has room. i is the
-// place of the bucket, which began cold, or -1.
-func (s *Store) recall(p *partition, i int, e *entry, cells []limit.Cell, at int64) bool {
-	e.gen &^= startedCold
-	if i < 0 || p.forgettable(&p.slots[i], at) {
-		return p.replace(e, cells, at)
-	}
-	if e.rule.kind() != 0 {
-		p.slots[i].gen &^= startedCold
-		p.mergeRecord(i, &slot{state: e.state, last: e.last, until: e.until}, new(limit.State))
+// recall gives one bucket what a copy knows of it, and reports whether memory has room. The live bucket is missing, or
+// began cold.
+func (p *partition) recall(live *version, e *slots.Entry, cells []limit.Cell, at int64) bool {
+	e.Gen &^= slots.StartedCold
+	switch {
+	case live.missing() || p.Forgettable(&live.Slot, at):
+		return p.Replace(e, cells, at)
+	case record.Is(e.Rule):
+		p.Unmark(e.Name)
+		record.Merge(&p.Table, e.Name, &slots.Slot{State: e.State, Last: e.Last, Until: e.Until}, new(limit.State))
+		return true
+	case e.Rule.Version < live.rule.AfreshSince && live.rule.Limit.Algorithm != Concurrency:
+		p.Amend(e.Name, &live.rule.Limit, new(limit.State), at) // the copy's hits were reset
 		return true
 	}
-	if rule := p.rules.get(p.slots[i].rule).rule; e.rule.Version < rule.AfreshSince && rule.Limit.Algorithm != Concurrency {
-		s.amend(p, i, &rule.Limit, new(limit.State), at) // the copy's hits were reset
-		return true
-	}
-	was := e.state
-	if held := cells[e.first:e.end]; len(held) > 0 && !e.rule.Limit.Hold(&was, held, &p.heap) {
+	was := e.State
+	if held := e.Cells(cells); len(held) > 0 && !e.Rule.Limit.Hold(&was, held, p.Heap()) {
 		return false
 	}
-	if e.until > at {
-		p.slots[i].until = max(p.slots[i].until, e.until)
+	if e.Until > at {
+		p.Change(e.Name, func(sl *slots.Slot, _ *Rule) bool {
+			sl.Until = max(sl.Until, e.Until)
+			return true
+		})
 	}
-	s.amend(p, i, &e.rule.Limit, &was, at)
+	p.Amend(e.Name, &e.Rule.Limit, &was, at)
 	return true
-}
-
-// amend puts a state of another limit in the place of what the ColdStart of the i-th slot
-// supposed. It frees what the state holds. If memory has no room for both, the supposition
-// stays.
-func (s *Store) amend(p *partition, i int, of *Limit, was *limit.State, at int64) {
-	sl := &p.slots[i]
-	defer p.reweigh(sl, p.weight(sl))
-	rule := p.rules.get(sl.rule).rule
-	l, m := &rule.Limit, limit.Place{Heap: &p.heap}
-	at = max(at, sl.last)
-	if l.Convert(of, Additive, was, &m, at, s.NewPermit) {
-		if l.Count != 0 {
-			sup := p.row.supposed(rule)
-			l.Suppose(&sl.state, was, &m, at, sup.at, sup.hits)
-		}
-		of = l
-	}
-	of.Clear(was, &p.heap.Arena)
-	sl.gen &^= startedCold
-	p.changed(i)
 }
 
 // endReplay makes the partition one that knows its buckets, if the copy is the last. Those that began cold and are
 // not in the copy had used nothing, unless their rule distrusts copies or the copy lacks keys that
-// were lost at gap. The buckets in still keep the suppositions that they have from the copy.
+// were lost at gap. The buckets in still keep the assumptions that they have from the copy.
 func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket, end replayEnd) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.Lock()
+	defer p.Unlock()
 	if err := p.replayable(); err != nil {
 		return err
 	}
-	at := p.time(now)
+	at := p.Time(now)
 	if end.last {
-		p.row.replayed = true
-		p.setGap(gap)
+		p.SetCold(rules.Cold{Since: p.Cold().Since, Replayed: true, Gap: gap})
 	} else if gap != 0 && !end.provisional {
-		p.row.cold = min(p.row.cold, gap)
-		p.setGap(end.base)
+		p.SetCold(rules.Cold{Since: min(p.Cold().Since, gap), Gap: end.base})
 	}
-	for i := range p.slots {
-		sl := &p.slots[i]
-		if sl.rule == 0 || sl.gen&startedCold == 0 {
-			continue
-		}
-		if rule := p.rules.get(sl.rule).rule; rule.trustsCopy() && !p.row.coldAt(rule, at) {
-			s.amend(p, i, &rule.Limit, new(limit.State), at)
-		} else if rule.kind() != 0 && p.row.replayed {
-			sl.gen &^= startedCold
-			p.changed(i)
+	for sl, rule := range p.All() {
+		switch {
+		case !sl.BeganCold():
+		case rules.TrustsCopy(rule) && !p.Cold().Affects(rule, at):
+			p.Amend(sl.Name(), &rule.Limit, new(limit.State), at)
+		case record.Is(rule) && p.Cold().Replayed:
+			p.Unmark(sl.Name())
 		}
 	}
-	p.unlink()
-	p.books.examined, p.books.notified = false, false
+	p.links.Unlink()
+	p.books.Merged()
 	for _, b := range still {
-		if i := p.find(b.bucket); i >= 0 {
-			p.slots[i].gen |= startedCold
-			p.pin(i, b.supposition)
-		}
+		p.Assume(b.bucket, b.assumed)
 	}
 	return nil
 }
@@ -203,30 +168,27 @@ func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket
 // is charged with them counts those hits besides its own. Permits are left out, since they are
 // held by clients; permits is how many buckets hold some.
 func (s *Store) Used(now int64, partition int) (charges []Charge, permits int) {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now = p.time(limit.Clamp(now))
-	for i := range p.slots {
-		sl := &p.slots[i]
-		if sl.rule == 0 || p.forgettable(sl, now) {
+	p := s.locked(partition)
+	defer p.Unlock()
+	now = p.Time(limit.Clamp(now))
+	for sl, rule := range p.All() {
+		if record.Is(rule) || p.Forgettable(&sl, now) {
 			continue
 		}
-		rule := p.rules.get(sl.rule).rule
-		l := &rule.Limit
-		if rule.Hash == s.counted.Hash || rule.kind() != 0 {
-			continue
-		}
-		if l.Algorithm == Concurrency {
+		if rule.Limit.Algorithm == Concurrency {
 			permits++
 			continue
 		}
-		if hits := l.Used(&sl.state, &p.heap.Arena, now); hits > 0 {
-			charges = append(charges, Charge{Hash: sl.bucket.Xor(rule.Hash), Rule: rule, Hits: hits, Intent: Report})
-			if rule.Global && l.Drains() {
-				p.ownReport(&charges[len(charges)-1], now)
-			}
+		hits := p.Hits(&sl, now)
+		if hits <= 0 {
+			continue
 		}
+		c := Charge{Hash: sl.Name().Xor(rule.Hash), Rule: rule, Hits: hits, Intent: Report}
+		if rule.Global && rule.Limit.Drains() { // the other regions still count these hits, and send their own
+			c.Hits, c.Rule = min(hits, p.links.OwnHits(sl.Name(), now)), rule.With(rule.Limit)
+			c.Rule.Global = false
+		}
+		charges = append(charges, c)
 	}
 	return charges, permits
 }

@@ -1,8 +1,9 @@
 package bucket
 
 import (
-	"math/bits"
 	"time"
+
+	"github.com/weir-io/weir/bucket/internal/slots"
 )
 
 // fullRetry is the retry time of hits that found no memory: any moment may free some.
@@ -19,8 +20,8 @@ func (s *Store) full(status *Status, now int64, c *Charge, n int64, take bool) {
 	case FailClosed:
 	default:
 		r := &s.reserve
-		r.mu.Lock()
-		defer r.mu.Unlock()
+		r.Lock()
+		defer r.Unlock()
 		if s.ask(status, r, s.reserveOf(c), now, rule, n, take) {
 			status.Degraded = Memory
 			return
@@ -35,22 +36,5 @@ func reserveWays(memory int64) int { return int(min(max(memory>>16, 16), 256)) }
 
 // reserveOf returns the name of the bucket in the reserve that the key of c shares with others.
 func (s *Store) reserveOf(c *Charge) Hash {
-	return c.Rule.Reserve().Xor(Hash{Lo: uint64(homeOf(c.Hash, s.reserveWays))})
-}
-
-// Reserve returns the name of a rule's first bucket in the reserve. Limits of other policies may
-// have the same own hash, which comes from the limit's name alone: the numbers tell them
-// apart. The upper half stays, for Release, which knows no numbers.
-func (r *Rule) Reserve() Hash {
-	const odd = 0x9e3779b97f4a7c15
-	l := &r.Limit
-	lo := r.Hash.Lo
-	for _, v := range [...]int64{int64(l.Algorithm), int64(l.Calendar), l.Count, int64(l.Period), l.Burst, int64(l.MaxWait), int64(l.TTL)} {
-		hi, mixed := bits.Mul64(lo^uint64(v), odd)
-		lo = hi ^ mixed + odd
-	}
-	for _, b := range []byte(l.ZoneName()) {
-		lo = bits.RotateLeft64(lo^uint64(b), 8) * odd
-	}
-	return Hash{r.Hash.Hi, lo}
+	return c.Rule.Reserve().Xor(Hash{Lo: uint64(slots.Home(c.Hash, s.reserveWays))})
 }

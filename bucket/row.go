@@ -3,55 +3,42 @@ package bucket
 import (
 	"time"
 
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
 // A PartitionState says what a store does with the buckets of one partition.
-type PartitionState uint8
+type PartitionState = slots.PartitionState
 
 // The states. A new store serves all partitions.
 const (
-	Serving PartitionState = iota // charges decide and change buckets
-	Cut                           // stopped for good, to be handed over: nothing changes
-	Frozen                        // stopped for a while: nothing changes
-	Shadow                        // a copy that only Import writes
+	Serving = slots.Serving // charges decide and change buckets
+	Cut     = slots.Cut     // stopped for good, to be handed over: nothing changes
+	Frozen  = slots.Frozen  // stopped for a while: nothing changes
+	Shadow  = slots.Shadow  // a copy that only Import writes
 )
-
-var partitionStateNames = [...]string{"serving", "cut", "frozen", "shadow"}
-
-// String returns the state's name, as "serving".
-func (s PartitionState) String() string { return partitionStateNames[s] }
 
 // SetState changes what the store does with a partition. A charge that runs meanwhile is
 // either finished before the change or refused after it.
 func (s *Store) SetState(partition int, to PartitionState) {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	p.changeBooks(to)
-	if to != p.state {
-		p.unlink()
+	p := s.locked(partition)
+	defer p.Unlock()
+	if to == Cut { // only then does the next owner get every change
+		p.books.HandOver()
 	}
-	p.state = to
-	p.repool()
-	p.mu.Unlock()
+	if to != p.State() {
+		p.books.Leave()
+		p.links.Unlink()
+	}
+	p.SetState(to)
 }
 
 // State returns what the store does with a partition.
 func (s *Store) State(partition int) PartitionState {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state
-}
-
-// A row is what a partition keeps beside its buckets. Times are the partition's own.
-type row struct {
-	begin    int64 // no new bucket begins before
-	cold     int64 // keys may have been lost then; 0 = none was
-	replayed bool  // a cold copy gave them back
-	gap      int64 // see Header.Gap
-	offset   int64 // the partition's time minus the caller's, at offsetAt
-	offsetAt int64 // by the caller's clock
+	p := s.locked(partition)
+	defer p.Unlock()
+	return p.State()
 }
 
 // A Header is what must be known of a partition before its buckets mean anything
@@ -67,18 +54,20 @@ type Header struct {
 
 // Lost returns when the partition last lost keys that no copy gave back, 0 if it never did.
 func (h Header) Lost() int64 {
-	if h.Replayed {
-		return h.Gap
-	}
-	return h.ColdSince
+	cold := h.cold()
+	return cold.Lost()
+}
+
+func (h Header) cold() rules.Cold {
+	return rules.Cold{Since: h.ColdSince, Replayed: h.Replayed, Gap: h.Gap}
 }
 
 // Header returns the header of a partition at now.
 func (s *Store) Header(now int64, partition int) Header {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return Header{Time: max(p.time(limit.Clamp(now)), p.row.begin), ColdSince: p.row.cold, Replayed: p.row.replayed, Gap: p.row.gap}
+	p := s.locked(partition)
+	defer p.Unlock()
+	c := p.Cold()
+	return Header{Time: max(p.Time(limit.Clamp(now)), p.Earliest()), ColdSince: c.Since, Replayed: c.Replayed, Gap: c.Gap}
 }
 
 // SetHeader gives a partition the header that another store had. A receiver sets it
@@ -89,48 +78,29 @@ func (s *Store) Header(now int64, partition int) Header {
 // has no effect any more, an unknown key starts as its rule's ColdStart says, as if it had
 // been charged then.
 func (s *Store) SetHeader(partition int, h Header) {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.row.cold != 0 && limit.Clamp(h.ColdSince) > p.row.cold {
-		p.pinAll()
-	}
-	p.row.begin, p.row.cold, p.row.replayed = max(p.row.begin, limit.Clamp(h.Time)), limit.Clamp(h.ColdSince), h.Replayed
-	p.setGap(limit.Clamp(h.Gap))
+	p := s.locked(partition)
+	defer p.Unlock()
+	h.ColdSince, h.Gap = limit.Clamp(h.ColdSince), limit.Clamp(h.Gap)
+	p.SetCold(h.cold())
+	p.RaiseEarliest(limit.Clamp(h.Time))
 }
 
-// slew is how many nanoseconds pass until an offset has shrunk by one: 500 ppm.
-const slew = 2000
+// SetOldPeers says whether partitions may be handed to nodes of release v0.2.0. These know neither
+// [ColdFresh] nor WarmSince, and keep all neutral buckets of a cold partition. The store then does so
+// too, or their digests would differ.
+func (s *Store) SetOldPeers(some bool) { s.commons.OldPeers.Store(some) }
 
 // SetOffset makes the partition's time the caller's plus offset. The offset shrinks by
 // half a millisecond a second, so the partition's time never stands still.
 func (s *Store) SetOffset(now int64, partition int, offset time.Duration) {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.row.offset, p.row.offsetAt, p.shifted = int64(offset), limit.Clamp(now), offset != 0
+	p := s.locked(partition)
+	defer p.Unlock()
+	p.SetOffset(now, int64(offset))
 }
 
 // Offset returns what is left at now of the offset of a partition's time.
 func (s *Store) Offset(now int64, partition int) time.Duration {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return time.Duration(p.row.offsetNow(limit.Clamp(now)))
-}
-
-// time returns the partition's time when the caller's clock shows now.
-func (p *partition) time(now int64) int64 {
-	if !p.shifted {
-		return now
-	}
-	return limit.Clamp(now + p.row.offsetNow(now))
-}
-
-func (r *row) offsetNow(now int64) int64 {
-	shrunk := max(now-r.offsetAt, 0) / slew
-	if r.offset < 0 {
-		return min(r.offset+shrunk, 0)
-	}
-	return max(r.offset-shrunk, 0)
+	p := s.locked(partition)
+	defer p.Unlock()
+	return time.Duration(p.Offset(limit.Clamp(now)))
 }

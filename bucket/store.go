@@ -3,6 +3,10 @@ package bucket
 import (
 	"sync/atomic"
 
+	"github.com/weir-io/weir/bucket/internal/ledger"
+	"github.com/weir-io/weir/bucket/internal/region"
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -17,6 +21,15 @@ type Config struct {
 	Seed uint64
 }
 
+// A partition is the buckets of one slice of the key space, with their ledger and their links to other regions. The
+// table's lock guards all three. A partition fills whole cache lines, so that partitions share none.
+type partition struct {
+	slots.Table
+	books ledger.Books
+	links region.Links
+	_     [48]byte
+}
+
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.
 type Store struct {
 	partitions [Partitions]partition
@@ -27,63 +40,62 @@ type Store struct {
 	reserveWays int
 
 	budget, reserveBudget *limit.Budget
-	rules                 *rules
+	commons               *slots.Commons
 	permits               atomic.Uint64 // counts what NewPermit has named
 	seed                  uint64
-	counted               *Rule                             // see newCountedRule
 	factors               atomic.Pointer[map[Signal]Factor] // nil before SetFactors
 	inForce               atomic.Pointer[func() InForce]    // nil before SetInForce
 
-	exporter exporter // its lock is taken before those of partitions, as is importer's
-	importer importer
-	sweeper  sweeper      // likewise
-	updates  updateReader // likewise
-	commons  commons
+	exporter slots.Exporter // its lock is taken before those of partitions, as is importer's
+	importer *slots.Importer
+	sweeper  sweeper          // likewise
+	regions  *region.Exchange // likewise
 
 	ledgerClosed atomic.Bool
-	unrecorded   recentSet // has the charges that were applied once while memory had no room for a record
 }
 
 // NewStore returns an empty store.
 func NewStore(cfg Config) *Store {
 	reserve := cfg.Memory / 100
-	s := &Store{rules: newRules(), counted: newCountedRule(), seed: cfg.Seed, budget: limit.NewBudget(cfg.Memory - reserve), reserveBudget: limit.NewBudget(reserve)}
-	s.commons.regions.Store(new(regions))
-	s.importer.reader.Intern = s.Intern
-	for i := range s.partitions {
-		s.partitions[i].rules, s.partitions[i].heap.Budget = s.rules, s.budget
-		s.partitions[i].commons = &s.commons
+	s := &Store{
+		seed: cfg.Seed, reserveWays: reserveWays(cfg.Memory),
+		budget: limit.NewBudget(cfg.Memory - reserve), reserveBudget: limit.NewBudget(reserve),
 	}
-	s.reserve.rules, s.reserve.heap.Budget = s.rules, s.reserveBudget
-	s.reserve.commons, s.reserve.pool, s.reserveWays = &s.commons, poolReserve, reserveWays(cfg.Memory)
+	s.commons = slots.NewCommons(s.NewPermit)
+	s.importer, s.regions = slots.NewImporter(s.commons), region.NewExchange(s.commons.Rules)
+	unrecorded := new(ledger.Recent)
+	prepare := func(p *partition, budget *limit.Budget, pool rules.Pool) {
+		p.Init(s.commons, budget, pool)
+		p.links.Init(&p.Table, s.regions)
+		p.books.Init(&p.Table, &p.links, unrecorded)
+	}
+	for i := range s.partitions {
+		prepare(&s.partitions[i], s.budget, rules.PoolOwn)
+	}
+	prepare(&s.reserve, s.reserveBudget, rules.PoolReserve)
 	return s
 }
 
 // Intern returns the rule that the store uses for one equal to rule, or rule itself. A
 // caller that reads rules from messages passes them through it, so that they stay few.
-func (s *Store) Intern(rule *Rule) *Rule {
-	if known := s.rules.find(rule.key()); known != nil {
-		return known
-	}
-	return rule
-}
+func (s *Store) Intern(rule *Rule) *Rule { return s.commons.Rules.Intern(rule) }
 
 // Clear empties a partition, as when another node has taken it over, and forgets its
 // header. It ends capture and leaves the state alone. Hits that its keys took from the
 // reserve stay taken.
 func (s *Store) Clear(partition int) {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.clear()
+	p := s.locked(partition)
+	defer p.Unlock()
+	p.Clear()
+	p.books.Leave()
+	p.links.Unlink()
 }
 
 // Live returns how many buckets a partition has.
 func (s *Store) Live(partition int) int {
-	p := &s.partitions[partition]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return int(p.live)
+	p := s.locked(partition)
+	defer p.Unlock()
+	return p.Live()
 }
 
 // Usage is how much a Store holds.
@@ -95,14 +107,31 @@ type Usage struct {
 
 // Usage returns how much the store holds now.
 func (s *Store) Usage() Usage {
-	u := Usage{Bytes: s.budget.Used() + s.reserveBudget.Used() + s.rules.bytes.Load(), Rules: s.rules.count()}
+	u := Usage{Bytes: s.budget.Used() + s.reserveBudget.Used() + s.commons.Rules.Bytes(), Rules: s.commons.Rules.Count()}
 	for i := range s.partitions {
-		p := &s.partitions[i]
-		p.mu.Lock()
-		u.Buckets += int64(p.live)
-		p.mu.Unlock()
+		p := s.locked(i)
+		u.Buckets += int64(p.Live())
+		p.Unlock()
 	}
 	return u
 }
 
 func (s *Store) of(c *Charge) *partition { return &s.partitions[c.Hash.Partition()] }
+
+// locked takes the lock of a partition, and returns the partition.
+func (s *Store) locked(number int) *partition {
+	p := &s.partitions[number]
+	p.Lock()
+	return p
+}
+
+// ifServing calls do with a locked partition and its time, and reports false if the partition does not serve.
+func (s *Store) ifServing(now int64, number int, do func(p *partition, now int64)) bool {
+	p := s.locked(number)
+	defer p.Unlock()
+	if p.State() != Serving {
+		return false
+	}
+	do(p, p.Time(limit.Clamp(now)))
+	return true
+}

@@ -47,25 +47,26 @@ func (s *Store) Touch(charges []Charge) {
 	}
 	for i := range charges {
 		c := &charges[i]
-		s.of(c).touch(c.Bucket())
+		p := s.of(c)
+		p.Touch(c.Bucket())
 		if c.Day != 0 {
-			s.of(c).touchLedger(c)
+			p.books.Touch(c.account())
 		}
 		if c.Rule.Global {
-			s.of(c).touchForeign(c)
+			p.links.Touch(c.Bucket(), c.Rule)
 		}
 	}
 }
 
 func (s *Store) decideOne(now int64, c *Charge, status *Status, take bool) (allowed bool, in PartitionState) {
 	p := s.of(c)
-	p.mu.Lock()
-	if in = p.state; in != Serving {
-		p.mu.Unlock()
+	p.Lock()
+	if in = p.State(); in != Serving {
+		p.Unlock()
 		return false, in
 	}
 	s.charge(status, p, limit.Clamp(now), c, c.Hits, take)
-	p.mu.Unlock()
+	p.Unlock()
 	return status.Allowed || c.Shadow, Serving
 }
 
@@ -76,7 +77,7 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 	locked := s.lock(charges, buf[:0])
 	defer s.unlock(locked)
 	for _, p := range locked {
-		if in = s.partitions[p].state; in != Serving {
+		if in = s.partitions[p].State(); in != Serving {
 			return false, in
 		}
 	}
@@ -202,13 +203,13 @@ func (s *Store) lock(charges []Charge, which []int) []int {
 	}
 	slices.Sort(which)
 	for _, p := range which {
-		s.partitions[p].mu.Lock()
+		s.partitions[p].Lock()
 	}
 	return which
 }
 
 func (s *Store) unlock(which []int) {
 	for _, p := range which {
-		s.partitions[p].mu.Unlock()
+		s.partitions[p].Unlock()
 	}
 }

@@ -1,0 +1,33 @@
+package ledger
+
+import (
+	"sync"
+
+	"github.com/weir-io/weir/bucket/internal/rules"
+)
+
+// recentGeneration is how many hashes a Recent keeps at least. It keeps at most twice as many, in about 2 MiB.
+const recentGeneration = 25_000
+
+// A Recent holds the hashes that were added last. It is safe for concurrent use.
+type Recent struct {
+	mu           sync.RWMutex
+	newer, older map[rules.Hash]struct{}
+}
+
+func (r *Recent) has(h rules.Hash) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	_, newer := r.newer[h]
+	_, older := r.older[h]
+	return newer || older
+}
+
+func (r *Recent) add(h rules.Hash) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.newer == nil || len(r.newer) == recentGeneration {
+		r.newer, r.older = map[rules.Hash]struct{}{}, r.newer
+	}
+	r.newer[h] = struct{}{}
+}

@@ -1,0 +1,60 @@
+package record
+
+import (
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// An Applied has no numbers. It exists once a settlement or an idempotency key has had its effect on a bucket.
+type Applied struct{ record }
+
+// AppliedOf returns the record of the charge of a bucket that has a number.
+func AppliedOf(t *slots.Table, bucket rules.Hash, number uint64) Applied {
+	return Applied{record{t, &kinds[appliedKind], bucket.Xor(rules.Hash{Lo: number}), 0}}
+}
+
+// ID returns a hash of the record's bucket and number.
+func (a *Applied) ID() rules.Hash { return a.name() }
+
+// Holds reports whether the record exists and has not expired at now.
+func (a *Applied) Holds(now int64) bool { return a.read().Until > now }
+
+// Keep writes the record, which is needed until a time, and reports whether memory has room.
+func (a *Applied) Keep(domain uint64, now, needed int64) bool {
+	return a.open(domain, now, needed) && a.edit(func(s *slots.Slot) {
+		s.Until = a.expiry(needed) // an expired one may not have been freed yet
+		rewrite(s, now, limit.State{})
+	})
+}
+
+// A Sender has the number of the last chunk that was counted of one process, in B. It is stored as a sliding window of
+// an hour with that many hits, so it reaches the next owner together with the hits that it stands for.
+type Sender struct{ record }
+
+var senderHash = rules.Hash{Hi: senderTag, Lo: senderTag}
+
+// SenderOf returns the record of a process.
+func SenderOf(t *slots.Table, process string) Sender {
+	return Sender{record{t, &kinds[senderKind], rules.Hash(xxh3.HashString128(process)).Xor(senderHash), senderHash.Lo}}
+}
+
+// LastChunk returns the number of the last chunk that was counted, or 0.
+func (s *Sender) LastChunk() int64 { return s.read().State.B }
+
+// SetLastChunk records that a chunk is counted, and reports whether memory has room.
+func (s *Sender) SetLastChunk(now, number int64) bool {
+	if !s.Exists() {
+		hour := limit.Limit{Algorithm: limit.SlidingWindow, Count: limit.MaxCount, Period: time.Hour}
+		rule := &rules.Rule{Limit: hour, Hash: senderHash}
+		if !s.makeRoom(rule, now) {
+			return false
+		}
+		s.table.Add(s.name(), rule)
+	}
+	return s.edit(func(sl *slots.Slot) { sl.State, sl.Last = limit.State{A: now, B: number}, now })
+}

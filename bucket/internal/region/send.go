@@ -1,0 +1,219 @@
+package region
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// Beat is how often a partition sends an update although nothing has changed.
+const Beat = time.Second
+
+// UpdateFlags describe an [Update]. The numbers are those of the wire protocol.
+type UpdateFlags uint32
+
+// The flags.
+const (
+	UpdateOld  UpdateFlags = 1 << iota // some changes have waited for long
+	UpdateMore                         // further buckets wait
+	UpdateCold                         // the sender has lost buckets, so one that it does not send may have hits
+)
+
+// An Update carries the states of some global buckets of one partition to another region. A series of updates begins with
+// all buckets, and goes on with those that change.
+type Update struct {
+	Partition int
+	Series    uint32 // from 1 to MaxSeries
+	Number    uint64 // from 0
+	Flags     UpdateFlags
+	// Time is when the states were read.
+	Time int64
+	// States has for each bucket the place of its limit plus one, its name, and an entry or a total. A bucket without
+	// hits has only a 0 and its name.
+	States []byte
+}
+
+// MaxSeries is the highest [Update.Series].
+const MaxSeries = slots.StartedCold - 1
+
+// An UpdateWriter collects the limits that the updates of one message name. The zero UpdateWriter is ready.
+type UpdateWriter struct {
+	Limits [][]byte
+	// Bytes is the size of the limits and states so far.
+	Bytes int
+
+	places map[*rules.Rule]uint64
+	cells  []limit.Cell
+	buf    []byte
+}
+
+// Send switches on or off that a partition remembers its changes for a region. When it is switched on, every
+// global bucket counts as changed. It reports false if the partition does not serve.
+func (x *Exchange) Send(now int64, partition int, to RegionID, on bool) bool {
+	p := x.links[partition]
+	p.table.Lock()
+	defer p.table.Unlock()
+	r := x.others.Load()
+	l := p.link(r, to, p.table.Time(limit.Clamp(now)))
+	if l == nil {
+		return false
+	}
+	l.sending, l.unsent, l.sentAll = on, nil, 0
+	if !on {
+		return true
+	}
+	for s, rule := range p.table.All() {
+		if rule.Global || r.rules[rule.Hash] != nil {
+			l.unsent = append(l.unsent, s.Name())
+		}
+	}
+	return true
+}
+
+// Changed records the change of a window or a log for the other regions. CountOwn records those of token buckets.
+func (p *Links) Changed(name rules.Hash, was, is *rules.Rule) {
+	if sendsState(is) || sendsState(was) {
+		p.markUnsent(name)
+	}
+}
+
+func sendsState(rule *rules.Rule) bool { return rule.Global && !rule.Limit.Drains() }
+
+// markUnsent keeps at most about two names for each slot. A region that falls further behind gets all buckets again.
+func (p *Links) markUnsent(name rules.Hash) {
+	for i := range p.each {
+		l := &p.each[i]
+		if !l.sending || len(l.unsent) > 0 && l.unsent[len(l.unsent)-1] == name {
+			continue
+		}
+		l.unsent = append(l.unsent, name)
+		most := 2*p.table.Live() + slots.BatchEntries
+		if len(l.unsent) <= most {
+			continue
+		}
+		left := l.compact()
+		if left > most*3/4 {
+			l.sending, l.unsent = false, nil
+		}
+	}
+}
+
+// compact removes repeated names, and returns how many are left.
+func (l *link) compact() int {
+	slices.SortFunc(l.unsent, func(a, b rules.Hash) int { return cmp.Compare(a.Hi, b.Hi) })
+	l.unsent = slices.Compact(l.unsent)
+	return len(l.unsent)
+}
+
+// updateBytes is the size from which an update takes no more buckets. It bounds one hold of a partition's lock.
+const updateBytes = 8 << 10
+
+// ReadUpdate fills in the flags, the time and the states of the next update of u.Partition. It reports false if changes
+// are no longer remembered, as after a hand-over: the caller must then begin a new series with [Exchange.Send].
+func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update) bool {
+	p := x.links[u.Partition]
+	p.table.Lock()
+	defer p.table.Unlock()
+	r := x.others.Load()
+	u.Time, u.Flags, w.buf = p.table.Time(limit.Clamp(now)), 0, w.buf[:0]
+	l := p.link(r, to, u.Time)
+	if l == nil || !l.sending {
+		return false
+	}
+	if u.Time-l.sentAll > timely {
+		u.Flags |= UpdateOld
+	}
+	if l.sentAll == 0 && r.cold(p, u.Time) {
+		u.Flags |= UpdateCold
+	}
+	left := l.compact()
+	for _, name := range l.unsent[max(left-slots.BatchEntries, 0):] {
+		own := record.OwnOf(p.table, name, 0)
+		p.table.Touch(name)
+		own.Touch()
+	}
+	for ; left > 0 && len(w.buf) < updateBytes; left-- {
+		w.append(p, l.unsent[left-1], r.rules, u)
+	}
+	l.unsent = l.unsent[:left]
+	if left > 0 {
+		u.Flags |= UpdateMore
+	} else {
+		l.sentAll = u.Time
+	}
+	if left == 0 && cap(l.unsent) > 2*slots.BatchEntries {
+		l.unsent = nil
+	}
+	u.States = slices.Clone(w.buf)
+	w.Bytes += len(w.buf)
+	return true
+}
+
+// cold reports whether a partition has lost buckets that a global rule would still count.
+func (r *regions) cold(p *Links, now int64) bool {
+	if p.table.AwaitsCopy() {
+		for _, rule := range r.rules {
+			if p.table.Cold().Affects(rule, now) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// append writes the state of one bucket.
+func (w *UpdateWriter) append(p *Links, name rules.Hash, inForce map[rules.Hash]*rules.Rule, u *Update) {
+	s, rule := p.table.Get(name)
+	if rule != nil {
+		if newest := inForce[rule.Hash]; newest != nil && rule.Version < newest.AfreshSince {
+			rule = nil // its next charge resets it
+		}
+	}
+	if rule != nil && rule.Limit.Drains() {
+		for place := uint64(1); place < record.OwnPlaces && u.Flags&UpdateOld != 0; place++ { // these change only between series
+			w.appendTotal(record.OwnOf(p.table, name, place), rule, u.Time)
+		}
+		w.appendTotal(record.OwnOf(p.table, name, 0), rule, u.Time)
+		return
+	}
+	var e slots.Entry
+	if rule != nil {
+		w.cells = p.table.CopyOut(&e, &s, u.Time, w.cells[:0])
+	}
+	w.begin(e.Rule, name)
+	if e.Rule != nil {
+		e.Gen, e.Until = 0, 0
+		w.buf = e.Append(w.buf, w.cells, u.Time)
+	}
+}
+
+func (w *UpdateWriter) appendTotal(own record.Own, rule *rules.Rule, at int64) {
+	if t, ok := own.Total(at); ok {
+		w.begin(rule, own.Bucket())
+		for _, n := range [...]int64{at - t.Began, t.Hits, at - t.Last, at - t.Drained} {
+			w.buf = binary.AppendVarint(w.buf, n)
+		}
+	}
+}
+
+// begin writes the rule, which may be nil, and the name of a bucket.
+func (w *UpdateWriter) begin(rule *rules.Rule, name rules.Hash) {
+	place := w.places[rule]
+	if place == 0 && rule != nil {
+		if w.places == nil {
+			w.places = map[*rules.Rule]uint64{}
+		}
+		numbers := rules.AppendRule(nil, &rules.Rule{Limit: rule.Limit, Hash: rule.Hash})
+		w.Limits, w.Bytes = append(w.Limits, numbers), w.Bytes+len(numbers)
+		place = uint64(len(w.Limits))
+		w.places[rule] = place
+	}
+	w.buf = binary.AppendUvarint(w.buf, place)
+	w.buf = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(w.buf, name.Hi), name.Lo)
+}

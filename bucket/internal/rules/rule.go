@@ -1,0 +1,134 @@
+package rules
+
+import (
+	"math/bits"
+	"sync/atomic"
+
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// A FailMode says what decides when neither the owner nor anyone acting for it
+// can. The numbers are those of the wire protocol.
+type FailMode uint8
+
+// The fail modes.
+const (
+	FailLocal  FailMode = iota + 1 // the asked node's share of the limit
+	FailOpen                       // allow and count nothing
+	FailClosed                     // deny
+)
+
+// A PolicyVersion counts the changes of a cluster's policies: it rises by one with each
+// change, in any domain. 0 is before the first.
+type PolicyVersion uint64
+
+// A PartitionMode says how much a node may admit on rights, while no owner with a lease decides. The
+// zero value means PartitionBalanced. The numbers are those of the wire protocol.
+type PartitionMode uint8
+
+// The partition modes.
+const (
+	PartitionStrict   PartitionMode = iota + 1 // nothing
+	PartitionBalanced                          // the rights that it holds
+	PartitionOpen                              // the whole limit
+)
+
+// A Rule is a Limit as charges name it. Its exported fields never change once a charge
+// has named it, and it is used by pointer only.
+type Rule struct {
+	Limit    limit.Limit
+	Hash     Hash          // the limit's own hash: a bucket is its key's hash xor this
+	Version  PolicyVersion // policy version that gave the numbers; the newer one wins at a bucket
+	FailMode FailMode
+	// Global is set if the hits of other regions count too: see SetRegions of the store.
+	Global bool
+	// PartitionMode says how much may be admitted without the owner.
+	PartitionMode PartitionMode
+	// ColdStart says how an unknown key starts if keys were lost.
+	ColdStart ColdStart
+	// Carry says what became of what keys had used when Version gave the limit its numbers.
+	Carry limit.Carry
+	// AfreshSince is the newest version up to Version at which all keys began [limit.Afresh]; 0 = there
+	// was none. A bucket that was last charged before it begins afresh.
+	AfreshSince PolicyVersion
+	// Signal names the factor by which a store scales Limit: see [Scaled].
+	Signal Signal
+	// Domain tells the domains of rules apart, whose buckets share a store's memory; 0 = it is not known.
+	Domain uint64
+	// WarmSince is when the limit was created, began [limit.Afresh] or was declared warm, in nanoseconds since
+	// the Unix epoch; 0 = it is not known. ColdStart applies only to later losses.
+	WarmSince int64
+	// Yields is set if the numbers may be outdated or forged. They count only for a bucket that has no rule yet.
+	Yields bool
+	// Meter says what the ledger keeps of the charges that have a Day.
+	Meter Meter
+
+	assumed Assumption // of a bucket that began cold; none in the rule of a charge
+
+	factor limit.Factor         // by which Limit is scaled already; 0 = it is as written
+	scaled atomic.Pointer[Rule] // the rule under the last factor
+
+	known atomic.Pointer[Numbered] // the number a store last knew the rule by
+}
+
+// A Meter says what the ledger keeps of a limit. The ledger books the charges that have a day.
+type Meter struct {
+	// Days and Months are how many past periods are kept, at least.
+	Days, Months uint16
+	// Notices are the shares of a fixed window, in percent, at which a notice is due. 0 is none.
+	Notices [4]uint8
+}
+
+// The most periods that a Meter keeps.
+const (
+	MaxMeterDays   = 400
+	MaxMeterMonths = 120
+)
+
+// With returns a rule that is r with other numbers.
+func (r *Rule) With(l limit.Limit) *Rule {
+	return &Rule{
+		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
+		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
+		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter, Global: r.Global,
+	}
+}
+
+// Replaces reports whether a state that old kept must be converted before r decides by it, and how.
+// It reports false if old has the same numbers or newer ones, or if r yields: old goes on deciding then.
+func (r *Rule) Replaces(old *Rule) (how limit.Carry, replaces bool) {
+	return r.carryFrom(old.Version), r != old && !r.Yields && r.Version >= old.Version && r.key() != old.key()
+}
+
+// carryFrom returns what becomes of a bucket that was last charged under a version.
+func (r *Rule) carryFrom(version PolicyVersion) limit.Carry {
+	switch {
+	case version < r.AfreshSince:
+		return limit.Afresh
+	case version == r.Version:
+		return limit.Additive
+	}
+	return r.Carry
+}
+
+// Convert makes a state that from has kept one that to decides by, and reports whether memory has room for that.
+func Convert(from, to *Rule, st *limit.State, m *limit.Place, at int64, permit func(n int64) limit.Receipt) bool {
+	return to.rescales(from) || to.Limit.Convert(&from.Limit, to.carryFrom(from.Version), st, m, at, permit)
+}
+
+// Reserve returns the name of a rule's first bucket in the reserve. Limits of other policies may
+// have the same own hash, which comes from the limit's name alone: the numbers tell them
+// apart. The upper half stays, for Release, which knows no numbers.
+func (r *Rule) Reserve() Hash {
+	const odd = 0x9e3779b97f4a7c15
+	l := &r.Limit
+	lo := r.Hash.Lo
+	for _, v := range [...]int64{int64(l.Algorithm), int64(l.Calendar), l.Count, int64(l.Period), l.Burst, int64(l.MaxWait), int64(l.TTL)} {
+		hi, mixed := bits.Mul64(lo^uint64(v), odd)
+		lo = hi ^ mixed + odd
+	}
+	for _, b := range []byte(l.ZoneName()) {
+		lo = bits.RotateLeft64(lo^uint64(b), 8) * odd
+	}
+	return Hash{r.Hash.Hi, lo}
+}

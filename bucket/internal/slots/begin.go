@@ -1,0 +1,83 @@
+package slots
+
+import (
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// Add gives a name that has no slot an empty one. The caller has made room, and goes on to change the slot.
+func (t *Table) Add(name rules.Hash, rule *rules.Rule) { t.try(t.add(name, rule)) }
+
+// Insert gives a bucket that has no slot one, with a state that was last charged at a time. The state is one that
+// [Table.Start] began at now, and [Table.Admit] has made room.
+func (t *Table) Insert(name rules.Hash, rule *rules.Rule, st limit.State, now, last int64) {
+	i := t.add(name, rule)
+	t.try(i)
+	t.change(i, func(s *Slot, has *rules.Rule) bool {
+		s.State, s.Last = st, last
+		if t.cold.Affects(rule, now) {
+			s.Gen |= StartedCold
+			if assumed, carried := t.cold.Initial(rule); carried {
+				t.setRule(s, rules.Assuming(has, assumed))
+			}
+		}
+		return true
+	})
+}
+
+// Ensure gives a bucket a slot unless it has one, and reports false if memory has no room.
+func (t *Table) Ensure(name rules.Hash, rule *rules.Rule, now int64) bool {
+	if t.Has(name) {
+		return true
+	}
+	t.Tidy(now)
+	var st limit.State
+	if !t.Admit(rule, now) || !t.Start(&st, rule, now) {
+		return false
+	}
+	t.Insert(name, rule, st, now, max(now, t.earliest))
+	return true
+}
+
+// Charge is [Table.Change] for a charge at now. The slot first gets the newer of its own rule and that of the charge. A
+// newer rule converts the state; if memory has no room for that, the slot keeps the older one.
+func (t *Table) Charge(name rules.Hash, rule *rules.Rule, now int64, edit Edit) (found bool) {
+	i := t.find(name)
+	if i < 0 {
+		return false
+	}
+	if s := &t.slots[i]; s.BeganCold() || !t.rules.Get(s.rule).Known(rule) {
+		t.adopt(i, rule, now)
+	}
+	t.change(i, edit)
+	return true
+}
+
+// Adopt is [Table.Charge] without an edit. It returns what [Table.Get] returns afterwards.
+func (t *Table) Adopt(name rules.Hash, rule *rules.Rule, now int64) (Slot, *rules.Rule) {
+	i := t.find(name)
+	if i < 0 {
+		return Slot{}, nil
+	}
+	t.adopt(i, rule, now)
+	return t.slots[i], t.ruleOf(&t.slots[i])
+}
+
+func (t *Table) adopt(i int, rule *rules.Rule, now int64) {
+	at := max(now, t.slots[i].Last)
+	if t.slots[i].BeganCold() && !rule.Yields {
+		rule = t.coldRule(i, rule, at)
+	}
+	current := t.rules.Get(t.slots[i].rule)
+	outdated := current.Rule.Version > rule.Version || rule.Yields
+	if current.Known(rule) || outdated || current.Same(rule) || !t.admitsRule(current, rule) {
+		return
+	}
+	t.change(i, func(s *Slot, has *rules.Rule) bool {
+		s.Last = at // converting forgets what is over by then
+		if rules.Convert(has, rule, &s.State, &limit.Place{Heap: &t.heap}, at, t.commons.permit) {
+			t.setRule(s, rule)
+		}
+		return true
+	})
+}
