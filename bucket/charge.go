@@ -84,13 +84,10 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 	found := p.Charge(name, rule, now, func(sl *slots.Slot, has *Rule) (changed bool) {
 		l, at := &has.Limit, max(now, sl.Last)
 		blocked := sl.Until > at
-		m := s.place(p, l, n, take)
-		if l.Holds() {
-			ok = p.stepHeld(status, sl, l, &m, at, n, take && !blocked)
-		} else {
-			l.Step(status, &sl.State, &m, at, n, take && !blocked)
-		}
-		if !ok {
+		if !l.Holds() {
+			l.Step(status, &sl.State, nil, at, n, take && !blocked)
+		} else if room := s.stepHeld(status, p, sl, l, at, n, take && !blocked); !room {
+			ok = false
 			return false
 		}
 		status.Cold = p.Uncertain(sl, rule, at)
@@ -117,9 +114,10 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 }
 
 // stepHeld is Step for a slot whose limit l holds entries, within the memory that its domain may have.
-func (p *partition) stepHeld(status *Status, sl *slots.Slot, l *Limit, m *limit.Place, at, n int64, take bool) (ok bool) {
+func (s *Store) stepHeld(status *Status, p *partition, sl *slots.Slot, l *Limit, at, n int64, take bool) (ok bool) {
+	m := s.place(p, l, n, take)
 	m.Stunted = take && p.Stunted(sl, l)
-	ok = l.Step(status, &sl.State, m, at, n, take)
+	ok = l.Step(status, &sl.State, &m, at, n, take)
 	if !ok || m.Short {
 		p.Refuse()
 	}

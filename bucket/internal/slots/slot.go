@@ -131,17 +131,18 @@ func (t *Table) change(i int, edit Edit) {
 	s, layout := &t.slots[i], t.layout
 	number := s.rule
 	was := t.rules.Get(number)
-	weighed := Weight(s, was.Rule)
+	held := was.Rule.Limit.ChunkBytes(&s.State)
 	changed := edit(s, was.Rule)
 	t.mustHave(layout)
 	is := was
 	if s.rule != number {
 		is = t.rules.Get(s.rule)
-		t.bill(was, -weighed)
+		t.bill(was, -slotWeight-held)
+		t.bill(is, Weight(s, is.Rule))
 		t.rules.Release(number)
-		weighed = 0
+	} else if held != 0 {
+		t.bill(is, is.Rule.Limit.ChunkBytes(&s.State)-held)
 	}
-	t.bill(is, Weight(s, is.Rule)-weighed)
 	if changed && t.catches {
 		t.capture.mark(i)
 	}
