@@ -34,15 +34,18 @@ var newCall = regexp.MustCompile(`^- \./proto/weir/v1\.\w+Client\.\w+: added$`)
 func TestGoNames(t *testing.T) {
 	apidiff, present := tool(t, "apidiff"), filepath.Join(t.TempDir(), "present")
 	run(t, root, apidiff, "-m", "-w", present, module)
-	exposedNow := exposedBy(thisTree.importable(t)...)
+	packagesNow := thisTree.importable(t)
+	exposedNow := exposedBy(packagesNow...)
 	version := strings.TrimSpace(run(t, root, "go", "list", "-modfile=tools/go.mod", "-m", "-f={{.Version}}", "golang.org/x/exp"))
 	forReleases(t, "", func(t *testing.T, r release) {
-		tree, exposed := r.tree(t), exposedBy(r.importable(t)...)
+		tree, packages := r.tree(t), r.importable(t)
+		exposed := exposedBy(packages...)
 		old := cached(t, filepath.Base(tree)+"-"+runtime.Version()+"-apidiff-"+version, func(path string) {
 			run(t, tree, apidiff, "-m", "-w", path, module)
 		})
 		found, listed := differences(run(t, root, apidiff, "-m", "-incompatible", old, present)), r.differences(t)
 		found = append(slices.DeleteFunc(found, exposed.covers), exposed.brokenIn(exposedNow)...)
+		found = append(found, brokenBehindAliases(packages, packagesNow)...)
 		for _, line := range found {
 			if !slices.Contains(listed, line) {
 				t.Errorf("a program of %s may not compile: %s", r, line)
