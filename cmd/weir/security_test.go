@@ -51,7 +51,7 @@ func TestDetect(t *testing.T) {
 	began := time.Date(2026, 3, 2, 12, 2, 0, 0, time.UTC)
 	log := file(t, "access.log", floodLog(began.Add(-2*time.Minute)))
 	weir(t, "detect", log).want(t, exitOK, "1 incident\n", "flood  ended", "client_ip "+flooder, "evidence", "proposed: Limit",
-		"rule      flood: ", "victims   unknown")
+		"rule      flood: ", "accuses 1 client", "victims   unknown")
 	weir(t, "security", "rules").want(t, exitOK, "flood  critical  flood  automatic", "min_rate")
 
 	r := weir(t, "detect", log, "-o", "json")

@@ -143,6 +143,9 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if err := doc.CheckNewFields(); err != nil && cp.cfg.Protocol != nil && cp.cfg.Protocol() < format.Quotas {
 		return err
 	}
+	if err := checkDetect(doc); err != nil && cp.cfg.Protocol != nil && cp.cfg.Protocol() < format.Severities {
+		return err
+	}
 	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.AnyCase, format.FreshStarts) {
 		return nil
 	}

@@ -73,19 +73,18 @@ type usual struct {
 	Domain     [figureCount]baseline `json:"domain"`
 	Strangers  rates                 `json:"bare"`    // requests a second of strangers by shape; "" is all
 	Recognised float64               `json:"dressed"` // requests a second of the other clients
-	Folders    rates                 `json:"folders"` // the same by top folder
 	Traits     rates                 `json:"traits"`  // requests a second of all clients by trait
 	Seconds    float64               `json:"seconds"` // that these rates rest on
 	Habits     []habit               `json:"habits"`
 }
 
-func newUsual() usual { return usual{Strangers: rates{}, Folders: rates{}, Traits: rates{}} }
+func newUsual() usual { return usual{Strangers: rates{}, Traits: rates{}} }
 
 func (u *usual) ready() bool { return u.Domain[requestRate].Lately.Count >= leastRounds }
 
 // learnTargets takes the hits of some seconds into the rates.
 func (u *usual) learnTargets(hits []*hit, seconds float64) {
-	strangers, folders, recognised := rates{}, rates{}, 0.0
+	strangers, recognised := rates{}, 0.0
 	var all, logins, failed, wrong float64
 	for _, h := range unnamed(hits) {
 		all, wrong = all+h.weight, wrong+h.weightIf(h.wrong())
@@ -93,7 +92,6 @@ func (u *usual) learnTargets(hits []*hit, seconds float64) {
 		switch rate := h.weight / seconds; {
 		case !h.from.stranger():
 			recognised += rate
-			folders[h.path.top] += rate
 		case !h.path.file:
 			strangers[""] += rate
 			strangers[h.path.shape] += h.weightIf(h.path.shape != "") / seconds
@@ -103,7 +101,6 @@ func (u *usual) learnTargets(hits []*hit, seconds float64) {
 	part := min(seconds/u.Seconds, 1)
 	u.Recognised += (recognised - u.Recognised) * part
 	u.Strangers.blend(strangers, part)
-	u.Folders.blend(folders, part)
 	u.Traits.blend(rates{"all": all / seconds, "login": logins / seconds, "failed": failed / seconds, "wrong": wrong / seconds}, part)
 }
 

@@ -37,9 +37,10 @@ type Config struct {
 
 // A Detector finds the attacks on one domain.
 type Detector struct {
-	cfg   Config
-	rules []rules.Rule
-	now   int64 // of the latest hit or step
+	cfg    Config
+	rules  []rules.Rule
+	exempt exemptions
+	now    int64 // of the latest hit or step
 
 	history []*hit // in order; without those that an incident named when they came
 	sources map[key]*source
@@ -80,11 +81,13 @@ func New(cfg Config) *Detector {
 	}
 }
 
-// Tune sets a domain's changes of the rules, as [rules.With] takes them. The incidents of a rule that is off end.
+// Tune sets a domain's changes of the rules, as [rules.With] takes them. An incident ends if its rule is off or was
+// made milder, or if one of its subjects is exempt.
 func (d *Detector) Tune(changes map[string]float64) {
-	d.rules = rules.With(changes)
+	d.rules, d.exempt = rules.With(changes), newExemptions(changes)
 	for _, c := range slices.Clone(d.open) {
-		if on, ok := changes[c.Rule]; ok && on == 0 {
+		exempt := slices.ContainsFunc(c.Subjects, func(s Subject) bool { return d.exempt.has(keyOf(s)) })
+		if exempt || rules.Withdraws(changes, c.Rule, string(c.Severity)) {
 			d.end(c)
 		}
 	}
@@ -110,8 +113,13 @@ func (d *Detector) Add(e *Event) {
 	if e.User != "" && (len(keys) == 0 || !h.login) {
 		keys = append(keys, key{attribute: cmp.Or(e.UserAttribute, User), user: e.User})
 	}
-	h.named = d.claim(h, keys)
-	if d.tally.add(h, keys); h.named {
+	// Anybody can name an exempt user in a request that is refused.
+	if slices.ContainsFunc(keys, func(k key) bool { return d.exempt.has(k) && (k.net.IsValid() || h.identified()) }) {
+		return
+	}
+	d.claim(h, keys)
+	d.tally.add(h, keys)
+	if h.named() {
 		return
 	}
 	for i, k := range keys {

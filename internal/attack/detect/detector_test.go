@@ -115,7 +115,7 @@ func TestSubjectsAndTargets(t *testing.T) {
 			return Event{Addr: attacker, Method: "GET", Path: fmt.Sprint("/orders/", n), Status: 404}
 		}, "enumeration 1 203.0.113.9 /orders/*"},
 		{"a crawler outside its ranges", 10, crawl(true), "scraping 1 203.0.113.9 /product/*"},
-		{"a crawler", 10, crawl(false), ""},
+		{"a crawler", 10, crawl(false), "scraping 1 203.0.113.9 /product/*"},
 		{"an office with one browser", 80, func(n int) Event {
 			path := fmt.Sprintf([]string{"/product/%d", "/media/%d.jpg"}[n%2], n%24)
 			return Event{Addr: attacker, User: fmt.Sprint("u", n/8%5), Agent: browser, Method: "GET", Path: path}

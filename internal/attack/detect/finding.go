@@ -1,12 +1,10 @@
 package detect
 
 import (
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/internal/attack/rules"
-	"github.com/weir-io/weir/internal/attribute/useragent"
 )
 
 // Shares.
@@ -16,7 +14,6 @@ const (
 	dripRate   = 0.1  // logins a second below which guessing is a slow drip
 	leastUsual = 0.01 // requests a second that are assumed if fewer are usual
 	leastTypos = 0.01 // the share of logins that fail in any domain
-	triesEach  = 3    // passwords that a person tries for one account
 )
 
 // A finding is some requests of a suspect, their figures, and the rule that they match.
@@ -54,47 +51,51 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 			turns++
 		}
 	}
-	usual := func(figure int) float64 { return d.usual.Domain[figure].at(d.now) }
 	seconds := max(float64(hits[len(hits)-1].at-hits[0].at)/float64(second), 1)
-	onset := hits[len(hits)/10].at // the first few may be of ordinary clients
 	each, pages := typical(hits), float64(f.distinct((*hit).page))
 	identified := f.share((*hit).identified)
 	if identified > most {
 		each = min(each, f.requests/float64(f.users))
 	}
 	_, oneEndpoint := commonest(hits, func(h *hit) string { return h.path.shape })
+	paths := float64(f.distinct(func(h *hit) int64 { return int64(h.path.hash) }))
+	parts := f.count(func(h *hit) bool { return h.status == 206 }) // each is another part of its file
+	newPages := f.distinct(func(h *hit) int64 {
+		if h.path.file {
+			return 0
+		}
+		return h.page()
+	})
+	variety := float64(newPages) / max(f.count(func(h *hit) bool { return !h.path.asset }), 1)
 	f.figures = map[rules.Figure]float64{
 		rules.Requests: f.requests, rules.Seconds: seconds, rules.Rate: f.rate, rules.MeanRate: f.requests / seconds,
 		rules.PerClient: each, rules.ClientRate: f.rate * each / f.requests,
-		rules.TimesDomain: f.rate / max(usual(requestRate), leastUsual), rules.TimesUsual: f.rate / max(f.usual, leastUsual),
-		rules.Pages: pages, rules.Variety: pages / float64(len(hits)), rules.OneEndpoint: oneEndpoint,
+		rules.TimesDomain: f.rate / max(d.usual.Domain[requestRate].at(d.now), leastUsual),
+		rules.TimesUsual:  f.rate / max(f.usual, leastUsual),
+		rules.Pages:       pages, rules.Variety: variety, rules.OneEndpoint: oneEndpoint,
 		rules.Keys: float64(keys), rules.InTurn: float64(keys) / turns, rules.UsersEach: float64(f.users) / float64(f.clients),
 
-		rules.SamePaths:   1 - float64(f.distinct(func(h *hit) int64 { return int64(h.path.hash) }))/float64(len(hits)),
+		rules.SamePaths:   1 - max(paths, parts)/float64(len(hits)),
 		rules.Identified:  identified,
 		rules.WithinLimit: f.share(func(h *hit) bool { return h.withinLimit }),
 		rules.Denied:      f.share(func(h *hit) bool { return h.denied }),
 		rules.Errors:      f.share(func(h *hit) bool { return h.status >= 500 }),
 		rules.Missing:     max(f.share((*hit).wrong)-d.usual.share("wrong", "all"), 0),
 		rules.Writes:      f.share(func(h *hit) bool { return h.writes }),
-		rules.Forms:       f.share(func(h *hit) bool { return h.writes && h.path.form }),
+		rules.Forms:       f.share(func(h *hit) bool { return h.writes && (h.path.form || h.login) }),
 		rules.Internal:    f.share(func(h *hit) bool { return h.internal }),
-		rules.Browsers:    f.share(func(h *hit) bool { return h.agent.class == useragent.Browser }),
-		rules.Strangers:   f.share(func(h *hit) bool { return h.from.stranger() && !h.from.regular }),
-		rules.NewClients:  f.share(func(h *hit) bool { return h.from.first >= onset-newFor }),
-		rules.Content:     f.share(func(h *hit) bool { return !h.writes && !h.path.file && d.usual.Folders[h.path.top] > 0 }),
 		rules.NewKeys: f.share(func(h *hit) bool {
 			return (!h.moved || f.scope == rules.User) && !h.from.regular && !h.from.loadsAssets() && !h.bot
 		}),
 
-		rules.UsualRecognised: d.usual.Recognised / max(d.usual.Recognised+d.usual.Strangers[""], leastUsual),
-		rules.UsualAssets:     usual(assetShare),
-		rules.UsualLogins:     d.usual.share("login", "all"),
+		rules.UsualLogins: d.usual.share("login", "all"),
+	}
+	if f.rate > 0 {
+		f.figures[rules.GoOn] = f.goOn()
 	}
 	if logins := f.share(func(h *hit) bool { return h.login }); logins > 0 {
-		nameless := f.share(func(h *hit) bool { return h.login && h.user == 0 && !h.path.token })
 		f.figures[rules.Logins] = logins * f.requests
-		f.figures[rules.Accounts] = float64(f.users) + nameless*f.requests/triesEach
+		f.figures[rules.Accounts] = float64(f.users)
 		f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / logins
 		f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
 			return h.path.login && (f.scope != rules.Group || h.from.logins >= farMost*h.from.all)
@@ -113,6 +114,41 @@ func (f *finding) share(has func(*hit) bool) (sum float64) {
 	return sum / f.requests
 }
 
+// count returns how many hits have a property, whatever their weights are.
+func (f *finding) count(has func(*hit) bool) (n float64) {
+	for _, h := range f.hits {
+		if has(h) {
+			n++
+		}
+	}
+	return n
+}
+
+// goOn returns the share of the requests whose clients were also served a step. A step is a path that those of the
+// clients who ask for it do so less than twice on average, such as a checkout after many reloads.
+func (f *finding) goOn() float64 {
+	type use struct {
+		requests, clients int
+		last              *source
+	}
+	clients, uses := clientsOf(f.hits), map[*route]use{}
+	for _, s := range clients {
+		for _, h := range s.hits {
+			u := uses[h.path]
+			if u.last != s {
+				u.clients++
+			}
+			uses[h.path] = use{u.requests + 1, u.clients, s}
+		}
+	}
+	isStep := func(h *hit) bool { return h.served() && uses[h.path].requests < 2*uses[h.path].clients }
+	went := map[*source]bool{}
+	for _, s := range clients {
+		went[s] = slices.ContainsFunc(s.hits, isStep)
+	}
+	return f.share(func(h *hit) bool { return went[h.from] })
+}
+
 // distinct returns how many different values but 0 the hits have.
 func (f *finding) distinct(of func(*hit) int64) int {
 	values := make([]int64, 1, sourceHits+1)
@@ -123,33 +159,6 @@ func (f *finding) distinct(of func(*hit) int64) int {
 	}
 	slices.Sort(values)
 	return len(slices.Compact(values)) - 1
-}
-
-// evidence returns the figures that an operator needs to check a finding, each beside its usual value.
-func (d *Detector) evidence(f *finding) (all []Evidence) {
-	usual := func(figure int) float64 { return d.usual.Domain[figure].at(d.now) }
-	add := func(relevant bool, what string, value, baseline float64) {
-		if relevant && value > 0 {
-			all = append(all, Evidence{what, math.Round(value*1000) / 1000, math.Round(baseline*1000) / 1000})
-		}
-	}
-	v, guesses, group := f.figures, family(f.kind) == CredentialStuffing, f.scope == rules.Group
-	add(f.kind == Flood, "requests a second", f.rate, f.usual)
-	add(f.severity == Info, "share that its limit allows", v[rules.WithinLimit], 1-usual(deniedShare))
-	add(guesses, "login attempts a minute", v[rules.Logins]/f.requests*v[rules.MeanRate]*60, usual(loginRate)*60)
-	add(guesses, "user names tried", float64(f.users), 1)
-	add(guesses, "forms sent", v[rules.Forms]*f.requests, 1)
-	add(f.kind == KeyRotation, "keys or addresses of one client", v[rules.Keys], 1)
-	add(family(f.kind) == Scraping, "different pages", v[rules.Pages], max(usual(pathCount)/max(usual(clientCount), 1), 1))
-	add(f.kind == Scraping, "share without assets or login", v[rules.Strangers], 1-v[rules.UsualRecognised])
-	add(true, "share not found or refused", f.share((*hit).wrong), usual(wrongShare))
-	add(true, "share denied", v[rules.Denied], usual(deniedShare))
-	add(true, "share of server errors", v[rules.Errors], usual(errorShare))
-	add(group && f.kind != Flood, "requests a minute without assets or login", f.rate*60, f.usual*60)
-	add(group, "clients", float64(f.clients), usual(clientCount))
-	add(true, "requests a second in the domain", d.tally.all/Round.Seconds(), usual(requestRate))
-	add(true, "how unusual the domain is, 0 to 1", d.unusual, 0)
-	return all
 }
 
 // target returns the narrowest target that nine in ten hits have.

@@ -30,12 +30,12 @@ type gathering struct {
 	weight, others float64 // requests of strangers, and of the other newcomers
 }
 
-// gather sorts the hits of a span by target, the busiest first. The last gathering is that of all paths. It also
-// returns how many times their usual requests the recognised clients have made.
-func (d *Detector) gather(now, span int64) (all []*gathering, level float64) {
+// gather sorts the hits of a span that are below a rank by target, the busiest first. The last gathering is that of
+// all paths. It also returns how many times their usual requests the recognised clients have made.
+func (d *Detector) gather(now, span int64, r rank) (all []*gathering, level float64) {
 	whole, byTarget := &gathering{}, map[string]*gathering{}
 	for _, h := range since(d.history, now-span) {
-		if h.named || h.from == nil {
+		if h.rank >= r || h.from == nil {
 			continue
 		}
 		stranger := h.from.stranger() || span <= 2*round && h.from.strangerOrBot() // a flood may call itself a bot
@@ -68,33 +68,40 @@ func (d *Detector) compare(now int64) {
 			continue
 		}
 		d.compared[i] = now
-		all, level := d.gather(now, sc.span)
-		seconds := float64(sc.span / second)
-		usualAt := func(g *gathering) float64 { return d.usual.Strangers[g.target] * seconds * level }
-		if whole := all[len(all)-1]; all[0].weight-usualAt(all[0]) < mainTarget*(whole.weight-usualAt(whole)) {
-			all = append([]*gathering{whole}, all[:len(all)-1]...)
-		}
-		for _, g := range all {
-			usual := usualAt(g)
-			mixture := g.target == "" && sc.span >= hour
-			if !mixture && g.weight >= max(groupRequests, groupTimes*usual, usual+groupDeviations*math.Sqrt(usual)) {
-				d.examineGroup(g, &finding{scope: rules.Group, rate: g.weight / seconds, usual: usual / seconds}, sc.span)
-			}
+		// The requests of remarks would blur other groups, so they are left out first. Then they are checked for harm.
+		d.compareBelow(shapeRemark, now, sc.span)
+		if slices.ContainsFunc(d.open, func(c *incident) bool { return c.rank() == shapeRemark }) {
+			d.compareBelow(alarm, now, sc.span)
 		}
 	}
 }
 
-func (d *Detector) examineGroup(g *gathering, f *finding, span int64) {
-	hits := unnamed(g.hits)
+func (d *Detector) compareBelow(r rank, now, span int64) {
+	all, level := d.gather(now, span, r)
+	seconds := float64(span / second)
+	usualAt := func(g *gathering) float64 { return d.usual.Strangers[g.target] * seconds * level }
+	if whole := all[len(all)-1]; all[0].weight-usualAt(all[0]) < mainTarget*(whole.weight-usualAt(whole)) {
+		all = append([]*gathering{whole}, all[:len(all)-1]...)
+	}
+	for _, g := range all {
+		usual := usualAt(g)
+		mixture := g.target == "" && span >= hour
+		if !mixture && g.weight >= max(groupRequests, groupTimes*usual, usual+groupDeviations*math.Sqrt(usual)) {
+			d.examineGroup(g, &finding{scope: rules.Group, rate: g.weight / seconds, usual: usual / seconds}, span, r)
+		}
+	}
+}
+
+func (d *Detector) examineGroup(g *gathering, f *finding, span int64, r rank) {
+	hits := below(r, g.hits)
 	if _, share := commonest(hits, func(h *hit) *source { return h.from }); share > most || len(hits)*2 < len(g.hits) {
 		return // it is one source, or was found at another target
 	}
 	d.measure(f, hits)
+	// The first few requests may be of ordinary clients, which would make a surge seem older.
+	f.figures[rules.Seconds] = max(float64(hits[len(hits)-1].at-hits[len(hits)/10].at)/float64(second), 1)
 	f.figures[rules.Crowd] = g.others / (g.others + g.weight)
-	if span <= 2*round {
-		f.figures[rules.Strangers] = max(f.figures[rules.Strangers], f.figures[rules.SamePaths]) // no crawler repeats itself
-	}
-	if !d.match(f) || d.isRetry(f) {
+	if !d.match(f) || d.isRetry(f) || r == alarm && f.severity == Info {
 		return
 	}
 	if g.target == "" && f.kind != Flood && f.figures[rules.SamePaths] > 1-mainTarget {

@@ -32,12 +32,16 @@ type hit struct {
 	writes bool // the method is not GET, HEAD or OPTIONS
 	login  bool // an attempt to log in
 	bot    bool // of a declared bot that only reads, and is not known to be an impostor
-	named  bool // by an alarm, so nothing is learned from it
+	rank   rank // of the highest incident that has counted it
 	moved  bool // its user was known before its network was
 
 	denied, withinLimit, internal bool
 }
 
+// named reports whether an alarm has counted a hit. No rule sees it again, and nothing is learned from it.
+func (h *hit) named() bool { return h.rank == alarm }
+
+func (h *hit) served() bool     { return h.status < 400 && !h.denied }
 func (h *hit) refused() bool    { return h.status == 401 || h.status == 403 || h.status == 422 }
 func (h *hit) identified() bool { return h.user != 0 && !h.login && h.status != 401 }
 
@@ -59,9 +63,8 @@ type route struct {
 	text   string
 	shape  string // text, or its start and a star if it ends in an id or lies deep
 	hash   uint32
-	top    string // its first folder
-	file   bool   // an asset, a piece of media or a download
-	asset  bool   // a file that browsers load with a page
+	file   bool // an asset, a piece of media or a download
+	asset  bool // a file that browsers load with a page
 	login  bool
 	form   bool // that is meant for people
 	probe  bool // where monitors ask
@@ -81,7 +84,7 @@ var (
 
 func newRoute(path string) *route {
 	lower := strings.ToLower(path)
-	r := &route{text: path, shape: shapeOf(path), hash: hashOf(path), top: folder(path, 1)}
+	r := &route{text: path, shape: shapeOf(path), hash: hashOf(path)}
 	r.secret = hasWord(lower, secretWords)
 	if dot := strings.LastIndexByte(lower, '.'); dot > strings.LastIndexByte(lower, '/') {
 		end := lower[dot+1:]

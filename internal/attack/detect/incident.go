@@ -50,6 +50,28 @@ const (
 	Critical Severity = "critical"
 )
 
+// A rank says which incident gets a request that several could count. A higher one takes it from a lower one.
+type rank uint8
+
+const (
+	rateRemark rank = iota + 1 // says only that clients send much
+	shapeRemark
+	alarm
+)
+
+func rankOf(k Kind, s Severity) rank {
+	switch {
+	case s != Info:
+		return alarm
+	case family(k) == Flood:
+		return rateRemark
+	}
+	return shapeRemark
+}
+
+func (f *finding) rank() rank  { return rankOf(f.kind, f.severity) }
+func (c *incident) rank() rank { return rankOf(c.Kind, c.Severity) }
+
 // The attributes that subjects name, besides an [Event.UserAttribute].
 const (
 	ClientIP  = "client_ip"
@@ -67,7 +89,7 @@ type Subject struct {
 	Value     string `json:"value"`
 }
 
-// Evidence is one figure of an incident beside the usual one.
+// Evidence is one figure of an incident beside the usual one, which is 0 if none is known.
 type Evidence struct {
 	What     string  `json:"what"`
 	Value    float64 `json:"value"`

@@ -26,8 +26,9 @@ type mark struct {
 
 func (m *mark) covers(h *hit) bool { return m.Shape == "" || m.Shape == h.path.shape }
 
-func (m *mark) fits(h *hit) bool {
-	return !h.named && (h.from.stranger() || m.Bots && h.from.strangerOrBot()) && m.covers(h) &&
+// fits reports whether a hit has the mark, and is free for an incident of a rank.
+func (m *mark) fits(h *hit, r rank) bool {
+	return h.rank < r && (h.from.stranger() || m.Bots && h.from.strangerOrBot()) && m.covers(h) &&
 		(m.Agent == nil || *m.Agent == h.agent.text) && (!m.Logins || h.login)
 }
 
@@ -46,11 +47,13 @@ func (m *mark) suspects(hits []*hit, now int64) []*source {
 	})
 }
 
-// typical returns how many requests the client of a typical hit has made: the median over the hits.
+// typical returns how many requests the client of a typical hit has made: the median over the hits. In a
+// sample, the first hit of a client counts once, since its weight may stand for other clients.
 func typical(hits []*hit) float64 {
 	made, half := map[*source]float64{}, 0.0
 	for _, h := range hits {
-		made[h.from], half = made[h.from]+h.weight, half+h.weight/2
+		weight := max(h.weightIf(made[h.from] > 0), 1)
+		made[h.from], half = made[h.from]+weight, half+weight/2
 	}
 	counts := slices.Sorted(maps.Values(made))
 	for ; half >= counts[0]; counts = counts[1:] {
@@ -72,7 +75,7 @@ func (f *finding) choose(shape string, span, now int64) {
 		m.Repeats = max(each/2, leastRepeats)
 	}
 	f.mark = m
-	f.members = m.suspects(slices.DeleteFunc(slices.Clone(f.hits), func(h *hit) bool { return !m.fits(h) }), now)
+	f.members = m.suspects(slices.DeleteFunc(slices.Clone(f.hits), func(h *hit) bool { return !m.fits(h, f.rank()) }), now)
 }
 
 // firstLook is how long the rules may look at a new client before an incident without an agent to tell by takes it.
@@ -84,7 +87,7 @@ func (d *Detector) recruit(c *incident, now int64) {
 	var hits []*hit
 	var weight, latest float64
 	for _, h := range since(d.history, now-span) {
-		if !m.fits(h) || h.from.first < c.Since.UnixNano()-minute || d.isQuiet(h) {
+		if !m.fits(h, c.rank()) || h.from.first < c.Since.UnixNano()-minute || d.isQuiet(h) {
 			continue
 		}
 		weight, latest = weight+h.weight, latest+h.weightIf(now-h.at < firstLook)

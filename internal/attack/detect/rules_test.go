@@ -56,7 +56,9 @@ func TestEachRule(t *testing.T) {
 		load load
 	}{
 		{"stolen-passwords", load{rate: 1, request: "POST /login", status: 401, users: 500}},
-		{"stolen-passwords", load{rate: 2, request: "POST /login", status: 401, users: 500, addresses: 100}},
+		{"stolen-passwords", load{rate: 2, request: "POST /login", status: 401, users: 499, addresses: 100, minutes: 3}},
+		{"failed-logins", load{rate: 2, request: "POST /login", status: 401, users: 100, addresses: 100}},
+		{"failed-logins", load{rate: 1, request: "POST /login", status: 401}},
 		{"failed-logins", load{rate: 1, request: "POST /login", status: 401, users: 1}},
 		{"", load{rate: 0.1, request: "POST /login", status: 401, users: 1}},
 		{"repeated-logins", load{rate: 1, request: "POST /login", users: 500}},
@@ -64,23 +66,25 @@ func TestEachRule(t *testing.T) {
 
 		{"flood", load{rate: 40, request: "GET /search"}},
 		{"flood", load{rate: 40, request: "GET /site.css"}},
-		{"flood", load{rate: 40, request: "GET /search", addresses: 30}},
+		{"flood", load{rate: 40, request: "GET /search", addresses: 8}},
+		{"busy-client", load{rate: 40, request: "GET /map.pmtiles", status: 206}},
 		{"busy-client", load{rate: 40, request: "GET /search", private: true}},
 		{"busy-client", load{rate: 40, request: "GET /healthz"}},
-		{"heavy-flood", load{rate: 120, request: "GET /orders/#", minutes: 1}},
-		{"busy-client", load{rate: 40, request: "GET /orders/#"}},
+		{"scraper", load{rate: 120, request: "GET /orders/#", minutes: 1}},
 		{"ignored-denials", load{rate: 60, request: "GET /orders/#", users: 1, denied: true}},
 		{"overload", load{rate: 30, request: "GET /search", users: 1, withinLimit: true, status: 503}},
 		{"runaway-client", load{rate: 60, request: "GET /search", users: 1}},
 		{"busy-client", load{rate: 200, request: "GET /search", users: 1, withinLimit: true, minutes: 1}},
-		{"botnet", load{rate: 120, request: "GET /", addresses: 300, minutes: 1}},
+		{"botnet", load{rate: 30, request: "GET /", addresses: 300, minutes: 3}},
+		{"wide-surge", load{rate: 120, request: "GET /", addresses: 120, minutes: 1}},
+		{"wide-surge", load{rate: 30, request: "POST /telemetry", addresses: 300, minutes: 3}},
 		{"", load{rate: 120, request: "GET /", addresses: 300, users: 300, minutes: 1}},
-		{"surge", load{rate: 15, request: "GET /", addresses: 4}},
+		{"surge", load{rate: 15, request: "GET /"}},
 		{"", load{rate: 3, request: "GET /", addresses: 4}},
-		{"write-surge", load{rate: 15, request: "POST /cart"}},
-		{"busy-client", load{rate: 15, request: "POST /cart", users: 1}},
+		{"write-surge", load{rate: 30, request: "POST /cart"}},
+		{"busy-client", load{rate: 30, request: "POST /cart", users: 1}},
 		{"wide-surge", load{rate: 40, request: "GET /", addresses: 9000, minutes: 1}},
-		{"", load{rate: 15, request: "GET /", addresses: 9000, minutes: 1}},
+		{"", load{rate: 5, request: "GET /", addresses: 9000, minutes: 1}},
 
 		{"scanner", load{rate: 1, request: "GET /orders/#", status: 404}},
 		{"scanner", load{rate: 1, request: "GET /app#/.env"}},
@@ -90,7 +94,7 @@ func TestEachRule(t *testing.T) {
 		{"keys-in-turn", load{rate: 1, request: "GET /quote", users: 10, uses: 15}},
 		{"", load{rate: 1, request: "GET /quote", users: 10}},
 		{"scraper", load{rate: 1, request: "GET /product/#"}},
-		{"", load{rate: 1, request: "GET /product/#", users: 1}},
+		{"scraper", load{rate: 1, request: "GET /product/#", users: 1}},
 		{"", load{rate: 1, request: "GET /product/video-#.ts"}},
 		{"form-abuse", load{rate: 0.5, request: "POST /register"}},
 		{"", load{rate: 0.5, request: "POST /graphql"}},
@@ -123,12 +127,86 @@ func TestDomainChangesARule(t *testing.T) {
 	}
 }
 
+func TestDomainSetsASeverity(t *testing.T) {
+	s := newSite(0)
+	s.Tune(map[string]float64{"scraper.severity": 2})
+	s.send(load{rate: 1, request: "GET /product/#"})
+	if len(s.seen) != 1 || s.seen[0].Severity != Critical || s.seen[0].Automatic {
+		t.Fatalf("got %+v, want one critical incident that waits for an operator", s.seen)
+	}
+	s.Tune(map[string]float64{"scraper.severity": 0, "surge.severity": 0})
+	s.send(load{rate: 15, request: "GET /search"})
+	if len(s.seen) != 2 || s.seen[0].Open || s.seen[1].Severity != Info || s.seen[1].Automatic {
+		t.Errorf("after both rules became info: got %+v, want the alarm ended, and a remark", s.seen)
+	}
+}
+
+func TestExemptClient(t *testing.T) {
+	for _, c := range []struct {
+		exempt, want string
+		load         load
+	}{
+		{"client_ip=20.0.0.7", "", load{rate: 40, request: "GET /search"}},
+		{"client_ip=20.0.0.0/12", "", load{rate: 40, request: "GET /search"}},
+		{"client_ip=20.0.0.8", "flood", load{rate: 40, request: "GET /search"}},
+		{"client_ip=2001:db8::/48", "flood", load{rate: 40, request: "GET /search"}},
+		{"user=u0", "", load{rate: 60, request: "GET /search", users: 1}},
+		{"client=u0", "runaway-client", load{rate: 60, request: "GET /search", users: 1}},
+		{"user=u0", "failed-logins", load{rate: 1, request: "POST /login", status: 401, users: 1}},
+	} {
+		s := newSite(0)
+		s.Tune(map[string]float64{"exempt." + c.exempt: 1})
+		if got := s.send(c.load); got != c.want {
+			t.Errorf("%s is exempt: %+v matches %q, want %q", c.exempt, c.load, got, c.want)
+		}
+	}
+}
+
+func TestRemarkHidesNoHarm(t *testing.T) {
+	for _, addresses := range []int{1, 10} {
+		s := newSite(0)
+		s.run(10*time.Minute, 0, nil)
+		if got := s.send(load{rate: 2, request: "GET /product/#", addresses: addresses, minutes: 3}); got != "scraper" {
+			t.Fatalf("%d addresses: got %q, want scraper", addresses, got)
+		}
+		got := s.send(load{rate: 60, request: "GET /product/7", addresses: addresses})
+		if !strings.HasSuffix(got, "flood") {
+			t.Errorf("%d addresses that go on to a flood: got %q, want flood", addresses, got)
+		}
+	}
+}
+
+func TestClientsThatGoOnAreACrowd(t *testing.T) {
+	s := newSite(0)
+	s.run(10*time.Minute, 0, nil)
+	if got := s.send(load{rate: 30, request: "GET /tickets", addresses: 300, minutes: 3}); got != "botnet" {
+		t.Fatalf("after three minutes of reloads: got %q, want botnet", got)
+	}
+	s.send(load{rate: 5, request: "POST /cart", addresses: 300, minutes: 1})
+	if len(s.seen) != 1 || s.seen[0].Severity != Info {
+		t.Errorf("after they have bought: got %+v, want one remark", s.seen)
+	}
+}
+
+func TestEvidenceIsWhatMadeTheRuleMatch(t *testing.T) {
+	s := newSite(0)
+	s.send(load{rate: 1, request: "POST /login", status: 401, addresses: 20})
+	var got []string
+	for _, e := range s.seen[0].Evidence {
+		got = append(got, e.What)
+	}
+	want := []string{"clients accused", "login attempts", "share of logins that fail", "share from clients that only log in"}
+	if !slices.Equal(got, want) || s.seen[0].Evidence[0].Value != 20 {
+		t.Errorf("got %v, want %q and 20 clients", s.seen[0].Evidence, want)
+	}
+}
+
 func TestRisingAttackGetsASevererRule(t *testing.T) {
 	s := newSite(0)
 	for _, step := range []struct {
 		rate float64
 		want string
-	}{{6, "busy-client"}, {18, "busy-client, surge"}, {60, "busy-client, flood"}} {
+	}{{6, "busy-client"}, {18, "surge"}, {60, "flood"}} {
 		if got := s.send(load{rate: step.rate, request: "GET /", minutes: 1}); got != step.want {
 			t.Errorf("at %v a second: got %q, want %q", step.rate, got, step.want)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/internal/attack/rules"
+	"github.com/weir-io/weir/internal/attribute/useragent"
 )
 
 const (
@@ -42,8 +43,11 @@ func (d *Detector) examine(s *source, now int64) {
 		if s.key.isNetwork() && f.clients < sharedBy || !d.match(f) {
 			continue
 		}
-		if f.severity == Info && (s.now > 2*s.before || s.key.net.IsValid() && f.figures[rules.Identified] > most) {
-			continue // a remark waits until the rate has settled, and names the user if there is one
+		if f.rank() == rateRemark && (s.now > 2*s.before || s.key.net.IsValid() && f.figures[rules.Identified] > most) {
+			continue // it waits until the rate has settled, and names the user if there is one
+		}
+		if f.rank() == shapeRemark && s.regular {
+			continue
 		}
 		if s.key.isNetwork() && f.clients < networkClients {
 			f.members = clientsOf(hits)
@@ -51,7 +55,8 @@ func (d *Detector) examine(s *source, now int64) {
 		if !d.usual.ready() || d.isRetry(f) || d.isJob(f) {
 			f.severity = Info
 		}
-		if d.raise(f, now); f.severity != Info {
+		d.raise(f, now)
+		if f.rank() == alarm {
 			return
 		}
 	}
@@ -87,12 +92,15 @@ func (d *Detector) isJob(f *finding) bool {
 }
 
 func (f *finding) mayBeJob() bool {
-	return (f.kind == Flood || f.kind == Scraping) && len(f.members) == 1 && f.figures[rules.Browsers] < most &&
-		f.share(func(h *hit) bool { return h.status < 400 && !h.denied }) >= nearlyAll
+	return (f.kind == Flood || f.kind == Scraping) && len(f.members) == 1 && f.share((*hit).served) >= nearlyAll &&
+		f.share(func(h *hit) bool { return h.agent.class == useragent.Browser }) < most
 }
 
-func unnamed(hits []*hit) []*hit {
-	return slices.DeleteFunc(slices.Clone(hits), func(h *hit) bool { return h.named })
+func unnamed(hits []*hit) []*hit { return below(alarm, hits) }
+
+// below returns the hits that no incident of a rank or a higher one has counted.
+func below(r rank, hits []*hit) []*hit {
+	return slices.DeleteFunc(slices.Clone(hits), func(h *hit) bool { return h.rank >= r })
 }
 
 // clientsOf returns the clients of hits, each once.

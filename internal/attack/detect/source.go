@@ -111,7 +111,7 @@ func (s *source) add(h *hit, number int64) bool {
 		s.now, s.counted = 0, number
 	}
 	if len(s.hits) == sourceHits {
-		s.hits = slices.Delete(s.hits, 0, sourceHits-keptHits)
+		s.makeRoom()
 	}
 	s.several = s.several || len(s.hits) > 0 && s.hits[0].from != h.from
 	s.assets += h.weightIf(h.path.asset && (len(s.hits) == 0 || s.hits[len(s.hits)-1].path != h.path))
@@ -123,6 +123,20 @@ func (s *source) add(h *hit, number int64) bool {
 	s.bots += h.weightIf(h.bot)
 	s.logins += h.weightIf(h.path.login)
 	return began
+}
+
+// makeRoom drops older hits, assets first, so that they do not hide how many pages a client reads.
+func (s *source) makeRoom() {
+	kept, excess := s.hits[:0], len(s.hits)-keptHits
+	for i, h := range s.hits {
+		if h.path.asset && excess > 0 && i < keptHits {
+			excess--
+		} else {
+			kept = append(kept, h)
+		}
+	}
+	clear(s.hits[len(kept):])
+	s.hits = slices.Delete(kept, 0, excess)
 }
 
 func (h *hit) weightIf(condition bool) float64 {

@@ -65,10 +65,11 @@ func (d *Detector) Forget(s Subject) {
 	case Path:
 		delete(d.routes, s.Value)
 		delete(d.usual.Strangers, s.Value)
-		delete(d.usual.Folders, folder(s.Value, 1))
 	}
 	for _, c := range slices.Clone(d.open) {
 		delete(c.members, k)
+		delete(c.lastUser, k)
+		delete(c.wentOn, k)
 		c.latest.hits = slices.DeleteFunc(c.latest.hits, gone)
 		c.Subjects = slices.DeleteFunc(slices.Clone(c.Subjects), func(other Subject) bool { return other == s })
 		if s == (Subject{Path, c.Target}) {
@@ -127,7 +128,7 @@ func (d *Detector) Restore(text []byte) error {
 	if err := json.Unmarshal(text, &s); err != nil {
 		return fmt.Errorf("restore detector of %q: %w", d.cfg.Domain, err)
 	}
-	if s.Usual.Strangers == nil || s.Usual.Folders == nil || s.Usual.Traits == nil || slices.Contains(s.Open, nil) {
+	if s.Usual.Strangers == nil || s.Usual.Traits == nil || slices.Contains(s.Open, nil) {
 		return fmt.Errorf("restore detector of %q: a part is null", d.cfg.Domain)
 	}
 	d.now, d.usual, d.open, d.paces = s.Now, s.Usual, s.Open, s.Paces

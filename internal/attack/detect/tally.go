@@ -3,11 +3,11 @@ package detect
 // maxDistinct bounds each set of a tally.
 const maxDistinct = 4096
 
-// A tally counts the requests of one round. Only the field all includes those that an alarm names.
+// A tally counts the requests of one round that no alarm names.
 type tally struct {
-	all, requests, denied, logins, assets, wrong, failing float64
-	clients, networks                                     set[key]
-	agents, paths                                         set[uint32]
+	requests, denied, logins, assets, wrong, failing float64
+	clients, networks                                set[key]
+	agents, paths                                    set[uint32]
 }
 
 type set[T comparable] map[T]struct{}
@@ -23,7 +23,7 @@ func (s *set[T]) add(v T) {
 
 // add counts a hit. Its keys are its client, and then its network if it has one.
 func (t *tally) add(h *hit, keys []key) {
-	if t.all += h.weight; h.named {
+	if h.named() {
 		return
 	}
 	t.requests += h.weight

@@ -43,6 +43,12 @@ type incident struct {
 	onTarget  float64
 	offTarget float64
 	latest    source // the latest hits of all members
+
+	// lastUser has the user that each member of an alarm has named last, and switches counts the changes.
+	lastUser map[key]uint32
+	switches float64
+	// wentOn has the members of an alarm that were served beside its target.
+	wentOn set[key]
 }
 
 // family returns the same kind for those that one attack may be taken for.
@@ -62,9 +68,10 @@ func family(k Kind) Kind {
 func (d *Detector) raise(f *finding, now int64) {
 	f.members = slices.DeleteFunc(f.members, func(s *source) bool {
 		c := d.claims[s.key]
-		return d.quiet[s.key] > now || c != nil && (c.Severity != Info || f.severity == Info)
+		return d.quiet[s.key] > now || c != nil && c.rank() >= f.rank()
 	})
-	if len(f.members) == 0 || slices.ContainsFunc(f.hits, d.isQuiet) {
+	counted := f.mark == nil && f.share(func(h *hit) bool { return h.rank >= f.rank() }) > most
+	if len(f.members) == 0 || counted || slices.ContainsFunc(f.hits, d.isQuiet) {
 		return
 	}
 	target := f.target()
@@ -104,7 +111,7 @@ func (d *Detector) dropRemark() bool {
 // takes reports whether a finding is more of the same attack.
 func (c *incident) takes(f *finding, target string) bool {
 	first := f.members[0].key
-	if f.severity == Info || c.Severity == Info || first.subject().Attribute != c.attribute() {
+	if f.rank() != c.rank() || f.rank() == rateRemark && (f.mark == nil || c.Mark == nil) || first.subject().Attribute != c.attribute() {
 		return false
 	}
 	if net, ok := first.wider(); ok && f.mark == nil {
@@ -126,7 +133,10 @@ func (c *incident) takes(f *finding, target string) bool {
 	if f.mark != nil {
 		each = rate / float64(f.clients)
 	}
+	otherTarget := !Targets(c.Target, target) && !Targets(target, c.Target)
 	switch {
+	case (f.kind == Flood || f.severity == Info) && otherTarget && (f.mark == nil || c.Mark == nil):
+		return false
 	case !sameTarget && (!sameKind || family(c.Kind) == CredentialStuffing || f.kind != Flood && f.kind != c.Kind):
 		return false
 	case f.mark == nil && !first.isNetwork() && each > otherPace*usual, c.Clients == 1 && usual > otherPace*each:
@@ -194,12 +204,30 @@ func (d *Detector) escalate(c *incident) {
 	}
 	d.measure(f, hits)
 	f.figures[rules.ClientRate] /= float64(max(len(c.members), c.Clients))
+	if c.Mark != nil {
+		f.figures[rules.UsersEach] = 1 + c.switches/float64(max(len(c.members), 1))
+	}
 	if !d.match(f) || d.isRetry(f) {
 		return
 	}
-	if f.rule.Automatic || c.Severity == Warning && (f.severity == Critical || f.kind == Flood && c.Kind == Scraping) {
+	worse := f.severity == Critical || f.severity == Warning && f.kind == Flood && c.Kind == Scraping
+	if f.rule.Automatic && f.severity != Info || c.Severity == Warning && worse {
 		f.clients = len(c.members)
 		d.classify(c, f)
+	}
+}
+
+// relent turns an alarm into a remark once its clients turn out to be a crowd, if its rule excludes crowds.
+func (d *Detector) relent(c *incident) {
+	for _, r := range d.rules {
+		for _, b := range r.Bounds {
+			if r.Name == c.Rule && b.Figure == rules.GoOn && float64(len(c.wentOn)) > b.Value*float64(len(c.members)) {
+				c.Severity, c.Rule, c.wentOn = Info, rules.Crowded, nil
+				c.Evidence = slices.DeleteFunc(slices.Clone(c.Evidence), func(e Evidence) bool {
+					return e.What != evidenceNames[rules.Rate] && e.What != evidenceNames[rules.TimesDomain]
+				})
+			}
+		}
 	}
 }
 
@@ -207,11 +235,21 @@ func timeOf(at int64) time.Time { return time.Unix(0, at).UTC() }
 
 // enlist makes a source a member of an incident, with the hits that lead up to now.
 func (d *Detector) enlist(c *incident, s *source) {
-	alarm := c.Severity != Info
-	if remark := d.claims[s.key]; alarm && remark != nil && remark.Severity == Info {
-		d.end(remark)
+	r, room := c.rank(), d.maxClaims()
+	if lower := d.claims[s.key]; lower != nil && lower.rank() < r {
+		if lower.Mark != nil && c.Mark == nil {
+			d.release(lower, s.key)
+		} else {
+			if len(c.members) == 0 && len(c.Subjects) == 0 { // the new incident goes on under the id of the remark
+				c.ID, lower.Subjects = lower.ID, nil
+			}
+			d.end(lower)
+		}
 	}
-	if d.claims[s.key] == nil && len(d.claims) < d.maxClaims() {
+	if r != alarm {
+		room /= 2 // remarks leave room for alarms
+	}
+	if d.claims[s.key] == nil && len(d.claims) < room {
 		d.claims[s.key], c.members[s.key], c.changed = c, 0, true
 	}
 	hits, next := s.hits, d.now
@@ -223,20 +261,28 @@ func (d *Detector) enlist(c *incident, s *source) {
 			break
 		}
 		switch {
-		case h.named || !s.made(h):
+		case h.rank >= r || !s.made(h):
 		case c.Kind == Flood && c.Mark == nil && h.at < d.now-firstLook && h.from.first < max(d.met, d.now-newFor):
 			// The earlier requests of a known client are not a part of its flood.
 		case Targets(c.Target, h.path.text):
-			h.named, next = alarm, h.at
+			h.rank, next = r, h.at
 			c.count(h)
 			if d.claims[s.key] == c {
 				c.members[s.key] += h.weight
 			}
-		case alarm && h.from.stranger():
-			h.named = true
+		case r != rateRemark && h.from.stranger():
+			h.rank = r
 			c.stray(h)
 		}
 	}
+}
+
+// release takes a member out of an incident.
+func (d *Detector) release(c *incident, k key) {
+	delete(d.claims, k)
+	delete(c.members, k)
+	delete(c.lastUser, k)
+	c.changed = true
 }
 
 func (c *incident) count(h *hit) {
@@ -257,36 +303,52 @@ func (c *incident) stray(h *hit) {
 	}
 }
 
-// claim counts a hit for the open incident that names it, and reports whether that is an alarm. A remark hides
-// nothing from the rules or the baselines.
-func (d *Detector) claim(h *hit, keys []key) bool {
+// claim counts a hit for the open incidents that name it, and gives it their rank. A remark hides nothing from the
+// rules for alarms, or from the baselines.
+func (d *Detector) claim(h *hit, keys []key) {
 	for _, k := range keys {
 		c := d.claims[k]
-		switch {
-		case c == nil:
+		if c == nil || h.rank >= c.rank() {
 			continue
-		case c.Severity == Info:
-			if Targets(c.Target, h.path.text) {
-				c.count(h)
-			}
-		case Targets(c.Target, h.path.text):
-			h.from, c.latest.number, c.latest.first = &c.latest, 1, h.at
-			c.latest.add(h, d.rounds)
+		}
+		onTarget, grouped := Targets(c.Target, h.path.text), c.Mark != nil && !k.isNetwork()
+		if !onTarget && c.Mark != nil && c.rank() == alarm && h.served() {
+			c.wentOn.add(k)
+		}
+		switch {
+		case onTarget:
 			c.members[k] += h.weight
 			c.count(h)
-			return true
-		case c.Mark != nil && !k.isNetwork() && (h.path.asset || h.user != 0 && !h.path.login || c.members[k] < 1):
-			// It is an ordinary client after all.
-			delete(d.claims, k)
-			delete(c.members, k)
-			c.changed = true
+		case c.rank() == rateRemark:
+			continue
+		case grouped && (h.path.asset || h.user != 0 && !h.path.login || c.members[k] < 1):
+			d.release(c, k) // it is an ordinary client after all
+			continue
 		default:
 			c.members[k] -= h.weight / 2
 			c.stray(h)
-			return true
+		}
+		h.rank = c.rank()
+		if h.named() && onTarget {
+			c.keep(h, k, d.rounds)
 		}
 	}
-	return false
+}
+
+// keep records a member's hit for [Detector.escalate].
+func (c *incident) keep(h *hit, k key, number int64) {
+	h.from, c.latest.number, c.latest.first = &c.latest, 1, h.at
+	c.latest.add(h, number)
+	if !h.login || h.user == 0 {
+		return
+	}
+	if c.lastUser == nil {
+		c.lastUser = map[key]uint32{}
+	}
+	if last := c.lastUser[k]; last != 0 && last != h.user {
+		c.switches++
+	}
+	c.lastUser[k] = h.user
 }
 
 // follow ends an incident that has lost its pace, or brings it up to date.
@@ -301,12 +363,16 @@ func (d *Detector) follow(c *incident, now int64) {
 		c.Subjects, c.changed = d.subjectsOf(c), false
 	}
 	d.escalate(c)
+	d.relent(c)
+	if c.rank() == rateRemark && c.Mark != nil && now-c.Detected.UnixNano() < newFor {
+		d.pending = nil // a surge is not learned while it may still turn out to be a flood
+	}
 	if family(c.Kind) == Flood {
 		if c.Kind = Flood; len(c.Subjects) >= groupClients || len(c.members) > 256 && c.Subjects[0].Attribute != ClientIP {
 			c.Kind = DistributedFlood
 		}
 	}
-	learned := c.Severity == Info && c.Kind == Flood && now-c.Detected.UnixNano() >= paceMemory
+	learned := c.rank() == rateRemark && now-c.Detected.UnixNano() >= paceMemory
 	if now-c.Strong >= c.Idle || len(c.members) == 0 || learned {
 		d.end(c)
 	}
@@ -325,7 +391,11 @@ func (d *Detector) end(c *incident) {
 }
 
 func (c *incident) shown() Incident {
-	in := c.Incident
+	in, accused := c.Incident, len(c.members)
+	if c.Mark == nil { // a member may be a network
+		accused = max(accused, c.Clients)
+	}
+	in.Evidence = append([]Evidence{{What: rules.Accused, Value: float64(max(accused, len(c.Subjects)))}}, c.Evidence...)
 	in.Since, in.Until = in.Since.Truncate(time.Second), in.Until.Add(time.Second-1).Truncate(time.Second)
 	return in
 }

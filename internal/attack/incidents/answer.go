@@ -182,7 +182,7 @@ func (j *judge) apply(ctx context.Context, c *incident, o *order) *limiter.Error
 	case j.cfg.Policies().Respond(c.GetDomain()) == document.RespondOff:
 		return refusal("domain %s has respond: off: change that in its document first", c.GetDomain())
 	case c.GetProposal() == nil:
-		return refusal("incident %s has no proposal: it is a remark, or the leader has yet to see 30 s of checks", o.ID)
+		return refusal("incident %s has no proposal: the leader has yet to see 30 s of checks", o.ID)
 	case c.GetProposal().GetState() == respond.Refused:
 		return refusal("the proposal was refused: %s", c.GetProposal().GetReason())
 	}

@@ -191,9 +191,16 @@ func (j *judge) note(domain string, in *detect.Incident) (raised bool) {
 		}
 		j.cases[in.ID], raised = c, true
 		j.metrics.incidents.WithLabelValues(m.GetKind()).Inc()
-		log.Warn("incident began", "subjects", len(in.Subjects))
+		report := log.Warn
+		if in.Severity == detect.Info {
+			report = log.Info
+		}
+		report("incident began", "subjects", len(in.Subjects))
 	case c.GetState() == Dismissed:
 		return false
+	case m.GetSeverity() != c.GetSeverity():
+		c.simulated = time.Time{}
+		log.Warn("incident changed its severity", "was", c.GetSeverity())
 	case !in.Open && c.GetState() == Open:
 		log.Info("incident ended")
 	}

@@ -139,6 +139,9 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	if runs && mode != document.RespondApply || !renew && !retry && j.now.Sub(c.simulated) < simulateEvery-time.Second {
 		return // what an operator has applied stays as it is
 	}
+	if c.GetSeverity() == string(detect.Info) && j.now.Sub(c.simulated) < respond.Window {
+		return // remarks are many, and a proposal is simulated again when it is applied
+	}
 	p := j.simulate(ctx, c)
 	switch {
 	case p == nil:
@@ -173,11 +176,11 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	}
 }
 
-// simulate returns a new proposal, nil for a remark and while the leader has seen too little of the domain.
+// simulate returns a new proposal, nil while the leader has seen too little of the domain.
 func (j *judge) simulate(ctx context.Context, c *incident) *weirv1.Proposal {
 	name, in, now := c.GetDomain(), c.found, j.now
 	d := j.domains[name]
-	if in == nil || in.Severity == detect.Info || d == nil || now.Sub(d.began) < simulateEvery-detect.Round-time.Second {
+	if in == nil || d == nil || now.Sub(d.began) < simulateEvery-detect.Round-time.Second {
 		return nil
 	}
 	var p *weirv1.Proposal

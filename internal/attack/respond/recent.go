@@ -35,7 +35,7 @@ type Recent struct {
 	followed []followed
 }
 
-// followed is an open alarm.
+// followed is an open incident.
 type followed struct {
 	*subjects
 	target string
@@ -63,8 +63,14 @@ func (r *Recent) Follow(incidents []detect.Incident) {
 		if !in.Open && in.Automatic && len(in.Subjects) > 0 && in.Subjects[0].Attribute == detect.ClientIP {
 			r.drop(in, in.Since.UnixNano()) // an attack does not make its clients known ones
 		}
-		if in.Open && in.Severity != detect.Info && len(in.Subjects) > 0 && len(r.followed) < maxFollowed {
-			r.followed = append(r.followed, followed{subjects: newSubjects(in), target: in.Target})
+	}
+	for _, remarks := range []bool{false, true} { // alarms get the places first
+		for i := range incidents {
+			in := &incidents[i]
+			wanted := in.Open && len(in.Subjects) > 0 && (in.Severity == detect.Info) == remarks
+			if wanted && len(r.followed) < maxFollowed {
+				r.followed = append(r.followed, followed{subjects: newSubjects(in), target: in.Target})
+			}
 		}
 	}
 }

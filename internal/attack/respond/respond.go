@@ -45,10 +45,11 @@ const (
 const (
 	unknownSample = "only a sample of the requests was simulated"
 	unknownPeople = "requests without a user do not show how many people share an address"
+	unknownTries  = "the user names that are tried do not show how many people share an address"
 )
 
-// Propose returns the answer to an incident, simulated on the [Window] before now. It returns nil for an incident of
-// severity info. A proposal that is refused has a reason and no document. One that is proposed has a reason if
+// Propose returns the answer to an incident, simulated on the [Window] before now. A proposal that is
+// refused has a reason and no document. One that is proposed has a reason if
 // only an operator may apply it.
 func (r *Recent) Propose(domain string, in *detect.Incident, now time.Time) *weirv1.Proposal {
 	var mask uint32
@@ -57,16 +58,13 @@ func (r *Recent) Propose(domain string, in *detect.Incident, now time.Time) *wei
 		mask, partial = mask|s.mask, partial || s.partial
 	}
 	p := propose(domain, in, r.Events(now), func(c client) bool { return c.hash()&mask == 0 })
-	if p != nil && (mask != 0 || partial) {
+	if mask != 0 || partial {
 		p.OthersUnknown = new(unknownSample)
 	}
 	return p
 }
 
 func propose(domain string, whole *detect.Incident, events []detect.Event, sampled func(client) bool) *weirv1.Proposal {
-	if whole.Severity == detect.Info {
-		return nil
-	}
 	in := spare(whole, events, sampled)
 	r, err := newRule(domain, in)
 	if err != nil {
@@ -78,8 +76,11 @@ func propose(domain string, whole *detect.Incident, events []detect.Event, sampl
 		return refuse(&weirv1.Proposal{Action: Deny}, reason)
 	}
 	p := mildest(r, t)
-	if t.matching(func(r request) bool { return r.User == "" || t.guesses }) {
+	switch {
+	case t.matching(func(r request) bool { return r.User == "" }):
 		p.OthersUnknown = new(unknownPeople)
+	case t.guesses && t.matching(func(request) bool { return true }):
+		p.OthersUnknown = new(unknownTries)
 	}
 	if why := t.needsOperator(in, p); why != "" && p.GetState() == Proposed {
 		p.Reason = "it waits for an operator, since " + why
@@ -121,8 +122,10 @@ func shortfall(p *weirv1.Proposal) uint64 {
 // needsOperator returns why a proposal must not be applied automatically, or "".
 func (t *traffic) needsOperator(in *detect.Incident, p *weirv1.Proposal) string {
 	switch {
+	case in.Severity == detect.Info:
+		return "no harm was seen, and ordinary clients can look the same"
 	case !in.Automatic:
-		return "the evidence is not strong enough"
+		return "this rule never responds automatically"
 	case t.matching(func(r request) bool { return r.Internal() }):
 		return "it covers a private address or the path of a probe"
 	case t.carriedMost():

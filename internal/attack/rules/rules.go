@@ -1,5 +1,5 @@
 // Package rules holds the rules of attack detection as data. A rule is a list of bounds on figures, which package
-// detect measures. Policy documents use the names of rules and bounds, so those names must stay.
+// detect measures. Policy documents use the names of rules and bounds, so a name that goes is listed in changes.go.
 package rules
 
 import "slices"
@@ -19,7 +19,7 @@ const (
 	TimesUsual  Figure = "times_usual"  // Rate divided by the source's usual rate, or that of strangers at the target
 	Pages       Figure = "pages"        // different paths and queries, without assets
 	Logins      Figure = "logins"       // attempts to log in
-	Accounts    Figure = "accounts"     // user names tried; three passwords without a name count as one
+	Accounts    Figure = "accounts"     // user names tried
 	Keys        Figure = "keys"         // users at a source, or addresses of a user or of an IPv6 network
 	UsersEach   Figure = "users_per_address"
 
@@ -30,27 +30,25 @@ const (
 	Errors      Figure = "errors"  // status 5xx
 	Missing     Figure = "missing" // not found or refused, beyond the domain's usual share
 	Writes      Figure = "writes"
-	Forms       Figure = "forms"    // writes to a form that is meant for people
-	Internal    Figure = "internal" // from a private address, or to the path of a probe
-	Browsers    Figure = "browsers"
-	Strangers   Figure = "strangers"
-	NewClients  Figure = "new_clients" // from clients that came with these requests
+	Forms       Figure = "forms"       // writes to a form that is meant for people
+	Internal    Figure = "internal"    // from a private address, or to the path of a probe
+	GoOn        Figure = "go_on"       // from clients that were also served something that they do not repeat
 	NewKeys     Figure = "new_keys"    // neither their user nor their address was known before
 	OnlyLogins  Figure = "only_logins" // from clients that do little but log in
-	Content     Figure = "content"     // reads of pages in folders that the usual clients visit
 	SamePaths   Figure = "same_paths"  // they repeat a path
 	OneEndpoint Figure = "one_endpoint"
-	Variety     Figure = "variety" // they do not repeat a page
+	Variety     Figure = "variety" // without assets: those for a page that is new and no file
 
 	// Other shares.
-	Failed          Figure = "failed"           // of the logins
-	Succeeded       Figure = "succeeded"        // of the logins, if the domain's statuses show that
-	InTurn          Figure = "in_turn"          // of the changes of key: those to a key that was not used yet
-	Crowd           Figure = "crowd"            // of all newcomers' requests at the target: those not from strangers
-	UsualRecognised Figure = "usual_recognised" // of the domain's usual requests: those not from strangers
-	UsualAssets     Figure = "usual_assets"
-	UsualLogins     Figure = "usual_logins"
+	Failed      Figure = "failed"    // of the logins
+	Succeeded   Figure = "succeeded" // of the logins, if the domain's statuses show that
+	InTurn      Figure = "in_turn"   // of the changes of key: those to a key that was not used yet
+	Crowd       Figure = "crowd"     // of all newcomers' requests at the target: those not from strangers
+	UsualLogins Figure = "usual_logins"
 )
+
+// Accused is the name of an incident's first evidence. It counts the clients, which one subject may name together.
+const Accused = "clients accused"
 
 // A Scope is a set of the kinds of suspect that a rule applies to.
 type Scope uint8
@@ -80,7 +78,7 @@ type Bound struct {
 	Reason string  `json:"reason"`
 	Share  bool    `json:"-"` // it is at most 1
 	Figure Figure  `json:"-"`
-	upper  bool
+	Upper  bool    `json:"-"` // it is the greatest value
 }
 
 func atLeast(f Figure, value float64, reason string) Bound {
@@ -89,35 +87,19 @@ func atLeast(f Figure, value float64, reason string) Bound {
 }
 
 func atMost(f Figure, share float64, reason string) Bound {
-	return Bound{Name: "max_" + string(f), Value: share, Reason: reason, Share: true, Figure: f, upper: true}
+	return Bound{Name: "max_" + string(f), Value: share, Reason: reason, Share: true, Figure: f, Upper: true}
 }
 
 // Matches reports whether the figures of a suspect are within all bounds.
 func (r *Rule) Matches(scope Scope, figures map[Figure]float64) bool {
 	return r.Scope&scope != 0 && !slices.ContainsFunc(r.Bounds, func(b Bound) bool {
-		return b.upper && figures[b.Figure] > b.Value || !b.upper && figures[b.Figure] < b.Value
+		return b.Upper && figures[b.Figure] > b.Value || !b.Upper && figures[b.Figure] < b.Value
 	})
-}
-
-// With returns the rules after changes, in the order in which they are tried. The key "RULE" with the value 0
-// switches a rule off, and the key "RULE.BOUND" sets a number.
-func With(changes map[string]float64) (rules []Rule) {
-	for _, r := range defaults {
-		r.Bounds = slices.Clone(r.Bounds)
-		for i, b := range r.Bounds {
-			if value, ok := changes[r.Name+"."+b.Name]; ok {
-				r.Bounds[i].Value = value
-			}
-		}
-		if on, ok := changes[r.Name]; !ok || on != 0 {
-			rules = append(rules, r)
-		}
-	}
-	return rules
 }
 
 // Finds returns the sentence of a rule, or "" if this release has no such rule.
 func Finds(name string) string {
+	defaults := slices.Concat(alarms, remarks)
 	if i := slices.IndexFunc(defaults, func(r Rule) bool { return r.Name == name }); i >= 0 {
 		return defaults[i].Finds
 	}

@@ -40,7 +40,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 5
+	NewestProtocol = 6
 )
 
 // The first peer protocols whose nodes know something.
@@ -52,6 +52,7 @@ const (
 	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
 	Agents        = 4 // they derive agent.class, agent.bot and agent.verified
 	Quotas        = 5 // they keep the ledger, and apply a settlement only once
+	Severities    = 6 // they read severities and exemptions in the field detect
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

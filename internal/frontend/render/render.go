@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/weir-io/weir/internal/attack/rules"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -153,6 +154,16 @@ func Money(amount float64) string {
 		return "-"
 	}
 	return strconv.FormatFloat(amount, 'f', min(max(2-int(math.Floor(math.Log10(amount))), 2), 12), 64)
+}
+
+// Accused returns how many clients an incident accuses, and the rest of its evidence. For an incident of an earlier
+// release, it counts the subjects.
+func Accused(in *weirv1.Incident) (clients uint64, rest []*weirv1.IncidentEvidence) {
+	all := in.GetEvidence()
+	if len(all) > 0 && all[0].GetWhat() == rules.Accused {
+		return uint64(all[0].GetValue()), all[1:]
+	}
+	return uint64(len(in.GetSubjects())), all
 }
 
 // Figure writes a figure of evidence: whole and in groups of three digits from 100 on, and else with three

@@ -98,6 +98,18 @@ func (c incidentCard) First() []*weirv1.IncidentSubject {
 // More returns how many subjects a card leaves out.
 func (c incidentCard) More() int { return len(c.GetSubjects()) - len(c.First()) }
 
+// Accused returns how many clients the incident accuses.
+func (c incidentCard) Accused() uint64 {
+	clients, _ := render.Accused(c.Incident)
+	return clients
+}
+
+// Figures returns the evidence without the number of clients.
+func (c incidentCard) Figures() []*weirv1.IncidentEvidence {
+	_, rest := render.Accused(c.Incident)
+	return rest
+}
+
 // Figure writes a figure of the evidence.
 func (incidentCard) Figure(v float64) string { return render.Figure(v) }
 

@@ -32,7 +32,7 @@ var (
 // slowest is the longest median time to detect.
 var slowest = map[string]time.Duration{
 	string(detect.Flood):            30 * time.Second,
-	string(detect.DistributedFlood): 30 * time.Second,
+	string(detect.DistributedFlood): 3 * time.Minute, // it is a remark until its clients have had time to go on
 	StuffingFromOne:                 3 * time.Minute,
 	StuffingFromMany:                10 * time.Minute,
 	string(detect.SlowDrip):         45 * time.Minute,
@@ -54,8 +54,11 @@ func wantAccuracy(t *testing.T, name string, generate func(seed uint64) *Log) {
 		r.Add(log.Judge(incidentsOf(log)))
 	}
 	t.Log("\n" + r.String())
-	if r.Precision() < 0.95 || r.Recall() < 0.9 {
-		t.Errorf("precision %.3f and recall %.3f, want at least 0.95 and 0.9", r.Precision(), r.Recall())
+	if r.Precision() < 0.95 || r.Recall(true) < 0.9 || r.Recall(false) < 0.9 {
+		t.Error("want a precision of at least 0.95, and both recalls at least 0.9")
+	}
+	if got, _ := r.MedianListed(string(detect.DistributedFlood)); got > 30*time.Second {
+		t.Errorf("the median time to list a distributed flood is %s, want at most 30s", got)
 	}
 	for group, want := range slowest {
 		if got, _ := r.Median(group); got > want {
@@ -83,12 +86,14 @@ func TestAccuracyOnRealLogWithAttacks(t *testing.T) {
 		r.Add(log.Judge(incidentsOf(log)))
 	}
 	t.Log("\n" + r.String())
-	if most := 2*len(chosen) + len(r.Alarms)/20; r.Recall() < 0.9 || r.Wrong() > most {
-		t.Errorf("recall %.3f with %d wrong alarms, want at least 0.9 with at most %d", r.Recall(), r.Wrong(), most)
+	recall := min(r.Recall(true), r.Recall(false))
+	if most := 2*len(chosen) + len(r.Alarms)/20; recall < 0.9 || r.Wrong() > most {
+		t.Errorf("recall %.3f with %d wrong alarms, want at least 0.9 with at most %d", recall, r.Wrong(), most)
 	}
 }
 
-// incidentsOf runs a detector over a log until all incidents have ended, and returns the last version of each incident.
+// incidentsOf runs a detector over a log until all incidents have ended, and returns the last version of each incident
+// as a remark and as an alarm. So an alarm counts even if it became a remark later.
 func incidentsOf(log *Log) []detect.Incident {
 	d := detect.New(detect.Config{Domain: "shop"})
 	latest := map[string]detect.Incident{}
@@ -96,7 +101,7 @@ func incidentsOf(log *Log) []detect.Incident {
 	stepTo := func(now time.Time) {
 		for ; !next.After(now); next = next.Add(detect.Round) {
 			for _, in := range d.Step(next) {
-				latest[in.ID] = in
+				latest[fmt.Sprint(in.ID, in.Severity == detect.Info)] = in
 			}
 		}
 	}

@@ -56,6 +56,11 @@ var corpus = []Traffic{
 	{Name: "link previews of the fediverse", site: true, agent: "http.rb/5.2.0 (Mastodon/4.3.0; +https://social.example/)", clients: 700, gap: 2, minutes: 0.05, asks: "GET /blog/launch"},
 	{Name: "class takes a quiz", site: true, clients: 30, addresses: 1, users: 30, first: pageLoad + ", POST /login 302", gap: 20, minutes: 20, asks: "POST /quiz/answer"},
 	{Name: "uptime checks", site: true, agent: "Mozilla/5.0+(compatible; UptimeRobot/2.0; http://www.uptimerobot.com/)", clients: 30, gap: 30, minutes: 30, asks: "HEAD /"},
+	{Name: "ticket sale behind a CDN", reported: true, site: true, browsers: true, clients: 1500, gap: 5, minutes: 1.5, asks: "GET /tickets", last: "POST /cart, GET /checkout, POST /checkout"},
+	{Name: "long wait for a sale", reported: true, site: true, browsers: true, clients: 300, gap: 4, minutes: 4, asks: "GET /tickets", last: "POST /cart, POST /checkout"},
+	{Name: "link checker", reported: true, site: true, agent: "lychee/0.15.1", gap: 0.05, minutes: 2, asks: "HEAD /product/{next}"},
+	{Name: "crawler revisits old addresses", reported: true, site: true, agent: "Mozilla/5.0 (compatible; bingbot/2.0)", gap: 1, asks: "GET /old/{any} 404"},
+	{Name: "build cache misses", reported: true, agent: "bazel/7.3.1", users: 1, gap: 0.05, minutes: 2, asks: "GET /cache/ac/{any} 404"},
 	{Name: "ticket queue", site: true, clients: 250, first: pageLoad, gap: 5, minutes: 4, asks: "GET /queue/position"},
 }
 

@@ -135,7 +135,7 @@ func (g *generator) slowDrip() plan {
 	return p
 }
 
-// scraping reads page after page, each once, without their assets.
+// scraping reads page after page, each once. Some scrapers of one address load assets or have logged in.
 func (g *generator) scraping() plan {
 	p := plan{kind: detect.Scraping, target: "pages", length: g.between(15, 50) * minute, rate: g.spread(0.7, 5), even: g.chance(0.6)}
 	switch g.IntN(5) {
@@ -159,7 +159,22 @@ func (g *generator) scraping() plan {
 		g.Shuffle(len(pages), func(i, j int) { pages[i], pages[j] = pages[j], pages[i] })
 	}
 	referer := pick(g.dice, "", "", origin+"/")
-	p.ask = func(i int, _ *Client) Request { return get(pages[i%len(pages)]).from(referer) }
+	every, user := 1, "" // requests for each page
+	if len(p.clients) == 1 && g.chance(0.5) {
+		p.is("loads assets")
+		every = g.count(2, 6)
+		p.rate *= float64(every)
+	} else if len(p.clients) == 1 && g.chance(0.5) {
+		p.is("logged in")
+		user = g.account()
+	}
+	p.ask = func(i int, c *Client) Request {
+		c.User = user
+		if i%every > 0 {
+			return get(pick(g.dice, g.assets...))
+		}
+		return get(pages[i/every%len(pages)]).from(referer)
+	}
 	return p
 }
 

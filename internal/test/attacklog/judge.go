@@ -2,6 +2,7 @@ package attacklog
 
 import (
 	"cmp"
+	"math"
 	"net/netip"
 	"slices"
 	"sort"
@@ -24,9 +25,13 @@ type Alarm struct {
 type Outcome struct {
 	Log    string
 	Attack Attack
-	Found  bool
-	Kind   detect.Kind   // of the first right alarm
-	Delay  time.Duration // from the attack's first line to the first right alarm
+	// Found is set if a harmful attack has a right alarm, or another attack a right incident of any severity.
+	Found bool
+	// Kind is that of the first incident that found it, and Delay the time from the attack's first line until then.
+	Kind  detect.Kind
+	Delay time.Duration
+	// Listed is the time from the attack's first line to the first incident of any severity that is mostly about it.
+	Listed time.Duration
 }
 
 // A Report is the judgement of one or more logs.
@@ -41,30 +46,34 @@ func (r *Report) Add(other Report) {
 	r.Outcomes = append(r.Outcomes, other.Outcomes...)
 }
 
-// Judge scores the last version of each incident of the log. Remarks are left out.
+// Judge scores the last version of each incident of the log. A remark is never a wrong alarm.
 func (l *Log) Judge(incidents []detect.Incident) Report {
 	var r Report
 	for _, a := range l.Attacks {
-		r.Outcomes = append(r.Outcomes, Outcome{Log: l.Name, Attack: a})
+		r.Outcomes = append(r.Outcomes, Outcome{Log: l.Name, Attack: a, Listed: math.MaxInt64})
 	}
 	byDetection := func(a, b detect.Incident) int { return cmp.Or(a.Detected.Compare(b.Detected), cmp.Compare(a.ID, b.ID)) }
 	for _, in := range slices.SortedFunc(slices.Values(incidents), byDetection) {
-		if in.Severity != detect.Warning && in.Severity != detect.Critical {
-			continue
-		}
 		named, total := l.named(&in)
-		alarm := Alarm{Log: l.Name, Incident: in, Named: named}
+		alarm, remark := Alarm{Log: l.Name, Incident: in, Named: named}, in.Severity == detect.Info
 		for i := range r.Outcomes {
 			o := &r.Outcomes[i]
-			if n := named[o.Attack.Label]; 5*n < 4*total || 2*n < o.Attack.Lines {
+			n, delay := named[o.Attack.Label], max(0, in.Detected.Sub(o.Attack.Since))
+			if n == 0 || 5*n < 4*total {
+				continue
+			}
+			o.Listed = min(o.Listed, delay)
+			if 2*n < o.Attack.Lines || remark && o.Attack.Harmful() {
 				continue
 			}
 			alarm.Right, alarm.Duplicate = true, o.Found
 			if !o.Found {
-				o.Found, o.Kind, o.Delay = true, in.Kind, max(0, in.Detected.Sub(o.Attack.Since))
+				o.Found, o.Kind, o.Delay = true, in.Kind, delay
 			}
 		}
-		r.Alarms = append(r.Alarms, alarm)
+		if !remark {
+			r.Alarms = append(r.Alarms, alarm)
+		}
 	}
 	return r
 }

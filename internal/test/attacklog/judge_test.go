@@ -58,6 +58,18 @@ func TestJudgeOneAlarm(t *testing.T) {
 	}
 }
 
+func TestRemarkFindsOnlyAnAttackWithoutHarm(t *testing.T) {
+	remark := alarm("user", "u1", "", 0, 7)
+	remark.Severity = detect.Info
+	for kind, want := range map[detect.Kind]bool{detect.Flood: false, detect.KeyRotation: false, detect.Scraping: true} {
+		log := tinyLog()
+		log.Attacks[0].Kind = kind
+		if r := log.Judge([]detect.Incident{remark}); r.Outcomes[0].Found != want || len(r.Alarms) > 0 {
+			t.Errorf("%s: want found %v and no alarm:\n%s", kind, want, r.String())
+		}
+	}
+}
+
 func TestReport(t *testing.T) {
 	first, second := alarm("user", "u1", "", 0, 7), alarm("user_agent", "tool", "", 0, 7)
 	second.Detected, second.Kind = time.Unix(20, 0), detect.Scraping
@@ -72,7 +84,7 @@ func TestReport(t *testing.T) {
 		"missed: tiny: attack 1, flood",
 		"lines: 8 of 8 of attack 1 (flood), 4 crowd",
 		"duplicate: tiny: warning scraping",
-		"precision 0.667 (3 alarms, 1 wrong, 1 duplicates), recall 0.500 (2 attacks, 1 found, 1 by the right kind)",
+		"precision 0.667 (3 alarms, 1 wrong, 1 duplicates), recall 0.500 as alarms and 1.000 as findings (2 attacks, 1 found, 1 by the right kind)",
 	} {
 		if !strings.Contains(r.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, r.String())

@@ -28,22 +28,39 @@ func (a Attack) Group() string {
 	return StuffingFromOne
 }
 
+// Harmful reports whether an attack needs an alarm. The others differ from ordinary traffic only by their shape.
+func (a Attack) Harmful() bool {
+	return a.Kind != detect.Scraping && a.Kind != detect.Enumeration && a.Kind != detect.SlowDrip
+}
+
 // Wrong returns how many alarms are not right.
 func (r *Report) Wrong() int { return count(r.Alarms, func(a Alarm) bool { return !a.Right }) }
 
 // Precision returns the share of alarms that are right, duplicates included. It is 1 without alarms.
 func (r *Report) Precision() float64 { return share(len(r.Alarms)-r.Wrong(), len(r.Alarms)) }
 
-// Recall returns the share of attacks that have a right alarm. It is 1 without attacks.
-func (r *Report) Recall() float64 { return share(count(r.Outcomes, found), len(r.Outcomes)) }
+// Recall returns the share of the harmful attacks, or of the others, that were found. It is 1 without such attacks.
+func (r *Report) Recall(harmful bool) float64 {
+	of := slices.DeleteFunc(slices.Clone(r.Outcomes), func(o Outcome) bool { return o.Attack.Harmful() != harmful })
+	return share(count(of, found), len(of))
+}
 
 // Median returns the median time to detect of a group's attacks that were found, and whether any was.
 // Of two middle values it returns the later one.
 func (r *Report) Median(group string) (time.Duration, bool) {
+	return r.median(group, func(o Outcome) time.Duration { return o.Delay })
+}
+
+// MedianListed is [Report.Median] for the time until an attack is listed with any severity.
+func (r *Report) MedianListed(group string) (time.Duration, bool) {
+	return r.median(group, func(o Outcome) time.Duration { return o.Listed })
+}
+
+func (r *Report) median(group string, of func(Outcome) time.Duration) (time.Duration, bool) {
 	var delays []time.Duration
 	for _, o := range r.Outcomes {
 		if o.Found && o.Attack.Group() == group {
-			delays = append(delays, o.Delay)
+			delays = append(delays, of(o))
 		}
 	}
 	if len(delays) == 0 {
@@ -83,9 +100,10 @@ func (r *Report) String() string {
 		}
 		fmt.Fprintf(&b, row, name, len(outcomes), count(outcomes, found), count(outcomes, rightKind), median)
 	}
-	fmt.Fprintf(&b, "precision %.3f (%d alarms, %d wrong, %d duplicates), recall %.3f (%d attacks, %d found, %d by the right kind)",
+	fmt.Fprintf(&b, "precision %.3f (%d alarms, %d wrong, %d duplicates), recall %.3f as alarms and %.3f as findings "+
+		"(%d attacks, %d found, %d by the right kind)",
 		r.Precision(), len(r.Alarms), r.Wrong(), count(r.Alarms, func(a Alarm) bool { return a.Duplicate }),
-		r.Recall(), len(r.Outcomes), count(r.Outcomes, found), count(r.Outcomes, rightKind))
+		r.Recall(true), r.Recall(false), len(r.Outcomes), count(r.Outcomes, found), count(r.Outcomes, rightKind))
 	return b.String()
 }
 

@@ -17,7 +17,7 @@ type Traffic struct {
 	Name    string
 	HeldOut bool // it is for measuring the detector, and not for tuning it
 
-	reported  bool    // it is known to have raised an alarm in release v0.3.0, so it cannot be held out
+	reported  bool    // it is known to have raised an alarm in a release, so it cannot be held out
 	site      bool    // the domain is a web site; otherwise it is an API
 	agent     string  // "" means one browser
 	clients   int     // 0 means 1; several clients begin within a minute
@@ -32,6 +32,10 @@ type Traffic struct {
 	// Each client sends first once, and then asks again and again. Both are lists of "METHOD TARGET [STATUS]".
 	// {next} is a number that counts up, and {any} is a random one.
 	first, asks string
+	// last is what each client sends at its end, in the same form.
+	last string
+	// browsers says that each client has a browser of its own, in place of agent.
+	browsers bool
 }
 
 // Corpus returns the kinds of ordinary traffic. A hash of their names chooses the third that is held out.
@@ -54,7 +58,7 @@ func Corpus() []Traffic {
 func (k *Traffic) Log(seed uint64) *Log {
 	const begin = 10 * minute
 	lasts := cmp.Or(k.minutes, 5) * minute
-	g := newDomain(seed, begin+lasts+minute)
+	g := newDomain(seed, begin+lasts+2*minute)
 	if k.outage {
 		g.outage = span{begin - minute, begin}
 	}
@@ -84,6 +88,10 @@ func (k *Traffic) Log(seed uint64) *Log {
 			t += g.jitter(k.gap, 0.3)
 			g.add(t, c, g.request(asks[i%len(asks)], i/len(asks)))
 		}
+		for _, text := range requestsOf(k.last) {
+			t += g.jitter(k.gap, 0.3)
+			g.add(t, c, g.request(text, 0))
+		}
 	}
 	return &Log{Name: fmt.Sprintf("%s, seed %d (%.1f/s)", k.Name, seed, g.rate), Lines: inOrder(g.lines)}
 }
@@ -99,6 +107,9 @@ func (k *Traffic) senders(g *generator) []Client {
 	users := several(k.users, g.account)
 	for i := range all {
 		all[i] = Client{Addr: addresses[i%len(addresses)], Agent: agent}
+		if k.browsers {
+			all[i].Agent = g.browser()
+		}
 		if k.users > 0 {
 			all[i].User = users[i%k.users]
 		}

@@ -204,6 +204,7 @@ func TestDetectionOutlastsRestarts(t *testing.T) {
 	}
 	s.WaitReady()
 	want("after a stop of all nodes", "flood ended")
+	s.Apply(s.Running()[0], shop)
 	s.rounds(3, 180) // without the baselines, this would be learned as the usual traffic
-	want("after 30 s of another flood", "heavy-flood applied", "flood ended")
+	want("after 30 s of another flood", "flood applied", "flood ended")
 }

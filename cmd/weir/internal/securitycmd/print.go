@@ -17,7 +17,9 @@ const shownSubjects = 10
 
 // printIncident says who attacks what and since when, gives the evidence, and says what to do.
 func printIncident(s *console.Streams, in *weirv1.Incident) {
-	s.Printf("%s  %s  %s  %s\n", in.GetId(), in.GetSeverity(), in.GetKind(), in.GetState())
+	accused, evidence := render.Accused(in)
+	s.Printf("%s  %s  %s  %s  accuses %s\n", in.GetId(), in.GetSeverity(), in.GetKind(), in.GetState(),
+		console.Counted(accused, "client"))
 	if in.GetRule() != "" {
 		s.Printf("  rule      %s: %s\n", in.GetRule(), rules.Finds(in.GetRule()))
 	}
@@ -26,22 +28,27 @@ func printIncident(s *console.Streams, in *weirv1.Incident) {
 		console.Counted(in.GetChecks(), "request"), cmp.Or(in.GetTarget().GetPath(), "any path"), in.GetConfidence())
 	s.Printf("  when      %s to %s, detected %s\n", in.GetSince().AsTime().Format(time.RFC3339),
 		in.GetUntil().AsTime().Format(time.RFC3339), in.GetDetected().AsTime().Format(time.RFC3339))
-	for _, e := range in.GetEvidence() {
-		s.Printf("  evidence  %s: %s, usually %s\n", e.GetWhat(), render.Figure(e.GetValue()), render.Figure(e.GetBaseline()))
+	for _, e := range evidence {
+		usually := ""
+		if e.GetBaseline() != 0 {
+			usually = ", usually " + render.Figure(e.GetBaseline())
+		}
+		s.Printf("  evidence  %s: %s%s\n", e.GetWhat(), render.Figure(e.GetValue()), usually)
 	}
 	if p := in.GetProposal(); p != nil {
-		printProposal(s, p)
+		printProposal(s, p, accused)
 	}
 }
 
-func printProposal(s *console.Streams, p *weirv1.Proposal) {
+func printProposal(s *console.Streams, p *weirv1.Proposal, accused uint64) {
 	s.Printf("  response  %s: %s\n", p.GetState(), cmp.Or(p.GetSummary(), p.GetAction()))
 	if p.GetReason() != "" {
 		s.Printf("  reason    %s\n", p.GetReason())
 	}
 	if p.GetAttackChecks() > 0 {
 		s.Printf("  simulated it denies %s of %s of the attack", console.Grouped(p.GetAttackDenied()), console.Counted(p.GetAttackChecks(), "request"))
-		hit := console.Grouped(p.GetOthersHit()) + " of " + console.Counted(p.GetOtherClients(), "other client")
+		hit := console.Grouped(p.GetOthersHit()) + " of " + console.Counted(p.GetOtherClients(), "other client") +
+			" besides the " + console.Grouped(accused) + " accused"
 		if p.GetOthersUnknown() == "" {
 			s.Printf(", and hits %s\n", hit)
 		} else {

@@ -9,7 +9,7 @@ type rulesCmd struct{}
 
 // Help is shown by --help.
 func (rulesCmd) Help() string {
-	return `Prints the rules in the order in which they are tried, with their default thresholds. A rule raises an incident if all of its thresholds are met. Rates are requests per second. A domain's document can change the rules in its detect field. No node is needed.
+	return `Prints the rules in the order in which they are tried, with their default thresholds. A rule raises an incident if all of its thresholds are met. Rates are requests per second. A domain's document can change their thresholds and severities in its detect field. No node is needed.
 
 Example:
 

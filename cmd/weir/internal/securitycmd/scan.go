@@ -97,8 +97,8 @@ func (s *scan) event(rec *accesslog.Record) detect.Event {
 	return e
 }
 
-// step ends the present round. At most once a minute, an incident gets a new proposal if it has grown, or if the
-// last simulation had none of its requests.
+// step ends the present round. After a pause, which is longer for remarks, an incident gets a new proposal if it
+// has grown, or if the last simulation had none of its requests.
 func (s *scan) step() {
 	now := s.next
 	s.next = now.Add(detect.Round)
@@ -115,11 +115,13 @@ func (s *scan) step() {
 		}
 		f.incident = in
 		stale := len(in.Subjects) > f.subjects || in.Target != f.target || f.proposal.GetAttackChecks() == 0
-		if f.proposal == nil || stale && now.Sub(f.proposed) >= time.Minute {
-			if in.Severity != detect.Info {
-				f.proposal = s.recent.Propose(s.domain, &in, now)
-				f.proposed, f.subjects, f.target = now, len(in.Subjects), in.Target
-			}
+		pause := time.Minute
+		if in.Severity == detect.Info {
+			pause = respond.Window
+		}
+		if f.proposal == nil || stale && now.Sub(f.proposed) >= pause {
+			f.proposal = s.recent.Propose(s.domain, &in, now)
+			f.proposed, f.subjects, f.target = now, len(in.Subjects), in.Target
 		}
 		if !in.Open {
 			delete(s.open, in.ID)

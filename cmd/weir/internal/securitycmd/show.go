@@ -17,7 +17,7 @@ type showCmd struct {
 
 // Help is shown by --help.
 func (showCmd) Help() string {
-	return `Prints who attacks what and since when, each figure beside its usual value, and who else the proposal would hit.
+	return `Prints who attacks what and since when, the figures that made the rule match, and who else the proposal would hit.
 
 Example:
 

@@ -1,0 +1,51 @@
+package detect
+
+import (
+	"math"
+
+	"github.com/weir-io/weir/internal/attack/rules"
+)
+
+// evidenceNames has the figures that speak against a suspect. The others only keep ordinary traffic out of a rule.
+var evidenceNames = map[rules.Figure]string{
+	rules.Requests:    "requests",
+	rules.Seconds:     "seconds that it had lasted",
+	rules.Rate:        "requests a second",
+	rules.MeanRate:    "requests a second on average",
+	rules.ClientRate:  "requests a second of each client",
+	rules.PerClient:   "requests of each client",
+	rules.TimesDomain: "times the usual rate of the whole domain",
+	rules.Pages:       "different pages",
+	rules.Logins:      "login attempts",
+	rules.Accounts:    "user names tried",
+	rules.Keys:        "keys or addresses of one client",
+	rules.UsersEach:   "users for each address",
+	rules.Denied:      "share denied",
+	rules.Errors:      "share of server errors",
+	rules.Missing:     "share not found or refused, beyond the usual share",
+	rules.Forms:       "share that sends a form",
+	rules.GoOn:        "share from clients that go on to other requests",
+	rules.NewKeys:     "share with a new key or address",
+	rules.OnlyLogins:  "share from clients that only log in",
+	rules.SamePaths:   "share that repeats a path",
+	rules.OneEndpoint: "share at one endpoint",
+	rules.Variety:     "share that asks for a new page",
+	rules.Failed:      "share of logins that fail",
+	rules.InTurn:      "share of key changes to an unused key",
+}
+
+// evidence returns the figures that made a finding's rule match. A baseline is 0 unless the same figure was learned.
+func (d *Detector) evidence(f *finding) (all []Evidence) {
+	usual := map[rules.Figure]float64{
+		rules.Rate: f.usual, rules.Failed: d.usual.share("failed", "login"),
+		rules.Denied: d.usual.Domain[deniedShare].at(d.now), rules.Errors: d.usual.Domain[errorShare].at(d.now),
+	}
+	rounded := func(v float64) float64 { return math.Round(v*1000) / 1000 }
+	for _, b := range f.rule.Bounds {
+		name, ok := evidenceNames[b.Figure]
+		if ok && (!b.Upper || b.Figure == rules.GoOn) {
+			all = append(all, Evidence{name, rounded(f.figures[b.Figure]), rounded(usual[b.Figure])})
+		}
+	}
+	return all
+}

@@ -1,0 +1,28 @@
+package inforce
+
+import (
+	"testing"
+
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/policy/document"
+)
+
+func TestNewFieldsOfDetectWaitForAllMembers(t *testing.T) {
+	for detect, waits := range map[string]bool{
+		"{scraper: off, flood: {min_rate: 50}}": false,
+		"{scraper: warning}":                    true,
+		"{botnet: {min_seconds: 300}}":          true,
+		"{exempt: {user: acme}}":                true,
+	} {
+		doc, err := document.Parse("d.yaml", []byte("{domain: d, policies: [{name: a, key: [], limits: unlimited}], detect: "+detect+"}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, protocol := range []uint32{format.Quotas, format.Severities} {
+			cp := &Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}
+			if err := cp.checkOldNodes(doc); (err != nil) != (waits && protocol < format.Severities) {
+				t.Errorf("detect: %s with protocol %d: got %v", detect, protocol, err)
+			}
+		}
+	}
+}
