@@ -39,7 +39,7 @@ var Retired = map[string][]string{
 	"scanner":        {"min_variety"},
 	"scraper":        {"min_content", "min_mean_rate", "min_usual_recognised", "min_strangers", "max_internal"},
 	"slow-drip":      {"min_browsers", "min_usual_assets", "max_crowd"},
-	"surge":          {"min_per_client", "min_new_clients", "min_strangers", "max_crowd"},
+	"surge":          {"max_writes", "min_per_client", "min_new_clients", "min_strangers", "max_crowd"},
 	"wide-surge": {
 		"min_new_clients", "min_strangers", "min_one_endpoint", "min_same_paths", "max_internal", "max_crowd",
 	},

@@ -73,11 +73,11 @@ var alarms = []Rule{{
 	},
 }, {
 	Name: "surge", Kind: "flood", Severity: "warning", Scope: Source,
-	Finds:  "One anonymous source reads a few paths and does nothing else, at a multiple of the domain's usual rate.",
-	Bounds: []Bound{surgeRate, aboveDomain, aboveUsual, anonymous, samePaths, reads, nothingElse, external},
+	Finds:  "One anonymous source repeats a few paths and does nothing else, at a multiple of the domain's usual rate.",
+	Bounds: []Bound{surgeRate, aboveDomain, aboveUsual, anonymous, samePaths, nothingElse, external},
 }, {
-	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Source | Group,
-	Finds:  "Anonymous clients write to a few paths quickly, at a multiple of the domain's usual rate.",
+	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Group,
+	Finds:  "Several anonymous clients write to a few paths quickly, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{floodRate, fewSources, aboveDomain, aboveUsual, anonymous, samePaths, nothingElse, external},
 }, {
 	Name: "botnet", Kind: "flood", Severity: "warning", Scope: Group,

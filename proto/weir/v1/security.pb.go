@@ -349,7 +349,7 @@ type Incident struct {
 	Confidence float64 `protobuf:"fixed64,10,opt,name=confidence,proto3" json:"confidence,omitempty"`
 	// The figures that raised it.
 	Evidence []*IncidentEvidence `protobuf:"bytes,11,rep,name=evidence,proto3" json:"evidence,omitempty"`
-	// The response; absent for a remark, and in a domain with respond: off.
+	// The response; absent in a domain with respond: off.
 	Proposal *Proposal `protobuf:"bytes,12,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The domain of the checks.
 	Domain string `protobuf:"bytes,13,opt,name=domain,proto3" json:"domain,omitempty"`
@@ -604,7 +604,7 @@ type IncidentEvidence struct {
 	What string `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
 	// The figure.
 	Value float64 `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
-	// The usual figure.
+	// The usual figure; 0 if none is known.
 	Baseline      float64 `protobuf:"fixed64,3,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
