@@ -1985,7 +1985,7 @@ components:
       properties:
         what: {type: string, description: "What was measured, with its unit."}
         value: {type: number, description: "The figure."}
-        baseline: {type: number, description: "The usual figure."}
+        baseline: {type: number, description: "The usual figure; 0 if none is known."}
     Proposal:
       type: object
       description: "An emergency policy against an incident, and what it would have done to the last minutes."
