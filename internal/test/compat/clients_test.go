@@ -72,9 +72,8 @@ func breaks(released, later []string) (found []string) {
 }
 
 // The packages for Python and Node.js keep the public names, parameters and options of every release, and require no
-// further ones.
+// further ones. This test and the next are not parallel, because their scripts would take the processors from clusters.
 func TestClientPackages(t *testing.T) {
-	t.Parallel()
 	for _, c := range clientPackages {
 		t.Run(c.name, func(t *testing.T) {
 			present := c.facts(t, c.dir(t, thisTree))
@@ -89,7 +88,6 @@ func TestClientPackages(t *testing.T) {
 
 // The scripts see changes that break programs, and accept additions.
 func TestClientPackageChangesAreSeen(t *testing.T) {
-	t.Parallel()
 	type edit struct{ old, edit, broken string }
 	for i, tt := range []struct {
 		files map[string]string
@@ -129,6 +127,7 @@ export function check(subject: string, options?: Options): Verdict { return { al
 	}} {
 		c := clientPackages[i]
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			edited := func(e edit) []string {
 				dir := t.TempDir()
 				for name, text := range tt.files {

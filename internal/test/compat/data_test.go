@@ -39,6 +39,10 @@ func TestDataOpensWhole(t *testing.T) {
 			released := c.bundle("n1")
 			_, audited := auditLog(t, filepath.Join(dir, "n1"))
 			c.start(s.nodes)
+			stoppedInOrder := s.nodes == 1 && s.signal == syscall.SIGTERM
+			if rec.Quotas != nil && stoppedInOrder {
+				rec.Quotas.awaitLedgerAt(c.server(0), true)
+			}
 			c.add("new")
 			for _, conn := range c.conns {
 				rec.awaitAnswers(t, conn, rec.Questions)
@@ -48,7 +52,7 @@ func TestDataOpensWhole(t *testing.T) {
 				rec.awaitAnswers(t, conn, rec.Local)
 			}
 			if rec.Quotas != nil {
-				rec.Quotas.continuesAt(c.server(s.nodes), s.nodes == 1 && s.signal == syscall.SIGTERM)
+				rec.Quotas.continuesAt(c.server(s.nodes))
 			}
 			next := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: document("later", "1/1s")}}, Actor: "admin"}
 			var made *weirv1.ApplyPoliciesResponse
@@ -116,7 +120,7 @@ func testRestore(t *testing.T, word, folder string) {
 				rec.Keys.awaitAt(t, c.caller, c.nodes[0].Addresses().GRPC)
 			}
 			if rec.Quotas != nil {
-				rec.Quotas.continuesAt(c.server(0), false)
+				rec.Quotas.continuesAt(c.server(0))
 			}
 		})
 	})

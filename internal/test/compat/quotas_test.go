@@ -13,6 +13,9 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -87,24 +90,30 @@ func (p *server) awaitExact(r *weirv1.CheckRequest) {
 	})
 }
 
-func (p *server) reserve(client string, tokens int) []byte {
+func (p *server) reserve(client string, tokens int) *weirv1.CheckResponse {
 	p.t.Helper()
 	r := spending(client, tokens)
 	r.Reserve = true
 	p.awaitExact(r)
-	return p.check(r).GetReservation()
+	return p.check(r)
 }
 
-// settle settles a reservation. A repetition goes in the form that weir's clients give it.
+// settle settles a reservation. As weir's clients do, it tries again while the owner is out of reach, and says so.
 func (p *server) settle(reservation []byte, tokens uint32, repetition bool) {
 	p.t.Helper()
 	costs := &weirv1.SettleCosts{Reservation: reservation, Hits: map[string]uint32{"tokens": tokens}}
-	in := &weirv1.SettleRequest{Costs: costs}
-	if repetition {
-		in = &weirv1.SettleRequest{Repeat: costs}
-	}
-	_, err := p.limiter().Settle(p.t.Context(), in)
-	must(p.t, err)
+	poll.Eventually(p.t, "a settlement", func() error {
+		in := &weirv1.SettleRequest{Costs: costs}
+		if repetition {
+			in = &weirv1.SettleRequest{Repeat: costs}
+		}
+		repetition = true
+		_, err := p.limiter().Settle(p.t.Context(), in)
+		if status.Code(err) != codes.Unavailable {
+			must(p.t, err)
+		}
+		return err
+	})
 }
 
 // hasUsed returns an error unless a client's bucket and its rows of the ledger both have an amount.
@@ -152,7 +161,7 @@ func (r *recorder) meter(binary string, notices *receiver) {
 	must(r.t, err)
 	q := &quotaRecording{
 		Used: map[string]int{"open": 300, "settled": 50, "reported": 70, "refunded": 160, "notified": 850, awkward: 5},
-		Open: r.reserve("open", 300), Settled: r.reserve("settled", 300),
+		Open: r.reserve("open", 300).GetReservation(), Settled: r.reserve("settled", 300).GetReservation(),
 	}
 	r.settle(q.Settled, 50, false)
 	for _, request := range []*weirv1.CheckRequest{
@@ -179,15 +188,11 @@ func (r *recorder) meter(binary string, notices *receiver) {
 	r.Quotas = q
 }
 
-// continuesAt checks that a node has the recorded ledger and budgets, applies none of the recorded calls again, and
-// settles the open reservation once. exact says that the cluster has lost no counts since the recording.
-func (q *quotaRecording) continuesAt(p *server, exact bool) {
-	t, binary := p.t, thisTree.binary(p.t)
-	for client, used := range q.Used {
-		poll.Eventually(t, "the recorded usage", func() error { return p.hasUsed(client, used) })
-		p.awaitExact(spending(client, 1))
-	}
-	poll.Eventually(t, "the recorded ledger", func() error {
+// awaitLedgerAt waits until a node exports the recorded ledger. exact says that the cluster cannot have lost counts
+// since the recording.
+func (q *quotaRecording) awaitLedgerAt(p *server, exact bool) {
+	binary := thisTree.binary(p.t)
+	poll.Eventually(p.t, "the recorded ledger", func() error {
 		exports, err := p.ledgerExports(binary, "llm")
 		if err != nil {
 			return err
@@ -199,6 +204,17 @@ func (q *quotaRecording) continuesAt(p *server, exact bool) {
 		}
 		return nil
 	})
+}
+
+// continuesAt checks that a node has the recorded ledger and budgets, applies none of the recorded calls again, and
+// settles the open reservation once.
+func (q *quotaRecording) continuesAt(p *server) {
+	t := p.t
+	for client, used := range q.Used {
+		poll.Eventually(t, "the recorded usage", func() error { return p.hasUsed(client, used) })
+		p.awaitExact(spending(client, 1))
+	}
+	q.awaitLedgerAt(p, false)
 	p.settle(q.Settled, 50, true)
 	p.check(reportOnce())
 	p.check(refundOnce())
@@ -208,9 +224,7 @@ func (q *quotaRecording) continuesAt(p *server, exact bool) {
 		if client == "open" {
 			used = 120
 		}
-		if err := p.hasUsed(client, used); err != nil {
-			t.Errorf("after the settlement and the repeated calls: %v", err)
-		}
+		poll.Eventually(t, "each call to count once", func() error { return p.hasUsed(client, used) })
 	}
 }
 

@@ -116,10 +116,13 @@ func beginCalls(p *server, nodes []*server, prefix string) (finish func()) {
 		return r
 	}
 	reservations := map[string][]byte{}
-	for i := range 8 {
+	for i := 0; len(reservations) < 8; i++ {
 		client := fmt.Sprint(prefix, "-", i)
-		reservations[client] = p.reserve(client, 300)
-		p.check(report(client))
+		// A stalled machine may have a reservation decided without the owner, which has other guarantees.
+		if v := p.reserve(client, 300); !v.GetDegraded() {
+			reservations[client] = v.GetReservation()
+			p.check(report(client))
+		}
 	}
 	return func() {
 		for client, reservation := range reservations {
