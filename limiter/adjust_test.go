@@ -140,7 +140,6 @@ func TestReportsAndRefunds(t *testing.T) {
 		"a refund of permits":  func(r *limiter.Request) { r.Intent = bucket.Return },
 		"a report and a peek":  func(r *limiter.Request) { r.Intent, r.Peek = bucket.Report, true },
 		"a refund and reserve": func(r *limiter.Request) { r.Intent, r.Reserve = bucket.Return, true },
-		"a peek and reserve":   func(r *limiter.Request) { r.Peek, r.Reserve = true, true },
 	} {
 		bad := r
 		change(&bad)

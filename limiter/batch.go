@@ -41,10 +41,13 @@ type Request struct {
 	Hits       int64              // 0 = 1
 	NoHits     bool               // ask for no hits at all: allowed exactly if no limit is in debt
 	Peek       bool               // only say whether the hits would fit
+	// Free makes the request's own hits 0. Unlike NoHits, it leaves fixed costs and those of attributes as they are.
+	Free bool
 	// Intent tells a request for hits from one that reports hits that have happened, or
 	// gives hits back. Those two are always allowed.
 	Intent bucket.Intent
-	// Reserve has the verdict, if it allows, carry a reservation: see [Limiter.Settle].
+	// Reserve has the verdict, if it allows, carry a reservation: see [Limiter.Settle]. With Peek, every verdict
+	// carries one that has taken nothing, so that a request which was served without a verdict can be settled.
 	Reserve bool
 	// Elsewhere counts only in a peek.
 	Elsewhere Elsewhere
@@ -71,7 +74,7 @@ func (r *Request) SetIntent(report, refund bool) {
 
 // hits returns what the request costs.
 func (r *Request) hits() int64 {
-	if r.NoHits {
+	if r.NoHits || r.Free {
 		return 0
 	}
 	return max(r.Hits, 1)

@@ -31,7 +31,9 @@ func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snap
 	for i := range b.Verdicts {
 		r, v := &b.Requests[i], &b.Verdicts[i]
 		for j := range v.Limits {
-			if s := &v.Limits[j]; s.Unnamed {
+			s := &v.Limits[j]
+			settledLater := r.Peek && r.Reserve && s.day != 0 // a settlement has no attributes to make a name of
+			if s.Unnamed || settledLater {
 				b.reader.Load(snapshot, b.facts, r.Domain, r.Attributes)
 				charges = append(charges, bucket.Charge{
 					Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day,

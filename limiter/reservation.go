@@ -25,6 +25,7 @@ const (
 
 // A signed reservation has more fields within its rules. Earlier releases skip them, and so settle it too.
 const (
+	fieldOwed  protowire.Number = 2042 // the estimate of a peek, whose charge has 0 hits
 	fieldTerm  protowire.Number = 2043 // see appendTerms
 	fieldDay   protowire.Number = 2044 // of a metered charge
 	fieldNonce protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
@@ -50,14 +51,17 @@ func settles(l *policy.CompiledLimit) bool {
 func (s *LimitStatus) reserved() bool { return settles(s.Limit) && (s.Allowed || !s.Shadow) }
 
 // reservedSize returns the most bytes that a charge of a limit takes in a reservation.
-func reservedSize(l *policy.CompiledLimit) int {
+func reservedSize(l *policy.CompiledLimit, peek bool) int {
 	const head = 16 + 8 + binary.MaxVarintLen32 + 2
 	var buf [128]byte
-	day := 0
+	optional := 0
 	if l.Rule.Meter.Days != 0 {
-		day = 2 + protowire.SizeVarint(bucket.MaxDay)
+		optional = 2 + protowire.SizeVarint(bucket.MaxDay)
 	}
-	return head + day + len(appendTerms(nil, l, nil)) + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
+	if peek {
+		optional += 2 + binary.MaxVarintLen32
+	}
+	return head + optional + len(appendTerms(nil, l, nil)) + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
 }
 
 // sealSize returns the bytes of fieldNonce and fieldSeal.
@@ -79,14 +83,17 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		if !s.reserved() {
 			continue
 		}
-		receipt := s.Receipt
+		receipt, hits, peek := s.Receipt, s.Hits, r != nil && r.Peek
+		if peek {
+			receipt, hits = 0, 0
+		}
 		if ownerFailed(s.Degraded) && s.Degraded != bucket.Memory {
 			receipt = 0 // taken elsewhere than at the owner, who could not give it back
 		}
 		dst = binary.BigEndian.AppendUint64(dst, s.Hash.Hi)
 		dst = binary.BigEndian.AppendUint64(dst, s.Hash.Lo)
 		dst = binary.BigEndian.AppendUint64(dst, uint64(receipt))
-		dst = binary.AppendUvarint(dst, uint64(s.Hits))
+		dst = binary.AppendUvarint(dst, uint64(hits))
 		rule := buf[:0]
 		if r != nil {
 			rule = appendTerms(s.appendCost(rule, r), s.Limit, r.Attributes)
@@ -94,6 +101,9 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		rule = bucket.AppendRule(rule, s.Limit.Rule)
 		if r != nil && s.day != 0 {
 			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldDay, protowire.VarintType), uint64(s.day))
+		}
+		if peek {
+			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldOwed, protowire.VarintType), uint64(s.Hits))
 		}
 		if r != nil && i == last {
 			rule = protowire.AppendFixed64(protowire.AppendTag(rule, fieldNonce, protowire.Fixed64Type), rand.Uint64())
@@ -127,6 +137,8 @@ type taken struct {
 	unique    bool             // its rule has fieldNonce
 	weights   document.Weights // if it has some, attribute is the name of their unit
 	amounts   [document.MaxWeights]document.Decimal
+	// estimate is what the charge costs unless a settlement names its cost. It equals Hits, except after a peek.
+	estimate int64
 }
 
 // parseReservation reads what AppendReservation wrote, or an unsigned reservation of an older node. It reports
@@ -146,7 +158,7 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 		if n <= 0 || hits > bounds.MaxHits {
 			return nil, false
 		}
-		b, c.Hits = b[24+n:], int64(hits)
+		b, c.Hits, c.estimate = b[24+n:], int64(hits), int64(hits)
 		rule, n := protowire.ConsumeBytes(b)
 		if n < 0 || !c.readRule(rule, signed) {
 			return nil, false
@@ -186,6 +198,9 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 		switch field {
 		case fieldTerm:
 			c.readTerm(b[fieldHead:size])
+		case fieldOwed:
+			owed, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
+			c.estimate = int64(owed)
 		case fieldDay:
 			day, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
 			c.Day = int32(day)

@@ -10,7 +10,7 @@ import (
 // MaxTogether is how many requests may be decided together.
 const MaxTogether = 64
 
-var errExclusive = &Error{Code: InvalidArgument, Message: "peek, report, refund and reserve exclude each other: set one of them"}
+var errExclusive = &Error{Code: InvalidArgument, Message: "report and refund exclude each other, peek and reserve: set one of them"}
 
 // checked remembers what requests of a batch looked like.
 type checked struct{ request.Checker }
@@ -30,7 +30,7 @@ func (c *checked) validate(r *Request) *Error {
 	if r.Inline != nil && !r.Inline.Overrides && len(r.Attributes) > 0 {
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request with an inline limit has no attributes: no policy is asked"}
 	}
-	if r.Intent != bucket.Ask && (r.Peek || r.Reserve) || r.Peek && r.Reserve {
+	if r.Intent != bucket.Ask && (r.Peek || r.Reserve) {
 		return errExclusive
 	}
 	return nil
@@ -46,7 +46,7 @@ func (b *Batch) adjustable(r *Request) *Error {
 			if l := &w.Limits[j]; !countsPermits(l) {
 				limits++
 				if r.Reserve && settles(l) {
-					size += reservedSize(l)
+					size += reservedSize(l, r.Peek)
 				}
 			}
 		}

@@ -38,11 +38,11 @@ func (c *taken) counts(name string) bool {
 
 // reweigh returns the cost of a charge with weights, for the amounts that a settlement names and the reserved ones
 // otherwise. missing is an attribute that it does not name.
-func (c *taken) reweigh(costs map[string]int64) (hits int64, missing string, _ *Error) {
+func (c *taken) reweigh(costs exactCosts) (hits int64, missing string, _ *Error) {
 	amounts, some := c.amounts, false
 	for i, w := range c.weights {
 		if n, named := costs[w.Attribute]; named {
-			amounts[i], some = document.Decimal(n)*document.One, true
+			amounts[i], some = n, true
 		} else {
 			missing = w.Attribute
 		}
@@ -50,7 +50,7 @@ func (c *taken) reweigh(costs map[string]int64) (hits int64, missing string, _ *
 	hits, ok := c.weights.Sum(&amounts)
 	switch {
 	case !some:
-		return c.Hits, missing, nil
+		return c.estimate, missing, nil
 	case !ok:
 		return 0, "", badCosts("they come to more than %d %s, the most that one request can cost", int64(document.MaxCost), c.attribute)
 	}

@@ -116,7 +116,7 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 	if deciding != nil && deciding.HasPermit() {
 		b = appendPermit(b, deciding)
 	}
-	if v.Allowed && f.Batch.Requests[i].Reserve {
+	if r := &f.Batch.Requests[i]; r.Reserve && (v.Allowed || r.Peek) {
 		var at int
 		b, at = open(append(b, tagReservation), tag16)
 		b = closed(v.AppendReservation(b), at)

@@ -102,7 +102,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.warn(r, q, x.attributes)
-	x.batch.Requests = append(x.batch.Requests, limiter.Request{Domain: q.domain, Attributes: x.attributes, Hits: q.hits})
+	x.batch.Requests = append(x.batch.Requests, limiter.Request{
+		Domain: q.domain, Attributes: x.attributes, Hits: q.hits, Free: q.free,
+	})
 	h.cfg.Limiter.Check(r.Context(), &x.batch)
 	v := &x.batch.Verdicts[0]
 	switch {

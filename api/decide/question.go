@@ -19,7 +19,8 @@ import (
 type question struct {
 	domain  string
 	hits    int64
-	deny    int // status of a denial; 0 = not given
+	free    bool // hits is given, and is 0
+	deny    int  // status of a denial; 0 = not given
 	legacy  bool
 	sources []httpsource.Source
 }
@@ -49,7 +50,7 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 			if err != nil {
 				return nil, bad(name, "%.32q is not a whole number from 0 to 4294967295", value)
 			}
-			q.hits = int64(hits)
+			q.hits, q.free = int64(hits), hits == 0
 		case name == "deny":
 			if q.deny, err = strconv.Atoi(value); err != nil || q.deny < 400 || q.deny > 599 {
 				return nil, bad(name, "%.32q is not an error status: give one from 400 to 599", value)

@@ -3,6 +3,7 @@ package grpcapi
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -164,11 +165,12 @@ func (s *Server) settle(ctx context.Context, in *weirv1.SettleRequest) ([]limite
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "costs",
 			Message: "takes the place of reservation and hits: give them within it, and give only one of costs and repeat"}
 	}
-	costs := map[string]int64{}
+	costs := map[string]float64{}
 	for name, hits := range named.GetHits() {
-		costs[name] = int64(hits)
+		costs[name] = float64(hits)
 	}
-	return s.limiter.Settlement(ctx, named.GetReservation(), costs, repeat)
+	maps.Copy(costs, named.GetDecimals())
+	return s.limiter.SettleBill(ctx, named.GetReservation(), limiter.Bill{Costs: costs, Repeat: repeat})
 }
 
 //nolint:revive // the order of parameters is gRPC's

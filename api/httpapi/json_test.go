@@ -16,7 +16,7 @@ func TestBodiesAsPeopleWriteThem(t *testing.T) {
 		{"/v1/check", mark + `{,`, "at byte 5 "},
 		{"/v1/check/batch", mark + `{"requests":[` + check + `]}`, `"allowed":true`},
 		{"/v1/settle", mark + `{"hits":1}`, `"field":"reservation"`},
-		{"/v1/settle", `{"costs":{"in":-1}}`, "costs: a JSON number -1 does not belong here: write a whole number"},
+		{"/v1/settle", `{"costs":{"in":-1}}`, "-1 is negative"},
 		{"/v1/settle", `{"costs":{"in":"5"}}`, "costs: a JSON string does not belong here"},
 		{"/v1/settle", `{"reservation":5}`, "reservation: a JSON number does not belong here: write a text in base64"},
 		{"/v1/settle", `{"costs":{"in":1,"in":2}}`, "given twice"},

@@ -42,7 +42,7 @@ func bad(field, format string, args ...any) *limiter.Error {
 }
 
 // fieldsOfCheck are the names of the fields of a check.
-var fieldsOfCheck = [...]string{"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key"}
+var fieldsOfCheck = [...]string{"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free"}
 
 // readCheck reads a body into r, whose attributes are appended to r.Attributes[:0]. Strings
 // without escapes are views of body.
@@ -85,6 +85,8 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			r.Attributes, err = in.attributes(r.Attributes[:0])
 		case "hits":
 			r.Hits, err = in.hits()
+		case "free":
+			r.Free, err = in.bool(name)
 		case "peek":
 			r.Peek, err = in.bool(name)
 		case "report":

@@ -7,42 +7,67 @@ import (
 	"github.com/weir-io/weir/limiter"
 )
 
-// maxSettle is the most bytes of a settlement: a reservation of 2 KiB in base64, and
+// maxSettle is the most bytes of a settlement: a reservation of 2 KiB in base64, and twice
 // 32 costs with their names.
-const maxSettle = 8 << 10
+const maxSettle = 10 << 10
+
+// sentCosts are the costs of a settlement as they are written in JSON.
+type sentCosts struct {
+	Hits  *float64            `json:"hits"`
+	Costs map[string]*float64 `json:"costs"`
+}
+
+// byName returns the costs as the limiter takes them.
+func (c *sentCosts) byName() (map[string]float64, *limiter.Error) {
+	if c.Hits == nil && len(c.Costs) == 0 {
+		return nil, settleError("hits and costs are missing")
+	}
+	costs := map[string]float64{}
+	for name, cost := range c.Costs {
+		if name == "" || cost == nil {
+			return nil, settleError("each of costs needs a name and a number")
+		}
+		if *cost < 0 {
+			return nil, bad("costs", "%v is negative: give what the request cost", *cost)
+		}
+		costs[name] = *cost
+	}
+	if c.Hits != nil {
+		costs[""] = *c.Hits
+	}
+	return costs, nil
+}
 
 // settle answers POST /v1/settle.
 func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 	var in struct {
-		Reservation []byte             `json:"reservation"`
-		Hits        *uint32            `json:"hits"`
-		Costs       map[string]*uint32 `json:"costs"`
-		Repeat      bool               `json:"repeat"`
+		sentCosts
+		Reservation []byte     `json:"reservation"`
+		Repeat      bool       `json:"repeat"`
+		Revision    uint32     `json:"revision"`
+		Previous    *sentCosts `json:"previous"`
 	}
 	if bad := problem.ReadJSON(w, r, maxSettle, &in); bad != nil {
 		problem.Write(w, bad)
 		return
 	}
-	if in.Hits == nil && len(in.Costs) == 0 {
-		problem.Write(w, settleError("hits and costs are missing"))
+	costs, bad := in.byName()
+	bill := limiter.Bill{Costs: costs, Repeat: in.Repeat, Revision: in.Revision}
+	if (in.Revision > 0) != (in.Previous != nil) {
+		bad = settleError("a correction needs both previous and a revision from 1 on")
+	}
+	if bad == nil && in.Previous != nil {
+		bill.Previous, bad = in.Previous.byName()
+	}
+	if bad != nil {
+		problem.Write(w, bad)
 		return
-	}
-	costs := map[string]int64{}
-	for name, hits := range in.Costs {
-		if name == "" || hits == nil {
-			problem.Write(w, settleError("each of costs needs a name and a number"))
-			return
-		}
-		costs[name] = int64(*hits)
-	}
-	if in.Hits != nil {
-		costs[""] = int64(*in.Hits)
 	}
 	if err := s.cfg.Gate.Check(); err != nil {
 		problem.Write(w, err)
 		return
 	}
-	left, err := s.cfg.Limiter.Settlement(r.Context(), in.Reservation, costs, in.Repeat)
+	left, err := s.cfg.Limiter.SettleBill(r.Context(), in.Reservation, bill)
 	if err != nil {
 		problem.Write(w, problem.Of(err))
 		return

@@ -49,7 +49,7 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 	if deciding != nil && deciding.HasPermit() {
 		b = appendPermit(b, deciding)
 	}
-	if v.Allowed && batch.Requests[i].Reserve {
+	if r := &batch.Requests[i]; r.Reserve && (v.Allowed || r.Peek) {
 		b = appendBytes(append(b, `,"reservation":`...), v.AppendReservation(nil))
 	}
 	if v.By != "" {

@@ -871,7 +871,7 @@ components:
       additionalProperties: {type: object, additionalProperties: {type: object, additionalProperties: {anyOf: [{type: string}, {type: number}]}}}
       description: "Changed fields, by policy, limit and field."
     Check:
-      description: "A request to decide. At most one of peek, report, refund and reserve is set."
+      description: "A request to decide. At most one of peek, report, refund and reserve is set, except that peek and reserve go together."
       type: object
       additionalProperties: false
       required: [domain]
@@ -879,10 +879,11 @@ components:
         domain: {type: string}
         attributes: {type: object, additionalProperties: {type: string}, description: At most 32 names with their values.}
         hits: {type: integer, minimum: 0, maximum: 4294967295, description: The cost of the request; 1 if absent.}
+        free: {type: boolean, description: "Make the hits 0. Fixed costs and those of attributes still count."}
         peek: {type: boolean, description: Consume nothing.}
         report: {type: boolean, description: Count the hits even if they exceed the limit.}
         refund: {type: boolean, description: Give the hits back.}
-        reserve: {type: boolean, description: Return a reservation for /v1/settle.}
+        reserve: {type: boolean, description: "Return a reservation for /v1/settle. With peek, it has taken nothing, and comes with a denial too."}
         idempotency_key: {type: string, maxLength: 255, description: A further report or refund with this key changes nothing.}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
@@ -992,12 +993,20 @@ components:
       anyOf: [{required: [hits]}, {required: [costs]}]
       properties:
         reservation: {type: string, contentEncoding: base64}
-        hits: {type: integer, minimum: 0, maximum: 4294967295, description: "The final cost. If costs is set too, this applies only to the limits that count hits."}
+        hits: {type: number, minimum: 0, maximum: 4294967295, description: "The final cost. If costs is set too, this applies only to the limits that count hits."}
         costs:
-          description: Hits by the attribute that holds the cost. A cost that is not named stays as it was reserved.
+          description: "The values of cost attributes; * stands for all others. A cost that is not named stays as it was reserved."
           type: object
           maxProperties: 32
-          additionalProperties: {type: integer, minimum: 0, maximum: 4294967295}
+          additionalProperties: {type: number, minimum: 0, maximum: 4294967295}
+        revision: {type: integer, minimum: 0, maximum: 4294967295, description: "The number of a correction, from 1 on. Each has its effect once."}
+        previous:
+          description: The hits and costs of the settlement that a correction replaces.
+          type: object
+          additionalProperties: false
+          properties:
+            hits: {type: number}
+            costs: {type: object, additionalProperties: {type: number}}
         repeat: {type: boolean, description: "Set it if this settlement may have been sent before. It is then refused if a node of v0.3.0 or earlier could apply it twice."}
     Settled:
       description: What is left after a settlement.

@@ -91,7 +91,7 @@ func (l *Log) noteCheck(v *tap.View, i int, s *limiter.LimitStatus) {
 	switch {
 	case s != nil:
 		w.limit(c, s)
-	case c.Request.NoHits:
+	case c.Request.NoHits, c.Request.Free:
 		w.Number("hits", 0)
 	default:
 		w.Number("hits", max(c.Request.Hits, 1))

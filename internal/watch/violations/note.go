@@ -111,7 +111,7 @@ func (v values) Value(attribute string) string { return v.check.Raw(attribute) }
 func (d *denial) block(v *tap.View) {
 	r, by := d.check.Request, d.check.Verdict.By
 	d.reason, d.retryAfter, d.attribute = limiter.Blocked, bucket.Never, clientIP
-	if !r.NoHits {
+	if !r.NoHits && !r.Free {
 		d.hits = uint64(max(r.Hits, 1))
 	}
 	if by == "client" {

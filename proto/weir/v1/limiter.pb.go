@@ -367,7 +367,8 @@ type CheckRequest struct {
 	// Give hits back, at most those that count now: always allowed. Permits stay as they are.
 	Refund bool `protobuf:"varint,6,opt,name=refund,proto3" json:"refund,omitempty"`
 	// Have the verdict carry a reservation if it allows: see Settle. Permits are taken as usual.
-	// At most one of peek, report, refund and reserve is set.
+	// With peek, every verdict carries a reservation that has taken nothing. Neither goes with
+	// report or refund.
 	Reserve bool `protobuf:"varint,7,opt,name=reserve,proto3" json:"reserve,omitempty"`
 	// The limit to decide by, instead of policies: then there are no attributes. Nodes
 	// refuse it unless inline_limits is set.
@@ -1687,8 +1688,12 @@ type SettleCosts struct {
 	// As in SettleRequest.
 	Reservation []byte `protobuf:"bytes,1,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// Hits by the attribute that holds the cost, for at most 32; the name "" stands for the
-	// request's hits. A cost that is not named stays as it was reserved.
-	Hits          map[string]uint32 `protobuf:"bytes,2,rep,name=hits,proto3" json:"hits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// request's hits, and "*" for all other cost attributes. A cost that is not named stays as it
+	// was reserved.
+	Hits map[string]uint32 `protobuf:"bytes,2,rep,name=hits,proto3" json:"hits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Costs with decimals, by the same names. One that is in both maps is taken from here. Only the
+	// cost of each limit is rounded up. Nodes of v0.4.0 and earlier ignore this field.
+	Decimals      map[string]float64 `protobuf:"bytes,3,rep,name=decimals,proto3" json:"decimals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1733,6 +1738,13 @@ func (x *SettleCosts) GetReservation() []byte {
 func (x *SettleCosts) GetHits() map[string]uint32 {
 	if x != nil {
 		return x.Hits
+	}
+	return nil
+}
+
+func (x *SettleCosts) GetDecimals() map[string]float64 {
+	if x != nil {
+		return x.Decimals
 	}
 	return nil
 }
@@ -2129,13 +2141,17 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\vreservation\x18\x01 \x01(\fR\vreservation\x12\x12\n" +
 	"\x04hits\x18\x02 \x01(\rR\x04hits\x12*\n" +
 	"\x05costs\x18\x03 \x01(\v2\x14.weir.v1.SettleCostsR\x05costs\x12,\n" +
-	"\x06repeat\x18\x04 \x01(\v2\x14.weir.v1.SettleCostsR\x06repeat\"\x9c\x01\n" +
+	"\x06repeat\x18\x04 \x01(\v2\x14.weir.v1.SettleCostsR\x06repeat\"\x99\x02\n" +
 	"\vSettleCosts\x12 \n" +
 	"\vreservation\x18\x01 \x01(\fR\vreservation\x122\n" +
-	"\x04hits\x18\x02 \x03(\v2\x1e.weir.v1.SettleCosts.HitsEntryR\x04hits\x1a7\n" +
+	"\x04hits\x18\x02 \x03(\v2\x1e.weir.v1.SettleCosts.HitsEntryR\x04hits\x12>\n" +
+	"\bdecimals\x18\x03 \x03(\v2\".weir.v1.SettleCosts.DecimalsEntryR\bdecimals\x1a7\n" +
 	"\tHitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"?\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
+	"\rDecimalsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"?\n" +
 	"\x0eSettleResponse\x12-\n" +
 	"\x06limits\x18\x01 \x03(\v2\x15.weir.v1.SettledLimitR\x06limits\"\xab\x01\n" +
 	"\fSettledLimit\x12\x16\n" +
@@ -2210,7 +2226,7 @@ func file_weir_v1_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_weir_v1_limiter_proto_goTypes = []any{
 	(Reason)(0),                  // 0: weir.v1.Reason
 	(Algorithm)(0),               // 1: weir.v1.Algorithm
@@ -2240,6 +2256,7 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*ReportSignalResponse)(nil), // 25: weir.v1.ReportSignalResponse
 	nil,                          // 26: weir.v1.Response.HeadersEntry
 	nil,                          // 27: weir.v1.SettleCosts.HitsEntry
+	nil,                          // 28: weir.v1.SettleCosts.DecimalsEntry
 }
 var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.CheckRequest.attributes:type_name -> weir.v1.Attribute
@@ -2265,26 +2282,27 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	21, // 20: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
 	21, // 21: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
 	27, // 22: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
-	23, // 23: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
-	5,  // 24: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	11, // 25: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	13, // 26: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	15, // 27: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	18, // 28: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	20, // 29: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	24, // 30: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
-	7,  // 31: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	12, // 32: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	14, // 33: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	16, // 34: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	19, // 35: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	22, // 36: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	25, // 37: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
-	31, // [31:38] is the sub-list for method output_type
-	24, // [24:31] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	28, // 23: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
+	23, // 24: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	5,  // 25: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
+	11, // 26: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	13, // 27: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	15, // 28: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	18, // 29: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	20, // 30: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	24, // 31: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	7,  // 32: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
+	12, // 33: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	14, // 34: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	16, // 35: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	19, // 36: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	22, // 37: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	25, // 38: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	32, // [32:39] is the sub-list for method output_type
+	25, // [25:32] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_limiter_proto_init() }
@@ -2298,7 +2316,7 @@ func file_weir_v1_limiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_limiter_proto_rawDesc), len(file_weir_v1_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
