@@ -77,9 +77,10 @@ func (v *Verdict) Problem(status int) []byte {
 	case len(v.Limits) == 0 || v.Limits[0].Most == 0:
 		p.Detail = "requests like this one are not admitted: it will not help to repeat it"
 	case v.Limits[0].RetryAfter < 0:
-		p.Detail = fmt.Sprintf("limit %q of policy %q admits %d at once, less than this request needs: it will not help to repeat it", v.Limits[0].Name, v.Limits[0].Policy, v.Limits[0].Most)
+		p.Detail = fmt.Sprintf("the limit admits %d at once, less than this request needs: it will not help to repeat it",
+			v.Limits[0].Most)
 	default:
-		p.Detail = fmt.Sprintf("limit %q of policy %q has no room: try again in %d s", v.Limits[0].Name, v.Limits[0].Policy, v.RetryAfter())
+		p.Detail = fmt.Sprintf("the limit of %s is reached: try again in %s", v.Limits[0].inWords(), waitInWords(v.RetryAfter()))
 	}
 	return p.text()
 }
