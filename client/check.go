@@ -22,6 +22,11 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		return Verdict{}, fmt.Errorf("check: %w", err)
 	}
 	resp, err := c.ask(ctx, "check", r.proto())
+	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
+		v, err := c.unanswered(unreserved{err, c})
+		v.from = c
+		return v, err
+	}
 	if err != nil {
 		return c.unanswered(err)
 	}
@@ -29,8 +34,8 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if v.Err != nil {
 		return Verdict{}, fmt.Errorf("check: %w", v.Err)
 	}
-	if r.intent == reserve {
-		v.reservedAt = c
+	if r.intent == reserve || r.followedUp {
+		v.from = c
 	}
 	return v, nil
 }
@@ -54,13 +59,13 @@ func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (re
 
 // askInFrame has a node decide one request, in one frame with those of other callers.
 func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, last bool) (*weirv1.CheckResponse, error) {
-	q := n.stream.ask(c.life, r)
+	q := n.stream.ask(c.life, r, c.late)
 	resp, err := c.await(ctx, n, q, last)
 	if err != nil && q.outdated.Load() {
 		if q.unrepeatable() {
 			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 		}
-		q = n.stream.ask(c.life, r) // in a new stream, with the key as it is now
+		q = n.stream.ask(c.life, r, c.late) // in a new stream, with the key as it is now
 		resp, err = c.await(ctx, n, q, last)
 	}
 	if err != nil && q.unrepeatable() {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bounds"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const (
@@ -35,7 +37,11 @@ type Client struct {
 	timeout  time.Duration
 	noAnswer *FailMode // nil: an error
 	unary    bool      // each check is a call of its own
-	hidden   warning   // of errors that noAnswer turns into verdicts
+	// late is cancelLate, bound once.
+	late func(*weirv1.CheckResponse)
+	// owed counts the settlements that settleSoon has begun and not ended.
+	owed   atomic.Int64
+	hidden warning // of errors that noAnswer turns into verdicts
 }
 
 // A life is the time between New and Close, and owns the client's goroutines.
@@ -168,6 +174,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}, s.grpc...)
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, unary: len(s.grpc) > 0 && !s.frames, life: &life{ctx: ctx, stop: stop}}
+	c.late = c.cancelLate
 	c.pool = pool{
 		given: addrs, roundRobin: s.roundRobin, lookUp: s.lookUp,
 		connect: func(at endpoint) (*node, error) { return s.connect(at, dial) },

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"slices"
@@ -65,7 +66,9 @@ type MiddlewareOptions struct {
 	// writes nothing stays counted. Limits with a fixed cost always count.
 	Counts func(status int) bool
 	// CostFields names the headers or trailers in which the handler reports what a request cost. Its keys are cost
-	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked.
+	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked, except that
+	// an answer with a status 4xx gives the estimate back, and a request that a further Middleware refuses is free.
+	// If no node has answered the check, the reported cost is counted afterwards.
 	// A settlement that fails is retried for 15 s, so OnError may be called after the request has ended.
 	CostFields map[string]string
 }
@@ -125,6 +128,7 @@ type middleware struct {
 	opts    MiddlewareOptions
 
 	settling atomic.Int64 // settlements in flight
+	paths    pathWatch
 }
 
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -135,19 +139,25 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	request := m.request(r)
 	if name := ambiguous(r, request.Attributes); name != "" {
 		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous", name))
+		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
 	}
 	if m.opts.byResponse() && !request.Peek {
 		request.intent = reserve
 	}
-	v, err := m.checker.Check(r.Context(), checkable(request))
+	request = checkable(request)
+	otherPath := m.paths.other(r, request.Attributes)
+	request.followedUp = otherPath != ""
+	v, err := m.checker.Check(r.Context(), request)
 	if err != nil {
-		m.undecided(w, r, next, err)
+		m.undecided(w, r, next, request, err)
 		return
 	}
 	if v.DegradedReason == reasonNoAnswer {
 		m.opts.OnError(r, v.whyUnanswered())
+	} else if otherPath != "" && v.from != nil {
+		v.from.comparePaths(request, otherPath, v)
 	}
 	if held := v.Permits(); len(held) > 0 {
 		defer m.release(r, held)
@@ -155,11 +165,21 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	r = r.WithContext(context.WithValue(r.Context(), verdictKey{}, v))
 	said := v.http()
 	tell(w.Header(), said, m.opts.Legacy)
+	if !v.Allowed {
+		refuse(r)
+	}
+	reserved := request.intent == reserve && (v.Policy != "" || len(v.Others) > 0)
 	switch {
 	case v.Allowed && pause(r.Context(), v.Wait) != nil:
+		refuse(r)
+		if reserved && len(m.opts.CostFields) > 0 {
+			m.settle(r, &admission{verdict: v}, map[string]float64{"": 0})
+		}
 		unavailable(w) // the client may have disconnected
-	case v.Allowed && request.intent == reserve && (v.Policy != "" || len(v.Others) > 0):
-		m.serveReserved(w, r, next, v)
+	case v.Allowed && reserved:
+		m.serveReserved(w, r, next, &admission{request: request, verdict: v})
+	case v.Allowed && v.DegradedReason == reasonNoAnswer && v.from != nil:
+		m.serveReserved(w, r, next, &admission{request: request, verdict: v, unanswered: true})
 	case v.Allowed:
 		next.ServeHTTP(w, r)
 	case said.Unavailable:
@@ -269,14 +289,20 @@ func (v *Verdict) http() *httpverdict.Verdict {
 }
 
 // undecided answers a request without a verdict.
-func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http.Handler, err error) {
+func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http.Handler, request Request, err error) {
 	m.opts.OnError(r, err)
+	lost, settles := errors.AsType[unreserved](err)
+	passes := m.opts.NoAnswer == FailOpen && r.Context().Err() == nil
 	switch code := status.Code(err); {
 	case code == codes.InvalidArgument, code == codes.ResourceExhausted: // malformed, or too large a message
+		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "value of an attribute"))
-	case m.opts.NoAnswer == FailOpen && r.Context().Err() == nil:
+	case passes && settles:
+		m.serveReserved(w, r, next, &admission{request: request, verdict: Verdict{from: lost.client}, unanswered: true})
+	case passes:
 		next.ServeHTTP(w, r)
 	default:
+		refuse(r)
 		unavailable(w)
 	}
 }

@@ -9,7 +9,10 @@ import (
 	"net/http"
 	"regexp"
 	"strconv"
+	"sync/atomic"
 	"time"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // maxSettling is how many settlements of one middleware may outlast their requests. Further requests wait for theirs.
@@ -18,14 +21,39 @@ const maxSettling = 10_000
 var (
 	errNotReserved = errors.New("client: the request cannot count by its response: " +
 		"the Checker must pass its Request to a Client and return that Verdict")
-	costSyntax = regexp.MustCompile(`^[0-9]{1,20}(\.[0-9]{1,20})?$`)
+	costSyntax = regexp.MustCompile(`^([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?$`)
 )
 
 // byResponse reports whether requests are reserved first and settled when their response ends.
 func (o *MiddlewareOptions) byResponse() bool { return o.Counts != nil || len(o.CostFields) > 0 }
 
+// An admission is a request that counts by its response. docs/middleware.md has the rules, which the packages for
+// Python and Node.js follow too.
+type admission struct {
+	request Request
+	verdict Verdict
+	// unanswered is set if the request is served without a reservation, because no node has answered.
+	unanswered bool
+}
+
+// refusedKey is the key of an *atomic.Bool in a request's context. It is set if a middleware further in does not
+// let the request reach its handler.
+type refusedKey struct{}
+
+// refuse tells the middlewares further out that the handler of a request does not run.
+func refuse(r *http.Request) {
+	if refused, ok := r.Context().Value(refusedKey{}).(*atomic.Bool); ok {
+		refused.Store(true)
+	}
+}
+
 // serveReserved runs the handler of a reserved request, and then settles what the response says it cost.
-func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next http.Handler, v Verdict) {
+func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next http.Handler, a *admission) {
+	refused, stacked := r.Context().Value(refusedKey{}).(*atomic.Bool)
+	if !stacked {
+		refused = new(atomic.Bool)
+		r = r.WithContext(context.WithValue(r.Context(), refusedKey{}, refused))
+	}
 	w, k := withKeeper(w, true)
 	returned := false
 	defer func() {
@@ -33,8 +61,8 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 		if status == 0 && !returned && r.Context().Err() == nil {
 			status = http.StatusInternalServerError // the handler panics
 		}
-		if costs := m.costs(r, status, k.Header()); len(costs) > 0 {
-			m.settle(r, &v, costs)
+		if costs := m.costs(r, a, status, k.Header(), refused.Load()); len(costs) > 0 {
+			m.settle(r, a, costs)
 		}
 	}()
 	next.ServeHTTP(w, r)
@@ -43,24 +71,47 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 
 // costs returns the costs that a response changes. A request without a status stays counted, because a client
 // could otherwise avoid the limit by disconnecting.
-func (m *middleware) costs(r *http.Request, status int, header http.Header) map[string]uint32 {
-	if status != 0 && m.opts.Counts != nil && !m.opts.Counts(status) {
-		return map[string]uint32{"": 0}
+func (m *middleware) costs(r *http.Request, a *admission, status int, header http.Header, refused bool) map[string]float64 {
+	estimated := len(m.opts.CostFields) > 0
+	uncounted := status != 0 && m.opts.Counts != nil && !m.opts.Counts(status)
+	costs := map[string]float64{}
+	if uncounted || refused && estimated {
+		if !a.unanswered {
+			costs[""] = 0
+		}
+		return costs
 	}
-	costs := map[string]uint32{}
+	given := false
 	for name, field := range m.opts.CostFields {
 		text := lastValue(header, field)
 		if text == "" {
 			continue
 		}
+		given = true
 		cost, err := strconv.ParseFloat(text, 64)
-		if err != nil || !costSyntax.MatchString(text) {
-			m.opts.OnError(r, fmt.Errorf("client: the response's %s is %.40q, not a cost: the estimate stays counted", field, text))
+		if err != nil || !costSyntax.MatchString(text) || cost > math.MaxUint32 {
+			m.opts.OnError(r, fmt.Errorf("client: the response's %s is %.40q, not a cost from 0 to %d: the estimate stays counted",
+				field, text, uint32(math.MaxUint32)))
 			continue
 		}
-		costs[name] = uint32(min(math.Ceil(cost), math.MaxUint32))
+		costs[name] = cost
+	}
+	if estimated && !given && !a.unanswered && turnedAway(r.Method, status) {
+		costs["*"] = 0
+		if a.request.Hits > 1 && m.opts.Counts == nil {
+			costs[""] = 0
+		}
 	}
 	return costs
+}
+
+// turnedAway reports whether a response is of the kind that routers and guards send in place of the handler's.
+func turnedAway(method string, status int) bool {
+	switch status {
+	case http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		return true
+	}
+	return status/100 == 4 || status != 0 && method == http.MethodOptions
 }
 
 // lastValue returns the last value of a field. A trailer, announced or not, comes after the header.
@@ -75,27 +126,53 @@ func lastValue(header http.Header, field string) string {
 	return cmp.Or(last(http.TrailerPrefix+canonical), last(http.TrailerPrefix+field), last(canonical))
 }
 
-// settle sends a settlement. The end of the response waits for one attempt, and retries go on in the background.
-func (m *middleware) settle(r *http.Request, v *Verdict, costs map[string]uint32) {
-	c := v.reservedAt
+// settle sends a settlement. The end of the response waits for one attempt, unless nodes were failing at the check.
+// Retries go on in the background.
+func (m *middleware) settle(r *http.Request, a *admission, costs map[string]float64) {
+	c := a.verdict.from
 	if c == nil {
 		m.opts.OnError(r, errNotReserved)
 		return
 	}
 	ctx, done := context.WithoutCancel(r.Context()), make(chan struct{})
-	commit := func() {
+	commit := func(ctx context.Context) {
 		defer close(done)
 		defer m.settling.Add(-1)
-		reserved := Reservation{client: c, token: v.reservation}
-		if err := reserved.CommitCosts(ctx, costs); err != nil {
+		if err := a.commit(ctx, costs); err != nil {
 			m.opts.OnError(r, err)
 		}
 	}
-	if m.settling.Add(1) > maxSettling || !c.life.run(func(context.Context) { commit() }) {
-		commit()
+	if m.settling.Add(1) > maxSettling || !c.life.run(func(context.Context) { commit(ctx) }) {
+		ctx, cancel := context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+		commit(ctx)
+	}
+	if a.unanswered || a.verdict.Degraded && !a.verdict.byOwner() {
+		return
 	}
 	select {
 	case <-done:
 	case <-time.After(c.timeout):
 	}
+}
+
+// byOwner reports whether a degraded verdict comes from an owner that answers.
+func (v *Verdict) byOwner() bool { return v.DegradedReason == "cold" || v.DegradedReason == "region" }
+
+// commit settles the costs of a request.
+func (a *admission) commit(ctx context.Context, costs map[string]float64) error {
+	named := &weirv1.SettleCosts{Reservation: a.verdict.reservation, Hits: map[string]uint32{}, Decimals: map[string]float64{}}
+	for name, cost := range costs {
+		if name == "" || cost == math.Trunc(cost) { // hits have no weight, so they are rounded here, also for older nodes
+			named.Hits[name] = uint32(math.Ceil(cost))
+		} else {
+			named.Decimals[name] = cost
+		}
+	}
+	in := &weirv1.SettleRequest{Costs: named}
+	if a.unanswered {
+		return a.verdict.from.settleUnreserved(ctx, a.request, in)
+	}
+	reserved := Reservation{client: a.verdict.from, token: a.verdict.reservation}
+	return reserved.settle(ctx, in)
 }

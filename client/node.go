@@ -59,7 +59,7 @@ func (n *node) pass(life *life) {
 	if !n.silent.CompareAndSwap(false, true) {
 		return
 	}
-	n.stream.abort(status.Error(codes.Unavailable, "the node does not respond"))
+	n.stream.giveUp(status.Error(codes.Unavailable, "the node does not respond"))
 	life.run(func(ctx context.Context) {
 		pause := time.NewTimer(0)
 		defer pause.Stop()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -59,11 +61,13 @@ type Reservation struct {
 	settled atomic.Bool
 	sent    bool // a settlement may have arrived; guarded by settled
 	left    atomic.Pointer[weirv1.SettleResponse]
+	// owed is the request if it was allowed because no node answered. Its cost is then settled in the background.
+	owed *Request
 }
 
 // Reserve takes the hits of a request, as many as it may cost. The error wraps [ErrDenied] if
 // there is no room. It is never made twice: if the node breaks off, the error wraps
-// [ErrUnknownOutcome] and the hits may stay taken. Places in concurrency limits are held until
+// [ErrUnknownOutcome] and the hits may stay taken. If its answer comes late, they are given back. Places in concurrency limits are held until
 // the reservation is settled.
 //
 //	r, err := c.Reserve(ctx, client.Request{Domain: "llm", Attributes: …, Hits: 4000})
@@ -84,7 +88,12 @@ func (c *Client) Reserve(ctx context.Context, r Request) (*Reservation, error) {
 	if !v.Allowed {
 		return nil, &DeniedError{Verdict: v}
 	}
-	return &Reservation{Verdict: v, client: c, token: v.reservation}, nil
+	reserved := &Reservation{Verdict: v, client: c, token: v.reservation}
+	if v.DegradedReason == reasonNoAnswer {
+		r.Attributes = slices.Clone(r.Attributes)
+		reserved.owed = &r
+	}
+	return reserved, nil
 }
 
 // Commit makes the cost what it was. Less than was reserved goes back where it was taken,
@@ -99,13 +108,17 @@ func (r *Reservation) Commit(ctx context.Context, hits uint32) error {
 // CommitCosts is Commit with a number for each cost, by the name of the attribute that holds it. The name ""
 // stands for the request's Hits. A cost that is not named stays as it was reserved.
 func (r *Reservation) CommitCosts(ctx context.Context, costs map[string]uint32) error {
-	return r.settle(ctx, &weirv1.SettleRequest{Costs: &weirv1.SettleCosts{Reservation: r.token, Hits: costs}})
+	return r.settle(ctx, &weirv1.SettleRequest{Costs: &weirv1.SettleCosts{Reservation: r.token, Hits: maps.Clone(costs)}})
 }
 
 // settle sends a settlement, and gives places in concurrency limits back whatever becomes of it.
 func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) error {
 	if !r.settled.CompareAndSwap(false, true) {
 		return ErrSettled
+	}
+	cancels := in.GetCosts() == nil && in.GetHits() == 0
+	if r.owed != nil && !cancels {
+		r.client.settleSoon(*r.owed, in)
 	}
 	if len(r.token) == 0 { // nothing was taken: no policy, or no node answered
 		return nil

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,6 +48,7 @@ type stream struct {
 	last    uint64                  // id of the newest frame; guarded by mu
 	passed  uint64                  // the newest id that was answered; guarded by mu
 	heard   time.Time               // when the last answer came; guarded by mu
+	spared  time.Time               // when giveUp last kept the stream open; guarded by mu
 	began   string                  // the key with which the stream under way began; guarded by mu
 	refusal error                   // of the client's credential, by the last stream; guarded by mu
 	retryAt time.Time               // until then, checks get refusal and no stream begins; guarded by mu
@@ -63,6 +65,19 @@ type question struct {
 	sent atomic.Bool
 	// outdated is set if the stream's credential was good at first and is refused now. The client may have a newer one.
 	outdated atomic.Bool
+	// closed is set once the caller has its answer or has stopped waiting.
+	closed atomic.Bool
+	// late gets an answer that comes after that. It must not block.
+	late func(*weirv1.CheckResponse)
+}
+
+// deliver hands an answer to the caller, or to late.
+func (q *question) deliver(a answer) {
+	if q.closed.CompareAndSwap(false, true) {
+		q.answer <- a
+	} else {
+		q.late(a.response)
+	}
 }
 
 // unrepeatable reports whether the node may have counted a check that must not count twice.
@@ -76,12 +91,12 @@ type answer struct {
 }
 
 // ask adds a check to the next frame and returns where its answer will come.
-func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
-	q := &question{request: r, answer: make(chan answer, 1)}
+func (s *stream) ask(life *life, r *weirv1.CheckRequest, late func(*weirv1.CheckResponse)) *question {
+	q := &question{request: r, answer: make(chan answer, 1), late: late}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.refusal != nil && time.Now().Before(s.retryAt) {
-		q.answer <- answer{err: s.refusal}
+		q.deliver(answer{err: s.refusal})
 		return q
 	}
 	s.waiting, s.refusal = append(s.waiting, q), nil
@@ -91,7 +106,7 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
 		if !life.run(func(context.Context) { s.run(ctx, stop) }) {
 			stop(nil)
 			s.stop, s.waiting = nil, nil
-			q.answer <- answer{err: errClosed}
+			q.deliver(answer{err: errClosed})
 		}
 	} else if len(s.waiting) == 1 && s.free() {
 		s.notify()
@@ -101,6 +116,9 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest) *question {
 
 // forget withdraws a check whose caller has stopped waiting, if it was not sent.
 func (s *stream) forget(q *question) {
+	if q.closed.Swap(true) {
+		q.late((<-q.answer).response)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, w := range s.waiting {
@@ -125,11 +143,22 @@ func (s *stream) hear() {
 	s.heard = time.Now()
 }
 
-// abort ends the stream under way. Its checks fail with err.
-func (s *stream) abort(err error) {
+// giveUp fails the checks of the stream with err, and ends it. If a reservation is under way, the stream stays open
+// for its late answer, but not twice without any answer in between.
+func (s *stream) giveUp(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stop != nil {
+	var sent []*question
+	for _, questions := range s.frames {
+		sent = append(sent, questions...)
+	}
+	reserves := slices.ContainsFunc(sent, func(q *question) bool { return q.request.GetReserve() })
+	if reserves && !s.spared.After(s.heard) {
+		for _, q := range append(sent, s.waiting...) {
+			q.deliver(answer{err: err})
+		}
+		s.spared, s.waiting = time.Now(), nil
+	} else if s.stop != nil {
 		s.stop(err)
 	}
 }
@@ -200,12 +229,12 @@ func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
 		for _, q := range questions {
 			q.sent.Store(!s.undecided)
 			q.outdated.Store(outdated)
-			q.answer <- answer{err: err}
+			q.deliver(answer{err: err})
 		}
 	}
 	for _, q := range s.waiting {
 		q.outdated.Store(outdated)
-		q.answer <- answer{err: err}
+		q.deliver(answer{err: err})
 	}
 	s.stop, s.frames, s.waiting, s.undecided, s.began = nil, nil, nil, false, ""
 }
@@ -312,9 +341,9 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		for i, q := range questions {
 			if refused != nil {
 				q.sent.Store(r.GetError() == nil)
-				q.answer <- answer{err: refused}
+				q.deliver(answer{err: refused})
 			} else {
-				q.answer <- answer{response: r.GetResponses()[i]}
+				q.deliver(answer{response: r.GetResponses()[i]})
 			}
 		}
 	}

@@ -37,7 +37,13 @@ func (c *Client) askUnary(ctx context.Context, n *node, r *weirv1.CheckRequest, 
 		defer patience.Stop()
 	}
 	var trailer metadata.MD
-	resp, err := weirv1.NewLimiterClient(n.conn).Check(call, r, grpc.Trailer(&trailer))
+	var resp *weirv1.CheckResponse
+	var err error
+	if r.GetReserve() {
+		resp, trailer, err = c.reserveUnary(call, n, r)
+	} else {
+		resp, err = weirv1.NewLimiterClient(n.conn).Check(call, r, grpc.Trailer(&trailer))
+	}
 	switch {
 	case err == nil:
 		n.stream.hear()

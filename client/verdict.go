@@ -40,7 +40,9 @@ type Request struct {
 	IdempotencyKey string
 
 	intent intent
-	local  decided
+	// followedUp asks for a verdict that names its Client.
+	followedUp bool
+	local      decided
 }
 
 // An intent says what is done with the hits of a request.
@@ -183,7 +185,7 @@ type Verdict struct {
 	Err      error // of one item of a batch: it was not decided, all else is unset
 
 	reservation []byte  // for Settle
-	reservedAt  *Client // settles the reservation for Middleware, whatever Checker has wrapped it
+	from        *Client // makes the further calls of Middleware, whatever Checker has wrapped it
 	refusal     error   // of the client's credential or TLS, if that is why [WithNoAnswer] gave the verdict
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -257,6 +258,11 @@ func (p *Proxy) failed(w http.ResponseWriter, r *http.Request, err error) {
 	p.log.Warn("the service did not answer", "error", err)
 	if p.metrics != nil {
 		p.metrics.serviceErrors.Inc()
+	}
+	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
+		for _, field := range p.cfg.CostFields {
+			w.Header().Set(field, "0") // the service has not seen the request
+		}
 	}
 	status := http.StatusBadGateway
 	if timeout := interface{ Timeout() bool }(nil); errors.As(err, &timeout) && timeout.Timeout() {

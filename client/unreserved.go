@@ -1,0 +1,101 @@
+package client
+
+// This file handles reservations that got no answer in time. The node may still take the estimate, so its late answer
+// is awaited and cancelled. The real cost is settled apart from that.
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// lateTime is how long a unary call waits for the late answer to a reservation.
+const lateTime = 10 * time.Minute
+
+// An unreserved is the error of a reservation without an answer. It names the client that can settle the real cost.
+type unreserved struct {
+	error
+	client *Client
+}
+
+func (u unreserved) Unwrap() error { return u.error }
+
+// cancelLate gives back what a reservation took whose caller has stopped waiting. resp may be nil.
+func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
+	if len(resp.GetReservation()) == 0 {
+		return
+	}
+	c.life.run(func(ctx context.Context) {
+		late := Reservation{Verdict: verdict(resp), client: c, token: resp.GetReservation()}
+		if err := late.Cancel(ctx); err != nil {
+			c.hidden.undecided(err)
+		}
+	})
+}
+
+// reserveUnary makes the call of a reservation, which goes on after ctx has ended.
+func (c *Client) reserveUnary(ctx context.Context, n *node, r *weirv1.CheckRequest) (*weirv1.CheckResponse, metadata.MD, error) {
+	q := &question{answer: make(chan answer, 1), late: c.late}
+	var trailer metadata.MD
+	running := c.life.run(func(life context.Context) {
+		call, stop := context.WithCancel(context.WithoutCancel(ctx)) // a deadline would replace the node's own
+		defer stop()
+		defer context.AfterFunc(life, stop)()
+		defer time.AfterFunc(lateTime, stop).Stop()
+		resp, err := weirv1.NewLimiterClient(n.conn).Check(call, r, grpc.Trailer(&trailer))
+		q.deliver(answer{resp, err})
+	})
+	if !running {
+		return nil, nil, errClosed
+	}
+	select {
+	case a := <-q.answer:
+		return a.response, trailer, a.err
+	case <-ctx.Done():
+		n.stream.forget(q)
+		return nil, nil, status.FromContextError(ctx.Err()).Err()
+	}
+}
+
+// settleSoon is settleUnreserved in the background. It logs a failure.
+func (c *Client) settleSoon(r Request, in *weirv1.SettleRequest) {
+	if c.owed.Add(1) > maxSettling {
+		c.owed.Add(-1)
+		c.hidden.undecided(errors.New("client: a cost was not settled: too many others wait for a node"))
+		return
+	}
+	c.life.run(func(ctx context.Context) {
+		defer c.owed.Add(-1)
+		if err := c.settleUnreserved(ctx, r, in); err != nil {
+			c.hidden.undecided(err)
+		}
+	})
+}
+
+// settleUnreserved settles a request that was served without a reservation. It first gets one that takes no hits.
+func (c *Client) settleUnreserved(ctx context.Context, r Request, in *weirv1.SettleRequest) error {
+	r.Peek, r.intent = true, reserve
+	var resp *weirv1.CheckResponse
+	err := c.persist(ctx, func(ctx context.Context) error {
+		return c.do(ctx, "settle", unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+			resp, err = weirv1.NewLimiterClient(conn).Check(ctx, r.proto())
+			return err
+		}))
+	})
+	if err != nil {
+		return err
+	}
+	if in.GetCosts() != nil {
+		in.Costs.Reservation = resp.GetReservation()
+	} else {
+		in.Reservation = resp.GetReservation()
+	}
+	_, err = c.settle(ctx, in, new(false))
+	return err
+}
