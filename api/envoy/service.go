@@ -16,6 +16,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -205,7 +206,7 @@ func (c *call) asked(i int) *limiter.Verdict {
 }
 
 // report counts the hits that descriptors have of their own and that were not taken: Envoy sends
-// such hits with the response too, when they have happened already.
+// such hits with the response too, when they have happened already. A call does not say which it is.
 func (s *Service) report(ctx context.Context, c *call) {
 	if !c.refused {
 		return
@@ -237,9 +238,35 @@ func (s *Service) noteReports(c *call) {
 			continue
 		}
 		r := c.batch.Requests[d.request]
+		if costsBefore(c.asked(i), r.Hits) {
+			continue
+		}
 		r.Intent = reported
 		c.reports.Requests, c.of = append(c.reports.Requests, r), append(c.of, i)
 	}
+}
+
+// requestCostLabel is the label by which a policy says that Envoy sends a descriptor's own hits before the request.
+// Its value is "any", or that number of hits if other numbers come after the response.
+const requestCostLabel = "envoy.request_cost"
+
+// costsBefore reports whether an enforcing policy of a verdict says that so many hits have not happened yet.
+func costsBefore(v *limiter.Verdict, hits int64) bool {
+	for i := range v.Limits {
+		spec := v.Limits[i].Policy.Spec()
+		if spec == nil || v.Limits[i].Shadow {
+			continue
+		}
+		for _, l := range spec.Labels {
+			if l.Name != requestCostLabel {
+				continue
+			}
+			if only, err := strconv.ParseInt(l.Value, 10, 64); err != nil || only == hits {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // verdict returns what to tell of the i-th descriptor: what remains after a report, if its hits
