@@ -15,22 +15,45 @@ var errJSON = errors.New("the JSON is cut off, invalid or not in a known format:
 // A jsonList reads the JSON of publishers. It decodes one entry at a time, so a bound on entries bounds the memory.
 type jsonList struct {
 	add      func(string) error
-	selected []string // empty = everything
-	found    []bool   // for each of selected, whether the source has it
-	github   bool     // the source is GitHub's, where each service is a field
+	selected []selected // empty = everything
+	github   bool       // the source is GitHub's, where each service is a field
 
 	// Spamhaus has one record a line, and a last line with their number.
 	records, announced int
 	endMissing         bool
 }
 
+// A selected is a name that was selected, and what the source uses it for.
+type selected struct {
+	name            string
+	service, region bool
+}
+
 func readJSON(text []byte, selection string, add func(string) error) error {
-	l := &jsonList{add: add, github: bytes.Contains(text, []byte(`"verifiable_password_authentication"`))}
-	if selection != "" {
-		for name := range strings.SplitSeq(selection, ",") {
-			l.selected, l.found = append(l.selected, strings.TrimSpace(name)), append(l.found, false)
-		}
+	if selection == "" {
+		return (&jsonList{add: add}).read(text)
 	}
+	var names []selected
+	for name := range strings.SplitSeq(selection, ",") {
+		names = append(names, selected{name: strings.TrimSpace(name)})
+	}
+	// The first pass learns which names are services and which are regions.
+	if err := (&jsonList{add: func(string) error { return nil }, selected: names}).read(text); err != nil {
+		return err
+	}
+	empty := true
+	err := (&jsonList{selected: names, add: func(value string) error {
+		empty = false
+		return add(value)
+	}}).read(text)
+	if err == nil && empty {
+		return errors.New("none of the selected services is in a selected region: select other regions, or none")
+	}
+	return err
+}
+
+func (l *jsonList) read(text []byte) error {
+	l.github = bytes.Contains(text, []byte(`"verifiable_password_authentication"`))
 	d := decoderOf(text)
 	for {
 		rest := bytes.TrimLeft(text[d.InputOffset():], " \t\r\n")
@@ -53,13 +76,14 @@ func decoderOf(text []byte) *json.Decoder { return json.NewDecoder(bytes.NewRead
 
 // complete returns an error if the source lacks something that it announces, or that was selected.
 func (l *jsonList) complete() error {
-	switch missing := slices.Index(l.found, false); {
+	missing := slices.IndexFunc(l.selected, func(s selected) bool { return !s.service && !s.region })
+	switch {
 	case l.endMissing:
 		return fmt.Errorf("%w: the last line of a Spamhaus list, which counts its records, is missing", ErrCutOff)
 	case l.records > 0 && l.records < l.announced:
 		return fmt.Errorf("%w: it announces %d records and has %d", ErrCutOff, l.announced, l.records)
 	case missing >= 0:
-		return fmt.Errorf("the source has no service or region %.64q: select a name that it has", l.selected[missing])
+		return fmt.Errorf("the source has no service or region %.64q: select a name that it has", l.selected[missing].name)
 	}
 	return nil
 }
@@ -124,15 +148,21 @@ func hasAddress(value []byte) (found bool) {
 	return found
 }
 
-// take adds a value if one of its tags, which are its service and region, is selected.
+// take adds a value, unless services are selected and its own is not among them, or likewise for regions.
+// The first tag is its service, and the others name its region.
 func (l *jsonList) take(value string, tags ...string) error {
-	wanted := len(l.selected) == 0
-	for i, name := range l.selected {
-		if name != "" && slices.ContainsFunc(tags, func(tag string) bool { return strings.EqualFold(tag, name) }) {
-			wanted, l.found[i] = true, true
+	var services, regions, inService, inRegion bool
+	for i := range l.selected {
+		s := &l.selected[i]
+		switch at := slices.IndexFunc(tags, func(tag string) bool { return tag != "" && strings.EqualFold(tag, s.name) }); {
+		case at == 0:
+			s.service, inService = true, true
+		case at > 0:
+			s.region, inRegion = true, true
 		}
+		services, regions = services || s.service, regions || s.region
 	}
-	if !wanted {
+	if services && !inService || regions && !inRegion {
 		return nil
 	}
 	return l.add(value)

@@ -173,7 +173,10 @@ func TestPublishedLists(t *testing.T) {
 	for _, tt := range []struct{ text, selection, want string }{
 		{aws, "", both},
 		{aws, "cloudfront", v4},
-		{aws, "CLOUDFRONT, eu-west-1", both},
+		{aws, "CLOUDFRONT, EC2", both},
+		{aws, "eu-west-1", v6},
+		{aws, "CLOUDFRONT, EC2, eu-west-1", v6},
+		{aws, "CLOUDFRONT, eu-west-1", "none of the selected services is in a selected region: select other regions, or none"},
 		{aws, "EC2,S4", `the source has no service or region "S4": select a name that it has`},
 		{azure, "", both},
 		{azure, "AzureFrontDoor.Backend", v6},
