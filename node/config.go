@@ -147,6 +147,8 @@ type Config struct {
 	// client's secret, if it has one.
 	OIDCClientID         string `yaml:"oidc_client_id"`
 	OIDCClientSecretFile string `yaml:"oidc_client_secret_file"`
+	// OIDCScopes are the scopes of that login beside openid, separated by spaces. Default: those that OIDCGrants needs.
+	OIDCScopes string `yaml:"oidc_scopes"`
 	// MetricsOpen serves /metrics without credentials.
 	MetricsOpen bool `yaml:"metrics_open"`
 	// AuditFile is where the audit log is written. Default: audit.jsonl in DataDir; without one, nowhere.

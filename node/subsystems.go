@@ -46,7 +46,7 @@ func (n *Node) securityConfig() security.Config {
 		Auth: c.authOn(), MetricsOpen: c.MetricsOpen,
 		OIDC: login.OIDC{
 			Issuer: c.OIDCIssuer, Audience: c.OIDCAudience, RolesClaim: c.OIDCRolesClaim, TokenFile: c.OIDCTokenFile,
-			ClientID: c.OIDCClientID, ClientSecretFile: c.OIDCClientSecretFile,
+			ClientID: c.OIDCClientID, ClientSecretFile: c.OIDCClientSecretFile, Scopes: c.OIDCScopes,
 		},
 		OIDCGrants: c.OIDCGrants, ExtraCA: c.ExtraCA,
 		AuditFile: auditFile, AccessFile: accessFile, AuditRetention: c.AuditRetention,

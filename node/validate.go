@@ -142,7 +142,7 @@ func (c *Config) validateTLS() error {
 // checkOIDC reports the settings of OIDC that cannot work.
 func (c *Config) checkOIDC() error {
 	if c.OIDCIssuer == "" {
-		if c.OIDCAudience+c.OIDCRolesClaim+c.OIDCGrants+c.OIDCTokenFile+c.OIDCClientID+c.OIDCClientSecretFile != "" {
+		if c.OIDCAudience+c.OIDCRolesClaim+c.OIDCGrants+c.OIDCTokenFile+c.OIDCClientID+c.OIDCClientSecretFile+c.OIDCScopes != "" {
 			return errors.New("--oidc-issuer: it is missing, and the other --oidc settings need it: give the URL of the OpenID provider")
 		}
 		return nil
@@ -162,6 +162,9 @@ func (c *Config) checkOIDC() error {
 	}
 	if c.OIDCClientSecretFile != "" && c.OIDCClientID == "" {
 		errs = append(errs, errors.New("--oidc-client-id: it is missing, and --oidc-client-secret-file needs it"))
+	}
+	if c.OIDCScopes != "" && c.OIDCClientID == "" {
+		errs = append(errs, errors.New("--oidc-client-id: it is missing, and --oidc-scopes needs it"))
 	}
 	return errors.Join(errs...)
 }

@@ -32,6 +32,7 @@ type securitySettings struct {
 	OIDCTokenFile        string `group:"auth" name:"oidc-token-file" env:"WEIR_OIDC_TOKEN_FILE" placeholder:"FILE" help:"Bearer token for reading the provider's keys, which Kubernetes asks for (${env})."`
 	OIDCClientID         string `group:"auth" name:"oidc-client-id" env:"WEIR_OIDC_CLIENT_ID" placeholder:"NAME" help:"Client id under which people log in to the dashboard through the provider (${env})."`
 	OIDCClientSecretFile string `group:"auth" name:"oidc-client-secret-file" env:"WEIR_OIDC_CLIENT_SECRET_FILE" placeholder:"FILE" help:"Secret of that client, if it has one (${env})."`
+	OIDCScopes           string `group:"auth" name:"oidc-scopes" env:"WEIR_OIDC_SCOPES" placeholder:"LIST" help:"Scopes of that login, separated by spaces; default: those that the grants need (${env})."`
 
 	AuditFile      string        `group:"logs" env:"WEIR_AUDIT_FILE" placeholder:"FILE" help:"Where the audit log is written; default: audit.jsonl in the data dir (${env})."`
 	AuditRetention time.Duration `group:"logs" env:"WEIR_AUDIT_RETENTION" placeholder:"TIME" help:"How long rotated audit files are kept; default: 400d (${env})."`
@@ -45,7 +46,7 @@ func (s *securitySettings) fillSecurity(cfg *node.Config) {
 	cfg.Auth, cfg.MetricsOpen = s.Auth, s.MetricsOpen
 	cfg.OIDCIssuer, cfg.OIDCAudience, cfg.OIDCRolesClaim = s.OIDCIssuer, s.OIDCAudience, s.OIDCRolesClaim
 	cfg.OIDCGrants, cfg.OIDCTokenFile = s.OIDCGrants, s.OIDCTokenFile
-	cfg.OIDCClientID, cfg.OIDCClientSecretFile = s.OIDCClientID, s.OIDCClientSecretFile
+	cfg.OIDCClientID, cfg.OIDCClientSecretFile, cfg.OIDCScopes = s.OIDCClientID, s.OIDCClientSecretFile, s.OIDCScopes
 	cfg.SPIFFENodes, cfg.SPIFFEClients, cfg.ExtraCA = s.SPIFFENodes, s.SPIFFEClients, s.ExtraCA
 	cfg.AuditFile, cfg.AuditRetention = s.AuditFile, s.AuditRetention
 }

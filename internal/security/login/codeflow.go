@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -56,18 +57,31 @@ func (f *CodeFlow) client(ctx context.Context, redirectURL string) (*oauth2.Conf
 	if u, err := url.Parse(found.Authorize); err != nil || u.Scheme != "https" && !plainOnLoopback(u) {
 		return nil, errors.New("the OpenID provider has no authorization_endpoint with https, so people cannot log in through it")
 	}
-	scopes := []string{"openid"}
-	for _, scope := range []string{"profile", "email", "groups"} { // some providers refuse a scope that they do not know
-		needed := scope == "profile" || scope == cfg.RolesClaim || slices.Contains(cfg.Grants.claims(), scope)
-		if needed && slices.Contains(found.Scopes, scope) {
-			scopes = append(scopes, scope)
-		}
-	}
+	scopes := cfg.scopes(found.Scopes)
 	endpoint := oauth2.Endpoint{AuthURL: found.Authorize, TokenURL: found.Token}
 	if cfg.ClientSecretFile == "" {
 		endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
 	return &oauth2.Config{ClientID: cfg.ClientID, Endpoint: endpoint, RedirectURL: redirectURL, Scopes: scopes}, nil
+}
+
+// scopes returns the scopes to ask for, given those that the provider offers.
+func (o *OIDC) scopes(offered []string) []string {
+	scopes := []string{"openid"}
+	if o.Scopes != "" {
+		own := strings.Fields(strings.ReplaceAll(o.Scopes, ",", " "))
+		return append(scopes, slices.DeleteFunc(own, func(scope string) bool { return scope == "openid" })...)
+	}
+	claims := append(slices.Clip(o.Grants.claims()), o.RolesClaim, "profile")
+	if slices.Contains(claims, "hd") { // Google sends it with the scope email
+		claims = append(claims, "email")
+	}
+	for _, scope := range []string{"profile", "email", "groups"} { // some providers refuse a scope that they do not know
+		if slices.Contains(claims, scope) && slices.Contains(offered, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
+	return scopes
 }
 
 // Begin returns a new attempt, and the provider's address that the browser is to open.

@@ -43,6 +43,8 @@ type OIDC struct {
 
 	ClientID         string // of the dashboard; "" = people cannot log in through the provider
 	ClientSecretFile string // "" = the dashboard is a public client
+	// Scopes are those of the dashboard's login, separated by spaces. If it is empty, they follow from the grants.
+	Scopes string
 
 	RootCAs *x509.CertPool // verify the provider's certificate; nil = those of the system
 }
