@@ -231,3 +231,22 @@ func TestCaddyKeepsItsOwnErrors(t *testing.T) {
 		t.Errorf("while the service is away: %+v, want 502", got)
 	}
 }
+
+// nginx's own refusals and errors keep their status, and the request is not served.
+func TestNginxKeepsItsOwnErrors(t *testing.T) {
+	program(t, "nginx")
+	s, page := newSite(t, 1, policies), t.TempDir()+"/page.conf"
+	if err := os.WriteFile(page, []byte(blockOfThePage(t, "nginx")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{"nginx/site.conf", page} {
+		for own, want := range map[string]int{"deny all;": http.StatusForbidden, "return 500;": http.StatusInternalServerError} {
+			dir, addr := t.TempDir(), freeaddr.Free(t)
+			site := s.configure(t, file, dir, map[string]string{"listen 80;": "listen " + addr + ";", "location / {": "location / {" + own})
+			runNginx(t, addr, dir, "include "+site+";")
+			if got := s.get(t, addr, "/v1/orders/7"); got.status != want {
+				t.Errorf("%s with %s: %+v, want %d", file, own, got, want)
+			}
+		}
+	}
+}

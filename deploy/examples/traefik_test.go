@@ -14,6 +14,7 @@ import (
 type traefikStatic struct {
 	EntryPoints map[string]struct {
 		Address          string
+		HTTP             struct{ MaxHeaderBytes int }
 		ForwardedHeaders struct{ TrustedIPs []string }
 	}
 	Ping      struct{ ManualRouting bool }
@@ -37,13 +38,18 @@ type traefikDynamic struct {
 		ServersTransports map[string]struct {
 			RootCAs      []string
 			DisableHTTP2 bool
+
+			ForwardingTimeouts struct{ DialTimeout, ResponseHeaderTimeout string }
 		}
 		Routers map[string]struct {
 			Rule, Service            string
 			EntryPoints, Middlewares []string
 		}
 		Services map[string]struct {
-			Failover     struct{ Service, Fallback string }
+			Failover struct {
+				Service, Fallback string
+				Errors            struct{ Status []string }
+			}
 			LoadBalancer struct {
 				HealthCheck      struct{ Path, Interval, Timeout string }
 				ServersTransport string
@@ -93,6 +99,18 @@ func TestTraefikSendsItsKeyToNodesAlone(t *testing.T) {
 	}
 }
 
+// A node that is dead, silent or overloaded must not show in a visitor's answer.
+func TestTraefikFailsOverByStatus(t *testing.T) {
+	for _, name := range []string{"dynamic.yaml", "secure.yaml"} {
+		config := readTraefik[traefikDynamic](t, name).HTTP
+		failover := config.Services["nodes-or-allow"].Failover
+		timeouts := config.ServersTransports[config.Services["nodes"].LoadBalancer.ServersTransport].ForwardingTimeouts
+		if !slices.Equal(failover.Errors.Status, []string{"502-504"}) || timeouts.ResponseHeaderTimeout == "" {
+			t.Errorf("%s: failover %+v, timeouts %+v", name, failover, timeouts)
+		}
+	}
+}
+
 // Traefik is not run: its files are parsed, and the references between their parts are followed.
 func TestTraefikIsValid(t *testing.T) {
 	static := readTraefik[traefikStatic](t, "traefik.yaml")
@@ -105,7 +123,7 @@ func TestTraefikIsValid(t *testing.T) {
 	}
 	for _, name := range []string{"weir-open", "weir-closed"} {
 		auth, entry := config.Middlewares[name].ForwardAuth, static.EntryPoints[name]
-		if auth.Address != "http://"+entry.Address+"/v1/decide?domain=site&header.api_key=X-Api-Key" ||
+		if auth.Address != "http://"+entry.Address+"/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key" ||
 			auth.TrustForwardHeader == nil || *auth.TrustForwardHeader ||
 			!slices.Equal(entry.ForwardedHeaders.TrustedIPs, []string{"127.0.0.1/32"}) {
 			t.Errorf("%s: forwardAuth is %+v, its entry point %+v", name, auth, entry)

@@ -67,7 +67,24 @@ static_resources:
         endpoints:
           - lb_endpoints:
               - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 7070}}}
-      outlier_detection: {consecutive_5xx: 3}
+      # A node that is dead, silent or not ready gets no calls, however few nodes are left.
+      common_lb_config: {healthy_panic_threshold: {value: 0}}
+      health_checks:
+        - grpc_health_check: {service_name: ratelimit}
+          interval: 1s
+          no_traffic_interval: 1s
+          timeout: 0.5s
+          unhealthy_threshold: 2
+          healthy_threshold: 1
+      # Failed connections eject a node sooner. Refusals for overload do not, since its load would go to the others.
+      outlier_detection:
+        split_external_local_origin_errors: true
+        consecutive_local_origin_failure: 3
+        enforcing_consecutive_5xx: 0
+        enforcing_success_rate: 0
+        base_ejection_time: 2s
+        interval: 1s
+        max_ejection_percent: 50
       #secure transport_socket:
       #secure   name: envoy.transport_sockets.tls
       #secure   typed_config:

@@ -1,21 +1,25 @@
 # Traefik asks weir before each request: dynamic configuration for the file provider.
-# traefik.yaml has the entry points. The tests parse both files and do not run Traefik.
+# traefik.yaml has the entry points. It needs Traefik 3.7. The tests parse both files and do not run it.
 # Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
 # secure.yaml is this file for nodes with TLS and credentials.
 #
 # forwardAuth takes one address, so it asks Traefik itself, which chooses a node that is ready.
-# Requests that go to a dead node fail until the next health check has failed, also with weir-open.
+# Every denial is 429, so that a status from 502 to 504 can only mean a node that is dead or overloaded.
 
 http:
   middlewares:
-    weir-open: # serves requests while no node is ready
+    weir-open: # serves requests that get no verdict
       forwardAuth:
-        address: "http://127.0.0.1:7080/v1/decide?domain=site&header.api_key=X-Api-Key"
+        address: "http://127.0.0.1:7080/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false # the client's own X-Forwarded-For is not believed
     weir-closed: # refuses them with 503
       forwardAuth:
-        address: "http://127.0.0.1:7081/v1/decide?domain=site&header.api_key=X-Api-Key"
+        address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false
+
+  serversTransports:
+    weir:
+      forwardingTimeouts: {dialTimeout: 100ms, responseHeaderTimeout: 500ms}
 
   routers:
     shop:
@@ -43,6 +47,7 @@ http:
           - url: "http://127.0.0.1:8080"
     nodes:
       loadBalancer:
+        serversTransport: weir
         healthCheck: {path: /readyz, interval: 1s, timeout: 500ms}
         servers:
           - url: "http://127.0.0.1:7072"
@@ -52,6 +57,7 @@ http:
       failover:
         service: nodes
         fallback: allow # only recent versions of Traefik 3 accept ping@internal here
+        errors: {status: ["502-504"]}
     allow:
       loadBalancer:
         servers:

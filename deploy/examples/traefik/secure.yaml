@@ -1,5 +1,5 @@
 # dynamic.yaml for nodes with TLS and credentials; name this file in traefik.yaml.
-# It needs a Traefik whose errors middleware has statusRewrites, as 3.8.
+# It needs Traefik 3.7 or later.
 # The tests parse it and do not run Traefik. Give Traefik its key in the variable WEIR_KEY.
 # Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
 #
@@ -8,7 +8,7 @@
 
 http:
   middlewares:
-    weir-open: # serves requests while no node is ready
+    weir-open: # serves requests that get no verdict
       forwardAuth:
         address: "http://127.0.0.1:7080/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false # the client's own X-Forwarded-For is not believed
@@ -29,6 +29,7 @@ http:
     weir:
       rootCAs: [/etc/weir/ca.crt]
       disableHTTP2: true
+      forwardingTimeouts: {dialTimeout: 100ms, responseHeaderTimeout: 500ms}
 
   routers:
     shop:
@@ -68,6 +69,7 @@ http:
       failover:
         service: nodes
         fallback: allow # only recent versions of Traefik 3 accept ping@internal here
+        errors: {status: ["502-504"]}
     allow:
       loadBalancer:
         servers:

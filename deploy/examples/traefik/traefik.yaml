@@ -5,6 +5,9 @@
 entryPoints:
   web:
     address: ":80"
+    http: {maxHeaderBytes: 16384} # the question has all fields of the request, and a node reads at most 64 KiB
+    # Behind a load balancer, switch on its PROXY protocol and this line. Otherwise all clients count as its address.
+    # proxyProtocol: {trustedIPs: [10.0.0.0/8]}
   # Traefik alone calls the others. The first two keep the X-Forwarded fields that forwardAuth sets.
   weir-open:
     address: "127.0.0.1:7080"

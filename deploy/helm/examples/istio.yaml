@@ -27,7 +27,9 @@ metadata:
   namespace: istio-system
 spec:
   workloadSelector:
-    labels: {istio: ingressgateway}
+    # This must be a label of the gateway's pods, or no limit applies and nothing says so. Istio's chart gives it to
+    # the release istio-ingress; istioctl gives istio: ingressgateway. All objects belong in the gateway's namespace.
+    labels: {istio: ingress}
   configPatches:
     - applyTo: HTTP_FILTER
       match:

@@ -23,6 +23,9 @@ spec:
         # The service must listen on 127.0.0.1:8080 alone, or other pods get around the limits.
         - name: shop
           image: registry.example.com/shop:1.0
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5} # it serves for as long as the proxy does
         - name: weir
           image: registry.example.com/weir:1.0
           args:
@@ -39,8 +42,9 @@ spec:
           ports:
             - {name: http, containerPort: 8000}
             - {name: status, containerPort: 8001}
+          # The kubelet reaches the service only through the proxy. Name a path of the service that no policy limits.
           readinessProbe:
-            httpGet: {path: /readyz, port: status}
+            httpGet: {path: /healthz, port: http}
             periodSeconds: 2
           livenessProbe:
             httpGet: {path: /healthz, port: status}
