@@ -5,7 +5,7 @@
 const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { once } = require("node:events");
-const { readFileSync } = require("node:fs");
+const { readFileSync, writeFileSync } = require("node:fs");
 const http = require("node:http");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
@@ -128,6 +128,42 @@ test("permits are released after an error or an abort", async () => {
   await eventually(async () => (await calls()).some((sent) => sent.permits) && (await weir.peek(slot)).allowed);
 });
 
+test("a reservation that is answered late costs what is settled", async () => {
+  for (const Kind of [Client, require("weir-client/web").Client]) {
+    await setFaults("slow");
+    const [weir, budget] = [new Kind({ nodes: relay, domain: "site", timeout: 100, onError() {} }), newBudget()];
+    const reservation = await weir.reserve(budget, { hits: 60 });
+    assert.equal(reservation.verdict.degradedReason, "no_answer");
+    await reservation.settle(7);
+    await eventually(async () => (await calls()).some((call) => call.hits === 0));
+    await eventually(async () => (await weir.peek(budget)).remaining === 93);
+  }
+});
+
+test("a key is renewed", async () => {
+  const [url, ca, key] = secure;
+  const [tls, keyFile] = [{ ca: readFileSync(ca) }, `${ca}.key`];
+  writeFileSync(keyFile, "expired");
+  const clients = [{ key: async () => readFileSync(keyFile, "utf8") }, { keyFile }]
+    .map((source) => connect(url, { tls, ...source }));
+  for (const weir of clients) assert.equal((await weir.check(newBudget())).degradedReason, "no_answer");
+  writeFileSync(keyFile, key);
+  for (const weir of clients) await eventually(async () => (await weir.check(newBudget())).reason === "ok");
+});
+
+test("limiters without a route count by themselves, in all processes", async () => {
+  const key = () => process.pid;
+  for (const status of [200, 429]) {
+    const weir = connect(node); // of one process
+    const limits = [1, 2].map(() => middleware(weir, { rate: "1/h", key }));
+    limits.push((...args) => middleware(weir, { rate: "1/h", key })(...args)); // each request makes another
+    await listening((req, res) => limits[req.url[1]](req, res, () => res.end()), async (url) => {
+      for (const i of limits.keys()) assert.equal((await fetch(`${url}/${i}`)).status, status);
+    });
+  }
+  assert.equal(await withLimit(connect(node), { rate: "1/h", key }, () => {})(new Request("http://shop")), undefined);
+});
+
 test("TLS and keys", async () => {
   const [url, ca, key] = secure;
   const tls = { ca: readFileSync(ca) };
@@ -157,6 +193,7 @@ test("what would leave requests unlimited is reported", async () => {
   const limit = middleware(weir, { skip: async (req) => assert.notEqual(req.url, "/fails") });
   await listening((req, res) => limit(req, res, () => res.end()), async (url) => {
     await fetch(`${url}/getReport`, { headers: { "X-Forwarded-For": "203.0.113.7" } });
+    await eventually(async () => (await fetch(`${url}/GETreport`)).status === 429);
     assert.equal((await fetch(`${url}/OWN/`)).status, 402);
     assert.equal((await fetch(`${url}/fails`)).status, 500);
   });
@@ -181,6 +218,6 @@ test("a client that leaves is not refunded, and a later cost is settled", async 
 });
 
 test("the fixture says why a node does not start", async () => {
-  await assert.rejects(serve({ policies: "missing.yaml" }), /missing.yaml/);
+  await assert.rejects(serve("missing.yaml"), /missing.yaml/);
   await assert.rejects(serve({ binary: "./missing" }), /ENOENT/);
 });

@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import time
+from types import SimpleNamespace
 
 PORTS = itertools.count(random.randrange(12_000, 30_000))  # below the range of outgoing connections
 
@@ -50,3 +51,18 @@ def get(address, target, headers=()):
     with opened(address, target, headers) as response:
         response.text = response.read().decode()
         return response
+
+
+@contextlib.contextmanager
+def three_nodes(tmp_path_factory, flags):
+    addresses = [{name: free_address() for name in ("grpc", "http", "peer", "gossip")} for _ in range(3)]
+    command = ["weir", "serve", "--bootstrap-expect=3", "--join", addresses[0]["gossip"], *flags.split()]
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(running([*command, f"--node-id=n{i}",
+                                              "--data-dir", tmp_path_factory.mktemp("node"),
+                                              *(f"--{name}-addr={address}" for name, address in own.items())]))
+                 for i, own in enumerate(addresses)]
+        for own in addresses:
+            eventually(lambda: get(own["http"], "/readyz?settled=1").status, 200)
+        yield SimpleNamespace(nodes=nodes, urls=",".join("http://" + own["http"] for own in addresses),
+                              grpc=",".join(own["grpc"] for own in addresses))

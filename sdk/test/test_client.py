@@ -127,6 +127,29 @@ def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
     eventually(lambda: weir.check(budget).reason, "ok")
 
 
+def test_a_reservation_that_is_answered_late_costs_what_is_settled(connect, node, relay, budget):
+    relay.faults = ["slow"]
+    weir = connect(relay.url, timeout=0.1)
+    weir.reserve(budget, 60).settle(7)
+    assert "pass without a limit" in str(weir.errors)
+    eventually(lambda: [weir.peek({}), 0 in [call.get("hits") for call in relay.calls]][1], True)
+    eventually(lambda: weir.peek(budget).remaining, 93)
+
+
+def test_a_key_is_renewed(connect, secure, budget, tmp_path):
+    url, ca, key = secure
+    tls, file = ssl.create_default_context(cafile=ca), tmp_path / "key"
+    file.write_text("expired")
+    clients = [connect(url, tls=tls, key=file.read_text), connect(url, tls=tls, key_file=file)]
+    assert [weir.check(budget).degraded_reason for weir in clients] == ["no_answer"] * 2
+    file.write_text(key)
+    for weir in clients:
+        eventually(lambda: weir.check(budget).reason, "ok")
+    file.unlink()
+    assert [weir.check(budget).degraded_reason for weir in clients] == ["no_answer", ""]
+    assert "the function for the key has failed" in str(clients[0].errors[-1])
+
+
 def test_tls_and_keys(connect, secure, budget):
     url, ca, key = secure
     tls = ssl.create_default_context(cafile=ca)
@@ -210,6 +233,30 @@ def test_a_doubtful_address_is_limited_and_logged(node, caplog, environ, message
     for _ in range(2):
         app({"REQUEST_METHOD": "GET", **environ}, lambda status, *rest: statuses.append(status[:3]))
     assert statuses == ["200", "429"] and caplog.text.count(message) == 1
+
+
+def test_a_prefix_before_the_path_is_named(node):
+    errors, statuses = [], []
+    weir = Client(node, domain="site", timeout=10, on_error=errors.append)
+    below = {"REQUEST_METHOD": "GET", "REMOTE_ADDR": "203.0.113.7", "SCRIPT_NAME": "/wiki", "PATH_INFO": "/own"}
+    for rate, header in [(None, {}), (None, {"HTTP_SCRIPT_NAME": "/wiki"}), ("9/s", {"HTTP_SCRIPT_NAME": "/wiki"})]:
+        app = wsgi.Limiter(weir, rate)(lambda environ, start: start("200 OK", []))
+        app(below | header, lambda status, *rest: statuses.append(status[:3]))
+    weir.close()
+    assert statuses == ["200", "400", "200"]
+    assert "policy own matches '/own'" in str(errors) and "the header SCRIPT_NAME" in str(errors)
+
+
+def test_limiters_without_a_route_count_by_themselves_in_all_processes(node):
+    def statuses():  # of one process
+        weir, got = Client(node, domain="site", timeout=10), []
+        for limiter in [wsgi.Limiter(weir, "1/h", key=lambda environ: key) for _ in range(2)]:
+            app = limiter(lambda environ, start: start("200 OK", []))
+            app({"REQUEST_METHOD": "GET"}, lambda status, *rest: got.append(status[:3]))
+        return got
+
+    key = uuid.uuid4()
+    assert [statuses(), statuses()] == [["200", "200"], ["429", "429"]]
 
 
 def test_asgi_trailers_and_websockets(node, budget):

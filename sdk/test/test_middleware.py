@@ -15,10 +15,9 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
-from stage import eventually, free_address, get, opened, running
+from stage import eventually, free_address, get, opened, running, three_nodes
 from weir_client import Client
 
 CASES = json.loads(Path("cases.json").read_text("utf-8"))
@@ -29,18 +28,9 @@ ALL = [*PACKAGES, "go", "proxy"]
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    addresses = [{name: free_address() for name in ("grpc", "http", "peer", "gossip")} for _ in range(3)]
-    flags = "serve --policies=policies.yaml --bootstrap-expect=3 --check-timeout=5s --forward-timeout=2s".split()
-    with contextlib.ExitStack() as stack:
-        nodes = [stack.enter_context(running(["weir", *flags, f"--node-id=n{i}", "--join", addresses[0]["gossip"],
-                                              "--data-dir", tmp_path_factory.mktemp("node"),
-                                              *(f"--{name}-addr={address}" for name, address in own.items())]))
-                 for i, own in enumerate(addresses)]
-        for own in addresses:
-            eventually(lambda: get(own["http"], "/readyz").status, 200)
-        urls = ",".join("http://" + own["http"] for own in addresses)
-        yield SimpleNamespace(nodes=nodes, urls=urls, grpc=",".join(own["grpc"] for own in addresses),
-                              client=Client(urls, domain="site", timeout=10, fail_open=False))
+    with three_nodes(tmp_path_factory, "--policies=policies.yaml --check-timeout=5s --forward-timeout=2s") as nodes:
+        nodes.client = Client(nodes.urls, domain="site", timeout=10, fail_open=False)
+        yield nodes
 
 
 @pytest.fixture(scope="module")

@@ -17,23 +17,32 @@ interface Batch {
   results: Promise<Result[]>;
 }
 
+export function verdictOf(result: Result): Verdict {
+  if (result instanceof WeirError) throw result;
+  return result;
+}
+
 /** Collects either checks that are safe to repeat, or checks that are not. */
 export class Batcher {
   private open?: Batch;
   private inFlight = 0;
 
-  constructor(private readonly cluster: Cluster, private readonly repeatable: boolean) {}
+  /** abandon is for checks that are not safe to repeat. It gets the reservations of an answer that comes too late. */
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly shares: boolean,
+    private readonly abandon?: (late: Verdict) => unknown,
+  ) {}
 
   async check(check: string): Promise<Verdict> {
+    if (!this.shares) return verdictOf((await this.send([check], false))[0]);
     if (!this.open || this.open.checks.length === MAX_CHECKS || this.open.length + check.length > MAX_LENGTH) {
       const checks: string[] = [];
       this.open = { checks, length: 0, results: this.sendSoon(checks) };
     }
     this.open.length += check.length;
     const place = this.open.checks.push(check) - 1;
-    const result = (await this.open.results)[place];
-    if (result instanceof WeirError) throw result;
-    return result;
+    return verdictOf((await this.open.results)[place]);
   }
 
   private async sendSoon(checks: string[]): Promise<Result[]> {
@@ -58,7 +67,12 @@ export class Batcher {
   async send(checks: string[], together: boolean, deadline?: number): Promise<Result[]> {
     const [route, body, expect] = checks.length === 1 ? ["POST /v1/check", checks[0], "allowed"] :
       ["POST /v1/check/batch", `{"together":${together},"requests":[${checks.join()}]}`, "responses"];
-    const data = await this.cluster.call({ route, body, again: this.repeatable ? body : undefined, expect }, deadline);
+    const late = (answer: Json) => {
+      const reserved: Json[] = (answer.responses ?? [answer]).filter((item: Json) => item.reservation);
+      if (!together || reserved.length === checks.length) reserved.forEach((item) => this.abandon?.(readVerdict(item)));
+    };
+    const call = this.abandon ? { route, body, expect, late } : { route, body, expect, again: body };
+    const data = await this.cluster.call(call, deadline);
     const items: Json[] = data.responses ?? [data];
     if (items.length !== checks.length) {
       throw new UnknownOutcome(`got ${items.length} verdicts for ${checks.length} checks`);
@@ -67,7 +81,7 @@ export class Batcher {
   }
 
   private errorOf({ code, field, message }: Json): WeirError {
-    const otherwise = this.repeatable || message.startsWith(OVERLOADED) ? Unavailable : UnknownOutcome;
+    const otherwise = !this.abandon || message.startsWith(OVERLOADED) ? Unavailable : UnknownOutcome;
     return new (GRPC_ERRORS[code] ?? otherwise)(field ? `${field}: ${message}` : message);
   }
 }

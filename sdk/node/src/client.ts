@@ -1,15 +1,15 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { Batcher } from "./batch.js";
+import { Account } from "./account.js";
+import { Batcher, verdictOf } from "./batch.js";
 import { Call, Cluster } from "./cluster.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, WeirError } from "./errors.js";
-import { Node, Security } from "./http.js";
+import { Credentials, Node, sleep } from "./node.js";
 import { Cost, encode, Limit, namedCosts, Subject, Value } from "./request.js";
 import { Json, limitsOf, LimitStatus, malformed, readRow, readStatus, readVerdict, Usage, Verdict } from "./verdict.js";
 
 const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reported
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
 
-export interface ClientOptions extends Security {
+export interface BaseOptions extends Credentials {
   /** URLs of the nodes' HTTP ports, as a list or separated by commas. */
   nodes: string | readonly string[];
   domain: string;
@@ -45,7 +45,10 @@ export interface BatchRequest {
 /** Hits that were taken as an estimate. They stay taken unless the reservation is settled. */
 export interface Reservation {
   verdict: Verdict;
-  /** Sets the real cost, releases permits and returns what is left. It is retried for 15 s and counts once. */
+  /**
+   * Sets the real cost, releases permits and returns what is left. It is retried for 15 s and counts once. If no node
+   * has answered the reservation, the cost is counted in the background and nothing is returned.
+   */
   settle(cost: Cost, options?: Abortable): Promise<LimitStatus[]>;
   /** Gives everything back. */
   cancel(options?: Abortable): Promise<LimitStatus[]>;
@@ -63,8 +66,13 @@ function abortable<T>(signal: AbortSignal | undefined, start: () => Promise<T>, 
   });
 }
 
-/** A client of one domain. It connects at its first call. A subject is an object of attributes, or a Limit. */
-export class Client {
+function costJson(cost: Cost): Json {
+  const { "": hits, ...costs } = namedCosts(cost);
+  return { hits, costs: Object.keys(costs).length > 0 ? costs : undefined };
+}
+
+/** The calls of a client, however it reaches the nodes. */
+export class BaseClient {
   readonly domain: string;
   readonly failOpen: boolean;
   readonly onError: (error: WeirError) => void;
@@ -73,8 +81,13 @@ export class Client {
   private readonly unrepeatable: Batcher;
   private readonly jobs = new Set<Promise<unknown>>();
   private unmatched = 0;
+  /** @internal How many limiters were made at each place in the code. */
+  readonly places = new Map<string, number>();
+  /** @internal Whether one of them has had a request. */
+  serving = false;
 
-  constructor({ nodes, domain, timeout = 1000, failOpen = true, onError = errorLog(), ...security }: ClientOptions) {
+  protected constructor(options: BaseOptions, nodeAt: (url: string) => Node, sharesCalls: boolean) {
+    const { nodes, domain, timeout = 1000, failOpen = true, onError = errorLog() } = options;
     const urls = typeof nodes === "string" ? nodes.split(",") : nodes;
     if (!urls?.length || !domain || typeof timeout !== "number" || !(timeout > 0 && timeout < 2 ** 31)) {
       throw new TypeError("weir: give nodes, a domain and a positive timeout");
@@ -82,9 +95,9 @@ export class Client {
     this.domain = domain;
     this.failOpen = failOpen;
     this.onError = onError;
-    this.cluster = new Cluster(urls.map((url) => new Node(url.trim(), security)), timeout);
-    this.repeatable = new Batcher(this.cluster, true);
-    this.unrepeatable = new Batcher(this.cluster, false);
+    this.cluster = new Cluster(urls.map((url) => nodeAt(url.trim())), timeout, options.key);
+    this.repeatable = new Batcher(this.cluster, sharesCalls);
+    this.unrepeatable = new Batcher(this.cluster, sharesCalls, (late) => this.abandon(late));
   }
 
   /** Counts a request if there is room. For leaky buckets and concurrency limits, use withPermit. */
@@ -119,12 +132,15 @@ export class Client {
 
   /** Takes an estimated cost, or throws Denied. */
   async reserve(subject: Subject, options: CallOptions = {}): Promise<Reservation> {
-    const verdict = await this.acquire(subject, options, true);
+    const verdict = await this.acquire(subject, options, { reserve: true });
     if (!verdict.allowed) throw new Denied(verdict);
     let attempts = 0;
     const settle = async (cost: Cost, { signal }: Abortable = {}) => {
       try {
-        const call = { ...this.settlement(verdict, cost), sent: attempts++ > 0 };
+        const call = { ...this.settlement(verdict.reservation, cost), sent: attempts++ > 0 };
+        if (verdict.degradedReason === "no_answer" && !call.sent) {
+          void new Account(this, verdict, subject, options.hits ?? 1).want(namedCosts(cost));
+        }
         if (!verdict.reservation) return [];
         const { limits = [] } = await abortable(signal, () => this.cluster.persist(call, signal));
         return limits.map(readStatus);
@@ -137,7 +153,7 @@ export class Client {
 
   /** Waits for the turn at a leaky bucket and holds concurrency permits while work runs, or throws Denied. */
   async withPermit<T>(subject: Subject, work: (v: Verdict) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
-    const verdict = await this.acquire(subject, options, false);
+    const verdict = await this.acquire(subject, options, {});
     if (!verdict.allowed) throw new Denied(verdict);
     try {
       return await work(verdict);
@@ -151,7 +167,8 @@ export class Client {
     const permits = limitsOf(verdict).map((status) => status.permit).filter(Boolean);
     if (permits.length === 0) return;
     const body = JSON.stringify({ permits });
-    await this.detach({ route: "POST /v1/release", body, again: body }, "a permit was not released");
+    const call = { route: "POST /v1/release", body, again: body };
+    await this.detach(this.retry(call), "a permit was not released", verdict);
   }
 
   /** Counts hits that have happened, even beyond the limit. */
@@ -183,15 +200,15 @@ export class Client {
 
   /** Waits for settlements in the background, and closes the connections. */
   async close(): Promise<void> {
-    await Promise.all(this.jobs);
+    while (this.jobs.size > 0) await Promise.all(this.jobs);
     for (const node of this.cluster.nodes) node.disconnect();
   }
 
   /** @internal Checks a request, and sleeps for the wait of a leaky bucket. */
-  async acquire(subject: Subject, options: CallOptions, reserve: boolean): Promise<Verdict> {
-    const verdict = await this.decide(subject, options, { reserve });
+  async acquire(subject: Subject, options: CallOptions, flags: Json): Promise<Verdict> {
+    const verdict = await this.decide(subject, options, flags);
     if (verdict.allowed && verdict.wait > 0) {
-      await sleep(Math.ceil(verdict.wait * 1000), undefined, { signal: options.signal }).catch(async (error) => {
+      await sleep(verdict.wait * 1000, options.signal).catch(async (error) => {
         await this.abandon(verdict);
         throw error;
       });
@@ -199,36 +216,60 @@ export class Client {
     return verdict;
   }
 
-  /** @internal Settles a cost, and reports a failure to onError. */
-  async commit(verdict: Verdict, cost: Cost): Promise<void> {
-    if (verdict.reservation && limitsOf(verdict).length > 0) {
-      await this.detach(this.settlement(verdict, cost), "a cost was not settled");
+  /** @internal Takes hits of all subjects or of none. */
+  async together(subjects: Subject[], options: CallOptions, flags: Json): Promise<Verdict[]> {
+    if (subjects.length === 1) return [await this.acquire(subjects[0], options, flags)];
+    const checks = subjects.map((subject) => encode(this.domain, subject, options.hits, flags));
+    try {
+      return (await (flags.reserve ? this.unrepeatable : this.repeatable).send(checks, true)).map(verdictOf);
+    } catch (error) {
+      return Array<Verdict>(checks.length).fill(this.noAnswer(error));
     }
   }
 
-  private abandon(verdict: Verdict): Promise<unknown> {
-    return Promise.all([this.release(verdict), this.commit(verdict, 0)]);
+  /** @internal Returns the verdict of a peek. A failure is not reported. */
+  async lookUp(subject: Subject): Promise<Verdict> {
+    return verdictOf((await this.repeatable.send([encode(this.domain, subject, 1, { peek: true })], false))[0]);
   }
 
-  private settlement({ reservation }: Verdict, cost: Cost): Call {
-    const { "": hits, ...costs } = namedCosts(cost);
-    const body = { reservation, hits, costs: Object.keys(costs).length > 0 ? costs : undefined };
-    return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
+  /** @internal Returns a reservation for a request that was served without one. It has taken no hits. */
+  async reserveNothing(subject: Subject, hits: number): Promise<string> {
+    const body = encode(this.domain, subject, hits || 1, { peek: true, reserve: true, free: hits === 0 || undefined });
+    return readVerdict(await this.retry({ route: "POST /v1/check", body, again: body, expect: "allowed" })).reservation;
   }
 
-  /** Waits for one attempt of a call. Retries go on in the background. */
-  private detach(call: Call, failure: string): Promise<void> {
+  /** @internal Settles a cost, or corrects the previous one. */
+  commit(reservation: string, cost: Cost, revision = 0, previous?: Cost): Promise<unknown> {
+    const correction = previous === undefined ? {} : { revision, previous: costJson(previous) };
+    return this.retry(this.settlement(reservation, cost, correction));
+  }
+
+  /** @internal Runs a job in the background. It waits for one attempt, unless nodes were failing at the verdict. */
+  detach(work: Promise<unknown>, failure: string, { degradedReason }: Verdict): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, this.cluster.timeout);
-      const job = (this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call))
-        .catch((error) => this.onError(new WeirError(`${failure}: ${messageOf(error)}`)))
-        .finally(() => {
-          this.jobs.delete(job);
-          clearTimeout(timer);
-          resolve();
-        });
+      const timer = setTimeout(resolve, ["", "cold", "region"].includes(degradedReason) ? this.cluster.timeout : 0);
+      const job = work.catch((error) => this.onError(new WeirError(`${failure}: ${messageOf(error)}`))).finally(() => {
+        this.jobs.delete(job);
+        clearTimeout(timer);
+        resolve();
+      });
       this.jobs.add(job);
     });
+  }
+
+  private retry(call: Call): Promise<Json> {
+    return this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call);
+  }
+
+  private abandon(verdict: Verdict): Promise<unknown> {
+    const reserved = verdict.reservation && limitsOf(verdict).length > 0;
+    const cancelled = reserved && this.detach(this.commit(verdict.reservation, 0), "a cost was not settled", verdict);
+    return Promise.all([this.release(verdict), cancelled]);
+  }
+
+  private settlement(reservation: string, cost: Cost, correction: Json = {}): Call {
+    const body = { reservation, ...costJson(cost), ...correction };
+    return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
   }
 
   private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {

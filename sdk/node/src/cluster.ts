@@ -1,12 +1,12 @@
 // Fail-over between nodes, back-off under overload, and retries.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { BadRequest, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
-import { Answer, Node, TIMED_OUT } from "./http.js";
+import { checkedKey, Credentials, Node, Reply, sleep, TIMED_OUT } from "./node.js";
 import type { Json } from "./verdict.js";
 
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
-const MAX_TIMEOUTS = 3; // in a row, after which a node gets only one call a second
+const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
+const MAX_PROBES = 30; // after which calls try the node again
 const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
 export const OVERLOADED = "overloaded: "; // begins the message of a call that was refused and had no effect
 /** The degraded reasons that another node may not have. */
@@ -18,13 +18,14 @@ export interface Call {
   again?: string; // the body once the call may have arrived; undefined if it is not safe to repeat
   expect?: string; // a field that the answer must have
   sent?: boolean;
+  late?: (data: Json) => void; // gets an answer that comes after the call has timed out
 }
 
 const ERRORS: Record<number, typeof WeirError> =
   { 400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError };
 
 /** Returns the JSON of an answer. It throws a plain Error if another node may do better. */
-function read({ status, body }: Answer, expect?: string): Json {
+function read({ status, body }: Reply, expect?: string): Json {
   const data: Json | undefined = body.startsWith("{") ? JSON.parse(body) : undefined;
   if (data && status === 200 && (!expect || expect in data)) return data;
   if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);
@@ -39,21 +40,47 @@ function backOff(node: Node): boolean {
 }
 
 function mayAsk(node: Node, now: number, deadline: number): boolean {
-  if (now >= deadline || node.pausedUntil - now > (deadline - now) / 2) return false;
-  if (node.timeouts < MAX_TIMEOUTS) return true;
-  if (now < node.nextProbe) return false;
-  node.nextProbe = now + 1000;
-  return true;
+  return now < deadline && now >= node.skippedUntil && node.pausedUntil - now <= (deadline - now) / 2;
+}
+
+/** Keeps calls away from a node from the first probe that it does not answer until the first that it does. */
+async function probe(node: Node, timeout: number): Promise<void> {
+  let unanswered = 0;
+  for (; unanswered < MAX_PROBES; unanswered++) {
+    const deadline = performance.now() + (unanswered > 0 ? Math.max(timeout, 1000) : timeout / 2);
+    node.probedUntil = deadline + 1000;
+    if (unanswered > 0) node.skippedUntil = node.probedUntil;
+    const outcome = await node.connect(deadline, true)
+      .then((link) => link.exchange({ route: "GET /healthz", body: "", key: "", deadline, background: true }))
+      .catch((error) => error);
+    if (outcome !== TIMED_OUT) break;
+  }
+  node.probedUntil = 0;
+  if (unanswered > 0) node.skippedUntil = 0;
 }
 
 export class Cluster {
   private nextDetour = 0;
+  /** Returns the key for the next call. It is a closure, so that logging a client does not print the key. */
+  private readonly key: () => string | Promise<string>;
 
   /** The preferred node is the first. */
-  constructor(public nodes: readonly Node[], readonly timeout: number) {}
+  constructor(public nodes: readonly Node[], readonly timeout: number, key: Credentials["key"]) {
+    const fixed = typeof key === "function" ? "" : checkedKey(key ?? "");
+    this.key = typeof key !== "function" ? () => fixed : async () => {
+      try {
+        return checkedKey(await key());
+      } catch (error) {
+        throw new Refused(`the function for the key has failed: ${messageOf(error)}`);
+      }
+    };
+  }
 
   /** Tries each node once. */
   async call(call: Call, deadline = performance.now() + this.timeout): Promise<Json> {
+    const asked = performance.now();
+    const key = await this.key();
+    deadline += performance.now() - asked; // renewing a token must not count as a node's timeout
     const nodes = this.nodes;
     const failures = [];
     for (const node of nodes) {
@@ -65,12 +92,14 @@ export class Cluster {
       if (node.pausedUntil > now) await sleep(node.pausedUntil - now + (Math.random() * PAUSE) / 4);
       const sentBefore = call.sent;
       try {
-        return await this.attempt(node, call, deadline, node === nodes[nodes.length - 1]);
+        return await this.attempt(node, call, key, deadline, node === nodes[nodes.length - 1]);
       } catch (error) {
         if (error instanceof WeirError) throw error;
         failures.push(`${node.url}: ${messageOf(error)}`);
         node.timeouts = error === TIMED_OUT ? node.timeouts + 1 : 0;
         this.demote(node);
+        if (node.timeouts >= MAX_TIMEOUTS) node.skippedUntil = Math.max(node.skippedUntil, performance.now() + 1000);
+        if (node.timeouts > 0 && performance.now() >= node.probedUntil) void probe(node, this.timeout);
         if (messageOf(error).startsWith(OVERLOADED)) {
           call.sent = sentBefore;
           if (!backOff(node)) break; // only one call moves on, so that the load does not multiply
@@ -91,7 +120,7 @@ export class Cluster {
       } catch (error) {
         if (!(error instanceof Unavailable) || performance.now() + wait > end) throw error;
       }
-      await sleep(wait * (0.5 + Math.random()), undefined, { signal });
+      await sleep(wait * (0.5 + Math.random()), signal);
     }
   }
 
@@ -99,21 +128,25 @@ export class Cluster {
     this.nodes = [...this.nodes.filter((other) => other !== node), node];
   }
 
-  private async attempt(node: Node, call: Call, deadline: number, last: boolean): Promise<Json> {
+  private async attempt(node: Node, call: Call, key: string, deadline: number, last: boolean): Promise<Json> {
     const patience = last ? deadline : deadline - (deadline - performance.now()) * 0.4;
     const kept = node.take();
     const connection = kept ?? await node.connect(patience);
-    const message = node.message(call.route, (call.sent && call.again) || call.body);
+    const message = {
+      route: call.route, body: (call.sent && call.again) || call.body, key,
+      deadline: call.again === undefined ? deadline : patience,
+      late: call.late && ((reply: Reply) => call.late?.(read(reply, call.expect))),
+    };
     call.sent = true;
     let answer;
     try {
-      answer = await connection.exchange(message, call.again === undefined ? deadline : patience);
+      answer = await connection.exchange(message);
     } catch (error) {
       node.disconnect(); // its other connections are probably broken too
-      if (kept && error !== TIMED_OUT && call.again !== undefined) return this.attempt(node, call, deadline, last);
+      const retried = kept && error !== TIMED_OUT && call.again !== undefined;
+      if (retried) return this.attempt(node, call, key, deadline, last);
       throw error;
     }
-    node.keep(connection, answer.reusable);
     node.timeouts = 0;
     const data = read(answer, call.expect);
     for (const item of data.responses ?? [data]) {

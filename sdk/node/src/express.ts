@@ -1,7 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Client } from "./client.js";
-import { denial } from "./fields.js";
-import { Admission, Gate, LimitOptions, Seen, Ticket } from "./gate.js";
+import { Admission, Ticket, Visit } from "./admission.js";
+import type { BaseClient } from "./client.js";
+import { Gate, LimitOptions, Seen } from "./gate.js";
+import { ownName } from "./place.js";
 import type { Verdict } from "./verdict.js";
 
 declare module "http" {
@@ -18,24 +19,60 @@ export interface MiddlewareOptions<Req, Res> extends LimitOptions<[req: Req, res
   exactPaths?: boolean;
 }
 
+interface Route {
+  path: unknown;
+  methods?: object;
+}
+
+interface Router {
+  stack?: { route?: Route; handle?: Router; regexp?: RegExp }[];
+}
+
 type ExpressRequest = IncomingMessage & {
   ip?: string;
   hostname?: string;
   originalUrl?: string;
-  route?: { path: unknown; methods?: object };
+  baseUrl?: string;
+  route?: Route;
+  app?: { _router?: Router; router?: Router; path?: () => string };
 };
 
-const seen = (req: ExpressRequest): Seen => ({
+/** Returns the routers that lead to a route: their patterns in Express 4, and their positions in Express 5. */
+function mountsOf(route: Route, router?: Router): string | undefined {
+  for (const [i, layer] of router?.stack?.entries() ?? []) {
+    const below = layer.route === route ? "" : mountsOf(route, layer.handle);
+    if (below !== undefined) return layer.route ? "" : `${layer.regexp?.source ?? i} ${below}`;
+  }
+  return undefined;
+}
+
+const mounts = new WeakMap<Route, string>();
+
+/** Returns the name of a request's route. req.baseUrl cannot serve, since clients choose its parameters and case. */
+function routeOf({ route, app, baseUrl }: ExpressRequest, place: string): string {
+  if (!route) return place;
+  if (baseUrl && !mounts.has(route)) {
+    mounts.set(route, `${app?.path?.() ?? ""}${mountsOf(route, app?._router ?? app?.router) ?? ""}`);
+  }
+  return `${Object.keys(route.methods ?? {})} ${baseUrl ? mounts.get(route) || `${place} ` : ""}${route.path}`;
+}
+
+const seen = (req: ExpressRequest, place: string): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
   target: req.originalUrl ?? req.url ?? "", // a mounted router has cut its prefix off req.url
   host: String(req.hostname ?? req.headers[":authority"] ?? req.headers.host ?? ""),
   forwardedFor: String(req.headers["x-forwarded-for"] ?? ""),
-  route: req.route && `${Object.keys(req.route.methods ?? {})} ${req.route.path}`,
+  route: () => routeOf(req, place),
+  root: req.baseUrl ?? "",
 });
 
 /** Ends a ticket when the response is complete or its client has left. */
-function follow<A extends unknown[]>(ticket: Ticket<A>, req: IncomingMessage, res: ServerResponse): void {
+function follow(ticket: Ticket, req: IncomingMessage, res: ServerResponse): void {
+  if (res.getHeaderNames().length === 0) { // until a header is set, getHeader does not see those of writeHead
+    res.setHeader("RateLimit", "");
+    res.removeHeader("RateLimit");
+  }
   const trailers = new Map<string, unknown>();
   const addTrailers = res.addTrailers;
   res.addTrailers = (added) => { // a response has no method that reads them
@@ -44,12 +81,18 @@ function follow<A extends unknown[]>(ticket: Ticket<A>, req: IncomingMessage, re
     }
     addTrailers.call(res, added);
   };
+  const readCosts = () => ticket.readCosts((field) => trailers.get(field) ?? res.getHeader(field));
   const socket = req.socket;
   const end = () => {
     socket.off("close", end);
     res.off("close", end);
-    ticket.readCosts((field) => trailers.get(field) ?? res.getHeader(field));
+    readCosts();
     void ticket.end(res.headersSent ? res.statusCode : 0);
+    const endResponse = res.end;
+    res.end = ((...args: Parameters<typeof endResponse>) => { // the client has left, and the handler goes on
+      readCosts();
+      return endResponse.apply(res, args);
+    }) as typeof endResponse;
   };
   res.on("close", end);
   if (!res.socket) socket.on("close", end); // a pipelined response that waits for its turn gets no event
@@ -57,15 +100,18 @@ function follow<A extends unknown[]>(ticket: Ticket<A>, req: IncomingMessage, re
 
 /** Returns middleware for Express, Connect and node:http. Handlers find their Admission in req.weir. */
 export function middleware<Req extends IncomingMessage = IncomingMessage, Res extends ServerResponse = ServerResponse>(
-  client: Client, options: MiddlewareOptions<Req, Res> = {},
+  client: BaseClient, options: MiddlewareOptions<Req, Res> = {},
 ): (req: Req, res: Res, next: (error?: unknown) => void) => void {
   const gate = new Gate(client, options, !options.exactPaths);
+  const place = options.rate && !options.name ? ownName(client, 1) : "";
 
   async function passes(req: Req, res: Res): Promise<boolean> {
-    if (req.socket.destroyed) return false; // the client has left, and its address is no longer known
-    const ticket = await gate.admit([req, res], seen(req));
-    if (req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware
-      await ticket.end(0);
+    const visit = Visit.of(req);
+    // The address of a client that has left is no longer known.
+    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, place));
+    if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware
+      visit.skipHandler();
+      await ticket?.end(0);
       return false;
     }
     req.weir = ticket;
@@ -75,7 +121,7 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
       res.setHeader(name, stacked ? `${value}, ${res.getHeader(name)}` : value);
     }
     if (ticket.verdict.allowed) return true;
-    const { status, contentType, body } = denial(ticket.verdict);
+    const { status, contentType, body } = ticket.denial();
     res.statusCode = status;
     if (options.denied && ticket.limited) {
       await options.denied(req, res, ticket.verdict);

@@ -1,6 +1,7 @@
-import type { Client } from "./client.js";
-import { denial } from "./fields.js";
-import { Admission, Gate, LimitOptions } from "./gate.js";
+import { Admission, Visit } from "./admission.js";
+import type { BaseClient } from "./client.js";
+import { Gate, LimitOptions } from "./gate.js";
+import { ownName } from "./place.js";
 import type { Verdict } from "./verdict.js";
 
 /** Hooks get the arguments of the wrapped handler. A Request has no address, so give clientIp. */
@@ -31,24 +32,39 @@ function followed(body: ReadableStream<Uint8Array>, end: () => Promise<void>): R
   });
 }
 
-/** Limits a function from Request to Response, as in Hono and Next.js. It gets its Admission after the request. */
+/** Limits a function from Request to Response. It gets its Admission after the request. */
 export function withLimit<Req extends Request = Request, Rest extends unknown[] = []>(
-  client: Client,
+  client: BaseClient,
   options: FetchOptions<Req, Rest>,
   handler: (request: Req, admission: Admission, ...rest: Rest) => Response | Promise<Response>,
-): (request: Req, ...rest: Rest) => Promise<Response> {
+): (request: Req, ...rest: Rest) => Promise<Response>;
+/** Limits a function that may return nothing, as Next.js's middleware does to let a request go on. */
+export function withLimit<Req extends Request = Request, Rest extends unknown[] = []>(
+  client: BaseClient,
+  options: FetchOptions<Req, Rest>,
+  handler: (request: Req, admission: Admission, ...rest: Rest) => Response | void | Promise<Response | void>,
+): (request: Req, ...rest: Rest) => Promise<Response | undefined>;
+export function withLimit<Req extends Request, Rest extends unknown[]>(
+  client: BaseClient,
+  options: FetchOptions<Req, Rest>,
+  handler: (request: Req, admission: Admission, ...rest: Rest) => Response | void | Promise<Response | void>,
+): (request: Req, ...rest: Rest) => Promise<Response | undefined> {
   const gate = new Gate<[Req, ...Rest]>(client, options, false);
+  const place = options.rate && !options.name ? ownName(client, 2) : "";
   return async (request, ...rest) => {
+    if (typeof request?.url !== "string") {
+      throw new TypeError("weir: the function of withLimit takes a Request: in Hono, call it with c.req.raw");
+    }
     const { method, signal } = request;
     const url = new URL(request.url);
     const host = request.headers.get("host") ?? url.host;
-    const seen = { address: "", method, target: url.pathname, host, forwardedFor: "" };
-    const ticket = await gate.admit([request, ...rest], seen, signal);
+    const seen = { address: "", method, target: url.pathname, host, forwardedFor: "", route: () => place, root: "" };
+    const ticket = await gate.admit([request, ...rest], Visit.of(request), seen, signal);
 
-    function answer(): Response | Promise<Response> {
+    function answer(): ReturnType<typeof handler> {
       if (ticket.verdict.allowed) return handler(request, ticket, ...rest);
       if (options.denied && ticket.limited) return options.denied(request, ticket.verdict);
-      const { status, contentType, body } = denial(ticket.verdict);
+      const { status, contentType, body } = ticket.denial();
       return new Response(body, { status, headers: { "Content-Type": contentType } });
     }
 
@@ -60,6 +76,7 @@ export function withLimit<Req extends Request = Request, Rest extends unknown[] 
     if (ticket.open) signal.addEventListener("abort", end);
     try {
       const response = await answer();
+      if (!response) return end().then(() => undefined);
       status = response.status;
       ticket.readCosts((field) => response.headers.get(field));
       let body = response.body;

@@ -1,12 +1,14 @@
 // A verdict in HTTP, as the Go package httpverdict writes it. sdk/test/cases.json keeps the two equal.
 
+import { bytesOf } from "./request.js";
 import { limitsOf, LimitStatus, Verdict } from "./verdict.js";
 
 const MAX_LIMITS = 8;
 const MAX_FIELD = 800; // bytes
 const PROBLEM_TYPES = "https://iana.org/assignments/http-problem-types#";
+const UNITS = [[86400, "a", "day"], [3600, "an", "hour"], [60, "a", "minute"], [1, "a", "second"]] as const;
 
-interface Denial {
+export interface Denial {
   status: number;
   contentType: string;
   body: string;
@@ -42,11 +44,16 @@ function namedLimits(verdict: Verdict): { name: string; status: LimitStatus }[] 
 const seconds = (time: number) => Math.max(Math.ceil(time - 5e-10), 1);
 const retryAfter = (v: Verdict) => (v.allowed || !v.policy || v.retryAfter < 0 ? 0 : seconds(v.retryAfter));
 
-function policyItem({ algorithm, limit, window }: LimitStatus): string {
-  if (window <= 0) return `;q=${limit}${algorithm === "concurrency" ? ';qu="concurrent-requests"' : ""}`;
-  const quota = limit * (Math.ceil(window) / window);
-  const rounding = quota / (window * 1e9); // the window is rounded to a nanosecond
-  return `;q=${Math.ceil(quota) - quota <= rounding ? Math.ceil(quota) : Math.floor(quota)};w=${Math.ceil(window)}`;
+/** Returns the hits that come back in a window of whole seconds. */
+function quota({ limit, window }: LimitStatus): number {
+  const exact = limit * (Math.ceil(window) / window);
+  const rounding = exact / (window * 1e9); // the window is rounded to a nanosecond
+  return Math.ceil(exact) - exact <= rounding ? Math.ceil(exact) : Math.floor(exact);
+}
+
+function policyItem(s: LimitStatus): string {
+  if (s.window <= 0) return `;q=${s.limit}${s.algorithm === "concurrency" ? ';qu="concurrent-requests"' : ""}`;
+  return `;q=${quota(s)};w=${Math.ceil(s.window)}`;
 }
 
 /** Returns the seconds until there is more quota, or 0 if that is not known. */
@@ -69,12 +76,19 @@ function limitItem(s: LimitStatus, retry: number): string {
   return `;r=${left}${time("t", more)};a=${left}${time("w", window)}`;
 }
 
-export function fields(verdict: Verdict): [string, string][] {
+function unusedName(name: string, lists: string): string {
+  const plain = name.split("#")[0];
+  for (let number = 2; lists.toLowerCase().includes(`"${name.toLowerCase()}"`); number++) name = `${plain}#${number}`;
+  return name;
+}
+
+/** beside is the value of RateLimit that other limiters give the response. Its names are not used again. */
+export function fields(verdict: Verdict, beside: string): [string, string][] {
   if (verdict.reason === "unavailable") return [["Retry-After", "1"]];
   const retry = retryAfter(verdict);
   let [policies, limits] = ["", ""];
   for (const { name, status } of namedLimits(verdict)) {
-    const item = policies ? `, "${name}"` : `"${name}"`;
+    const item = `${policies && ", "}"${beside ? unusedName(name, beside + limits) : name}"`;
     const longer = [policies + item + policyItem(status), limits + item + limitItem(status, retry)];
     if (longer.some((value) => value.length > MAX_FIELD)) break;
     [policies, limits] = longer;
@@ -82,21 +96,35 @@ export function fields(verdict: Verdict): [string, string][] {
   const found: [string, string][] = policies ? [["RateLimit-Policy", policies], ["RateLimit", limits]] : [];
   if (retry) found.push(["Retry-After", String(retry)]);
   for (const [name, text] of Object.entries((!verdict.allowed && verdict.response?.headers) || {})) {
-    found.push([name, Buffer.from(text).toString("latin1")]); // servers send each character as one byte
+    found.push([name, String.fromCharCode(...bytesOf(text))]); // servers send each character as one byte
   }
   return found;
 }
 
-export function denial(v: Verdict): Denial {
+function limitInWords(s: LimitStatus, requests: boolean): string {
+  const [window, count] = [Math.ceil(s.window), s.window > 0 ? quota(s) : s.limit];
+  const amount = requests ? `${count} request${count === 1 ? "" : "s"}` : String(count);
+  if (window <= 0) return `${amount} at once`;
+  if (s.algorithm === "fixed_window" && window >= 27 * 86400 && window <= 32 * 86400) return `${amount} a month`;
+  const [size, article, name] = UNITS.find(([length]) => window % length === 0) ?? UNITS[3];
+  return window === size ? `${amount} ${article} ${name}` : `${amount} in ${window / size} ${name}s`;
+}
+
+function waitInWords(wait: number): string {
+  const [size, , name] = UNITS.find(([length]) => wait >= 2 * length) ?? UNITS[3];
+  return `${Math.ceil(wait / size)} ${name}${wait === 1 ? "" : "s"}`;
+}
+
+/** requests says that the limit is known to count requests. */
+export function denial(v: Verdict, requests: boolean): Denial {
   if (v.reason === "malformed") return MALFORMED;
   if (v.reason === "unavailable") return UNAVAILABLE;
   if (v.response?.body) return v.response;
-  const limit = `limit "${v.limitName}" of policy "${v.policy}"`;
-  let detail = `${limit} has no room: try again in ${retryAfter(v)} s`;
+  let detail = `the limit of ${limitInWords(v, requests)} is reached: try again in ${waitInWords(retryAfter(v))}`;
   if (v.limit === 0) {
     detail = "requests like this one are not admitted: it will not help to repeat it";
   } else if (v.retryAfter < 0) {
-    detail = `${limit} admits ${v.limit} at once, less than this request needs: it will not help to repeat it`;
+    detail = `the limit admits ${v.limit} at once, less than this request needs: it will not help to repeat it`;
   }
   const violated = namedLimits(v).filter(({ status }) => !status.allowed).map(({ name }) => name);
   return problem(v.response?.status ?? 429, `${PROBLEM_TYPES}quota-exceeded`, "Too many requests", detail, violated);

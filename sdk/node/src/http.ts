@@ -2,12 +2,12 @@
 
 import * as net from "node:net";
 import * as tls from "node:tls";
+import { after, Credentials, LATE_TIME, Link, Message, Node, Reply, TIMED_OUT } from "./node.js";
 
 const MAX_ANSWER = 9 << 20; // bytes; the body of a node's answer has at most 8 MiB
 const MAX_IDLE = 64; // connections to one node
 const IDLE_TIME = 30_000; // nodes and load balancers close idle connections later than this
-
-export const TIMED_OUT = new Error("timed out");
+const MAX_LATE = 256; // connections to one node that wait for a late answer
 
 /** An answer that arrives in parts. */
 export class Answer {
@@ -63,12 +63,12 @@ export class Answer {
 }
 
 /** A connection keeps the process alive only while a call waits, through that call's timer. */
-export class Connection {
+class Connection implements Link {
   idleSince = 0;
   private answer = new Answer();
   private wake?: (error?: unknown) => void;
 
-  constructor(readonly socket: net.Socket) {
+  constructor(readonly socket: net.Socket, private readonly node: SocketNode) {
     socket.setNoDelay().unref();
     socket.once(socket instanceof tls.TLSSocket ? "secureConnect" : "connect", () => this.wake?.());
     socket.on("error", (error) => this.fail(error)).on("end", () => this.fail(new Error("the connection was closed")));
@@ -88,11 +88,21 @@ export class Connection {
   }
 
   /** Waits for the handshake, or for the answer. */
-  wait(deadline: number): Promise<Answer> {
+  wait({ deadline, late, background }: Pick<Message, "deadline" | "late" | "background">): Promise<Answer> {
     return new Promise((resolve, reject) => {
+      const expire = () => {
+        if (this.wake !== wake) return;
+        if (!late || this.node.awaited >= MAX_LATE) return this.fail(TIMED_OUT);
+        wake(TIMED_OUT);
+        this.node.awaited++;
+        void this.wait({ deadline: performance.now() + LATE_TIME, background: true }).then(late).catch(() => {})
+          .finally(() => {
+            this.node.awaited--;
+            this.socket.destroy();
+          });
+      };
       // setImmediate lets an answer be read that came while the event loop was busy.
-      const expire = () => setImmediate(() => this.wake === wake && this.fail(TIMED_OUT));
-      const timer = setTimeout(expire, Math.max(Math.ceil(deadline - performance.now()), 1));
+      const timer = after(deadline - performance.now(), () => setImmediate(expire), background);
       const wake = (error?: unknown) => {
         clearTimeout(timer);
         this.wake = undefined;
@@ -103,59 +113,47 @@ export class Connection {
     });
   }
 
-  exchange(message: string, deadline: number): Promise<Answer> {
-    this.socket.write(message);
+  async exchange(message: Message): Promise<Reply> {
+    const { route, body, key } = message;
+    this.socket.write(`${route} HTTP/1.1\r\n${this.node.fields}${key && `Authorization: Bearer ${key}\r\n`}` +
+      `Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
     this.answer = new Answer();
-    return this.wait(deadline);
+    const answer = await this.wait(message);
+    this.node.keep(this, answer.reusable);
+    return answer;
   }
 }
 
-export interface Security {
-  /** An API key. It is sent only over TLS or to loopback, unless plaintextKey is set. */
-  key?: string;
-  plaintextKey?: boolean;
+export interface Security extends Credentials {
+  /** A file with the key, which is read again once a second. */
+  keyFile?: string;
   /** The authorities of the nodes, as `{ ca }`, and perhaps a client certificate. */
   tls?: tls.ConnectionOptions;
 }
 
-/** A node's address, health and idle connections. Times are those of performance.now. */
-export class Node {
-  pausedUntil = 0; // after it has refused a call for overload
-  timeouts = 0; // in a row
-  nextProbe = 0;
+/** A node and its idle connections. */
+export class SocketNode extends Node {
+  readonly fields = `Host: ${this.parts.host}\r\nContent-Type: application/json\r\n`;
+  awaited = 0; // late answers
   private idle: Connection[] = [];
   private readonly dial: () => net.Socket;
-  /** Returns the text of a request. It is a closure, so that logging a client does not print its key. */
-  readonly message: (route: string, body: string) => string;
 
-  constructor(readonly url: string, security: Security) {
-    if (!/^https?:\/\/[^/@?#]+\/?$/.test(url)) {
-      throw new TypeError(`weir: "${url}" is not the URL of a node: write one as http://127.0.0.1:7072`);
-    }
-    const parts = new URL(url);
-    const secure = parts.protocol === "https:";
-    const host = parts.hostname.replace(/^\[|\]$/g, "");
-    const port = Number(parts.port) || (secure ? 443 : 80);
-    const key = security.key?.trim() ?? "";
-    if (!/^[!-~]*$/.test(key)) throw new TypeError("weir: the key is not one word of ASCII");
-    if (key && !secure && !security.plaintextKey && !/^(localhost|::1|127(\.\d+){3})$/.test(host)) {
-      throw new TypeError(`weir: a key is not sent to ${url} without TLS: use https://, or set plaintextKey`);
-    }
+  constructor(url: string, security: Security) {
+    super(url, security);
+    const secure = this.parts.protocol === "https:";
+    const host = this.parts.hostname.replace(/^\[|\]$/g, "");
+    const port = Number(this.parts.port) || (secure ? 443 : 80);
     const servername = net.isIP(host) ? undefined : host;
     this.dial = () => (secure ? tls.connect({ servername, ...security.tls, host, port }) : net.connect(port, host));
-    const credential = key && `Authorization: Bearer ${key}\r\n`;
-    const fields = `Host: ${parts.host}\r\nContent-Type: application/json\r\n${credential}`;
-    this.message = (route, body) =>
-      `${route} HTTP/1.1\r\n${fields}Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
   }
 
-  async connect(deadline: number): Promise<Connection> {
-    const connection = new Connection(this.dial());
-    await connection.wait(deadline);
+  async connect(deadline: number, background?: boolean): Promise<Link> {
+    const connection = new Connection(this.dial(), this);
+    await connection.wait({ deadline, background });
     return connection;
   }
 
-  take(): Connection | undefined {
+  override take(): Link | undefined {
     for (;;) {
       const kept = this.idle.pop();
       if (!kept || (!kept.socket.destroyed && performance.now() < kept.idleSince + IDLE_TIME)) return kept;
@@ -163,13 +161,14 @@ export class Node {
     }
   }
 
+  /** @internal */
   keep(connection: Connection, reusable: boolean): void {
     connection.idleSince = performance.now();
     if (reusable && this.idle.length < MAX_IDLE) this.idle.push(connection);
     else connection.socket.destroy();
   }
 
-  disconnect(): void {
+  override disconnect(): void {
     for (const { socket } of this.idle.splice(0)) socket.destroy();
   }
 }

@@ -1,12 +1,14 @@
-export { Client } from "./client.js";
-export type { AdjustOptions, BatchRequest, CallOptions, ClientOptions, Reservation } from "./client.js";
+export type { Admission } from "./admission.js";
+export type { AdjustOptions, BatchRequest, CallOptions, Reservation } from "./client.js";
 export { BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 export { middleware } from "./express.js";
 export type { MiddlewareOptions } from "./express.js";
 export { withLimit } from "./fetch.js";
 export type { FetchOptions } from "./fetch.js";
-export type { Admission, LimitOptions } from "./gate.js";
+export type { LimitOptions } from "./gate.js";
 export { Limit } from "./request.js";
 export type { Algorithm, Attributes, Cost, Subject } from "./request.js";
+export { Client } from "./sockets.js";
+export type { ClientOptions } from "./sockets.js";
 export { RateLimitStore } from "./store.js";
 export type { LimitStatus, Usage, UsageRow, Verdict } from "./verdict.js";

@@ -1,7 +1,6 @@
 // Addresses, hosts and paths, written as policies see them.
 
-import { isIP, isIPv6, SocketAddress } from "node:net";
-import { unescape } from "node:querystring";
+import { textOf } from "./request.js";
 
 const ORIGIN = /^https?:\/\/([\w.-]+|\[[\da-f:.]+\])(:\d+)?(?=\/|$)/i; // of a target that is a whole URL
 // Routers and `new URL` disagree on a dot segment, a backslash, a "#", a bad escape, or not one slash in front.
@@ -11,17 +10,29 @@ const AMBIGUOUS_PATH = /(\/|%2f)(\.|%2e){1,2}(\/|%2f|$)|[\\#]|%(?![\da-f]{2})|^\
 export const PRIVATE =
   /^(127\.|10\.|192\.168\.|169\.254\.|172\.(1[6-9]|2\d|3[01])\.|100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7])\.|::1$|f[c-e])/;
 
+const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/;
+
+/** Returns the canonical form of an IPv6 address, or "" for another text. */
+function ipv6Of(text: string): string {
+  const address = text.split("%")[0];
+  try {
+    return /^[\da-f]*:[\da-f]*:[\da-f:.]*$/i.test(address) ? new URL(`http://[${address}]`).hostname.slice(1, -1) : "";
+  } catch {
+    return "";
+  }
+}
+
 export function hostOf(text: string): string {
-  const host = text.startsWith("[") ? text.slice(1).split("]")[0] : isIPv6(text) ? text : text.split(":")[0];
+  const host = text.startsWith("[") ? text.slice(1).split("]")[0] : ipv6Of(text) ? text : text.split(":")[0];
   return host.toLowerCase().replace(/\.$/, "");
 }
 
 /** Returns "" for a text that is no address. */
 export function addressOf(text: string): string {
   const address = hostOf(text).split("%")[0];
-  const version = isIP(address);
-  if (version !== 6) return version ? address : "";
-  return new SocketAddress({ address, family: "ipv6" }).address.replace(/^::ffff:(?=\d+\.)/, "");
+  if (IPV4.test(address)) return address;
+  return ipv6Of(address).replace(/^::ffff:(\w+):(\w+)$/, (_, ...halves) =>
+    halves.slice(0, 2).flatMap((half) => [parseInt(half, 16) >> 8, parseInt(half, 16) & 255]).join("."));
 }
 
 /** Returns an IPv4 address, or the /64 of an IPv6 address, since one client has all of that. */
@@ -31,6 +42,9 @@ export function networkOf(address: string): string {
   const groups = [...head, ...Array<string>(Math.max(8 - head.length - tail.length, 0)).fill(""), ...tail];
   return groups.slice(0, 4).map((group) => group.padStart(4, "0")).join(":");
 }
+
+const unescape = (raw: string) => raw.replace(/(%[\da-f]{2})+/gi, (escapes) =>
+  textOf(Uint8Array.from(escapes.slice(1).split("%"), (digits) => parseInt(digits, 16))));
 
 /** Returns the decoded path of a request's target, or "" if it is ambiguous. */
 export function pathOf(target: string): string {

@@ -1,5 +1,5 @@
-import { createHash } from "node:crypto";
 import { BadRequest } from "./errors.js";
+import { sha256 } from "./sha256.js";
 import type { Json } from "./verdict.js";
 
 const MAX_VALUE = 2048; // bytes of an attribute or a key
@@ -51,8 +51,11 @@ export function toText(name: string, value: Value): string {
   return String(value).replace(/\p{Surrogate}/gu, "\ufffd");
 }
 
-const digest = (data: string | Buffer) => `sha256:${createHash("sha256").update(data).digest("hex")}`;
-const fits = (text: string, most = MAX_VALUE) => Buffer.byteLength(text) <= most;
+const SLASH = 0x2f;
+export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
+export const textOf = (bytes: Uint8Array): string => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+const digest = (data: string | Uint8Array) => `sha256:${sha256(typeof data === "string" ? bytesOf(data) : data)}`;
+const fits = (text: string, most = MAX_VALUE) => 3 * text.length <= most || bytesOf(text).length <= most;
 
 /** Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply. */
 function shortPath(path: string): string {
@@ -60,18 +63,18 @@ function shortPath(path: string): string {
     path = path.split("/").map((part) => (fits(part, most) ? part : digest(part))).join("/");
     if (fits(path)) return path;
   }
-  const raw = Buffer.from(path);
+  const raw = bytesOf(path);
   const half = (MAX_VALUE - DIGEST_SIZE) >> 1;
-  const [head, tail] = [raw.lastIndexOf("/", half - 1) + 1, raw.indexOf("/", -half)];
-  return `${raw.subarray(0, head)}${digest(raw.subarray(head, tail))}${raw.subarray(tail)}`;
+  const [head, tail] = [raw.lastIndexOf(SLASH, half - 1) + 1, raw.indexOf(SLASH, -half)];
+  return textOf(raw.subarray(0, head)) + digest(raw.subarray(head, tail)) + textOf(raw.subarray(tail));
 }
 
 /** Returns the start and the end of a hashed value, which nodes compare with globs. */
 function ends(text: string): string {
-  const raw = Buffer.from(text);
+  const raw = bytesOf(text);
   const half = (MAX_VALUE - 1) >> 1;
-  const seam = raw.subarray(half, -half).includes("/") ? "/" : "?";
-  return `${raw.subarray(0, half)}${seam}${raw.subarray(-half)}`.replaceAll("\ufffd", "");
+  const seam = raw.subarray(half, -half).includes(SLASH) ? "/" : "?";
+  return (textOf(raw.subarray(0, half)) + seam + textOf(raw.subarray(-half))).replaceAll("\ufffd", "");
 }
 
 /** Refuses a promise, a Map and the like: they have no entries, so no policy would apply. */
@@ -95,7 +98,7 @@ function encodeAttributes(attributes: Attributes): Json {
 }
 
 export function encode(domain: string, subject: Subject, hits = 1, flags: Json = {}): string {
-  if (!Number.isInteger(hits) || hits < 1 || hits > MAX_HITS) { // a node would read 0 as 1
+  if (!Number.isInteger(hits) || hits < 1 || hits > MAX_HITS) { // a node would read 0 as 1; the flag free means 0
     throw new BadRequest(`hits is ${hits}: give a whole number from 1 to ${MAX_HITS}`);
   }
   if (!(subject instanceof Limit)) {

@@ -1,4 +1,4 @@
-import type { Client } from "./client.js";
+import type { BaseClient } from "./client.js";
 import { CUT_OFF } from "./cluster.js";
 import { messageOf, Unavailable, WeirError } from "./errors.js";
 import { Limit, MAX_HITS } from "./request.js";
@@ -19,12 +19,12 @@ export class RateLimitStore {
   private windowMs = 60_000;
 
   /** Give each limiter its own prefix. */
-  constructor(private readonly client: Client, { prefix = "rl:" }: { prefix?: string } = {}) {
+  constructor(private readonly client: BaseClient, { prefix = "rl:" }: { prefix?: string } = {}) {
     this.prefix = prefix;
   }
 
   init({ windowMs }: { windowMs: number }): void {
-    this.windowMs = windowMs;
+    this.windowMs = Math.ceil(windowMs);
   }
 
   async increment(key: string): Promise<Count> {

@@ -19,7 +19,9 @@ export interface Server {
 }
 
 /** Starts `weir serve` on free ports, and waits until it is ready. It ignores the WEIR_ variables of this process. */
-export async function serve({ policies, binary = "weir", args = [] }: ServeOptions = {}): Promise<Server> {
+export async function serve(options: ServeOptions | string = {}): Promise<Server> {
+  const { policies, binary = "weir", args = [] }: ServeOptions =
+    typeof options === "string" ? { policies: options } : options;
   const ports = ["grpc", "http", "peer", "gossip"].map((name) => `--${name}-addr=127.0.0.1:0`);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("WEIR_")));
   const child = spawn(binary, ["serve", ...ports, ...(policies ? ["--policies", policies] : []), ...args], { env });

@@ -1,8 +1,8 @@
 """Client for the weir rate limiter. The modules asgi, wsgi, fastapi, flask and django have its middleware."""
 
+from ._admission import Admission
 from ._client import AsyncClient, AsyncReservation, Client, Reservation
 from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
-from ._gate import Admission
 from ._request import Attributes, Limit, Request
 from ._verdict import LimitStatus, Usage, UsageRow, Verdict
 

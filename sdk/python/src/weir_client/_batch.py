@@ -29,14 +29,22 @@ def read_item(item: Json, repeatable: bool) -> Result:
 
 
 async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bool, deadline: float = 0,
-                 together: bool = False) -> list[Result]:
-    """Sends checks in one call."""
+                 together: bool = False, abandon: Callable[[Verdict], Job] | None = None) -> list[Result]:
+    """Sends checks in one call. abandon gets the reservations of an answer that comes too late."""
+
+    async def late(data: Json) -> None:
+        verdicts = [read_verdict(item) for item in data.get("responses", (data,)) if item.get("reservation")]
+        if abandon and (not together or len(verdicts) == len(checks)):
+            for verdict in verdicts:
+                await abandon(verdict)
+
     if len(checks) == 1:
         route, body, expect = "POST /v1/check", checks[0], "allowed"
     else:
         route, expect = "POST /v1/check/batch", "responses"
         body = f'{{"together":{to_json(together)},"requests":[{",".join(checks)}]}}'
-    data = await cluster.call(io, Call(route, body, body if repeatable else None, expect), deadline)
+    call = Call(route, body, body, expect) if repeatable else Call(route, body, None, expect, late=late)
+    data = await cluster.call(io, call, deadline)
     items = data.get("responses", (data,))
     if len(items) != len(checks):
         raise UnknownOutcome(f"got {len(items)} verdicts for {len(checks)} checks")
@@ -73,7 +81,7 @@ class Batcher:
             return result
         # One malformed check can make a node refuse the whole batch, which then has had no effect.
         if isinstance(result, BadRequest) and str(result).startswith("requests["):
-            [result] = await decide(self.cluster, self.io, [check], repeatable, batch.deadline)
+            [result] = await decide(self.cluster, self.io, [check], repeatable, batch.deadline, abandon=self.abandon)
             if isinstance(result, Verdict):
                 return result
         raise type(result)(*result.args)  # each caller gets its own traceback
@@ -134,7 +142,8 @@ class Batcher:
                     if self.open.get(batch.repeatable) is batch:
                         del self.open[batch.repeatable]
             batch.deadline = time.monotonic() + self.cluster.timeout  # a busy event loop must not use up the time
-            batch.results = await decide(self.cluster, self.io, batch.checks, batch.repeatable, batch.deadline)
+            batch.results = await decide(self.cluster, self.io, batch.checks, batch.repeatable, batch.deadline,
+                                         abandon=self.abandon)
         except WeirError as error:
             batch.results = [error] * len(batch.checks)
         finally:

@@ -4,13 +4,16 @@ import contextlib
 import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from os import PathLike
 from typing import Self
 
+from ._account import Account
 from ._cluster import Cluster
-from ._core import Core, Costs, settlement
+from ._core import Core, Cost, Costs, settlement
 from ._errors import ErrorLog, WeirError
 from ._http import Node
 from ._io import run
+from ._key import KeyFile, KeyFunction, checked
 from ._request import Limit, Request, Subject, Value
 from ._verdict import LimitStatus, Usage, Verdict
 
@@ -18,14 +21,18 @@ from ._verdict import LimitStatus, Usage, Verdict
 class AsyncReservation:
     """Reservation for asyncio."""
 
-    def __init__(self, core: Core, verdict: Verdict) -> None:
+    def __init__(self, core: Core, verdict: Verdict, subject: Subject | None = None, hits: int = 1) -> None:
         self.verdict, self._core, self._sent = verdict, core, False
+        unanswered = verdict.degraded_reason == "no_answer"
+        self._owed = Account(core, verdict, subject, hits) if unanswered and subject is not None else None
 
-    async def settle(self, hits: int | None = None, *, costs: Costs | None = None) -> list[LimitStatus]:
+    async def settle(self, hits: Cost | None = None, *, costs: Costs | None = None) -> list[LimitStatus]:
         try:
             cost, repeat = settlement(hits, costs), self._sent
             self._sent = True
-            return await self._core.settle(self.verdict, cost, time.monotonic(), repeat)
+            if self._owed and not repeat:
+                await self._owed.settle_soon(cost)
+            return await self._core.settle(self.verdict.reservation, cost, time.monotonic(), repeat)
         finally:
             await self._core.finish(self.verdict)
 
@@ -36,11 +43,14 @@ class AsyncReservation:
 class Reservation:
     """Hits that were taken as an estimate. They stay taken unless the reservation is settled."""
 
-    def __init__(self, core: Core, verdict: Verdict) -> None:
-        self.verdict, self._inner = verdict, AsyncReservation(core, verdict)
+    def __init__(self, core: Core, verdict: Verdict, subject: Subject | None = None, hits: int = 1) -> None:
+        self.verdict, self._inner = verdict, AsyncReservation(core, verdict, subject, hits)
 
-    def settle(self, hits: int | None = None, *, costs: Costs | None = None) -> list[LimitStatus]:
-        """Sets the real cost, releases permits and returns what is left. It is retried for 15 s and counts once."""
+    def settle(self, hits: Cost | None = None, *, costs: Costs | None = None) -> list[LimitStatus]:
+        """Sets the real cost, releases permits and returns what is left. It is retried for 15 s and counts once.
+
+        If no node has answered the reservation, the cost is counted in the background and nothing is returned.
+        """
         return run(self._inner.settle(hits, costs=costs))
 
     def cancel(self) -> list[LimitStatus]:
@@ -50,21 +60,29 @@ class Reservation:
 
 class BaseClient:
     def __init__(self, nodes: str | Sequence[str], *, domain: str, timeout: float = 1.0, fail_open: bool = True,
-                 key: str | None = None, tls: ssl.SSLContext | None = None, plaintext_key: bool = False,
+                 key: str | KeyFunction | None = None, key_file: str | PathLike[str] | None = None,
+                 tls: ssl.SSLContext | None = None, plaintext_key: bool = False,
                  on_error: Callable[[WeirError], None] | None = None) -> None:
         """Makes a client, which connects at its first call.
 
         nodes          URLs of the nodes' HTTP ports, as a list or separated by commas
         timeout        seconds for a verdict, over all nodes
         fail_open      whether a check is allowed if no node answers or the key is refused
-        key, tls       an API key; the authorities of the nodes, and perhaps a client certificate
+        key            an API key or a token, or a function that returns it for each call
+        key_file       a file with the key, which is read again once a second
+        tls            the authorities of the nodes, and perhaps a client certificate
         plaintext_key  allows sending the key beyond loopback without TLS
         on_error       gets the errors that are not raised; by default they go to the logger "weir"
         """
         urls = nodes.split(",") if isinstance(nodes, str) else nodes
         if not urls or not domain or not timeout > 0:
             raise ValueError("weir: give nodes, a domain and a positive timeout")
-        cluster = Cluster([Node(url.strip(), (key or "").strip(), tls, plaintext_key) for url in urls], timeout)
+        if key and key_file:
+            raise ValueError("weir: give only one of key and key_file")
+        source: str | KeyFunction = key if callable(key) else checked(key or "")
+        if key_file:
+            source = KeyFile(key_file)
+        cluster = Cluster([Node(url.strip(), bool(source), tls, plaintext_key) for url in urls], timeout, source)
         self._core = Core(cluster, isinstance(self, Client), domain, fail_open, on_error or ErrorLog())
 
 
@@ -89,7 +107,7 @@ class Client(BaseClient):
 
     def reserve(self, subject: Subject, hits: int = 1) -> Reservation:
         """Takes an estimated cost, or raises Denied."""
-        return Reservation(self._core, run(self._core.acquire(subject, hits, True)))
+        return Reservation(self._core, run(self._core.acquire(subject, hits, True)), subject, hits)
 
     @contextlib.contextmanager
     def permit(self, subject: Subject, hits: int = 1) -> Iterator[Verdict]:
@@ -143,7 +161,7 @@ class AsyncClient(BaseClient):
         return await self._core.batch(requests, together)
 
     async def reserve(self, subject: Subject, hits: int = 1) -> AsyncReservation:
-        return AsyncReservation(self._core, await self._core.acquire(subject, hits, True))
+        return AsyncReservation(self._core, await self._core.acquire(subject, hits, True), subject, hits)
 
     @contextlib.asynccontextmanager
     async def permit(self, subject: Subject, hits: int = 1) -> AsyncIterator[Verdict]:

@@ -1,18 +1,24 @@
 """Fail-over between nodes, back-off under overload, and retries."""
 
+import contextlib
 import json
 import random
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
 from ._http import Answer, Node
-from ._io import IO
+from ._io import IO, MAX_WATCHES, Connection, Job
+from ._key import KeyFunction, present
 from ._verdict import Json
 
 PAUSE = 0.1  # mean seconds for which an overloaded node gets no call
-MAX_TIMEOUTS = 3  # in a row, after which a node gets only one call a second
+MAX_TIMEOUTS = 3  # in a row, after which a node is skipped for a second even if it answers probes
+MAX_PROBES = 30  # after which calls try the node again
+LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
+PROBE = "GET /healthz"
 OVERLOADED = "overloaded: "  # begins the message of a call that was refused and had no effect
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
 
@@ -24,6 +30,7 @@ class Call:
     again: str | None  # the body once the call may have arrived; None if it is not safe to repeat
     expect: str = ""  # a field that the answer must have
     sent: bool = False
+    late: Callable[[Json], Job] | None = None  # gets an answer that comes after the call has timed out
 
 
 def read(answer: Answer, expect: str) -> Json:
@@ -42,18 +49,24 @@ def read(answer: Answer, expect: str) -> Json:
     raise OSError(f"status {answer.status}, and the answer is not a node's")
 
 
+async def await_late(connection: Connection, expect: str, late: Callable[[Json], Job]) -> None:
+    with contextlib.suppress(OSError, WeirError), contextlib.closing(connection):
+        await late(read(await connection.receive(time.monotonic() + LATE_TIME), expect))
+
+
 class Cluster:
     """The nodes of a client. Threads share it without a lock: a lost update costs one more attempt."""
 
-    def __init__(self, nodes: list[Node], timeout: float) -> None:
+    def __init__(self, nodes: list[Node], timeout: float, key: str | KeyFunction) -> None:
         self.nodes, self.timeout = nodes, timeout  # the preferred node is the first
-        self.next_detour = 0.0
+        self.key, self.next_detour = key, 0.0
 
     def demote(self, node: Node) -> None:
         self.nodes = sorted(self.nodes, key=lambda other: other is node)
 
     async def call(self, io: IO, call: Call, deadline: float = 0) -> Json:
         """Tries each node once."""
+        key = await present(self.key)
         deadline = deadline or time.monotonic() + self.timeout
         nodes, failures = self.nodes, []
         for node in nodes:
@@ -62,11 +75,13 @@ class Cluster:
                 continue
             sent_before = call.sent
             try:
-                return await self.attempt(io, node, call, deadline, node is nodes[-1])
+                return await self.attempt(io, node, call, key, deadline, node is nodes[-1])
             except OSError as error:
                 failures.append(f"{node.url}: {str(error) or 'timed out'}")
                 node.timeouts = node.timeouts + 1 if isinstance(error, TimeoutError) else 0
                 self.demote(node)
+                if node.timeouts:
+                    self.suspect(io, node)
                 if str(error).startswith(OVERLOADED):
                     call.sent = sent_before
                     if not self.back_off(node):  # only one call moves on, so that the load does not multiply
@@ -90,15 +105,40 @@ class Cluster:
     async def ready(self, io: IO, node: Node, deadline: float) -> bool:
         now = time.monotonic()
         pause = node.paused_until - now
-        if now >= deadline or pause > (deadline - now) / 2:
+        if now >= deadline or pause > (deadline - now) / 2 or now < node.skipped_until:
             return False
-        if node.timeouts >= MAX_TIMEOUTS:
-            if now < node.next_probe:
-                return False
-            node.next_probe = now + 1
         if pause > 0:
             await io.sleep(pause + random.uniform(0, PAUSE / 4))
         return True
+
+    def suspect(self, io: IO, node: Node) -> None:
+        """Starts a probe of a node that has timed out, unless one is running."""
+        now = time.monotonic()
+        if node.timeouts >= MAX_TIMEOUTS:
+            node.skipped_until = max(node.skipped_until, now + 1)
+        if now >= node.probed_until:
+            node.probed_until = now + 1
+            io.watch(self.probe(io, node))
+
+    async def probe(self, io: IO, node: Node) -> None:
+        """Keeps calls away from a node from the first probe that it does not answer until the first that it does."""
+        silent = False
+        try:
+            for _ in range(MAX_PROBES):
+                deadline = time.monotonic() + (max(self.timeout, 1) if silent else self.timeout / 2)
+                node.probed_until = deadline + 1
+                if silent:
+                    node.skipped_until = node.probed_until
+                with contextlib.suppress(TimeoutError):
+                    await self.attempt(io, node, Call(PROBE, "", ""), "", deadline, True)
+                    break
+                silent = True
+        except (OSError, WeirError):
+            pass  # the node no longer makes calls wait
+        finally:
+            node.probed_until = 0
+            if silent:
+                node.skipped_until = 0
 
     def back_off(self, node: Node) -> bool:
         """Starts a pause of the node, and reports False if one is running."""
@@ -108,22 +148,26 @@ class Cluster:
         node.paused_until = now + PAUSE * random.uniform(0.5, 1.5)
         return True
 
-    async def attempt(self, io: IO, node: Node, call: Call, deadline: float, last: bool) -> Json:
+    async def attempt(self, io: IO, node: Node, call: Call, key: str, deadline: float, last: bool) -> Json:
         patience = deadline if last else deadline - (deadline - time.monotonic()) * 0.4
         kept = io.take(node)
         connection = kept or await io.connect(node, patience)
-        message = node.message(call.route, call.again if call.sent and call.again else call.body)
+        message = node.message(call.route, call.again if call.sent and call.again else call.body, key)
         call.sent = True
         try:
             answer = await connection.exchange(message, deadline if call.again is None else patience)
         except BaseException as error:
-            connection.close()
+            if call.late and isinstance(error, TimeoutError) and len(io.watches) < MAX_WATCHES:
+                io.watch(await_late(connection, call.expect, call.late))
+            else:
+                connection.close()
             io.disconnect(node)  # its other connections are probably broken too
             if kept and call.again is not None and isinstance(error, ConnectionError):
-                return await self.attempt(io, node, call, deadline, last)
+                return await self.attempt(io, node, call, key, deadline, last)
             raise
         io.keep(node, connection, answer.reusable)
-        node.timeouts = 0
+        if call.route != PROBE:
+            node.timeouts = 0
         data = read(answer, call.expect)
         for item in data.get("responses", (data,)):
             if "error" in item and item["error"]["message"].startswith(OVERLOADED):

@@ -1,31 +1,38 @@
 """The calls of both clients."""
 
 import asyncio
+import math
 import os
+import re
 import time
 from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
 from urllib.parse import urlencode
 
 from ._batch import Batcher, Result, decide
 from ._cluster import Call, Cluster
 from ._errors import BadRequest, Denied, Refused, Unavailable, WeirError
-from ._io import IO, Blocking, Looping
+from ._io import IO, Blocking, Job, Looping
 from ._request import Request, Subject, encode, to_json
 from ._verdict import Json, LimitStatus, Usage, UsageRow, Verdict, read_verdict
 
 FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
-MAX_JOBS = 10_000  # in the background; further callers wait for their own
+MAX_JOBS = 10_000  # in the background; further ones are not retried
+COST = re.compile(r"([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?")
 
-Costs = Mapping[str, float]
+Cost = float | Decimal | str
+Costs = Mapping[str, Cost]
 
 
-def cost_number(cost: float) -> float:
+def cost_number(cost: Cost) -> float:
+    if isinstance(cost, (Decimal, str)) and COST.fullmatch(str(cost)):
+        cost = float(cost)
     if not isinstance(cost, (int, float)) or not 0 <= cost < 2**63:
-        raise BadRequest(f"a cost is {cost!r:.40}: give an int or a float that is not negative")
-    return int(cost) if cost == int(cost) else cost  # nodes do not read 40.0 as a whole number
+        raise BadRequest(f"a cost is {cost!r:.40}: give a number that is not negative")
+    return int(cost) if cost == int(cost) else cost  # older nodes do not read 40.0 as a whole number
 
 
-def settlement(hits: int | None, costs: Costs | None) -> Json:
+def settlement(hits: Cost | None, costs: Costs | None) -> Json:
     body: Json = {} if hits is None else {"hits": cost_number(hits)}
     if costs:
         body["costs"] = {name: cost_number(cost) for name, cost in costs.items()}
@@ -41,6 +48,8 @@ class Core:
         self.fail_open, self.report = fail_open, report
         self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
         self.unmatched = 0
+        self.places: dict[str, int] = {}  # how many limiters were made at each place in the code
+        self.serving = False  # whether one of them has had a request
 
     def batcher(self) -> Batcher:
         """Returns the state of this process and event loop. A forked child must not use its parent's."""
@@ -87,6 +96,20 @@ class Core:
             return [self.no_answer(error)] * len(checks)
         return [self.item(result) for result in results]
 
+    async def together(self, subjects: Sequence[Subject], hits: int, **flags: bool) -> list[Verdict]:
+        """Takes hits of all subjects or of none."""
+        if len(subjects) == 1:
+            return [await self.check(subjects[0], hits, **flags)]
+        checks = [encode(self.domain, subject, hits, flags) for subject in subjects]
+        try:
+            results = await decide(self.cluster, self.io, checks, not flags.get("reserve"), 0, True, self.abandon)
+            for result in results:
+                if isinstance(result, WeirError):
+                    raise result
+        except (Unavailable, Refused) as error:
+            return [self.no_answer(error)] * len(checks)
+        return [self.item(result) for result in results]
+
     def item(self, result: Result) -> Verdict:
         if isinstance(result, BadRequest):  # raising it would lose the verdicts and permits of the other requests
             self.report(result)
@@ -116,17 +139,24 @@ class Core:
         call = Call("POST /v1/check", body, body, "allowed")
         return read_verdict(await self.cluster.persist(self.io, call, time.monotonic()))
 
-    async def settle(self, verdict: Verdict, cost: Json, since: float, repeat: bool = False) -> list[LimitStatus]:
-        if not verdict.reservation:
+    async def settle(self, reservation: str, cost: Json, since: float, repeat: bool = False) -> list[LimitStatus]:
+        if not reservation:
             return []
-        body = {"reservation": verdict.reservation, **cost}
+        body = {"reservation": reservation, **cost}
         call = Call("POST /v1/settle", to_json(body), to_json({**body, "repeat": True}), sent=repeat)
         data = await self.cluster.persist(self.io, call, since)
         return [LimitStatus.from_json(limit) for limit in data.get("limits", ())]
 
+    async def reserve_nothing(self, subject: Subject, hits: int, since: float) -> str:
+        """Returns a reservation for a request that was served without one. It has taken no hits."""
+        flags = {"peek": True, "reserve": True} | ({} if hits else {"free": True})
+        body = encode(self.domain, subject, hits or 1, flags)
+        data = await self.cluster.persist(self.io, Call("POST /v1/check", body, body, "allowed"), since)
+        return read_verdict(data).reservation
+
     async def finish(self, verdict: Verdict, cost: Json | None = None) -> None:
         """Releases permits and settles a cost. It waits for one attempt, and retries go on in the background."""
-        since = time.monotonic()
+        since = self.retries_since()
 
         async def job() -> None:
             try:
@@ -136,12 +166,23 @@ class Core:
                         await self.cluster.persist(self.io, Call("POST /v1/release", body, body), since)
                 finally:
                     if cost:
-                        await self.settle(verdict, cost, since)
+                        await self.settle(verdict.reservation, cost, since)
             except WeirError as error:
                 self.report(type(error)(f"a permit was not released, or a cost not settled: {error}"))
 
         if verdict.permits or cost and verdict.reservation:
-            await (self.io.detach(job(), self.cluster.timeout) if len(self.io.jobs) < MAX_JOBS else job())
+            await self.detach(job(), verdict)
+
+    def retries_since(self) -> float:
+        """Returns the time from which the retries of a new job count. While there are too many jobs, it gets none."""
+        return time.monotonic() if len(self.io.jobs) < MAX_JOBS else -math.inf
+
+    async def detach(self, job: Job, verdict: Verdict) -> None:
+        """Runs a job in the background, and waits for one attempt unless nodes were failing at the verdict."""
+        if len(self.io.jobs) >= MAX_JOBS:
+            return await job
+        failing = verdict.degraded and verdict.degraded_reason not in ("cold", "region")
+        await self.io.detach(job, 0 if failing else self.cluster.timeout)
 
     async def abandon(self, verdict: Verdict) -> None:
         """Gives back what a cancelled caller holds."""

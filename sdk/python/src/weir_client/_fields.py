@@ -9,6 +9,7 @@ from ._verdict import Json, LimitStatus, Verdict
 
 MAX_LIMITS = 8
 MAX_FIELD = 800  # bytes
+UNITS = [(86400, "a", "day"), (3600, "an", "hour"), (60, "a", "minute"), (1, "a", "second")]
 PROBLEM_TYPES = "https://iana.org/assignments/http-problem-types#"
 
 Fields = list[tuple[str, str]]
@@ -53,12 +54,17 @@ def retry_after(verdict: Verdict) -> int:
     return 0 if verdict.allowed or not verdict.policy or verdict.retry_after < 0 else seconds(verdict.retry_after)
 
 
+def quota(s: LimitStatus) -> int:
+    """Returns the hits that come back in a window of whole seconds."""
+    exact = s.limit * (ceil(s.window) / s.window)
+    rounding = exact / (s.window * 1e9)  # the window is rounded to a nanosecond
+    return ceil(exact) if ceil(exact) - exact <= rounding else int(exact)
+
+
 def policy_item(s: LimitStatus) -> str:
     if s.window <= 0:
         return f";q={s.limit}" + (';qu="concurrent-requests"' if s.algorithm == "concurrency" else "")
-    quota = s.limit * (ceil(s.window) / s.window)
-    rounding = quota / (s.window * 1e9)  # the window is rounded to a nanosecond
-    return f";q={ceil(quota) if ceil(quota) - quota <= rounding else int(quota)};w={ceil(s.window)}"
+    return f";q={quota(s)};w={ceil(s.window)}"
 
 
 def next_quota(s: LimitStatus) -> int:
@@ -82,11 +88,21 @@ def limit_item(s: LimitStatus, retry: int) -> str:
     return f";r={left}{time('t', more)};a={left}{time('w', window)}"
 
 
-def fields(verdict: Verdict) -> Fields:
+def unused_name(name: str, lists: str) -> str:
+    plain, number = name.partition("#")[0], 1
+    while f'"{name.lower()}"' in lists.lower():
+        number += 1
+        name = f"{plain}#{number}"
+    return name
+
+
+def fields(verdict: Verdict, beside: str = "") -> Fields:
+    """beside is the value of RateLimit that other limiters give the response. Its names are not used again."""
     if verdict.reason == "unavailable":
         return [("Retry-After", "1")]
     policies, limits, retry = "", "", retry_after(verdict)
     for name, status in named_limits(verdict):
+        name = unused_name(name, beside + limits) if beside else name
         item = f', "{name}"' if policies else f'"{name}"'
         longer = policies + item + policy_item(status), limits + item + limit_item(status, retry)
         if max(map(len, longer)) > MAX_FIELD:
@@ -100,18 +116,36 @@ def fields(verdict: Verdict) -> Fields:
     return found
 
 
-def denial(verdict: Verdict) -> Denial:
+def limit_in_words(s: LimitStatus, requests: bool) -> str:
+    window, count = ceil(s.window), quota(s) if s.window > 0 else s.limit
+    amount = f"{count} request{'' if count == 1 else 's'}" if requests else str(count)
+    if window <= 0:
+        return f"{amount} at once"
+    if s.algorithm == "fixed_window" and 27 * 86400 <= window <= 32 * 86400:
+        return f"{amount} a month"
+    size, article, name = next(unit for unit in UNITS if window % unit[0] == 0)
+    return f"{amount} {article} {name}" if window == size else f"{amount} in {window // size} {name}s"
+
+
+def wait_in_words(wait: int) -> str:
+    size, _, name = next((unit for unit in UNITS if wait >= 2 * unit[0]), UNITS[-1])
+    return f"{ceil(wait / size)} {name}{'' if wait == 1 else 's'}"
+
+
+def denial(verdict: Verdict, requests: bool = False) -> Denial:
+    """requests says that the limit is known to count requests."""
     if verdict.reason in ("malformed", "unavailable"):
         return MALFORMED if verdict.reason == "malformed" else UNAVAILABLE
     own = verdict.response or {}
     if own.get("body"):
         return Denial(own["status"], own["content_type"], own["body"].encode())
-    limit = f'limit "{verdict.limit_name}" of policy "{verdict.policy}"'
     if verdict.limit == 0:
         detail = "requests like this one are not admitted: it will not help to repeat it"
     elif verdict.retry_after < 0:
-        detail = f"{limit} admits {verdict.limit} at once, less than this request needs: it will not help to repeat it"
+        detail = (f"the limit admits {verdict.limit} at once, less than this request needs: "
+                  "it will not help to repeat it")
     else:
-        detail = f"{limit} has no room: try again in {retry_after(verdict)} s"
+        detail = (f"the limit of {limit_in_words(verdict, requests)} is reached: "
+                  f"try again in {wait_in_words(retry_after(verdict))}")
     violated = [name for name, status in named_limits(verdict) if not status.allowed]
     return problem(own.get("status", 429), PROBLEM_TYPES + "quota-exceeded", "Too many requests", detail, violated)

@@ -1,27 +1,30 @@
-"""What the middleware of all frameworks shares: from a request to its verdict, and from a response to its cost."""
+"""What the middleware of all frameworks shares: from a request to its admission."""
 
 import functools
 import inspect
 import ipaddress
-import math
 import re
-from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, Generic, NamedTuple, TypeVar, cast
+import sys
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar
 
-from . import _fields
+from ._admission import Admission, Visit
+from ._batch import decide
 from ._client import BaseClient
-from ._core import Costs, settlement
 from ._errors import BadRequest, WeirError
-from ._request import MAX_HITS, Attributes, Limit, Subject, Value, parse_rate, to_bytes
-from ._verdict import Json, Verdict
+from ._key import resolved
+from ._request import Attributes, Limit, Subject, Value, encode, parse_rate, to_bytes
+from ._verdict import Verdict
 
 R = TypeVar("R")  # a framework's request
-T = TypeVar("T")
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
+Rates = str | Sequence[str]
 
 # Routers disagree on paths with a dot segment, a control character, or no slash in front.
 AMBIGUOUS_PATH = re.compile(r"/\.\.?(/|$)|[\x00-\x1f]|^(?!/|\*$)")
-COST = re.compile(r"[0-9]{1,20}(\.[0-9]{1,20})?")
+MAX_RATES = 8
+MAX_COMPARED = 64  # paths in a minute
 
 
 class Seen(NamedTuple):
@@ -32,6 +35,8 @@ class Seen(NamedTuple):
     path: str
     host: str
     forwarded_for: str
+    root: str = ""  # the prefix of the path that the application's routes do not have
+    doubt: str = ""  # why the path cannot be believed
 
 
 def without_port(text: str) -> str:
@@ -54,14 +59,24 @@ def route_of(handler: object) -> str:
     return f"{getattr(handler, '__module__', '')}.{getattr(handler, '__qualname__', '')}"
 
 
-async def resolved(value: T | Awaitable[T]) -> T:
-    return cast(T, await value if inspect.isawaitable(value) else value)
+def read_rates(rates: Rates) -> dict[int, str]:
+    """Returns rates by their periods."""
+    listed = list(rates) if isinstance(rates, (list, tuple)) else [rates]
+    by_period = {parse_rate(str(rate))[1]: str(rate) for rate in listed}
+    if not 0 < len(by_period) == len(listed) <= MAX_RATES:
+        raise BadRequest(f"give 1 to {MAX_RATES} rates, each with another period")
+    return by_period
+
+
+def policies_of(verdict: Verdict) -> set[str]:
+    return {status.policy for status in (verdict, *verdict.others) if status.policy}
 
 
 class Gate(Generic[R]):
     blocking = True  # whether the framework needs Client or AsyncClient
 
-    def __init__(self, client: BaseClient, rate: str | None = None, *, name: str = "",
+    def __init__(self, client: BaseClient, rate: Rates | Callable[[R], Rates | Awaitable[Rates]] | None = None, *,
+                 name: str = "",
                  key: Callable[[R], Value | Awaitable[Value]] | None = None,
                  attributes: Callable[[R], Attributes | Awaitable[Attributes]] | None = None,
                  hits: Callable[[R], int | Awaitable[int]] | None = None,
@@ -71,6 +86,7 @@ class Gate(Generic[R]):
                  reserve: bool = False) -> None:
         """Limits requests by the policies of the client's domain, or by a rate such as "10/m".
 
+        rate         may also be a list of rates, or a function that returns either
         key, name    with a rate: whom to count, by default the address; routes with the same name share a count
         attributes   with policies: adds to client_ip, method, path and host, or replaces them
         hits         what a request costs, or an estimate of it
@@ -86,29 +102,102 @@ class Gate(Generic[R]):
             raise ValueError("weir: give key and name only with a rate, and attributes only without one")
         if inspect.iscoroutinefunction(counts):
             raise TypeError("weir: counts cannot be async")
-        if rate is not None:
-            parse_rate(rate)
+        if rate is not None and not callable(rate):
+            read_rates(rate)
         self.core, self.rate, self.name, self.key, self.attributes = client._core, rate, name, key, attributes
         self.hits, self.skip, self.denied, self.counts = hits, skip, denied, counts
         self.cost_fields = cost_fields or {}
         self.reserve = bool(reserve or counts or cost_fields)
+        self.takes_costs, self.estimates = reserve, bool(reserve or cost_fields)
+        self.place = self.own_name() if rate and not name else ""
+        self.compared: set[str] = set()
+        self.compared_until = 0.0
+        self.prepare()
 
-    async def admit(self, request: R, seen: Seen, route: str = "") -> "Admission":
+    def prepare(self) -> None:
+        """Does what a framework needs before its first request."""
+
+    def own_name(self) -> str:
+        """Names this limiter after the code that makes it, so that the name is the same in all processes.
+
+        Those that are made once requests are served get no number, since each request may make another.
+        """
+        frame = sys._getframe(2)
+        module = str(frame.f_globals.get("__name__")).replace("__mp_main__", "__main__")
+        place = f"{module}.{frame.f_code.co_qualname}"
+        if self.core.serving:
+            return place
+        alike = f"{place} {'' if callable(self.rate) else self.rate}"
+        earlier = self.core.places.get(alike, 0)
+        self.core.places[alike] = earlier + 1
+        return f"{place}#{earlier}" if earlier else place
+
+    async def admit(self, request: R, visit: Visit, seen: Seen, route: str = "") -> Admission:
+        self.core.serving = True
+        malformed = [Verdict(allowed=False, reason="malformed")]
         if AMBIGUOUS_PATH.search(seen.path):
-            return Admission(self, Verdict(allowed=False, reason="malformed"))
+            return Admission(self, visit, malformed)
+        if seen.doubt and not self.rate:
+            self.core.report(WeirError(seen.doubt))
+            return Admission(self, visit, malformed)
         skip: bool = await resolved(self.skip(request)) if self.skip else False
         if skip:
-            return Admission(self, Verdict(reason="exempt"))
-        subject = await self.subject(request, seen, route)
-        hits: int = await resolved(self.hits(request)) if self.hits else 1
+            return Admission(self, visit, [Verdict(reason="exempt")])
+        subjects = await self.subjects(request, seen, route)
+        cost: int | None = await resolved(self.hits(request)) if self.hits else None
+        hits = 1 if cost is None else cost
         try:
-            verdict = await self.core.check(subject, hits or 1, reserve=self.reserve)
+            verdicts = await self.decide(subjects, hits)
         except BadRequest as error:
             self.core.report(error)
-            verdict = Verdict(allowed=False, reason="malformed")
-        if verdict:
-            await self.core.await_turn(verdict)
-        return Admission(self, verdict)
+            verdicts = malformed
+        if not isinstance(subjects[0], Limit) and verdicts[0].reason in ("ok", "no_policy"):
+            self.compare_paths(subjects[0], seen, verdicts[0])
+        if verdicts[0]:
+            await self.core.await_turn(verdicts[0])
+        return Admission(self, visit, verdicts, subjects, hits)
+
+    async def decide(self, subjects: Sequence[Subject], hits: int) -> list[Verdict]:
+        if hits == 0:
+            try:
+                return await self.core.together(subjects, 1, reserve=self.reserve, free=True)
+            except BadRequest as error:
+                if "is not a field" not in str(error):
+                    raise
+                self.core.report(WeirError("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them"))
+        return await self.core.together(subjects, hits or 1, reserve=self.reserve)
+
+    def counted(self, status: int) -> bool:
+        try:
+            return not self.counts or bool(self.counts(status))
+        except Exception as error:
+            self.core.report(WeirError(f"counts has failed, so the request stays counted: {error!r:.200}"))
+            return True
+
+    def compare_paths(self, attributes: Attributes, seen: Seen, verdict: Verdict) -> None:
+        """Reports a policy that would apply without the path's prefix or its final slash."""
+        path = str(attributes["path"])
+        other = path.removeprefix(seen.root).removesuffix("/") or "/"
+        if other == path or verdict.degraded_reason == "no_answer":
+            return
+        if time.monotonic() >= self.compared_until:
+            self.compared, self.compared_until = set(), time.monotonic() + 60
+        if path in self.compared or len(self.compared) >= MAX_COMPARED:
+            return
+        self.compared.add(path)
+        core = self.core
+
+        async def compare() -> None:
+            try:
+                peek = encode(core.domain, {**attributes, "path": other}, 1, {"peek": True})
+                [would] = await decide(core.cluster, core.io, [peek], True)
+            except WeirError:
+                return  # the checks themselves report that
+            for policy in policies_of(would) - policies_of(verdict) if isinstance(would, Verdict) else ():
+                core.report(WeirError(f"policy {policy} matches {other!r:.200}, and was not applied to {path!r:.200}: "
+                                      "if both have one route, add that path to the policy"))
+
+        core.io.start(compare())
 
     async def own_denial(self, request: R, verdict: Verdict) -> Any:
         """Returns the response of the hook denied, or None if the usual one is due."""
@@ -116,20 +205,26 @@ class Gate(Generic[R]):
             return await resolved(self.denied(request, verdict))
         return None
 
-    async def subject(self, request: R, seen: Seen, route: str) -> Subject:
+    async def subjects(self, request: R, seen: Seen, route: str) -> Sequence[Subject]:
         if self.rate:
+            rates = read_rates(await resolved(self.rate(request)) if callable(self.rate) else self.rate)
             key = to_bytes("the key", await resolved(self.key(request)) if self.key else None)
             if not key:
                 address = self.address(seen)
                 network = address if address.version == 4 else address.exploded[:19]  # one IPv6 client has a /64
                 key = f"\0{network}".encode()  # no header can spell this key
-            return Limit(key if self.name or not route else route.encode() + b" " + key, self.rate, name=self.name)
+            if not self.name:
+                key = (route or self.place).encode() + b" " + key
+            several = self.name and len(rates) > 1
+            return [Limit(key, rate, name=f"{self.name}:{period}ms" if several else self.name)
+                    for period, rate in rates.items()]
         given: Attributes = await resolved(self.attributes(request)) if self.attributes else {}
         own = {name: value for name, value in given.items() if value not in (None, "", b"")}
         if "client_ip" in own:
             seen = seen._replace(address=to_bytes("client_ip", own["client_ip"]).decode("latin-1"), forwarded_for="")
-        return {"method": seen.method.upper(), "path": re.sub("//+", "/", seen.path),
-                "host": without_port(seen.host).lower().removesuffix("."), **own, "client_ip": str(self.address(seen))}
+        host = without_port(seen.host).lower().removesuffix(".")
+        return [{"method": seen.method.upper(), "path": re.sub("//+", "/", seen.path), "host": host, **own,
+                 "client_ip": str(self.address(seen))}]
 
     def address(self, seen: Seen) -> Address:
         address = parse_address(without_port(seen.address)[:64])
@@ -141,39 +236,3 @@ class Gate(Generic[R]):
             self.core.report(WeirError("X-Forwarded-For is ignored, so all clients of the proxy share one limit: "
                                        "make the framework trust your proxy before this middleware runs"))
         return address
-
-
-class Admission:
-    """What a handler knows of its request's limits."""
-
-    def __init__(self, gate: Gate[Any], verdict: Verdict) -> None:
-        self.verdict = verdict
-        self.fields = _fields.fields(verdict)
-        self._gate, self._status = gate, 0
-        self._cost: Json = {}
-        self._open = bool(verdict.permits or verdict.reservation and (verdict.policy or verdict.others))
-
-    def set_cost(self, hits: int | None = None, *, costs: Costs | None = None) -> None:
-        """Sets what the request has cost so far. The last value is settled when the response ends."""
-        if not self._gate.reserve:
-            raise WeirError("set_cost needs the middleware's option reserve=True")
-        self._cost = settlement(hits, costs)
-
-    def _respond(self, status: int, headers: Iterable[tuple[str, str]]) -> None:
-        self._status = status
-        values = {name.lower(): value.strip() for name, value in headers} if self._gate.cost_fields else {}
-        for name, field in self._gate.cost_fields.items():
-            text = values.get(field.lower(), "")
-            if COST.fullmatch(text):
-                cost = min(math.ceil(float(text)), MAX_HITS)
-                (self._cost.setdefault("costs", {}) if name else self._cost)[name or "hits"] = cost
-            elif text:
-                self._gate.core.report(WeirError(f"the response's {field} is not a cost: the estimate stays counted"))
-
-    async def _end(self, failed: bool = False) -> None:
-        """A request without a status stays counted, or a client could avoid the limit by disconnecting."""
-        if self._open:
-            self._open = False
-            status, counts = self._status or (500 if failed else 0), self._gate.counts
-            free = status and counts and not counts(status)
-            await self._gate.core.finish(self.verdict, {"hits": 0} if free else self._cost)

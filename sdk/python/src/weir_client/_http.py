@@ -13,26 +13,24 @@ CHUNK = re.compile(rb"([0-9a-fA-F]{1,8})[^\r]*\r\n")
 class Node:
     """A node's address and health. Times are those of time.monotonic."""
 
-    def __init__(self, url: str, key: str, tls: ssl.SSLContext | None, plaintext_key: bool) -> None:
+    def __init__(self, url: str, has_key: bool, tls: ssl.SSLContext | None, plaintext_key: bool) -> None:
         if not re.fullmatch(r"https?://([\w.-]+|\[[\da-fA-F:.]+\])(:\d+)?/?", url, re.ASCII):
             raise ValueError(f"weir: {url!r} is not the URL of a node: write one as http://127.0.0.1:7072")
         parts = urlsplit(url)
         self.url, self.host = url, parts.hostname or ""
         self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self.port = parts.port or (443 if self.tls else 80)
-        if not re.fullmatch(r"[!-~]*", key):
-            raise ValueError("weir: the key is not one word of ASCII")
-        if key and not (self.tls or plaintext_key or re.fullmatch(r"localhost|::1|127(\.\d+){3}", self.host)):
+        if has_key and not (self.tls or plaintext_key or re.fullmatch(r"localhost|::1|127(\.\d+){3}", self.host)):
             raise ValueError(f"weir: a key is not sent to {url} without TLS: use https://, or set plaintext_key")
         self.fields = f"Host: {parts.netloc}\r\nContent-Type: application/json\r\n"
-        if key:
-            self.fields += f"Authorization: Bearer {key}\r\n"
         self.paused_until = 0.0  # after it has refused a call for overload
         self.timeouts = 0  # in a row
-        self.next_probe = 0.0
+        self.skipped_until = 0.0
+        self.probed_until = 0.0  # a probe renews it, so that it runs out in a forked child
 
-    def message(self, route: str, body: str) -> bytes:
-        return f"{route} HTTP/1.1\r\n{self.fields}Content-Length: {len(body)}\r\n\r\n{body}".encode("ascii")
+    def message(self, route: str, body: str, key: str) -> bytes:
+        fields = f"{self.fields}Authorization: Bearer {key}\r\n" if key else self.fields
+        return f"{route} HTTP/1.1\r\n{fields}Content-Length: {len(body)}\r\n\r\n{body}".encode("ascii")
 
 
 class Answer:

@@ -22,6 +22,7 @@ T = TypeVar("T")
 Job = Coroutine[Any, Any, None]
 
 MAX_IDLE = 64  # connections to one node
+MAX_WATCHES = 256
 IDLE_TIME = 30  # seconds; nodes and load balancers close idle connections later than this
 
 
@@ -49,6 +50,10 @@ class Connection(ABC):
         """Sends a request and reads its answer, or raises OSError."""
 
     @abstractmethod
+    async def receive(self, deadline: float) -> Answer:
+        """Reads the rest of the answer. It can be called again after a TimeoutError."""
+
+    @abstractmethod
     def alive(self) -> bool:
         """Reports whether the node has kept the idle connection open."""
 
@@ -64,6 +69,7 @@ class IO(ABC):
         self.pid = os.getpid()
         self.idle: defaultdict[Node, deque[Connection]] = defaultdict(deque)
         self.jobs: set[Any] = set()
+        self.watches: set[Any] = set()
 
     def take(self, node: Node) -> Connection | None:
         while True:
@@ -98,6 +104,14 @@ class IO(ABC):
     async def detach(self, job: Job, patience: float) -> None:
         """Runs a job in the background, and waits for it at most patience seconds."""
 
+    @abstractmethod
+    def start(self, job: Job) -> None:
+        """Runs a job in the background. Any thread may call it."""
+
+    @abstractmethod
+    def watch(self, job: Job) -> None:
+        """Runs a job that waits for a silent node. Neither close nor the end of the process waits for it."""
+
 
 class Socket(Connection):
     def __init__(self, node: Node, deadline: float) -> None:
@@ -107,13 +121,16 @@ class Socket(Connection):
             self.sock = node.tls.wrap_socket(self.sock, server_hostname=node.host)
 
     async def exchange(self, message: bytes, deadline: float) -> Answer:
-        answer = Answer()
+        self.answer = Answer()
         self.sock.settimeout(time_left(deadline))
         self.sock.sendall(message)
+        return await self.receive(deadline)
+
+    async def receive(self, deadline: float) -> Answer:
         while True:
             self.sock.settimeout(time_left(deadline))
-            if answer.feed(self.sock.recv(65536)):
-                return answer
+            if self.answer.feed(self.sock.recv(65536)):
+                return self.answer
 
     def alive(self) -> bool:
         if not hasattr(select, "poll"):  # Windows; elsewhere select fails for descriptors above 1023
@@ -158,6 +175,22 @@ class Blocking(IO):
         future.add_done_callback(self.jobs.discard)
         futures.wait([future], patience)
 
+    def start(self, job: Job) -> None:
+        run(self.detach(job, 0))
+
+    def watch(self, job: Job) -> None:
+        def work() -> None:
+            try:
+                run(job)
+            finally:
+                self.watches.discard(job)
+
+        self.watches.add(job)
+        try:
+            threading.Thread(target=work, daemon=True).start()
+        except RuntimeError:  # the interpreter is exiting
+            job.close()
+
 
 class Stream(Connection, asyncio.BufferedProtocol):
     transport: asyncio.Transport
@@ -165,7 +198,8 @@ class Stream(Connection, asyncio.BufferedProtocol):
     def __init__(self) -> None:
         self.buffer = memoryview(bytearray(16384))
         self.answer = Answer()
-        self.waiter: asyncio.Future[Answer] | None = None
+        self.outcome: Answer | Exception | None = self.answer  # it is None while an answer is due
+        self.wake: asyncio.Future[None] | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
@@ -175,26 +209,39 @@ class Stream(Connection, asyncio.BufferedProtocol):
 
     def buffer_updated(self, nbytes: int) -> None:
         try:
-            if self.waiter is None or self.waiter.done():
+            if self.outcome is not None:
                 self.close()
             elif self.answer.feed(bytes(self.buffer[:nbytes])):
-                self.waiter.set_result(self.answer)
+                self.outcome = self.answer
+                self.notify()
         except OSError as error:
             self.connection_lost(error)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        if self.waiter and not self.waiter.done():
-            self.waiter.set_exception(exc or ConnectionError("the connection was closed"))
+        self.outcome = self.outcome or exc or ConnectionError("the connection was closed")
+        self.notify()
+
+    def notify(self) -> None:
+        if self.wake and not self.wake.done():
+            self.wake.set_result(None)
 
     async def exchange(self, message: bytes, deadline: float) -> Answer:
-        loop = asyncio.get_running_loop()
-        timer = loop.call_later(time_left(deadline), self.connection_lost, TimeoutError())
-        self.answer, self.waiter = Answer(), loop.create_future()
-        try:
-            self.transport.write(message)
-            return await self.waiter
-        finally:
-            timer.cancel()
+        self.answer, self.outcome = Answer(), None
+        self.transport.write(message)
+        return await self.receive(deadline)
+
+    async def receive(self, deadline: float) -> Answer:
+        if self.outcome is None:
+            loop = asyncio.get_running_loop()
+            timer = loop.call_later(time_left(deadline), self.notify)
+            self.wake = loop.create_future()
+            try:
+                await self.wake
+            finally:
+                timer.cancel()
+        if isinstance(self.outcome, Answer):
+            return self.outcome
+        raise self.outcome or TimeoutError()
 
     def alive(self) -> bool:
         return not self.transport.is_closing()
@@ -223,4 +270,15 @@ class Looping(IO):
         return task
 
     async def detach(self, job: Job, patience: float) -> None:
-        await asyncio.wait([self.spawn(job)], timeout=patience)
+        task = self.spawn(job)
+        if patience > 0:
+            await asyncio.wait([task], timeout=patience)
+
+    def start(self, job: Job) -> None:
+        self.jobs.add(job)  # so that close waits for it from now on
+        self.loop.call_soon_threadsafe(lambda: self.spawn(job).add_done_callback(lambda _: self.jobs.discard(job)))
+
+    def watch(self, job: Job) -> None:
+        task = self.loop.create_task(job)
+        self.watches.add(task)
+        task.add_done_callback(self.watches.discard)

@@ -123,7 +123,7 @@ def encode_attributes(attributes: Attributes) -> dict[str, str]:
 
 
 def encode(domain: str, subject: Subject, hits: int, flags: Json) -> str:
-    if not isinstance(hits, int) or not 1 <= hits <= MAX_HITS:  # a node would read 0 as 1
+    if not isinstance(hits, int) or not 1 <= hits <= MAX_HITS:  # a node would read 0 as 1; the flag free means 0
         raise BadRequest(f"hits is {hits!r:.40}: give a whole number from 1 to {MAX_HITS}")
     body: Json = {"domain": domain, "hits": hits, **flags}
     if isinstance(subject, Limit):

@@ -1,11 +1,13 @@
 """ASGI middleware, for FastAPI, Starlette and others: app.add_middleware(Limiter(client))."""
 
 import copy
+import functools
+import sys
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from typing import Any
 
-from ._fields import denial
-from ._gate import Admission, Gate, Seen
+from ._admission import VISIT, Visit
+from ._gate import Gate, Seen
 
 Scope = MutableMapping[str, Any]
 Message = MutableMapping[str, Any]
@@ -13,11 +15,13 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
+_HEADS = ("http.response.start", "http.response.trailers", "websocket.accept", "websocket.http.response.start")
+
 
 def header(scope: Scope, name: str) -> str:
     """Returns the first value of a request header, as Starlette does, or ""."""
     wanted = name.lower().encode()
-    return next((str(value, "latin-1") for field, value in scope["headers"] if field == wanted), "")
+    return next((str(value, "latin-1") for field, value in scope["headers"] if field.lower() == wanted), "")
 
 
 def _seen(scope: Scope) -> Seen:
@@ -25,7 +29,8 @@ def _seen(scope: Scope) -> Seen:
     if not (path + "/").startswith(root + "/"):  # older servers and routers cut the prefix off
         path = root + path
     address = (scope.get("client") or [""])[0] or ""
-    return Seen(address, scope.get("method", "GET"), path, header(scope, "host"), header(scope, "x-forwarded-for"))
+    return Seen(address, scope.get("method", "GET"), path, header(scope, "host"), header(scope, "x-forwarded-for"),
+                root)
 
 
 def _encoded(fields: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
@@ -43,23 +48,61 @@ def _with_cors(inner: Any, response: App) -> App:
     return response
 
 
-def _watched(send: Send, admission: Admission) -> Send:
+def _watched(send: Send, visit: Visit, ends: bool) -> Send:
     last = "http.response.body"
 
     async def watched(message: Message) -> None:
         nonlocal last
-        if message["type"] in ("http.response.start", "http.response.trailers"):
-            headers = list(message.get("headers", ()))
-            admission._respond(message.get("status", admission._status),
-                               ((str(name, "latin-1"), str(value, "latin-1")) for name, value in headers))
-            message = {**message, "headers": headers + _encoded(admission.fields if "status" in message else ())}
+        if visit.admissions and message["type"] in _HEADS:
+            headers = list(message.get("headers") or ())
+            fields = visit.respond(message.get("status", visit.status),
+                                   ((str(name, "latin-1"), str(value, "latin-1")) for name, value in headers))
+            message = {**message, "headers": headers + _encoded(fields)}
             if message.get("trailers"):
                 last = "http.response.trailers"
-        if message["type"] == last and not (message.get("more_body") or message.get("more_trailers")):
-            await admission._end()  # before the client can send its next request
+        if ends and message["type"] == last and not (message.get("more_body") or message.get("more_trailers")):
+            await visit.end()  # before the client can send its next request
         await send(message)
 
     return watched
+
+
+async def _follow(app: App, scope: Scope, receive: Receive, send: Send) -> None:
+    """Serves a request that has a Visit. The outermost call sees what the client gets, and ends the visit."""
+    if scope["type"] not in ("http", "websocket"):
+        return await app(scope, receive, send)
+    if VISIT in scope:
+        return await app(scope, receive, _watched(send, scope[VISIT], False))
+    visit = scope[VISIT] = Visit(scope.get("method", "GET"))
+    left = failed = False
+
+    async def listen() -> Message:
+        nonlocal left
+        message = await receive()
+        left = left or message["type"].endswith(".disconnect")
+        return message
+
+    try:
+        await app(scope, listen, _watched(send, visit, True))
+    except Exception:
+        failed = not left and scope["type"] == "http"
+        raise
+    finally:
+        scope.pop(VISIT, None)
+        await visit.end(failed)
+
+
+@functools.cache
+def _follow_starlette() -> None:
+    """Puts _follow around Starlette's applications. Neither middleware nor a dependency sees all their responses."""
+    starlette = sys.modules["starlette.applications"].Starlette
+    call = starlette.__call__
+
+    @functools.wraps(call)
+    async def followed(self: Any, scope: Scope, receive: Receive, send: Send) -> None:
+        await _follow(functools.partial(call, self), scope, receive, send)
+
+    starlette.__call__ = followed
 
 
 class Limiter(Gate[Scope]):
@@ -67,10 +110,14 @@ class Limiter(Gate[Scope]):
 
     blocking = False
 
+    def prepare(self) -> None:
+        if "starlette.applications" in sys.modules:
+            _follow_starlette()
+
     def __call__(self, app: App) -> App:
         async def limited(scope: Scope, receive: Receive, send: Send) -> None:
             if scope["type"] in ("http", "websocket"):
-                await self._serve(app, scope, receive, send)
+                await _follow(functools.partial(self._serve, app), scope, receive, send)
             else:
                 await app(scope, receive, send)
 
@@ -78,17 +125,10 @@ class Limiter(Gate[Scope]):
         return limited
 
     async def _serve(self, app: App, scope: Scope, receive: Receive, send: Send) -> None:
-        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, _seen(scope))
-        left = False
-
-        async def listen() -> Message:
-            nonlocal left
-            message = await receive()
-            left = left or message["type"].endswith(".disconnect")
-            return message
+        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, scope[VISIT], _seen(scope))
 
         async def deny(scope: Scope, receive: Receive, send: Send) -> None:
-            status, content_type, body = denial(admission.verdict)
+            status, content_type, body = admission._denial()
             headers = _encoded([("content-type", content_type), ("content-length", str(len(body)))])
             await send({"type": "http.response.start", "status": status, "headers": headers})
             await send({"type": "http.response.body", "body": body})
@@ -97,10 +137,4 @@ class Limiter(Gate[Scope]):
             if scope["type"] == "websocket":
                 return await send({"type": "websocket.close", "code": 1013})  # the server answers 403
             app = _with_cors(app, await self.own_denial(scope, admission.verdict) or deny)
-        try:
-            await app(scope, listen, _watched(send, admission))
-        except Exception:
-            await admission._end(failed=not left and scope["type"] == "http")
-            raise
-        finally:
-            await admission._end()
+        await app(scope, receive, send)

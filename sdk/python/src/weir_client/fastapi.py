@@ -1,32 +1,74 @@
-"""A FastAPI dependency that limits one route: Depends(Limiter(client, "10/m"))."""
+"""A FastAPI dependency that limits each route by itself: Depends(Limiter(client, "10/m"))."""
 
 import json
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
+from typing import Any
 
-from fastapi import HTTPException, Request, Response
+from fastapi import HTTPException, Response
+from fastapi.exceptions import RequestValidationError
+from starlette.exceptions import WebSocketException
+from starlette.requests import HTTPConnection
 
-from ._fields import denial
-from ._gate import Admission, Gate, route_of
-from .asgi import _seen
+from ._admission import VISIT, Admission, Visit
+from ._gate import Gate, route_of
+from .asgi import Scope, _follow_starlette, _seen
 
 
-class Limiter(Gate[Request]):
-    """Yields the request's Admission. A denial is an HTTPException, or the exception that denied returns."""
+def _mounts(routes: Iterable[Any], router: object) -> str | None:
+    """Returns the patterns of the mounts that lead to an application, or None if it is not below these routes."""
+    for route in routes:
+        inner = getattr(route, "routes", None)
+        if inner is not None:
+            below = "" if inner is getattr(router, "routes", None) else _mounts(inner, router)
+            if below is not None:
+                return f"{getattr(route, 'path', None) or getattr(route, 'host', '')}{below}"
+    return None
+
+
+def _route(scope: Scope) -> str:
+    # In recent versions of FastAPI, only this context has the prefixes of the routers that include a route.
+    route = scope.get("fastapi", {}).get("effective_route_context") or scope.get("route")
+    outermost, app = scope.get("router"), scope.get("app")
+    mounts = None if getattr(app, "router", None) is outermost else _mounts(getattr(outermost, "routes", ()), app)
+    methods = ",".join(sorted(getattr(route, "methods", None) or ()))
+    return f"{route_of(scope.get('endpoint'))} {methods} {mounts or ''}{getattr(route, 'path', '')}"
+
+
+class Limiter(Gate[Any]):
+    """Yields the request's Admission. Hooks get the Request or the WebSocket.
+
+    A denial is an HTTPException, or the exception that denied returns. A WebSocket is closed instead.
+    """
 
     blocking = False
 
-    async def __call__(self, request: Request, response: Response) -> AsyncIterator[Admission]:
-        if self.counts or self.cost_fields:
-            raise TypeError("weir: a dependency does not see the response: use set_cost, or weir_client.asgi")
-        admission = await self.admit(request, _seen(request.scope), route_of(request.scope.get("endpoint")))
-        if not admission.verdict:
-            status, _, body = denial(admission.verdict)
-            detail = (admission.verdict.response or {}).get("body") or json.loads(body)["detail"]
-            own = await self.own_denial(request, admission.verdict)
-            raise own or HTTPException(status, detail, dict(admission.fields))
-        for name, value in admission.fields:
-            response.headers.append(name, value)
+    def prepare(self) -> None:
+        _follow_starlette()
+
+    async def __call__(self, request: HTTPConnection, response: Response) -> AsyncIterator[Admission]:
+        followed = VISIT in request.scope  # it is not if this limiter was made during the first request
+        visit = request.scope[VISIT] if followed else Visit(request.scope.get("method", "GET"))
         try:
+            admission = await self.admit(request, visit, _seen(request.scope), _route(request.scope))
+            if not admission.verdict:
+                raise await self._refusal(request, admission)
+            for name, value in () if followed else admission.fields:
+                response.headers.append(name, value)
             yield admission
+        except RequestValidationError:
+            visit.invalid = True
+            raise
         finally:
-            await admission._end()
+            if not followed:
+                await visit.end()
+
+    async def _refusal(self, request: HTTPConnection, admission: Admission) -> Exception:
+        if request.scope["type"] == "websocket":
+            return WebSocketException(1013)  # the server answers 403
+        own: Exception | None = await self.own_denial(request, admission.verdict)
+        if own:
+            return own
+        status, _, body = admission._denial()
+        detail = (admission.verdict.response or {}).get("body") or json.loads(body)["detail"]
+        admission._told = True
+        return HTTPException(status, detail, dict(admission.fields))

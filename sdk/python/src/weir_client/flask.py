@@ -4,65 +4,81 @@ The check runs inside Flask, so it sees the address from ProxyFix, and after_req
 """
 
 import functools
+import threading
 from collections.abc import Callable
 from typing import Any
 
 from flask import Flask, Request, Response, after_this_request, current_app, g, request
 
-from ._fields import denial
-from ._gate import Admission, Gate, route_of
+from ._admission import VISIT, Visit
+from ._gate import Gate, route_of
 from ._io import run
 from .wsgi import _seen
 
+_OWN_VISIT = "weir.flask"  # the key in the environ of the Visit that this module ends
+_following = threading.Lock()
 
-def _respond(admission: Admission, response: Response) -> Response:
-    response.headers.extend(admission.fields)
-    admission._respond(response.status_code, response.headers.items())
-    if admission._open and response.is_streamed and response.status_code < 400:
-        response.direct_passthrough = False  # Werkzeug would skip call_on_close for a file
-        response.call_on_close(lambda: run(admission._end()))
-    else:
-        run(admission._end())
+
+def _respond(visit: Visit, response: Response) -> Response:
+    response.headers.extend(visit.respond(response.status_code, response.headers.items()))
     return response
 
 
 def _tear_down(error: BaseException | None) -> None:
-    if error is not None:  # the response may never be made, or never be closed
-        for admission in request.environ.get("weir.admissions", ()):
-            run(admission._end(failed=True))
+    visit = request.environ.get(_OWN_VISIT)
+    if visit and (error is not None or not visit.status):  # the response may never be made, or never be closed
+        run(visit.end(failed=error is not None))
+
+
+def _follow(app: Flask) -> None:
+    """Ends each visit with the response as it is after the error handlers and the functions of after_request."""
+    finalize = app.finalize_request
+
+    def finalize_and_end(*args: Any, **kwargs: Any) -> Response:
+        response = finalize(*args, **kwargs)
+        if _OWN_VISIT not in request.environ:
+            return response
+        visit: Visit = request.environ[_OWN_VISIT]
+        _respond(visit, response)
+        if visit.open and response.is_streamed and response.status_code < 400:
+            response.direct_passthrough = False  # Werkzeug would skip call_on_close for a file
+            response.call_on_close(lambda: run(visit.end()))
+        else:
+            run(visit.end())
+        return response
+
+    with _following:
+        if __name__ not in app.extensions:
+            app.teardown_request_funcs.setdefault(None, []).append(_tear_down)
+            setattr(app, "finalize_request", finalize_and_end)
+            app.extensions[__name__] = True
 
 
 class Limiter(Gate[Request]):
     """Hooks get Flask's request, and views find their Admission in g.weir."""
 
     def init_app(self, app: Flask) -> None:
-        """Limits all requests of an application."""
+        """Limits all requests of an application, or of a blueprint."""
         app.before_request(self._before)
-        app.teardown_request(_tear_down)
 
     def __call__(self, view: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(view)
         def limited(*args: Any, **kwargs: Any) -> Any:
-            refusal = self._before(route_of(view))
-            if refusal is not None:
-                return refusal
-            try:
-                try:
-                    return current_app.ensure_sync(view)(*args, **kwargs)
-                except Exception as error:  # an error handler may turn it into a status that counts
-                    return current_app.handle_user_exception(error)
-            except BaseException as unhandled:
-                _tear_down(unhandled)
-                raise
+            refusal = self._before(f"{route_of(view)} {current_app.name} {request.endpoint}")
+            return current_app.ensure_sync(view)(*args, **kwargs) if refusal is None else refusal
 
         return limited
 
     def _before(self, route: str = "") -> Any:
-        admission = g.weir = run(self.admit(request, _seen(request.environ), route))
-        request.environ.setdefault("weir.admissions", []).append(admission)
-        after_this_request(functools.partial(_respond, admission))
+        environ = request.environ
+        if __name__ not in current_app.extensions:
+            _follow(getattr(current_app, "_get_current_object")())
+        if _OWN_VISIT not in environ:
+            environ[_OWN_VISIT] = environ[VISIT] = Visit(request.method, environ.get(VISIT))
+            after_this_request(functools.partial(_respond, environ[VISIT]))  # after_request may remove a cost's field
+        admission = g.weir = run(self.admit(request, environ[_OWN_VISIT], _seen(environ), route))
         if admission.verdict:
             return None
         own = run(self.own_denial(request, admission.verdict))
-        status, content_type, body = denial(admission.verdict)
+        status, content_type, body = admission._denial()
         return Response(body, status, content_type=content_type) if own is None else own

@@ -5,26 +5,33 @@ from http.client import responses
 from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
-from ._fields import Fields, denial
-from ._gate import Admission, Gate, Seen
+from ._admission import VISIT, Visit
+from ._fields import Fields
+from ._gate import Gate, Seen
 from ._io import run
 
+# With this header, gunicorn lets a client put a prefix before any path, and so avoid the path's policies.
+_SCRIPT_NAME = ("requests with the header SCRIPT_NAME get 400, since a client can send it to avoid a policy: "
+                "remove it from your proxy, and set the variable SCRIPT_NAME for the server instead")
 
-def _seen(environ: WSGIEnvironment, path: str | None = None) -> Seen:
+
+def _decoded(raw: str) -> str:
+    return raw.encode("latin-1", "replace").decode(errors="replace")
+
+
+def _seen(environ: WSGIEnvironment, path: str | None = None, root: str = "") -> Seen:
     if path is None:
-        raw = environ.get("SCRIPT_NAME", "") + environ.get("PATH_INFO", "") or "/"
-        path = raw.encode("latin-1").decode(errors="replace")
-    if "HTTP_SCRIPT_NAME" in environ:  # with this header, gunicorn lets a client put a prefix before any path
-        path = ""
+        root = _decoded(environ.get("SCRIPT_NAME", ""))
+        path = root + _decoded(environ.get("PATH_INFO", "")) or "/"
     return Seen(environ.get("REMOTE_ADDR") or "", environ["REQUEST_METHOD"], path, environ.get("HTTP_HOST", ""),
-                environ.get("HTTP_X_FORWARDED_FOR", ""))
+                environ.get("HTTP_X_FORWARDED_FOR", ""), root, _SCRIPT_NAME if "HTTP_SCRIPT_NAME" in environ else "")
 
 
 class _Body:
-    """Ends an admission when the server closes the response, which it also does if the client has left."""
+    """Ends a visit when the server closes the response, which it also does if the client has left."""
 
-    def __init__(self, body: Iterable[bytes], admission: Admission) -> None:
-        self.body, self.admission = body, admission
+    def __init__(self, body: Iterable[bytes], visit: Visit) -> None:
+        self.body, self.visit = body, visit
 
     def __iter__(self) -> Iterator[bytes]:
         return iter(self.body)
@@ -34,7 +41,7 @@ class _Body:
             if hasattr(self.body, "close"):
                 self.body.close()
         finally:
-            run(self.admission._end(failed=True))  # without a status by now, the server answers 500
+            run(self.visit.end(failed=True))  # without a status by now, the server answers 500
 
 
 class Limiter(Gate[WSGIEnvironment]):
@@ -42,24 +49,25 @@ class Limiter(Gate[WSGIEnvironment]):
 
     def __call__(self, app: WSGIApplication) -> WSGIApplication:
         def limited(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-            admission = environ["weir"] = run(self.admit(environ, _seen(environ)))
+            visit = environ[VISIT] = Visit(environ["REQUEST_METHOD"], environ.get(VISIT))
+            admission = environ["weir"] = run(self.admit(environ, visit, _seen(environ)))
 
             def start(status: str, headers: Fields, exc_info: Any = None) -> Any:
-                admission._respond(int(status[:3]), headers)
+                visit.respond(int(status[:3]), headers)
                 return start_response(status, [*headers, *admission.fields], exc_info)
 
             answer = app if admission.verdict else run(self.own_denial(environ, admission.verdict))
             if answer is None:
-                status, content_type, text = denial(admission.verdict)
+                status, content_type, text = admission._denial()
                 start(f"{status} {responses.get(status, 'Denied')}",
                       [("Content-Type", content_type), ("Content-Length", str(len(text)))])
                 return [] if environ["REQUEST_METHOD"] == "HEAD" else [text]
             try:
                 body: Iterable[bytes] = answer(environ, start)
             except BaseException:
-                admission._status = 500
-                run(admission._end())
+                visit.status = 500
+                run(visit.end())
                 raise
-            return _Body(body, admission) if admission._open else body
+            return _Body(body, visit) if visit.open else body
 
         return limited

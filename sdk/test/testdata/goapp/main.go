@@ -1,4 +1,5 @@
 // Command goapp is the application of apps.py in Go. Without NODES it has no middleware, and serves weir proxy.
+// With BOOKS it is the shop of shops.py.
 package main
 
 import (
@@ -35,7 +36,10 @@ func serve(w http.ResponseWriter, r *http.Request) {
 
 func main() {
 	var handler http.Handler = http.HandlerFunc(serve)
-	if nodes := os.Getenv("NODES"); nodes != "" {
+	nodes := os.Getenv("NODES")
+	if os.Getenv("BOOKS") != "" {
+		handler = shop(nodes)
+	} else if nodes != "" {
 		weir, err := client.New(strings.Split(nodes, ","), client.WithTimeout(10*time.Second))
 		if err != nil {
 			log.Fatal(err)

@@ -1,0 +1,92 @@
+// What the client knows of a node, however it is reached.
+
+export const TIMED_OUT = new Error("timed out");
+export const LATE_TIME = 600_000; // milliseconds for which a late answer is awaited
+
+export interface Reply {
+  status: number;
+  body: string;
+}
+
+/** One HTTP request to a node. */
+export interface Message {
+  route: string;
+  body: string;
+  key: string;
+  deadline: number;
+  /** It gets an answer that comes after the deadline. */
+  late?: (reply: Reply) => void;
+  /** Whether the process may end while it waits. */
+  background?: boolean;
+}
+
+export interface Link {
+  /** Rejects with TIMED_OUT at the deadline. */
+  exchange(message: Message): Promise<Reply>;
+}
+
+export interface Credentials {
+  /**
+   * An API key or a token, or a function that returns it for each call. It is sent only over TLS or to loopback,
+   * unless plaintextKey is set.
+   */
+  key?: string | (() => string | Promise<string>);
+  plaintextKey?: boolean;
+}
+
+export function checkedKey(key: string): string {
+  if (typeof key !== "string" || key.length > 16 << 10 || !/^[!-~]*$/.test(key.trim())) {
+    throw new TypeError("weir: the key is not one word of ASCII");
+  }
+  return key.trim();
+}
+
+/** Calls a function after some milliseconds. In the background, the timer does not keep the process alive. */
+export function after(time: number, run: () => void, background = false): ReturnType<typeof setTimeout> {
+  const timer = setTimeout(run, Math.max(Math.ceil(time), 1));
+  if (background) timer.unref?.();
+  return timer;
+}
+
+export function sleep(time: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const end = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      if (signal?.aborted) reject(signal.reason);
+      else resolve();
+    };
+    const timer = after(signal?.aborted ? 0 : time, end);
+    signal?.addEventListener("abort", end);
+  });
+}
+
+/** A node's address and health. Times are those of performance.now. */
+export abstract class Node {
+  pausedUntil = 0; // after it has refused a call for overload
+  timeouts = 0; // in a row
+  skippedUntil = 0;
+  probedUntil = 0; // a probe renews it, so that it runs out if the runtime ends the probe
+  protected readonly parts: URL;
+
+  constructor(readonly url: string, { key, plaintextKey }: Credentials) {
+    if (!/^https?:\/\/[^/@?#]+\/?$/.test(url)) {
+      throw new TypeError(`weir: "${url}" is not the URL of a node: write one as http://127.0.0.1:7072`);
+    }
+    this.parts = new URL(url);
+    const safe = this.parts.protocol === "https:" || /^(localhost|\[::1\]|127(\.\d+){3})$/.test(this.parts.hostname);
+    if ((typeof key === "string" ? key.trim() : key) && !safe && !plaintextKey) {
+      throw new TypeError(`weir: a key is not sent to ${url} without TLS: use https://, or set plaintextKey`);
+    }
+  }
+
+  abstract connect(deadline: number, background?: boolean): Promise<Link>;
+
+  /** Returns an idle connection, if there is one. */
+  take(): Link | undefined {
+    return undefined;
+  }
+
+  /** Closes the idle connections. */
+  disconnect(): void {}
+}

@@ -1,0 +1,158 @@
+"""The life of an admission, which all frameworks share. docs/middleware.md has its rules as a table."""
+
+import dataclasses
+import math
+import time
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from . import _fields
+from ._account import NOTHING, Account
+from ._core import COST, Cost, Costs, cost_number, settlement
+from ._errors import WeirError
+from ._request import MAX_HITS, Subject
+from ._verdict import Json, LimitStatus, Verdict
+
+if TYPE_CHECKING:
+    from ._gate import Gate
+
+VISIT = "weir.visit"  # the key of a request's Visit in its scope or environ
+
+
+def merged(verdicts: Sequence[Verdict]) -> Verdict:
+    """Returns the verdict of several rates: the denial that lasts longest, or else the rate with the least room."""
+    if len(verdicts) == 1 or not verdicts[0].policy:
+        return verdicts[0]
+    first, *rest = sorted(verdicts, key=lambda v: (v.allowed, v.retry_after >= 0, -v.retry_after, v.remaining))
+    others: list[LimitStatus] = [*rest]
+    return dataclasses.replace(first, others=others)
+
+
+class Admission:
+    """What a handler knows of its request's limits."""
+
+    def __init__(self, gate: "Gate[Any]", visit: "Visit", verdicts: Sequence[Verdict],
+                 subjects: Sequence[Subject] = (), hits: int = 1) -> None:
+        self.verdict = merged(verdicts)
+        beside = "".join(dict(other.fields).get("RateLimit", "") for other in visit.everyone)
+        self.fields: _fields.Fields = _fields.fields(self.verdict, beside)
+        self._gate, self._visit = gate, visit
+        self._cost: Json = {}
+        self._set_among = 0  # how many admissions the request had when set_cost was last called on this one
+        self._bad_cost = self._told = self._ended = False
+        self._unanswered = self.verdict.degraded_reason == "no_answer"
+        settles = gate.reserve and self.verdict and (self.verdict.policy or self.verdict.others or self._unanswered)
+        self._accounts = [Account(gate.core, *part, hits) for part in zip(verdicts, subjects)] if settles else []
+        visit.admissions.append(self)
+        visit.everyone.append(self)
+
+    def set_cost(self, hits: Cost | None = None, *, costs: Costs | None = None) -> None:
+        """Sets what the request has cost so far. The last value counts, also if it comes after the response.
+
+        It reaches every limiter of the request with reserve=True, except one whose own admission was given a cost.
+        """
+        everyone = self._visit.everyone
+        billed = [a for a in everyone if a._gate.takes_costs and (a is self or a._set_among < len(everyone))]
+        billed = billed or [a for a in (self, *reversed(everyone)) if a._gate.reserve][:1]
+        if not billed:
+            raise WeirError("set_cost needs the middleware's option reserve=True")
+        cost, self._set_among = settlement(hits, costs), len(everyone)
+        for admission in billed:
+            admission._cost = cost
+            for account in admission._due() if admission._ended else ():
+                account.io.start(account.settle(time.monotonic()))
+
+    def _denial(self) -> _fields.Denial:
+        gate = self._gate
+        return _fields.denial(self.verdict, requests=bool(gate.rate) and not gate.hits and not gate.estimates)
+
+    def _read_costs(self, values: dict[str, str]) -> None:
+        for name, field in self._gate.cost_fields.items():
+            text = values.get(field.lower(), "")
+            if COST.fullmatch(text) and float(text) <= MAX_HITS:
+                named: Json = {"costs": {**self._cost.get("costs", {}), name: cost_number(text)}}
+                self._cost = self._cost | (named if name else {"hits": math.ceil(float(text))})
+            elif text:
+                self._bad_cost = True
+                self._gate.core.report(WeirError(
+                    f"the response's {field} is not a cost from 0 to {MAX_HITS}: the estimate stays counted"))
+
+    def _final_cost(self) -> Json:
+        """Returns what the request costs as far as is known now. An empty result leaves the estimate."""
+        gate, visit = self._gate, self._visit
+        # A request without a status stays counted, or a client could avoid the limit by disconnecting.
+        if visit.status and not gate.counted(visit.status):
+            return NOTHING
+        if self._cost or self._bad_cost or self._unanswered or not gate.estimates:
+            return self._cost
+        if visit.handler_skipped():
+            return NOTHING
+        if visit.turned_away():
+            return {"costs": {"*": 0}} | (NOTHING if gate.hits and not gate.counts else {})
+        return {}
+
+    def _due(self) -> list[Account]:
+        cost = self._final_cost() if self._accounts else {}
+        return [account for account in self._accounts if account.want(cost)]
+
+    async def _end(self) -> None:
+        core, first, self._ended = self._gate.core, not self._ended, True
+        due = self._due()
+        try:
+            if first:
+                await core.finish(self.verdict)
+            while due:
+                await core.detach(due.pop().settle(core.retries_since()), self.verdict)
+        finally:
+            for account in due:  # the request's task was cancelled
+                account.io.start(account.settle(time.monotonic()))
+
+
+class Visit:
+    """One request in one framework, and the admissions that its limiters have given it."""
+
+    def __init__(self, method: str, outer: "Visit | None" = None) -> None:
+        self.method = method
+        self.admissions: list[Admission] = []
+        # everyone also has the admissions of the frameworks around and within this one.
+        self.everyone: list[Admission] = outer.everyone if outer else []
+        self.status = 0  # it is 0 while it is not known
+        self.invalid = False  # the framework has rejected the request in place of the handler
+
+    @property
+    def open(self) -> bool:
+        """Whether anything may have to be done when the response ends."""
+        return any(a._accounts or a.verdict.permits for a in self.admissions)
+
+    def handler_skipped(self) -> bool:
+        return self.invalid or not all(a.verdict for a in self.everyone)
+
+    def turned_away(self) -> bool:
+        """Reports whether the response is of the kind that routers and guards send in place of the handler's."""
+        preflight = self.status != 0 and self.method == "OPTIONS"
+        return preflight or self.status // 100 == 4 or self.status in (301, 307, 308)
+
+    def respond(self, status: int, headers: Iterable[tuple[str, str]]) -> _fields.Fields:
+        """Records a response on its way out, and returns the fields that it still lacks. The last status counts."""
+        self.status = status
+        if any(a._gate.cost_fields for a in self.admissions):
+            values = {name.lower(): value.strip() for name, value in headers}
+            for admission in self.admissions:
+                admission._read_costs(values)
+        fields: _fields.Fields = []
+        for admission in self.admissions:
+            if not admission._told:
+                admission._told = True
+                fields = fields + admission.fields if admission.verdict else admission.fields + fields
+        return fields
+
+    async def end(self, failed: bool = False) -> None:
+        """Releases permits and settles costs. It may be called again when more is known."""
+        self.status = self.status or (500 if failed else 0)
+        rest = self.admissions[::-1]
+        try:
+            while rest:
+                await rest.pop()._end()
+        finally:
+            for admission in rest:  # the request's task was cancelled
+                admission._gate.core.io.start(admission._end())
