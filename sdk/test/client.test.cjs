@@ -146,9 +146,10 @@ test("a key is renewed", async () => {
   writeFileSync(keyFile, "expired");
   const clients = [{ key: async () => readFileSync(keyFile, "utf8") }, { keyFile }]
     .map((source) => connect(url, { tls, ...source }));
-  for (const weir of clients) assert.equal((await weir.check(newBudget())).degradedReason, "no_answer");
+  const refused = await Promise.all(clients.map((weir) => weir.check(newBudget())));
+  assert(refused.every((verdict) => verdict.degradedReason === "no_answer"));
   writeFileSync(keyFile, key);
-  for (const weir of clients) await eventually(async () => (await weir.check(newBudget())).reason === "ok");
+  await Promise.all(clients.map((weir) => eventually(async () => (await weir.check(newBudget())).reason === "ok")));
 });
 
 test("limiters without a route count by themselves, in all processes", async () => {
