@@ -4,11 +4,13 @@ import (
 	"context"
 	"net/http"
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/proxy"
 )
 
@@ -75,6 +77,22 @@ func TestCountsByTheResponse(t *testing.T) {
 		}})
 		if err != nil || v.Limit-v.Remaining != cost {
 			t.Errorf("%s: %d of %d are left, %v; want a cost of %d", name, v.Remaining, v.Limit, err, cost)
+		}
+	}
+}
+
+func TestARequestThatReachesNoServiceIsFree(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
+		cfg.Upstream.Host, cfg.CostFields = freeaddr.Free(t), map[string]string{"": "X-Cost"}
+		cfg.Attributes[0] = proxy.Attribute{Name: "api_key", Query: "key"}
+	})
+	first, _ := s.get(t, "/few/a?key=k")
+	for range 2 {
+		got, _ := s.get(t, "/few/a?key=k")
+		left, _, _ := strings.Cut(got.Header.Get("RateLimit"), ";a=")
+		if got.StatusCode != http.StatusBadGateway || left == "" || !strings.HasPrefix(first.Header.Get("RateLimit"), left) {
+			t.Errorf("got %+v after %+v, want 502 and as much left", got, first)
 		}
 	}
 }

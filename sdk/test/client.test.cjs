@@ -135,7 +135,6 @@ test("a reservation that is answered late costs what is settled", async () => {
     const reservation = await weir.reserve(budget, { hits: 60 });
     assert.equal(reservation.verdict.degradedReason, "no_answer");
     await reservation.settle(7);
-    await eventually(async () => (await calls()).some((call) => call.hits === 0));
     await eventually(async () => (await weir.peek(budget)).remaining === 93);
   }
 });

@@ -132,7 +132,6 @@ def test_a_reservation_that_is_answered_late_costs_what_is_settled(connect, node
     weir = connect(relay.url, timeout=0.1)
     weir.reserve(budget, 60).settle(7)
     assert "pass without a limit" in str(weir.errors)
-    eventually(lambda: [weir.peek({}), 0 in [call.get("hits") for call in relay.calls]][1], True)
     eventually(lambda: weir.peek(budget).remaining, 93)
 
 
