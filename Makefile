@@ -136,6 +136,10 @@ drills: ## Faults: total stops, frozen and full disks (as root), failing compile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
+.PHONY: drill-doctor
+drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestDoctor/$(DRILL)' -args -weir='$(CURDIR)/bin/weir' -doctor
+
 .PHONY: drill-keys
 drill-keys: build ## Faults: restart and move KEYS (1000000) keys on three nodes
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(or $(KEYS),1000000)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
@@ -17,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/subsystem/watching"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/policystore"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -72,6 +74,10 @@ func (n *Node) watchingConfig(id string) watching.Config {
 		DataDir: c.DataDir, DataKeys: n.storage.Keys,
 		DecisionLog: c.DecisionLog, DecisionLogAllowed: c.DecisionLogAllowed,
 		Notify: c.Notify, OTLPEndpoint: c.OTLPEndpoint, TraceShare: c.TraceShare, RootCAs: n.security.RootCAs,
+		Settings: c.reported(),
+		Regions: func(ctx context.Context, in *weirv1.ListRegionsRequest) (*weirv1.ListRegionsResponse, error) {
+			return n.regions.Links.ListRegions(ctx, in) // they are attached later
+		},
 	}
 }
 

@@ -62,6 +62,9 @@ func (c *healthcheckCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	} else if ready {
 		s.Printf("ready\n")
+		if detail != "ready" {
+			s.Warn("%s (weir doctor says what to do)", strings.ReplaceAll(detail, "\n", "; "))
+		}
 	}
 	if !ready {
 		if s.JSON {

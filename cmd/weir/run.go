@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/checkcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/clustercmd"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/doctorcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
 	"github.com/weir-io/weir/cmd/weir/internal/recordcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/regioncmd"
@@ -46,6 +47,7 @@ type cli struct {
 	Silence     watchcmd.Silence     `cmd:"" group:"Watch" help:"Suppress an alert's notifications for a time."`
 	Security    securitycmd.Security `cmd:"" group:"Watch" help:"List attacks, and respond to them."`
 	Violations  watchcmd.Violations  `cmd:"" group:"Watch" help:"List or follow who is limited, why and since when."`
+	Doctor      doctorcmd.Doctor     `cmd:"" group:"Operate" set:"timeout=4s" help:"Say what is wrong with the cluster, and what to do."`
 	Policy      policycmd.Policy     `cmd:"" group:"Operate" help:"Validate, apply and read policies."`
 	Clients     recordcmd.Clients    `cmd:"" group:"Operate" help:"Manage client records: tier, access and custom limits."`
 	Lists       recordcmd.Lists      `cmd:"" group:"Operate" help:"Manage block lists, allow lists and lists that policies use."`

@@ -54,3 +54,14 @@ tests:
         expr: count by (domain) (ALERTS{alertname="WeirUnusualTraffic", alertstate="firing"})
         exp_samples: [{labels: '{domain="fivefold"}', value: 1}]
       - {eval_time: 90m, expr: 'count by (domain) (ALERTS{alertname="WeirUnusualTraffic", alertstate="firing"})'}
+
+  - name: an upgrade stays unfinished
+    interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="weir", instance="n1", version="v1.0.0"}', values: 1x365}
+      - {series: 'weir_build_info{job="weir", instance="n2", version="v1.1.0"}', values: 1x365}
+    promql_expr_test:
+      - {eval_time: 5h55m, expr: 'count(ALERTS{alertname="WeirVersionsDiffer", alertstate="firing"})'}
+      - eval_time: 6h2m
+        expr: count(ALERTS{alertname="WeirVersionsDiffer", alertstate="firing"})
+        exp_samples: [{labels: '{}', value: 1}]

@@ -25,6 +25,15 @@ groups:
           description: "If most voters are up, the replicas of its partitions have taken over with their copies of the counts. Find out why it stopped before more nodes do. Without a majority of voters, policies and the partition table cannot change."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnodedown
 
+      - alert: WeirDiskFails
+        expr: weir_disk_writable{job="weir"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} hangs or is full"
+          description: "The node gives up its partitions and does not lead. It returns by itself once its data directory takes writes."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirdiskfails
+
       - alert: WeirNoLeader
         expr: sum by (job) (weir_raft_state{job="weir", state="leader"}) == 0
         for: 30s
@@ -297,6 +306,24 @@ groups:
           summary: "the policy files of {{ $labels.instance }} are not in force"
           description: "Most nodes that follow files must have the same ones. The node's log says what each has."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirpolicyfilesdiffer
+
+      - alert: WeirQuarantined
+        expr: weir_policy_quarantined{job="weir"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot put the newest policies of a domain in force"
+          description: "It decides by an earlier document. The command `weir cluster members` names the domain."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirquarantined
+
+      - alert: WeirVersionsDiffer
+        expr: count by (job) (count by (job, version) (weir_build_info{job="weir"})) > 1
+        for: 6h0m
+        labels: {severity: warning}
+        annotations:
+          summary: "the nodes run {{ $value }} different versions"
+          description: "An upgrade is unfinished. The command `weir cluster members` shows each node's version."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirversionsdiffer
 
       - alert: WeirFeedFails
         expr: min by (job, domain, list) (weir_feed_up{job="weir"}) == 0

@@ -173,6 +173,21 @@ tests:
         expr: count by (instance) (ALERTS{alertname="WeirAuditStopped", alertstate="firing"})
         exp_samples: [{labels: '{instance="n2"}', value: 1}]
 
+  - name: a disk fails, and a document is quarantined
+    interval: 15s
+    input_series:
+      - {series: 'weir_disk_writable{job="weir", instance="n1"}', values: 1x3 0x8}
+      - {series: 'weir_policy_quarantined{job="weir", instance="n2"}', values: 0x3 1x8}
+    promql_expr_test:
+      - {eval_time: 1m45s, expr: 'count by (instance) (ALERTS{alertname="WeirDiskFails", alertstate="firing"})'}
+      - {eval_time: 1m45s, expr: 'count by (instance) (ALERTS{alertname="WeirQuarantined", alertstate="firing"})'}
+      - eval_time: 2m
+        expr: count by (instance) (ALERTS{alertname="WeirDiskFails", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n1"}', value: 1}]
+      - eval_time: 2m
+        expr: count by (instance) (ALERTS{alertname="WeirQuarantined", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n2"}', value: 1}]
+
   - name: certificates end in 7 days and 5 minutes and in 24 hours and 5 minutes, and are replaced
     interval: 1m
     input_series:

@@ -33,8 +33,10 @@ type alertRow struct {
 }
 
 // Advice returns the description in pairs of a text and the command behind it.
-func (a alertRow) Advice() [][]string {
-	return slices.Collect(slices.Chunk(strings.Split(a.GetDescription()+"`", "`"), 2))
+func (a alertRow) Advice() [][]string { return withCommands(a.GetDescription()) }
+
+func withCommands(text string) [][]string {
+	return slices.Collect(slices.Chunk(strings.Split(text+"`", "`"), 2))
 }
 
 var severityTones = map[string]string{"critical": "bad", "warning": "warn", "info": "info"}
@@ -65,19 +67,4 @@ func loadAlerts(ctx context.Context, q *request) (any, error) {
 		}
 	}
 	return v, nil
-}
-
-// overviewAlerts is how many alerts the overview names.
-const overviewAlerts = 3
-
-// firingAlerts are the most severe alerts that fire, and the number of the others.
-type firingAlerts struct {
-	First []alertRow
-	More  int
-}
-
-// firingOf leaves out the alert of attacks if they have a banner of their own.
-func firingOf(r *weirv1.ListAlertsResponse, attacks int) firingAlerts {
-	all := slices.DeleteFunc(alertsIn(r, alert.Firing), func(a alertRow) bool { return attacks > 0 && a.GetName() == "WeirAttack" })
-	return firingAlerts{all[:min(len(all), overviewAlerts)], max(len(all)-overviewAlerts, 0)}
 }

@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/weir-io/weir/internal/frontend/ui/chart"
 	"github.com/weir-io/weir/internal/watch"
@@ -19,6 +20,27 @@ func overviewPages() []*page {
 // overviewRows is the length of the overview's tables.
 const overviewRows = 8
 
+const (
+	// overviewProblems is how many problems the overview shows.
+	overviewProblems = 5
+	// diagnosisTime is how long the overview waits for members, as its other questions do.
+	diagnosisTime = 800 * time.Millisecond
+)
+
+// A problemRow is a problem as weir doctor prints it.
+type problemRow struct{ *weirv1.ClusterProblem }
+
+// Tone returns the class of the severity's colour.
+func (p problemRow) Tone() string { return severityTones[p.GetSeverity()] }
+
+// Steps returns what to do next, in pairs of a text and the command behind it.
+func (p problemRow) Steps() [][]string { return withCommands(p.GetNext()) }
+
+// OfAttack reports whether the page Security has more about the problem.
+func (p problemRow) OfAttack() bool {
+	return p.GetName() == "WeirAttack" || p.GetName() == "WeirSuspicion"
+}
+
 type overview struct {
 	Rates           rates
 	Totals          *counts
@@ -28,8 +50,10 @@ type overview struct {
 	Policies        []*weirv1.PolicyCounts
 	Emergencies     []*weirv1.Emergency
 	Rollouts        []*weirv1.Rollout
-	Alerts          firingAlerts
-	Alarms          int // open incidents that are no remarks
+	Problems        []problemRow
+	MoreProblems    int
+	// Alarms counts the open incidents that are no remarks, unless a problem tells of them.
+	Alarms int
 }
 
 func loadOverview(ctx context.Context, q *request) (any, error) {
@@ -42,23 +66,33 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 		keys          *weirv1.GetTopKeysResponse
 		emergencies   *weirv1.ListEmergenciesResponse
 		rollouts      *weirv1.ListRolloutsResponse
-		alerts        *weirv1.ListAlertsResponse
+		found         *weirv1.DiagnoseResponse
 	)
+	briefly, cancel := context.WithTimeout(ctx, diagnosisTime)
+	defer cancel()
 	q.together(
 		into(ctx, &stats, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: window, Domain: domain, Limit: overviewRows}),
 		into(ctx, &minute, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: watch.Minute.Name, Domain: domain, Limit: 1}),
 		into(ctx, &keys, q.cfg.Watch.GetTopKeys, &weirv1.GetTopKeysRequest{By: "denied", Window: window, Domain: domain, Limit: overviewRows}),
 		into(ctx, &emergencies, q.cfg.Admin.ListEmergencies, &weirv1.ListEmergenciesRequest{}),
 		into(ctx, &rollouts, q.cfg.Admin.ListRollouts, &weirv1.ListRolloutsRequest{}),
-		into(ctx, &alerts, q.cfg.Watch.ListAlerts, &weirv1.ListAlertsRequest{}),
+		into(briefly, &found, q.cfg.Watch.Diagnose, &weirv1.DiagnoseRequest{}),
 	)
 	q.missing(stats.GetMissing())
 	q.missing(keys.GetMissing())
 	q.countedSince(keys.GetSince())
-	alarms := openAlarms(ctx, q, domain)
+	alarms, all := openAlarms(ctx, q, domain), found.GetProblems()
+	var problems []problemRow
+	for _, p := range all[:min(len(all), overviewProblems)] {
+		problems = append(problems, problemRow{p})
+		if (problemRow{p}).OfAttack() {
+			alarms = 0
+		}
+	}
 	return &overview{
 		Rates: ratesOf(minute, q.Now()), Totals: stats.GetTotals(), Checks: rateChart(stats, q.Now()), Latency: latencyChart(stats),
-		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(), Alerts: firingOf(alerts, alarms),
+		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(),
+		Problems: problems, MoreProblems: len(all) - len(problems),
 		Accuracy: stats.GetAccuracy(), Alarms: alarms,
 		Rollouts: slices.DeleteFunc(rollouts.GetRollouts(), func(r *weirv1.Rollout) bool { return r.GetState() != weirv1.Rollout_STATE_RUNNING }),
 	}, nil

@@ -10,11 +10,12 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Register adds weir.v1.Watch, weir.v1.Security and weir.v1.Silences to a gRPC server.
+// Register adds weir.v1.Watch, weir.v1.Security, weir.v1.Silences and weir.v1.Doctor to a gRPC server.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	weirv1.RegisterWatchServer(r, server{s: s})
 	weirv1.RegisterSecurityServer(r, securityServer{s: s})
 	weirv1.RegisterSilencesServer(r, silencesServer{s: s})
+	weirv1.RegisterDoctorServer(r, doctorServer{s: s})
 }
 
 // A server is a Service whose errors are those of gRPC.

@@ -46,6 +46,7 @@ type Config struct {
 	Recorder   *audit.Recorder
 	Alerts     *alert.Alerter // also if watching is off
 	Ledger     *ledger.Ledger // likewise
+	Doctor     DoctorConfig
 }
 
 // maxQuestions is how many questions are answered at a time; others wait. Each holds the answers of all members.
@@ -58,6 +59,7 @@ type Service struct {
 	turns    chan struct{}   // holds an element for each question that is being answered
 	stopping context.Context // ends with EndStreams
 	stop     context.CancelFunc
+	marks    ledgerMarks
 }
 
 // New returns a Service, and has it answer other members.
@@ -65,6 +67,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, turns: make(chan struct{}, maxQuestions)}
 	s.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	s.stopping, s.stop = context.WithCancel(context.Background())
+	reportTopic.Handle(cfg.Members, s.ownReport)
 	forgetTopic.Handle(cfg.Members, s.answerForget)
 	started := timestamppb.New(time.Unix(0, cfg.Clock.Now()).Truncate(time.Second))
 	startTopic.Handle(cfg.Members, func(context.Context, *emptypb.Empty) (*timestamppb.Timestamp, error) { return started, nil })

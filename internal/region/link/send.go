@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
@@ -63,7 +62,7 @@ func (k *link) run(ctx context.Context) {
 		address, began := k.peer.Addresses[attempt%len(k.peer.Addresses)], time.Now()
 		err := k.stream(ctx, address)
 		k.mu.Lock()
-		k.client, k.failure = nil, fmt.Sprintf("%s: %.300s", address, status.Convert(err).Message())
+		k.client, k.failure = nil, peering.Failure(k.peer, address, err)
 		k.sender.Closed(k.of.now())
 		k.mu.Unlock()
 		pause = min(2*pause, longestRetry)

@@ -86,6 +86,5 @@ func (p *Peering) Caller(ctx context.Context) (region string, err error) {
 	if peer := peerWithKey(p.cfg.Store.Regions(), callerKey(ctx)); peer != nil {
 		return peer.GetName(), nil
 	}
-	return "", status.Error(codes.PermissionDenied, "the region that was called does not list the caller as a peer: "+
-		"join them again, or run weir regions remove on both sides")
+	return "", status.Error(codes.PermissionDenied, notListed+": join them again, or run weir regions remove on both sides")
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -52,6 +53,10 @@ type Config struct {
 	TraceShare         float64
 
 	Shed *shed.Counts
+
+	// Settings are those that a bug report may show, and Regions lists the other regions.
+	Settings map[string]string
+	Regions  func(context.Context, *weirv1.ListRegionsRequest) (*weirv1.ListRegionsResponse, error)
 }
 
 // A Watching observes one node.
@@ -107,6 +112,10 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 	w.API = watchapi.New(watchapi.Config{
 		Config: w.partConfig(0), Stats: w.stats, Usage: w.usage, Violations: w.violations, Cost: w.cost,
 		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes, Ledger: w.ledger,
+		Doctor: watchapi.DoctorConfig{
+			Member: m.Cluster, Quorum: w.quorum, Regions: w.cfg.Regions,
+			Version: w.cfg.Version, Settings: w.cfg.Settings, Metrics: w.cfg.Metrics,
+		},
 	})
 	return nil
 }
@@ -122,6 +131,16 @@ func (w *Watching) Reload() error {
 	}
 	w.alerts.SetReceivers(receivers)
 	return nil
+}
+
+// quorum says why there is no leader, or that one more failure would lose the quorum. A node without a table says
+// what it waits for.
+func (w *Watching) quorum() string {
+	c := w.member.Cluster
+	if err := c.Ready(); err != nil && len(c.Table().Members) == 0 {
+		return err.Error()
+	}
+	return c.QuorumWarning()
 }
 
 func (w *Watching) alertMembers() (all []alert.Member) {

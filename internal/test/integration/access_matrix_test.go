@@ -44,19 +44,19 @@ var cells = []struct {
 	{`Health/|/healthz|/readyz|/healthcheck|/openapi.json|/HealthCheck|/LiveCheck`, "open", false},
 	{`v1.Auth/|v1.Peering/|RemoveMember|RotateGossipKeys|ExportSnapshot|AddCounts`, "admin", true},
 	{`v1.Audit/|/v1/audit`, "auditor admin", true},
-	{`DrainMember|/drain|PutSilence|/v1/silences`, "operator admin", true},
+	{`DrainMember|/drain|PutSilence|/v1/silences|GetNodeReport`, "operator admin", true},
 	{`ListMembers|ListRegions|/v1/regions|GetTable|/v1/members|/metrics`, "reader operator admin", true},
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
 	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
 	{`Security/(List|Stream)`, "reader operator admin", false},
 	{`v1.Limiter/|envoy|/v1/(check|settle|release|report|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
-	{`v1.Watch/|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
+	{`v1.Watch/|Diagnose|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
 	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
 		"operator admin", false},
 }
 
 // unnamed are the calls whose requests name no domain. Their answers must leave foreign ones out.
-var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(policies|history|rollouts|emergencies|factors|alerts)$|Reflection|` +
+var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(policies|history|rollouts|emergencies|factors|alerts)$|Reflection|Diagnose|` +
 	`Security/(Apply|Undo|Dismiss)|/v1/incidents/\{id\}|/GetRateLimits|` +
 	`^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 

@@ -63,10 +63,12 @@ type Alerter struct {
 	saving sync.Mutex // guards saved, and orders the writes of file
 	saved  []byte     // the essence of the state in file
 
-	sampling sync.Mutex // guards the next three
+	sampling sync.Mutex // guards the next five
 	history  history
 	sampled  time.Time
 	readings readings
+	fresh    readings // those of readFresh
+	freshAt  time.Time
 
 	mu       sync.Mutex // guards the rest
 	state    *state     // the newest that this node has made or was handed; never nil
@@ -152,6 +154,9 @@ func (a *Alerter) due() bool {
 
 // answer answers a question.
 func (a *Alerter) answer(_ context.Context, q *question) (*answer, error) {
+	if q.Fresh {
+		return &answer{Leads: a.leads(), Readings: a.readFresh()}, nil
+	}
 	out := answer{Leads: a.leads(), Readings: a.read()}
 	a.mu.Lock()
 	out.Silences = a.silences

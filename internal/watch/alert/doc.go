@@ -8,5 +8,7 @@
 // lowest id that answers. Each side of a split network has a judge; when they meet, one takes over what the other
 // has told receivers.
 //
+// [Alerter.Diagnose] evaluates the same rules once, at any node, and says what to do about each problem.
+//
 // An [Alerter] is safe for concurrent use. The date comes from its clock, and the pace of rounds from package time.
 package alert

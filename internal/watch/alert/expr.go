@@ -90,6 +90,11 @@ func (e expr) or(other expr) expr {
 	return e.with(other, func(a, b vector) vector { maps.Copy(b, a); return b })
 }
 
+// count returns the number of series.
+func (e expr) count() expr {
+	return e.then(func(_ *round, v vector) vector { return vector{"": float64(len(v))} })
+}
+
 // fromNow turns Unix times into the seconds until them.
 func (e expr) fromNow() expr {
 	return e.then(func(r *round, v vector) vector {

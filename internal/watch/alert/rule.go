@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -16,12 +17,15 @@ type rule struct {
 	condition      string        // when it fires, in words
 	summary        string        // with the placeholders of [expand]
 	description    string
+	// page is the part of the manual about a rule that has no runbook.
+	page   string
+	remedy remedy
 }
 
 func (r *rule) id() string { return r.name + "/" + r.severity }
 
 func (r *rule) runbook() string {
-	return "https://github.com/weir-io/weir/blob/main/docs/runbooks.md#" + strings.ToLower(r.name)
+	return "https://github.com/weir-io/weir/blob/main/docs/" + cmp.Or(r.page, "runbooks.md#"+strings.ToLower(r.name))
 }
 
 // labelNames returns the labels of the rule's instances. The summary shows all of them.
@@ -47,6 +51,21 @@ const (
 	domain = "domain"
 )
 
+// A remedy is what [Alerter.Diagnose] says of a rule. Its texts have the placeholders of [expand].
+type remedy struct {
+	// cause replaces the summary if that is true only once the alert fires.
+	cause string
+	// effect is what users notice, and next is what the operator does first.
+	effect, next string
+	// atOnce is set if the condition names a cause, which is a problem before its alert fires. Other conditions are
+	// symptoms, or also hold for a moment in a healthy cluster.
+	atOnce bool
+	// explains has the rules whose conditions follow from this one, without the prefix Weir.
+	explains string
+	// detail returns more about the cause of an instance, or "". It may be nil.
+	detail func(r *round, pairs map[string]string) string
+}
+
 // queries are those of all rules, each once.
 var queries = func() (all []query) {
 	for _, r := range rules {
@@ -64,6 +83,7 @@ var (
 	policyVersion   = metric("weir_policy_version")
 	membersUp       = metric("weir_members", "state=up")
 	certificateLeft = metric("weir_certificate_not_after_seconds").min(instance, "use").fromNow()
+	versions        = metric("weir_build_info").sum("version").then(countOldNodes)
 	// Nodes of v0.3.0 report no lifetime, and so have no share.
 	certificateShare = certificateLeft.per(metric("weir_certificate_lifetime_seconds").min(instance, "use"))
 )
@@ -89,6 +109,25 @@ func nodesDown(r *round) vector {
 		v[label(instance, id)] = 0
 	}
 	return v
+}
+
+// countOldNodes adds the nodes that answer and report no version, since they do not know that query.
+func countOldNodes(r *round, v vector) vector {
+	known := 0.0
+	for _, nodes := range v {
+		known += nodes
+	}
+	if old := float64(len(r.readings)) - known; old > 0 {
+		v[label("version", "v0.4.0 or earlier")] = old
+	}
+	return v
+}
+
+func ledgerMarked(r *round) vector {
+	if r.facts.LedgerMarked {
+		return vector{"": 0}
+	}
+	return vector{}
 }
 
 func noLeader(r *round) vector {

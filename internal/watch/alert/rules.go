@@ -19,6 +19,25 @@ var rules = []rule{
 		description: "If most voters are up, the replicas of its partitions have taken over with their copies of the " +
 			"counts. Find out why it stopped before more nodes do. Without a majority of voters, policies and " +
 			"the partition table cannot change.",
+		remedy: remedy{
+			atOnce: true, detail: riskDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow SlowNode",
+			effect: "Replicas decide for its keys while most voters are up. Each further failure may lose counts.",
+			next:   "Read the end of its log and start it again. `weir cluster members` shows when it is back.",
+		},
+	},
+	{
+		name: "WeirDiskFails", severity: critical, hold: minute,
+		when:      metric("weir_disk_writable").min(instance).below(1),
+		promQL:    `weir_disk_writable{job="weir"} == 0`,
+		condition: "a node's disk hangs or is full for 1 min",
+		summary:   "the disk of {{ $labels.instance }} hangs or is full",
+		description: "The node gives up its partitions and does not lead. It returns by itself once its data directory " +
+			"takes writes.",
+		remedy: remedy{
+			atOnce: true, explains: "AuditStopped LocalCopyStale NodesDisagree Degraded SlowNode",
+			effect: "Other nodes decide for its keys. It cannot vote for changes.",
+			next:   "Free space in its data directory, or repair the disk. `weir healthcheck` there shows the error.",
+		},
 	},
 	{
 		name: "WeirNoLeader", severity: critical, hold: 30 * time.Second,
@@ -29,6 +48,12 @@ var rules = []rule{
 		summary:   "no leader for 30 s",
 		description: "Checks continue, but policies and the partition table cannot change. If a node dies now, its " +
 			"partitions get no new owner. The errors of admin writes name the missing voters.",
+		remedy: remedy{
+			atOnce: true, detail: quorumDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow NodeDown",
+			cause:  "there is no leader",
+			effect: "Checks go on, but are degraded. Policies cannot be changed.",
+			next:   "Start the missing voters or repair their network. `weir cluster members` shows who answers.",
+		},
 	},
 	{
 		name: "WeirChecksFail", severity: critical, hold: 5 * minute,
@@ -40,6 +65,10 @@ var rules = []rule{
 		summary:   "{{ $value | humanizePercentage }} of checks get no verdict",
 		description: "These checks were refused for overload, timed out, or reached a node that is still starting. Each " +
 			"client decides what to do without a verdict.",
+		remedy: remedy{
+			effect: "These requests pass or fail as their clients decide.",
+			next:   "`weir stats` shows the errors by policy.",
+		},
 	},
 	{
 		name: "WeirNodesDisagree", severity: critical, hold: minute,
@@ -54,6 +83,10 @@ var rules = []rule{
 		summary:   "nodes have had different policies, tables or members for a minute",
 		description: "Compare weir_policy_version, weir_table_epoch and weir_members by instance. The one behind is cut " +
 			"off from the leader, or its log is stuck.",
+		remedy: remedy{
+			effect: "A node decides by old policies, or routes by an old table.",
+			next:   "Run `weir cluster members` at each node, and repair the link of the one that is behind.",
+		},
 	},
 	{
 		name: "WeirInexact", severity: critical,
@@ -64,6 +97,10 @@ var rules = []rule{
 		condition:   "over 0.1 % of the checks evaluated in 10 min were admitted wrongly",
 		summary:     "{{ $value | humanizePercentage }} of the evaluated checks were admitted beyond their limit",
 		description: "Sampled keys got more than their policies allow, and the answers were not marked as degraded.",
+		remedy: remedy{
+			effect: "Some keys get more than their limits allow.",
+			next:   "Report a bug with the file of `weir doctor --bundle weir.json`.",
+		},
 	},
 	{
 		name: "WeirPoliciesDiffer", severity: critical, hold: 15 * time.Second,
@@ -74,6 +111,11 @@ var rules = []rule{
 		description: "An acknowledged change was lost on some of them, for example by restoring a backup. The nodes that " +
 			"disagree with the majority say so at /readyz. Move the data directory of each of them away and " +
 			"start it again.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "The answer to a check depends on the node that is asked.",
+			next:   "`weir healthcheck` warns at the nodes in the minority. Start each with an empty data directory.",
+		},
 	},
 	{
 		name: "WeirAuditStopped", severity: critical, hold: minute,
@@ -83,6 +125,11 @@ var rules = []rule{
 		summary:   "{{ $labels.instance }} cannot write its audit log",
 		description: "Changes are refused, but checks continue. The node's log says why. Look at the space and the " +
 			"permissions of audit_file.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "Changes are refused. Checks go on.",
+			next:   "Free space for audit_file or correct its permissions. Then run `weir audit list`.",
+		},
 	},
 	{
 		name: "WeirAttack", severity: critical,
@@ -91,6 +138,11 @@ var rules = []rule{
 		condition:   "a critical incident is open",
 		summary:     "an attack is in progress",
 		description: "The command `weir security list --open` shows who attacks what, and the proposed response.",
+		remedy: remedy{
+			atOnce: true, explains: "DenySurge UnusualTraffic",
+			effect: "The attack loads the backend or tries passwords until it is answered.",
+			next:   "`weir security list --open` shows the incident and the proposed response.",
+		},
 	},
 	{
 		name: "WeirCertificateExpires", severity: warning,
@@ -102,6 +154,11 @@ var rules = []rule{
 		condition:   "a certificate in use has less than 7 days and a fifth of its life left",
 		summary:     "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 7 days left",
 		description: "Replace its file. The node reads it again without a restart.",
+		remedy: remedy{
+			atOnce: true, detail: certificateDetail,
+			effect: "Peers and clients refuse the certificate once it has expired.",
+			next:   "Replace its file, as with `weir cert node`. The node needs no restart.",
+		},
 	},
 	{
 		name: "WeirCertificateExpires", severity: critical,
@@ -112,6 +169,11 @@ var rules = []rule{
 		condition:   "a certificate in use has less than 24 h and a tenth of its life left",
 		summary:     "the {{ $labels.use }} certificate of {{ $labels.instance }} has less than 24 hours left",
 		description: "Replace its file now. Peers and clients refuse a certificate that has expired.",
+		remedy: remedy{
+			atOnce: true, detail: certificateDetail,
+			effect: "Peers and clients refuse the certificate once it has expired.",
+			next:   "Replace its file, as with `weir cert node`. The node needs no restart.",
+		},
 	},
 	{
 		name: "WeirDegraded", severity: warning, hold: 2 * minute,
@@ -124,6 +186,10 @@ var rules = []rule{
 		condition:   "over 1 % of checks are degraded for 2 min",
 		summary:     "{{ $value | humanizePercentage }} of checks are degraded",
 		description: "These checks were not decided by their key's owner. weir_degraded_total has the reasons.",
+		remedy: remedy{
+			effect: "Limits hold only as the guarantees for failures say.",
+			next:   "Look for an unreachable node with `weir cluster members`.",
+		},
 	},
 	{
 		name: "WeirChecksSlow", severity: warning, hold: 5 * minute,
@@ -137,6 +203,10 @@ var rules = []rule{
 		summary:   "one in a hundred local calls at {{ $labels.instance }} takes {{ $value | humanizeDuration }}",
 		description: "A local check should take microseconds. The node lacks processor time, or its batches are very " +
 			"large.",
+		remedy: remedy{
+			effect: "Requests wait longer for their verdicts.",
+			next:   "`weir cost` shows which domain takes the processor's time.",
+		},
 	},
 	{
 		name: "WeirForwardsSlow", severity: warning, hold: 5 * minute,
@@ -149,6 +219,10 @@ var rules = []rule{
 		summary:   "one in a hundred forwarded checks takes {{ $value | humanizeDuration }}",
 		description: "A hop should take about a millisecond. Look at weir_peer_queue_items for a peer that lags, and at " +
 			"its processor. Checks that take longer than forward_timeout (250 ms) are degraded.",
+		remedy: remedy{
+			effect: "Requests wait longer for their verdicts, and may be degraded.",
+			next:   "Look for a node that lags with `weir cluster members`.",
+		},
 	},
 	{
 		name: "WeirMemoryNearlyFull", severity: warning, hold: 5 * minute,
@@ -161,6 +235,11 @@ var rules = []rule{
 		summary:   "{{ $labels.instance }} is short of memory for new keys",
 		description: "Its buckets take over 90 % of bucket_memory, or new keys that it is asked for find no room and " +
 			"follow their fail_mode.",
+		remedy: remedy{
+			atOnce: true, explains: "Degraded",
+			effect: "New keys that find no room are not counted, and follow their fail_mode.",
+			next:   "`weir cost` shows each domain's memory. Raise bucket_memory if the keys are wanted.",
+		},
 	},
 	{
 		name: "WeirPeerUnreachable", severity: warning, hold: minute,
@@ -169,6 +248,11 @@ var rules = []rule{
 		condition:   "a node cannot reach a peer for 1 min",
 		summary:     "{{ $labels.peer }} is out of reach for {{ $value }} of its peers",
 		description: "Checks of its keys go through other members or to replicas, and may be degraded.",
+		remedy: remedy{
+			atOnce: true, explains: "Degraded NodesDisagree ReplicasLag ForwardsSlow",
+			effect: "Checks of its keys take a detour, and may be degraded.",
+			next:   "Check the network path to its peer_addr. `weir cluster members` shows the address.",
+		},
 	},
 	{
 		name: "WeirOverloaded", severity: warning, hold: 15 * time.Second, ofDomains: true,
@@ -178,6 +262,11 @@ var rules = []rule{
 		summary:   "{{ $labels.instance }} is overloaded by {{ $labels.caller }} in domain {{ $labels.domain }}",
 		description: "This caller sends more than the node can decide. Its refused calls get no verdict, so their " +
 			"requests may pass without a limit. Other callers are still served.",
+		remedy: remedy{
+			atOnce: true, explains: "ChecksFail Shedding ChecksSlow",
+			effect: "Its refused calls get no verdict, so their requests may pass without a limit.",
+			next:   "Spread the caller over all nodes, or add nodes. `weir cost` shows the load by domain.",
+		},
 	},
 	{
 		name: "WeirShedding", severity: warning, hold: 2 * minute,
@@ -187,6 +276,10 @@ var rules = []rule{
 		condition:   "a node refuses work for overload for 2 min",
 		summary:     "{{ $labels.instance }} refuses work for overload: {{ $labels.where }}",
 		description: "Clients get UNAVAILABLE or 503, and may try again.",
+		remedy: remedy{
+			effect: "Clients get UNAVAILABLE or 503.",
+			next:   "`weir cost` shows the load by domain.",
+		},
 	},
 	{
 		name: "WeirClockSkew", severity: warning, hold: 2 * minute,
@@ -195,6 +288,11 @@ var rules = []rule{
 		condition:   "a clock is off by over 0.1 s for 2 min",
 		summary:     "the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}",
 		description: "Check its time service. Beyond 0.5 s the node gets no further partitions, beyond 2 s it is drained.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "Windows begin at the wrong time. Beyond 2 s the node loses its partitions.",
+			next:   "Check its time service, as with `chronyc tracking`.",
+		},
 	},
 	{
 		name: "WeirDenySurge", severity: warning, ofDomains: true,
@@ -213,6 +311,10 @@ var rules = []rule{
 		summary:   "{{ $labels.domain }}/{{ $labels.policy }} denies {{ $value | humanizePercentage }} of its checks",
 		description: "It denied under 10 % in the hour before. A client has changed its traffic, or the policy was " +
 			"changed.",
+		remedy: remedy{
+			effect: "Far more of its requests are denied than an hour ago.",
+			next:   "`weir keys top --by denied --domain {{ $labels.domain }}` shows who is denied.",
+		},
 	},
 	{
 		name: "WeirUnusualTraffic", severity: warning, hold: 5 * minute, ofDomains: true,
@@ -229,6 +331,10 @@ var rules = []rule{
 		condition:   "a domain has over 10 checks a second and four times its rate in the hour before, for 5 min",
 		summary:     "{{ $labels.domain }} gets {{ $value | humanize }} checks a second",
 		description: "That is over four times its rate in the hour before.",
+		remedy: remedy{
+			effect: "The backend gets all of it that the policies allow.",
+			next:   "`weir usage --by client_ip --domain {{ $labels.domain }} --window 10m` shows who sends it.",
+		},
 	},
 	{
 		name: "WeirNotificationsFail", severity: warning, hold: 10 * minute,
@@ -240,6 +346,11 @@ var rules = []rule{
 		condition:   "messages to a receiver fail for 10 min",
 		summary:     "messages to the receiver {{ $labels.receiver }} fail",
 		description: "The receiver gets no notifications. The command `weir alerts` shows its answer.",
+		remedy: remedy{
+			atOnce: true, detail: receiverDetail,
+			effect: "The receiver hears of no alert and no quota.",
+			next:   "Correct it in the file of notify, and send SIGHUP. `weir alerts` shows what waits.",
+		},
 	},
 	{
 		name: "WeirCold", severity: warning, hold: 10 * minute,
@@ -249,6 +360,11 @@ var rules = []rule{
 		summary:   "{{ $value }} partitions have lost their counts",
 		description: "Their keys start as their cold_start says. If no node will return with the counts, `weir cluster " +
 			"warm` ends this.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "Their keys start as cold_start says, so they may be denied early.",
+			next:   "Start the node that has the counts. If none will return, run `weir cluster warm`.",
+		},
 	},
 	{
 		name: "WeirRegionBehind", severity: warning, hold: minute,
@@ -257,6 +373,11 @@ var rules = []rule{
 		condition:   "another region is not in sync for 1 min",
 		summary:     "counts are not in sync with region {{ $labels.peer_region }}",
 		description: "Each side may admit all that is left of a global limit. The command `weir regions` shows the cause.",
+		remedy: remedy{
+			atOnce: true, detail: regionDetail,
+			effect: "Each region may admit all that is left of a global limit.",
+			next:   "Run `weir regions` in both regions.",
+		},
 	},
 	{
 		name: "WeirRegionsDiffer", severity: warning, hold: 5 * minute,
@@ -267,6 +388,11 @@ var rules = []rule{
 		condition:   "a region has other global policies or peers for 5 min",
 		summary:     "region {{ $labels.peer_region }} has other global policies, or has joined a region that this one has not",
 		description: "Some hits may not count in every region. The command `weir regions` shows what differs.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "Some hits do not count in every region.",
+			next:   "`weir regions` shows what differs.",
+		},
 	},
 	{
 		name: "WeirLocalCopyStale", severity: warning, hold: 5 * minute,
@@ -276,6 +402,11 @@ var rules = []rule{
 		summary:   "{{ $labels.instance }} has not written its local copy of counts for {{ $value | humanizeDuration }}",
 		description: "Checks are not affected. If all nodes stopped now, counts since then could be lost. The log says " +
 			"what is wrong with the disk.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "None yet. A stop of all nodes would lose the counts since then.",
+			next:   "Free space in its data directory, as `df` shows it, or repair the disk.",
+		},
 	},
 	{
 		name: "WeirPolicyFilesInvalid", severity: warning, hold: minute,
@@ -284,6 +415,11 @@ var rules = []rule{
 		condition:   "a node's followed policy files are invalid or refused for 1 min",
 		summary:     "the policy files of {{ $labels.instance }} are invalid",
 		description: "The last good policies stay in force. The node's log says what is wrong with the files.",
+		remedy: remedy{
+			atOnce: true, explains: "PolicyFilesDiffer",
+			effect: "The last good policies stay in force, so the change does not apply.",
+			next:   "Run `weir policy validate` on its files, or read its log.",
+		},
 	},
 	{
 		name: "WeirPolicyFilesDiffer", severity: warning, hold: 5 * minute,
@@ -292,6 +428,37 @@ var rules = []rule{
 		condition:   "a node's followed policy files are not in force for 5 min",
 		summary:     "the policy files of {{ $labels.instance }} are not in force",
 		description: "Most nodes that follow files must have the same ones. The node's log says what each has.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "The change in these files does not apply.",
+			next:   "Give all nodes the same files. `weir policy diff` shows how they differ from the policies in force.",
+		},
+	},
+	{
+		name: "WeirQuarantined", severity: warning, hold: minute,
+		when:        metric("weir_policy_quarantined").max(instance).above(0),
+		promQL:      `weir_policy_quarantined{job="weir"} > 0`,
+		condition:   "a node cannot put a domain's newest document in force for 1 min",
+		summary:     "{{ $labels.instance }} cannot put the newest policies of a domain in force",
+		description: "It decides by an earlier document. The command `weir cluster members` names the domain.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "It decides by an earlier document of that domain, or refuses its checks.",
+			next:   "`weir cluster members` names the domain. Apply a corrected document.",
+		},
+	},
+	{
+		name: "WeirVersionsDiffer", severity: warning, hold: 6 * time.Hour,
+		when:        versions.count().above(1),
+		promQL:      `count by (job) (count by (job, version) (weir_build_info{job="weir"})) > 1`,
+		condition:   "the nodes run different versions for 6 h",
+		summary:     "the nodes run {{ $value }} different versions",
+		description: "An upgrade is unfinished. The command `weir cluster members` shows each node's version.",
+		remedy: remedy{
+			atOnce: true, detail: versionsDetail,
+			effect: "New features are refused until all nodes have them.",
+			next:   "Finish the upgrade. `weir cluster members` shows each node's version.",
+		},
 	},
 	{
 		name: "WeirFeedFails", severity: warning, hold: 15 * minute, ofDomains: true,
@@ -300,6 +467,11 @@ var rules = []rule{
 		condition:   "a feed has failed and not recovered for 15 min",
 		summary:     "the feed of the list {{ $labels.domain }}/{{ $labels.list }} fails",
 		description: "The list keeps its entries until they pass max_age. The leader's log has the error.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "The list gets no updates, and its entries end after max_age.",
+			next:   "Read the error in the leader's log, as with `journalctl -u weir -g 'feed failed'`.",
+		},
 	},
 	{
 		name: "WeirSnapshotStale", severity: warning, hold: 5 * minute,
@@ -309,6 +481,11 @@ var rules = []rule{
 		summary:   "{{ $labels.instance }} has not written its snapshot for {{ $value | humanizeDuration }}",
 		description: "Checks are not affected. If all nodes stopped now, counts since then would be lost. The log says " +
 			"what the store answers.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "None yet. The snapshot lacks the counts since then.",
+			next:   "Check the store with `weir snapshot verify --from LOCATION`.",
+		},
 	},
 	{
 		name: "WeirSnapshotRefused", severity: warning,
@@ -323,6 +500,11 @@ var rules = []rule{
 		summary:   "snapshots of partitions are refused: {{ $labels.why }}",
 		description: "Keys of these partitions start as their cold_start says, until their periods are over. `weir " +
 			"snapshot verify` names what is wrong.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "The keys of these partitions start as their cold_start says.",
+			next:   "`weir snapshot verify --from LOCATION` names what is wrong.",
+		},
 	},
 	{
 		name: "WeirSlowNode", severity: warning,
@@ -331,6 +513,11 @@ var rules = []rule{
 		condition:   "the leader drains a node that is slow",
 		summary:     "{{ $labels.member }} is drained because it does not answer checks in time",
 		description: "Check its processor and its network. It gets partitions again by itself.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "Other nodes take its load.",
+			next:   "Check its processor and network. `weir cluster drain {{ $labels.member }}` keeps it drained.",
+		},
 	},
 	{
 		name: "WeirReplicasLag", severity: warning, hold: minute,
@@ -340,6 +527,10 @@ var rules = []rule{
 		summary:   "the replicas of {{ $labels.instance }} are {{ $value | humanizeDuration }} behind",
 		description: "A crash of the node would lose what it admitted in that time. Check its links to the other nodes, " +
 			"and their processors.",
+		remedy: remedy{
+			effect: "None yet. A crash of the node would lose what it admitted in that time.",
+			next:   "`weir cluster members` shows each node's lag.",
+		},
 	},
 	{
 		name: "WeirLoginsFail", severity: warning, hold: 5 * minute,
@@ -350,6 +541,10 @@ var rules = []rule{
 		summary:   "{{ $value | humanize }} logins fail each second",
 		description: "weir_auth_failures_total has the reasons, and access.jsonl of each node the addresses. A client " +
 			"may still use an expired or revoked key.",
+		remedy: remedy{
+			effect: "A client with a wrong key gets no verdicts.",
+			next:   "Read access.jsonl of the nodes. `weir auth --help` has the commands for keys.",
+		},
 	},
 	{
 		name: "WeirSuspicion", severity: warning, hold: 2 * minute,
@@ -358,6 +553,11 @@ var rules = []rule{
 		condition:   "an incident of severity warning is open for 2 min",
 		summary:     "some traffic looks like an attack",
 		description: "The command `weir security list --open` shows the evidence beside its baseline.",
+		remedy: remedy{
+			atOnce: true, explains: "DenySurge UnusualTraffic",
+			effect: "If it is an attack, it goes on until it is answered.",
+			next:   "`weir security list --open` shows the evidence.",
+		},
 	},
 	{
 		name: "WeirPolicyChanged", severity: info,
@@ -415,6 +615,18 @@ var rules = []rule{
 		description: "Find out whose traffic has grown, and whether the limits and the number of nodes are still adequate.",
 	},
 }
+
+// doctorRules are evaluated only by [Alerter.Diagnose], because they read too much to be read every few seconds.
+var doctorRules = []rule{{
+	name: "WeirLedgerMarked", severity: warning, page: "quotas.md#the-ledger",
+	when:    fact(ledgerMarked),
+	summary: "the ledger of today or yesterday is marked as lost, as after a crash or a network split",
+	remedy: remedy{
+		atOnce: true,
+		effect: "Bills for these days may be too low.",
+		next:   "Run `weir usage --domain DOMAIN --by day`, and compare the marked rows with your own logs.",
+	},
+}}
 
 // scrapeRules are evaluated only by Prometheus. A pod that is deleted, evicted or pending is no target, so its series
 // up ends and never becomes 0.

@@ -16,6 +16,10 @@ type round struct {
 	led      bool                // there is a leader
 	partial  bool                // readings are missing that may come back at once: nothing is resolved
 	marks    map[string]mark     // those of the verdict
+
+	// facts and receivers are set only for a diagnosis.
+	facts     Facts
+	receivers []notify.Status
 }
 
 // A mark is a value that the judge remembers.

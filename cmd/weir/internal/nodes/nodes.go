@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"strings"
 	"time"
 
@@ -45,6 +46,7 @@ type Service interface {
 	weirv1.WatchClient
 	weirv1.SecurityClient
 	weirv1.SilencesClient
+	weirv1.DoctorClient
 }
 
 // serviceAt returns the calls of a connection. It is not a part of [Call], because Go would then compile all methods
@@ -60,10 +62,12 @@ func serviceAt(conn grpc.ClientConnInterface) Service {
 		weirv1.WatchClient
 		weirv1.SecurityClient
 		weirv1.SilencesClient
+		weirv1.DoctorClient
 	}{
 		weirv1.NewLimiterClient(conn), weirv1.NewAdminClient(conn), weirv1.NewRegionsClient(conn),
 		weirv1.NewPeeringClient(conn), weirv1.NewAuthClient(conn), weirv1.NewAuditClient(conn),
 		weirv1.NewWatchClient(conn), weirv1.NewSecurityClient(conn), weirv1.NewSilencesClient(conn),
+		weirv1.NewDoctorClient(conn),
 	}
 }
 
@@ -252,6 +256,10 @@ type failure struct {
 func (e *failure) Error() string { return e.text }
 func (e *failure) Unwrap() error { return e.cause }
 
+// connectTimeout matches the errors of a connection that was given up. Without TLS, gRPC closes it while it waits for
+// the server's preface.
+var connectTimeout = regexp.MustCompile(`context deadline exceeded|i/o timeout|server preface: .*use of closed network`)
+
 // Explain turns the error of a call to one address into one that says what to do.
 func Explain(err error, addr string) error {
 	st, ok := status.FromError(err)
@@ -269,6 +277,8 @@ func Explain(err error, addr string) error {
 			return err
 		}
 		switch message := st.Message(); {
+		case connectTimeout.MatchString(message):
+			return say("%s did not answer in time: it may hang, be overloaded, or be cut off (%s)", addr, lastPart(message))
 		case strings.Contains(message, "connection error"), strings.Contains(message, "name resolver error"):
 			return say("no node answers at %s: start one with weir serve, or give its gRPC address with --addr (%s)", addr, lastPart(message))
 		default:

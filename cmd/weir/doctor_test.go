@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+)
+
+// diagnosis waits until the first line of weir doctor has a text.
+func diagnosis(t *testing.T, n *nodetest.Node, first string, args ...string) (r result) {
+	t.Helper()
+	nodetest.Eventually(t, "the doctor to say "+first, func() error {
+		r = weir(t, append([]string{"doctor", "--addr", n.Addresses().GRPC}, args...)...)
+		if line, _, _ := strings.Cut(r.out, "\n"); !strings.Contains(line, first) {
+			return errors.New(r.out + r.err)
+		}
+		return nil
+	})
+	return r
+}
+
+func TestDoctorNamesLostNodes(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 3)
+	asked, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	if r := diagnosis(t, asked, "all is well: 3 nodes").want(t, exitOK); strings.Count(r.out, "\n") != 1 {
+		t.Errorf("a healthy cluster gets %q, want one line", r.out)
+	}
+	c.Kill(third)
+	diagnosis(t, asked, "critical: "+third.ID()+" does not answer").want(t, exitDenied, "effect", "next", "could not ask "+third.ID())
+	c.Kill(second)
+	diagnosis(t, asked, "there is no leader: voters "+second.ID()+" and "+third.ID()+" are unreachable").want(t, exitDenied)
+	found := decode[struct {
+		Problems []struct{ Name string }
+		Missing  []string
+	}](t, weir(t, "doctor", "--addr", asked.Addresses().GRPC, "-o", "json").want(t, exitDenied))
+	if len(found.Problems) != 1 || found.Problems[0].Name != "WeirNoLeader" || len(found.Missing) != 2 {
+		t.Errorf("got %+v, want only WeirNoLeader, and two missing nodes", found)
+	}
+	weir(t, "healthcheck", "--http-addr", asked.Addresses().HTTP).want(t, exitOK, "ready\n", "there is no leader")
+}
+
+func TestNodeThatHangsDidNotAnswerInTime(t *testing.T) {
+	t.Parallel()
+	hanging, err := net.Listen("tcp", "127.0.0.1:0") // it accepts nothing, as a suspended process
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = hanging.Close() }()
+	for _, tls := range []string{"--tls=true", "--tls=false"} {
+		weir(t, "doctor", tls, "--addr", hanging.Addr().String()).want(t, exitDenied, "did not answer in time", "could not ask")
+	}
+}
+
+// Every name and secret here has the word "hush".
+func TestBundleHasNoSecretAndNoCustomer(t *testing.T) {
+	t.Parallel()
+	notify := file(t, "hush.yaml",
+		`receivers: [{name: hush-hook, type: webhook, url: "http://hush:hush@127.0.0.1:1/hush", secret_file: `+
+			file(t, "hush.key", "a-hush-signing-key")+`}]`)
+	feeds := file(t, "feeds.yaml", `feeds: [{domain: hush-shop, list: hush-list, file: hush.txt}]`)
+	c := nodetest.Start(t, 2, func(cfg *node.Config) {
+		cfg.Watch, cfg.KeyNames, cfg.Notify, cfg.Feeds = true, true, notify, feeds
+		cfg.RESPDomain, cfg.HTTPHosts, cfg.WatchAttributes = "hush", []string{"hush.example"}, []string{"hush"}
+	})
+	n := c.Nodes[0]
+	c.Apply(n, `{domain: hush-shop, policies: [{name: hush-plan, key: [client],
+  limits: [{name: hush-limit, algorithm: fixed_window, rate: 1/d}]}]}`)
+	at := func(line string) result {
+		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
+	}
+	at("clients put hush-shop hush-customer --tier hush-tier").want(t, exitOK)
+	at("check hush-shop client=hush-customer --hits 2").want(t, exitDenied)
+	at("silence WeirFeedFails --label list=hush-list --for 1h --reason hush").want(t, exitOK)
+
+	path := filepath.Join(t.TempDir(), "weir.json")
+	diagnosis(t, n, "the feed of the list hush-shop/hush-list fails", "--bundle", path).want(t, exitDenied, "is silenced")
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		if strings.Contains(line, "hush") {
+			t.Errorf("the bundle has %s", line)
+		}
+	}
+	result{out: string(text)}.want(t, 0, `"WeirFeedFails"`, `"list": "list-1"`, `"notify": "(set)"`, `"bucket_memory"`,
+		`weir_checks_total{domain=\"domain-1\",outcome=\"denied\"`, "goroutine profile", `"raft_suffrage"`,
+		`"`+c.Nodes[1].ID()+`": {`, " go1.")
+}

@@ -1,0 +1,134 @@
+// Package doctorcmd has the command weir doctor, which prints what is wrong and saves what a bug report needs.
+package doctorcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/printable"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Doctor is the command weir doctor.
+type Doctor struct {
+	nodes.Flags
+	Bundle string `placeholder:"FILE" help:"Also save what a bug report needs from all nodes, as JSON."`
+}
+
+// Help is shown by --help.
+func (Doctor) Help() string {
+	return `Asks all members, and prints only what is wrong, the worst first: its cause, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node does not answer. Give several addresses, in case one node hangs.
+
+The bundle has versions, settings, members, alerts, metrics and goroutines. It has no secrets or keys, and numbers stand for the names of domains, policies, lists and callers. It does have the ids and addresses of the nodes.
+
+Examples:
+
+  weir doctor --addr n1:7070,n2:7070,n3:7070
+  weir doctor --bundle weir.json`
+}
+
+// Run prints the problems.
+func (c *Doctor) Run(ctx context.Context, s *console.Streams) error {
+	found, via, err := c.diagnose(ctx)
+	if err != nil {
+		return err
+	}
+	if s.JSON {
+		err = s.PrintJSON(json.RawMessage(render.JSON(found)))
+	} else {
+		printProblems(s, found)
+	}
+	if err == nil && c.Bundle != "" {
+		err = saveBundle(ctx, s, via, found, c.Bundle)
+	}
+	if err == nil && len(found.GetProblems())+len(found.GetMissing()) > 0 {
+		return console.Denied
+	}
+	return err
+}
+
+// diagnose asks all addresses at once, so that a node that hangs delays nothing. It returns the best answer, and the
+// flags that reach its node. If no node can be reached, that is the problem, and the flags are nil.
+func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, via *nodes.Flags, _ error) {
+	if err := c.Load(); err != nil {
+		return nil, nil, err
+	}
+	answers, errs := make([]*weirv1.DiagnoseResponse, len(c.Addr)), make([]error, len(c.Addr))
+	each := make([]nodes.Flags, len(c.Addr))
+	var asking sync.WaitGroup
+	for i := range c.Addr {
+		each[i] = c.Flags
+		each[i].Addr = c.Addr[i : i+1]
+		asking.Go(func() {
+			answers[i], errs[i] = nodes.Call(ctx, &each[i], nodes.Service.Diagnose, &weirv1.DiagnoseRequest{})
+		})
+	}
+	asking.Wait()
+	for i, answer := range answers {
+		if errs[i] == nil && (best == nil || len(answer.GetNodes()) > len(best.GetNodes())) {
+			best, via = answer, &each[i]
+		}
+	}
+	if best != nil {
+		return best, via, nil
+	}
+	all := errors.Join(errs...)
+	for i, err := range errs {
+		code := status.Code(err)
+		if code == codes.Unimplemented {
+			return nil, nil, fmt.Errorf("%s has no doctor: it runs release v0.4.0 or earlier, or is not the gRPC address of "+
+				"a node; give a newer node with --addr, or use weir alerts and weir cluster members", c.Addr[i])
+		}
+		if nodes.Refused(err) || code != codes.Unavailable && code != codes.DeadlineExceeded {
+			return nil, nil, all
+		}
+	}
+	return &weirv1.DiagnoseResponse{Missing: c.Addr, Problems: []*weirv1.ClusterProblem{{
+		Name: "WeirNodeDown", Severity: "critical", Cause: strings.ReplaceAll(fmt.Sprint(all), "\n", "; "),
+		Effect: "Clients that know no other node get no verdicts. The rest of the cluster may be well.",
+		Next:   "Ask another node with `weir doctor --addr HOST:PORT`, and read the log of this one.",
+	}}}, nil, nil
+}
+
+func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
+	for i, p := range found.GetProblems() {
+		if i > 0 {
+			s.Printf("\n")
+		}
+		s.Printf("%s: %s\n", printable.Text(p.GetSeverity()), printable.Text(p.GetCause()))
+		line := func(name, text string) { s.Printf("  %-8s %s\n", name, printable.Text(text)) }
+		line("effect", p.GetEffect())
+		line("next", p.GetNext())
+		if p.GetSince() != nil {
+			line("since", p.GetSince().AsTime().Format(time.RFC3339))
+		}
+		if p.GetSilenced() {
+			line("alert", p.GetName()+" is silenced")
+		}
+		if p.GetRunbookUrl() != "" {
+			line("runbook", p.GetRunbookUrl())
+		}
+	}
+	switch missing := printable.Text(strings.Join(found.GetMissing(), ", ")); {
+	case missing != "" && len(found.GetProblems()) > 0:
+		s.Printf("\ncould not ask %s\n", missing)
+	case missing != "":
+		s.Printf("could not ask %s, which may be slow or starting: the other nodes have no problem\n", missing)
+	case len(found.GetProblems()) > 0:
+	case len(found.GetNodes()) == 0:
+		s.Printf("no problem in your domains; your credential does not show the rest of the cluster\n")
+	default:
+		s.Printf("all is well: %s, led by %s\n", console.Counted(len(found.GetNodes()), "node"), printable.Text(found.GetLeader()))
+	}
+}

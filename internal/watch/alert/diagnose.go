@@ -1,0 +1,200 @@
+package alert
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Facts are what a diagnosis needs to know besides the metrics.
+type Facts struct {
+	// Quorum says why there is no leader, or that one more failure would lose the quorum.
+	Quorum string
+	// Regions says what is wrong with each other region, by its name.
+	Regions map[string]string
+	// LedgerMarked is set if the ledger may lack hits of today or yesterday.
+	LedgerMarked bool
+}
+
+// freshFor is how long the metrics that were read for one diagnosis serve for others.
+const freshFor = time.Second
+
+// Diagnose asks all members until ctx ends, and evaluates the rules once at this node. It changes no alert. facts is
+// called after the members have answered.
+func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.DiagnoseResponse, error) {
+	domains, err := watch.Domains(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	answers, err := askTopic.Gather(ctx, a.asker, &question{Asker: a.cfg.NodeID, Has: math.MaxUint64, Fresh: true})
+	if err != nil {
+		return nil, err
+	}
+	known, leader := facts(), a.cfg.Leader()
+	a.mu.Lock()
+	s, silenced := a.state, a.silences
+	a.mu.Unlock()
+	r := &round{now: a.now(), readings: map[string]readings{}, led: leader != "", facts: known, receivers: s.Receivers}
+	for id, said := range answers.Of {
+		r.readings[id] = said.Readings
+	}
+	s.Roll.next(r, a.cfg.Table())
+	problems := r.problems(s.Verdict)
+	for _, p := range problems {
+		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(r.now)
+	}
+	if domains != nil {
+		foreign := func(p *weirv1.ClusterProblem) bool {
+			name, ofDomain := p.GetLabels()[domain]
+			return !ofDomain || !watch.Covers(domains, name)
+		}
+		return &weirv1.DiagnoseResponse{Problems: ranked(slices.DeleteFunc(problems, foreign))}, nil
+	}
+	return &weirv1.DiagnoseResponse{
+		Problems: ranked(problems), Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
+	}, nil
+}
+
+// readFresh returns the readings of this node as of now: its gauges are read again, and its counters' windows get what
+// they have gained since the last sample.
+func (a *Alerter) readFresh() readings {
+	a.read()
+	a.sampling.Lock()
+	defer a.sampling.Unlock()
+	if time.Since(a.freshAt) < freshFor {
+		return a.fresh
+	}
+	families, _ := a.cfg.Registry.Gather() // with an error, it returns the metrics that it could collect
+	sinceSample := history{counters: a.history.counters}
+	a.fresh, a.freshAt = sinceSample.sample(a.now(), families, queries), time.Now()
+	for _, q := range queries {
+		if name := q.name(); q.over > 0 && len(a.readings[name]) > 0 {
+			sum := maps.Clone(a.readings[name])
+			for l, gain := range a.fresh[name] {
+				sum[l] += gain
+			}
+			a.fresh[name] = sum
+		}
+	}
+	return a.fresh
+}
+
+// diagnosed are the rules that can be problems.
+var diagnosed = slices.DeleteFunc(slices.Concat(rules, doctorRules), func(r rule) bool { return r.severity == info })
+
+func remedyOf(p *weirv1.ClusterProblem) remedy {
+	return diagnosed[slices.IndexFunc(diagnosed, func(r rule) bool { return r.name == p.GetName() })].remedy
+}
+
+// problems returns the instances whose conditions hold, if they name a cause or fire in the last verdict.
+func (r *round) problems(last verdict) (all []*weirv1.ClusterProblem) {
+	for _, rl := range diagnosed {
+		values := rl.when.eval(r)
+		for _, l := range slices.Sorted(maps.Keys(values))[:min(len(values), maxInstances)] {
+			seen, known := last.Active[rl.id()][l]
+			if !rl.remedy.atOnce && !seen.Firing {
+				continue
+			}
+			pairs := l.pairs()
+			p := &weirv1.ClusterProblem{
+				Name: rl.name, Severity: rl.severity, Labels: pairs, Cause: expand(rl.summary, pairs, values[l]),
+				Effect: rl.remedy.effect, Next: expand(rl.remedy.next, pairs, values[l]), RunbookUrl: rl.runbook(),
+			}
+			if rl.remedy.cause != "" {
+				p.Cause = rl.remedy.cause
+			}
+			if detail := rl.remedy.detail; detail != nil {
+				p.Cause = strings.TrimSuffix(p.GetCause()+": "+detail(r, pairs), ": ")
+			}
+			if known {
+				p.Since = timestamppb.New(seen.Since)
+			}
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// ranked leaves out the problems that others explain, and sorts the rest: critical ones first, and among equals causes
+// before symptoms. A cause of something critical is critical.
+func ranked(all []*weirv1.ClusterProblem) (kept []*weirv1.ClusterProblem) {
+	for _, p := range all {
+		cause := slices.IndexFunc(all, func(other *weirv1.ClusterProblem) bool { return explains(other, p) })
+		if cause < 0 {
+			kept = append(kept, p)
+		} else if p.GetSeverity() == critical {
+			all[cause].Severity = critical
+		}
+	}
+	place := func(p *weirv1.ClusterProblem) int {
+		severe, atOnce := p.GetSeverity() == critical, remedyOf(p).atOnce
+		return slices.Index([]bool{severe && atOnce, severe, atOnce, true}, true)
+	}
+	slices.SortStableFunc(kept, func(a, b *weirv1.ClusterProblem) int { return cmp.Compare(place(a), place(b)) })
+	return kept
+}
+
+// explains reports whether one problem follows from another, or is a milder form of it.
+func explains(cause, p *weirv1.ClusterProblem) bool {
+	if cause.GetName() == p.GetName() {
+		return cause.GetSeverity() == critical && p.GetSeverity() == warning && maps.Equal(cause.GetLabels(), p.GetLabels())
+	}
+	a, b := nodeOf(cause), nodeOf(p)
+	otherNode := a != "" && b != "" && a != b
+	return !otherNode && slices.Contains(strings.Fields(remedyOf(cause).explains), strings.TrimPrefix(p.GetName(), "Weir"))
+}
+
+// nodeOf returns the node that a problem blames, or "". A node's replicas lag because of other nodes.
+func nodeOf(p *weirv1.ClusterProblem) string {
+	if p.GetName() == "WeirReplicasLag" {
+		return ""
+	}
+	return cmp.Or(p.GetLabels()[instance], p.GetLabels()["peer"], p.GetLabels()["member"])
+}
+
+func quorumDetail(r *round, _ map[string]string) string { return r.facts.Quorum }
+
+// riskDetail leaves out the advice, which the problem has too.
+func riskDetail(r *round, _ map[string]string) string {
+	risk, _, _ := strings.Cut(r.facts.Quorum, ":")
+	return risk
+}
+
+func regionDetail(r *round, pairs map[string]string) string {
+	return r.facts.Regions[pairs["peer_region"]]
+}
+
+func receiverDetail(r *round, pairs map[string]string) string {
+	for _, status := range r.receivers {
+		if status.Name == pairs["receiver"] {
+			return status.Failure
+		}
+	}
+	return ""
+}
+
+func certificateDetail(r *round, pairs map[string]string) string {
+	left := certificateLeft.eval(r)[label(instance, pairs[instance])+label("use", pairs["use"])]
+	if left <= 0 {
+		return "it has expired"
+	}
+	return "it expires in " + spanText(left)
+}
+
+func versionsDetail(r *round, _ map[string]string) string {
+	var all []string
+	for l := range versions.eval(r) {
+		all = append(all, l.pairs()["version"])
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", ")
+}
