@@ -147,8 +147,8 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		request.intent = reserve
 	}
 	request = checkable(request)
-	otherPath := m.paths.other(r, request.Attributes)
-	request.followedUp = otherPath != ""
+	otherPaths := m.paths.others(r, request.Attributes)
+	request.followedUp = len(otherPaths) > 0
 	v, err := m.checker.Check(r.Context(), request)
 	if err != nil {
 		m.undecided(w, r, next, request, err)
@@ -156,8 +156,10 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	}
 	if v.DegradedReason == reasonNoAnswer {
 		m.opts.OnError(r, v.whyUnanswered())
-	} else if otherPath != "" && v.from != nil {
-		v.from.comparePaths(request, otherPath, v)
+	} else if v.from != nil {
+		for _, other := range otherPaths {
+			v.from.comparePaths(request, other, v)
+		}
 	}
 	if held := v.Permits(); len(held) > 0 {
 		defer m.release(r, held)

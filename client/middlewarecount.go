@@ -72,10 +72,9 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 // costs returns the costs that a response changes. A request without a status stays counted, because a client
 // could otherwise avoid the limit by disconnecting.
 func (m *middleware) costs(r *http.Request, a *admission, status int, header http.Header, refused bool) map[string]float64 {
-	estimated := len(m.opts.CostFields) > 0
 	uncounted := status != 0 && m.opts.Counts != nil && !m.opts.Counts(status)
 	costs := map[string]float64{}
-	if uncounted || refused && estimated {
+	if uncounted {
 		if !a.unanswered {
 			costs[""] = 0
 		}
@@ -96,7 +95,11 @@ func (m *middleware) costs(r *http.Request, a *admission, status int, header htt
 		}
 		costs[name] = cost
 	}
-	if estimated && !given && !a.unanswered && turnedAway(r.Method, status) {
+	holdsEstimate := len(m.opts.CostFields) > 0 && !given && !a.unanswered
+	switch {
+	case holdsEstimate && refused:
+		costs[""] = 0
+	case holdsEstimate && turnedAway(r.Method, status):
 		costs["*"] = 0
 		if a.request.Hits > 1 && m.opts.Counts == nil {
 			costs[""] = 0

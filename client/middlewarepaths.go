@@ -17,45 +17,53 @@ const maxCompared = 64
 
 // A pathWatch warns of a policy that misses a route only because of a prefix or a final slash.
 type pathWatch struct {
-	mu       sync.Mutex
-	compared []string  // in this minute; guarded by mu
-	until    time.Time // when the minute ends; guarded by mu
+	mu sync.Mutex
+	// compared has the methods and paths of this minute. It is guarded by mu.
+	compared [][2]string
+	// until is when the minute ends. It is guarded by mu.
+	until time.Time
 }
 
-// other returns the path as the handler may see it, if that differs from the checked one and was not compared lately.
-func (p *pathWatch) other(r *http.Request, attributes []Attribute) string {
-	at := slices.IndexFunc(attributes, func(a Attribute) bool { return a.Key == httpattr.NamePath })
+func isPath(a Attribute) bool { return a.Key == httpattr.NamePath }
+
+// others returns the checked path without its prefix, its final slash, or both. It returns nothing for a method and
+// path that were compared in this minute.
+func (p *pathWatch) others(r *http.Request, attributes []Attribute) (others []string) {
+	at := slices.IndexFunc(attributes, isPath)
 	if at < 0 {
-		return ""
+		return nil
 	}
 	checked := attributes[at].Value
-	other := checked
+	inner := checked
 	if strings.HasSuffix(checked, r.URL.Path) && strings.HasPrefix(r.URL.Path, "/") { // as below http.StripPrefix
-		other = r.URL.Path
+		inner = r.URL.Path
 	}
-	if other != "/" {
-		other = strings.TrimSuffix(other, "/")
+	for _, other := range [...]string{inner, strings.TrimSuffix(inner, "/"), strings.TrimSuffix(checked, "/")} {
+		if other != "" && other != checked && !slices.Contains(others, other) {
+			others = append(others, other)
+		}
 	}
-	if other == checked {
-		return ""
+	if len(others) == 0 {
+		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if now := time.Now(); now.After(p.until) {
 		p.compared, p.until = nil, now.Add(time.Minute)
 	}
-	if len(p.compared) == maxCompared || slices.Contains(p.compared, checked) {
-		return ""
+	request := [2]string{r.Method, checked}
+	if len(p.compared) == maxCompared || slices.Contains(p.compared, request) {
+		return nil
 	}
-	p.compared = append(p.compared, checked)
-	return other
+	p.compared = append(p.compared, request)
+	return others
 }
 
 // comparePaths asks in the background which policies apply to a request under another path, and logs one that its
 // verdict lacks.
 func (c *Client) comparePaths(r Request, other string, v Verdict) {
 	peek := Request{Domain: r.Domain, Attributes: slices.Clone(r.Attributes), Peek: true}
-	path := &peek.Attributes[slices.IndexFunc(r.Attributes, func(a Attribute) bool { return a.Key == httpattr.NamePath })]
+	path := &peek.Attributes[slices.IndexFunc(r.Attributes, isPath)]
 	checked := path.Value
 	path.Value = other
 	c.life.run(func(ctx context.Context) {

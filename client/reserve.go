@@ -67,8 +67,8 @@ type Reservation struct {
 
 // Reserve takes the hits of a request, as many as it may cost. The error wraps [ErrDenied] if
 // there is no room. It is never made twice: if the node breaks off, the error wraps
-// [ErrUnknownOutcome] and the hits may stay taken. If its answer comes late, they are given back. Places in concurrency limits are held until
-// the reservation is settled.
+// [ErrUnknownOutcome] and the hits may stay taken. If its answer comes late, they are given back.
+// Places in concurrency limits are held until the reservation is settled.
 //
 //	r, err := c.Reserve(ctx, client.Request{Domain: "llm", Attributes: …, Hits: 4000})
 //	if err != nil {

@@ -1,0 +1,79 @@
+package client_test
+
+import (
+	"bytes"
+	"fmt"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/poll"
+)
+
+// A handler serves the parts of a batch through a further middleware, which refuses one of them.
+func TestReportedCostCountsBesideARefusal(t *testing.T) {
+	t.Parallel()
+	n := apitest.Open(t, "domain: d\npolicies: [{name: p, key: [], limits: [{algorithm: sliding_log, rate: 100/1h}]}]\n")
+	c := dialPatiently(t, n.Addr)
+	request := func(hits uint32) func(*http.Request) client.Request {
+		return func(*http.Request) client.Request { return client.Request{Domain: "d", Hits: hits} }
+	}
+	part := client.Middleware(c, request(1000), client.MiddlewareOptions{})(http.NotFoundHandler())
+	batch := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		part.ServeHTTP(httptest.NewRecorder(), r)
+		w.Header().Set("X-Cost", "7")
+	})
+	limit := client.Middleware(c, request(60), client.MiddlewareOptions{CostFields: map[string]string{"": "X-Cost"}})
+	limit(batch).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
+	if v, err := c.Check(t.Context(), client.Request{Domain: "d", Peek: true}); err != nil || v.Remaining != 93 {
+		t.Errorf("%d are left, want 93; the error is %v", v.Remaining, err)
+	}
+}
+
+// A sharedLog is a log that a test reads while it is written.
+type sharedLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *sharedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *sharedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func TestMissedPolicyIsNamedAfterItsFormWasShown(t *testing.T) {
+	var logged sharedLog
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	n := apitest.Open(t, `domain: d
+policies:
+  - {name: signup, match: {path: /users, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
+  - {name: login, match: {path: /login/, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
+  - {name: reset, match: {path: /app/reset, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
+`)
+	limit := client.Middleware(dialPatiently(t, n.Addr), client.HTTPRequest("d", client.FromHTTP(nil)), client.MiddlewareOptions{})
+	app := http.StripPrefix("/app", limit(http.NotFoundHandler()))
+	for path, policy := range map[string]string{"/app/users/": "signup", "/app/login/": "login", "/app/reset/": "reset"} {
+		for _, method := range []string{http.MethodGet, http.MethodPost} {
+			app.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(method, path, nil))
+		}
+		poll.Eventually(t, "the warning for "+path, func() error {
+			if text := logged.String(); !strings.Contains(text, "policy="+policy) {
+				return fmt.Errorf("the log is %q", text)
+			}
+			return nil
+		})
+	}
+}
