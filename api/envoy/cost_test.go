@@ -16,6 +16,7 @@ policies:
   - {name: after, match: {k: after}, key: [], limits: [{algorithm: token_bucket, rate: 10/h}]}
   - {name: before, match: {k: before}, key: [], labels: {envoy.request_cost: any}, limits: [{algorithm: token_bucket, rate: 10/h}]}
   - {name: both, match: {k: both}, key: [user], labels: {envoy.request_cost: "8"}, limits: [{algorithm: token_bucket, rate: 10/h}]}
+  - {name: other, match: {k: other}, key: [], labels: {envoy.request_cost: none}, limits: [{algorithm: token_bucket, rate: 10/h}]}
 `).Conn)
 	for _, tt := range []struct {
 		policy, user string
@@ -26,6 +27,7 @@ policies:
 		{"before", "a", 8, false},
 		{"both", "a", 8, false},
 		{"both", "b", 7, true},
+		{"other", "a", 8, true},
 	} {
 		for i, n := range []uint64{8, tt.refused, 2} {
 			in := &request{Domain: "edge", Descriptors: []*descriptor{hits(of("k", tt.policy, "user", tt.user), n)}}

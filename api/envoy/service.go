@@ -258,10 +258,7 @@ func costsBefore(v *limiter.Verdict, hits int64) bool {
 			continue
 		}
 		for _, l := range spec.Labels {
-			if l.Name != requestCostLabel {
-				continue
-			}
-			if only, err := strconv.ParseInt(l.Value, 10, 64); err != nil || only == hits {
+			if l.Name == requestCostLabel && (l.Value == "any" || l.Value == strconv.FormatInt(hits, 10)) {
 				return true
 			}
 		}
