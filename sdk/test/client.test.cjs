@@ -10,6 +10,7 @@ const http = require("node:http");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { inspect } = require("node:util");
+const express = require("express");
 const { BadRequest, Client, Denied, Limit, middleware, RateLimitStore, Refused, UnknownOutcome, withLimit } =
   require("weir-client");
 const { serve } = require("weir-client/testing");
@@ -193,7 +194,6 @@ test("what would leave requests unlimited is reported", async () => {
   const limit = middleware(weir, { skip: async (req) => assert.notEqual(req.url, "/fails") });
   await listening((req, res) => limit(req, res, () => res.end()), async (url) => {
     await fetch(`${url}/getReport`, { headers: { "X-Forwarded-For": "203.0.113.7" } });
-    await eventually(async () => (await fetch(`${url}/GETreport`)).status === 429);
     assert.equal((await fetch(`${url}/OWN/`)).status, 402);
     assert.equal((await fetch(`${url}/fails`)).status, 500);
   });
@@ -215,6 +215,47 @@ test("a client that leaves is not refunded, and a later cost is settled", async 
     caller.abort();
   }), (url) => assert.rejects(fetch(url, { signal: caller.signal })));
   await eventually(async () => (await weir.peek(budget)).remaining === 40);
+});
+
+test("a visitor's spelling of a path does not change the policies of others", async () => {
+  const weir = connect(node, { domain: "forms" });
+  await listening(express().use(middleware(weir), (req, res) => res.end()), async (url) => {
+    await fetch(`${url}/users/`);
+    await eventually(() => weir.errors.join().includes("policy users was not applied"));
+    assert.equal((await fetch(`${url}/users`, { method: "POST" })).status, 429);
+  });
+});
+
+test("a missed policy is named after its form was shown", async () => {
+  const weir = connect(node, { domain: "forms" });
+  await listening(express().use("/app", middleware(weir, { exactPaths: true }), (req, res) => res.end()), async (url) => {
+    for (const [path, policy] of [["/users/", "signup"], ["/login/", "login"], ["/reset/", "reset"]]) {
+      for (const method of ["GET", "POST"]) await fetch(`${url}/app${path}`, { method });
+      await eventually(() => weir.errors.join().includes(`policy ${policy} matches`));
+    }
+  });
+});
+
+test("a route that a request has left does not name a limiter", async () => {
+  const [weir, key] = [connect(node), randomUUID()];
+  const api = express.Router().all(/.*/, (req, res, next) => next());
+  for (const path of ["/orders", "/invoices"]) api.use(path, middleware(weir, { rate: "1/h", key: () => key }));
+  await listening(express().use("/api", api, (req, res) => res.end()), async (url) => {
+    for (const [path, status] of [["orders", 200], ["invoices", 200], ["orders", 429]]) {
+      assert.equal((await fetch(`${url}/api/${path}`)).status, status, path);
+    }
+  });
+});
+
+test("each call with the same Request has its own cost", async () => {
+  const [weir, budget, request] = [connect(node), newBudget(), new Request("http://shop")];
+  const handler = withLimit(weir, { attributes: () => budget, reserve: true }, (_, admission, cost) => {
+    admission.setCost(cost);
+    return new Response(null);
+  });
+  for (const cost of [30, 5]) await handler(request, cost);
+  await weir.close();
+  assert.equal((await weir.peek(budget)).remaining, 65);
 });
 
 test("the fixture says why a node does not start", async () => {

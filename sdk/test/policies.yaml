@@ -35,3 +35,10 @@ policies:
 domain: "*"
 policies:
   - {name: twin, match: {path: /twin}, key: [user], limits: [{algorithm: sliding_log, rate: 5/1m}]}
+---
+domain: forms
+policies:
+  - {name: signup, match: {path: /users, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
+  - {name: users, match: {path: /users/*, method: GET}, key: [], limits: [{algorithm: token_bucket, rate: 1000/s}]}
+  - {name: login, match: {path: /login/, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
+  - {name: reset, match: {path: /app/reset, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}

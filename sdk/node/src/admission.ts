@@ -46,6 +46,16 @@ export class Visit {
     return visit;
   }
 
+  /** Serves a request. Once the outermost call has returned, a further call with the same object is a new visit. */
+  static async during<T>(request: { method?: string }, serve: (visit: Visit) => Promise<T>): Promise<T> {
+    const outermost = !visits.has(request);
+    try {
+      return await serve(Visit.of(request));
+    } finally {
+      if (outermost) visits.delete(request);
+    }
+  }
+
   /** Records that a limiter does not let the request reach its handler. */
   skipHandler(): void {
     this.handlerSkipped = true;

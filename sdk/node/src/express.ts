@@ -34,6 +34,7 @@ type ExpressRequest = IncomingMessage & {
   originalUrl?: string;
   baseUrl?: string;
   route?: Route;
+  next?: unknown;
   app?: { _router?: Router; router?: Router; path?: () => string };
 };
 
@@ -49,21 +50,23 @@ function mountsOf(route: Route, router?: Router): string | undefined {
 const mounts = new WeakMap<Route, string>();
 
 /** Returns the name of a request's route. req.baseUrl cannot serve, since clients choose its parameters and case. */
-function routeOf({ route, app, baseUrl }: ExpressRequest, place: string): string {
-  if (!route) return place;
+function routeOf(req: ExpressRequest, next: unknown, place: string): string {
+  const { route, app, baseUrl } = req;
+  // req.route stays set when a request leaves a route. Only middleware outside of routes gets the router's own next.
+  if (!route || next === req.next) return place;
   if (baseUrl && !mounts.has(route)) {
     mounts.set(route, `${app?.path?.() ?? ""}${mountsOf(route, app?._router ?? app?.router) ?? ""}`);
   }
   return `${Object.keys(route.methods ?? {})} ${baseUrl ? mounts.get(route) || `${place} ` : ""}${route.path}`;
 }
 
-const seen = (req: ExpressRequest, place: string): Seen => ({
+const seen = (req: ExpressRequest, next: unknown, place: string): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
   target: req.originalUrl ?? req.url ?? "", // a mounted router has cut its prefix off req.url
   host: String(req.hostname ?? req.headers[":authority"] ?? req.headers.host ?? ""),
   forwardedFor: String(req.headers["x-forwarded-for"] ?? ""),
-  route: () => routeOf(req, place),
+  route: () => routeOf(req, next, place),
   root: req.baseUrl ?? "",
 });
 
@@ -105,10 +108,10 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   const gate = new Gate(client, options, !options.exactPaths);
   const place = options.rate && !options.name ? ownName(client, 1) : "";
 
-  async function passes(req: Req, res: Res): Promise<boolean> {
+  async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);
     // The address of a client that has left is no longer known.
-    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, place));
+    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, next, place));
     if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware
       visit.skipHandler();
       await ticket?.end(0);
@@ -132,7 +135,7 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
     return false;
   }
 
-  return (req, res, next) => void passes(req, res).then((passed) => passed && next(), (error) => {
+  return (req, res, next) => void passes(req, res, next).then((passed) => passed && next(), (error) => {
     if (next.length > 0) return next(error || new Error("weir: a hook has failed"));
     // A callback without a parameter would serve the request without a limit.
     gate.warn(`a hook has failed: ${error}`);

@@ -51,15 +51,13 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
 ): (request: Req, ...rest: Rest) => Promise<Response | undefined> {
   const gate = new Gate<[Req, ...Rest]>(client, options, false);
   const place = options.rate && !options.name ? ownName(client, 2) : "";
-  return async (request, ...rest) => {
-    if (typeof request?.url !== "string") {
-      throw new TypeError("weir: the function of withLimit takes a Request: in Hono, call it with c.req.raw");
-    }
+
+  async function serve(visit: Visit, request: Req, rest: Rest): Promise<Response | undefined> {
     const { method, signal } = request;
     const url = new URL(request.url);
     const host = request.headers.get("host") ?? url.host;
     const seen = { address: "", method, target: url.pathname, host, forwardedFor: "", route: () => place, root: "" };
-    const ticket = await gate.admit([request, ...rest], Visit.of(request), seen, signal);
+    const ticket = await gate.admit([request, ...rest], visit, seen, signal);
 
     function answer(): ReturnType<typeof handler> {
       if (ticket.verdict.allowed) return handler(request, ticket, ...rest);
@@ -91,5 +89,12 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
       await end();
       throw error;
     }
+  }
+
+  return async (request, ...rest) => {
+    if (typeof request?.url !== "string") {
+      throw new TypeError("weir: the function of withLimit takes a Request: in Hono, call it with c.req.raw");
+    }
+    return Visit.during(request, (visit) => serve(visit, request, rest));
   };
 }

@@ -128,7 +128,7 @@ export class Gate<A extends unknown[]> {
     const own = Object.fromEntries(this.options.attributes ? entriesOf(await this.options.attributes(...args)) : []);
     const path = this.foldPaths ? folded(sent) : sent;
     return [{
-      method: seen.method, path: this.paths.spellings.get(path) ?? path, host: hostOf(seen.host), ...own,
+      method: seen.method, path, host: hostOf(seen.host), ...own,
       client_ip: this.address(own.client_ip ? { address: own.client_ip, forwardedFor: "" } : seen),
     }, own.path ? "" : sent];
   }

@@ -50,9 +50,10 @@ class Admission:
         """Sets what the request has cost so far. The last value counts, also if it comes after the response.
 
         It reaches every limiter of the request with reserve=True, except one whose own admission was given a cost.
+        A FastAPI dependency with reserve=True shares no cost with another such limiter.
         """
         everyone = self._visit.everyone
-        billed = [a for a in everyone if a._gate.takes_costs and (a is self or a._set_among < len(everyone))]
+        billed = [a for a in everyone if a._gate.takes_costs and (a is self or self._speaks_for(a))]
         billed = billed or [a for a in (self, *reversed(everyone)) if a._gate.reserve][:1]
         if not billed:
             raise WeirError("set_cost needs the middleware's option reserve=True")
@@ -61,6 +62,12 @@ class Admission:
             admission._cost = cost
             for account in admission._due() if admission._ended else ():
                 account.io.start(account.settle(time.monotonic()))
+
+    def _speaks_for(self, other: "Admission") -> bool:
+        """Reports whether a cost that is set on this admission is meant for another one too."""
+        has_own_cost = other._set_among == len(self._visit.everyone)
+        shared = self._gate.shares_costs and other._gate.shares_costs
+        return not has_own_cost and (shared or not self._gate.takes_costs)
 
     def _denial(self) -> _fields.Denial:
         gate = self._gate

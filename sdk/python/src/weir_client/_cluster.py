@@ -66,8 +66,9 @@ class Cluster:
 
     async def call(self, io: IO, call: Call, deadline: float = 0) -> Json:
         """Tries each node once."""
+        left = deadline - time.monotonic() if deadline else self.timeout
         key = await present(self.key)
-        deadline = deadline or time.monotonic() + self.timeout
+        deadline = time.monotonic() + left  # renewing a token must not count as a node's timeout
         nodes, failures = self.nodes, []
         for node in nodes:
             if not await self.ready(io, node, deadline):

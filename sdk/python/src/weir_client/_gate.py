@@ -74,6 +74,7 @@ def policies_of(verdict: Verdict) -> set[str]:
 
 class Gate(Generic[R]):
     blocking = True  # whether the framework needs Client or AsyncClient
+    shares_costs = True  # whether handlers find the admission in a place that a further limiter overwrites
 
     def __init__(self, client: BaseClient, rate: Rates | Callable[[R], Rates | Awaitable[Rates]] | None = None, *,
                  name: str = "",
@@ -110,7 +111,7 @@ class Gate(Generic[R]):
         self.reserve = bool(reserve or counts or cost_fields)
         self.takes_costs, self.estimates = reserve, bool(reserve or cost_fields)
         self.place = self.own_name() if rate and not name else ""
-        self.compared: set[str] = set()
+        self.compared: set[tuple[str, str]] = set()  # methods and paths
         self.compared_until = 0.0
         self.prepare()
 
@@ -175,19 +176,20 @@ class Gate(Generic[R]):
             return True
 
     def compare_paths(self, attributes: Attributes, seen: Seen, verdict: Verdict) -> None:
-        """Reports a policy that would apply without the path's prefix or its final slash."""
+        """Reports a policy that would apply without the path's prefix or its final slash, or without both."""
         path = str(attributes["path"])
-        other = path.removeprefix(seen.root).removesuffix("/") or "/"
-        if other == path or verdict.degraded_reason == "no_answer":
+        inner = path.removeprefix(seen.root) or "/"
+        others = sorted({inner, inner.removesuffix("/"), path.removesuffix("/")} - {path, ""})
+        if not others or verdict.degraded_reason == "no_answer":
             return
         if time.monotonic() >= self.compared_until:
             self.compared, self.compared_until = set(), time.monotonic() + 60
-        if path in self.compared or len(self.compared) >= MAX_COMPARED:
+        if (seen.method, path) in self.compared or len(self.compared) >= MAX_COMPARED:
             return
-        self.compared.add(path)
+        self.compared.add((seen.method, path))
         core = self.core
 
-        async def compare() -> None:
+        async def compare(other: str) -> None:
             try:
                 peek = encode(core.domain, {**attributes, "path": other}, 1, {"peek": True})
                 [would] = await decide(core.cluster, core.io, [peek], True)
@@ -197,7 +199,8 @@ class Gate(Generic[R]):
                 core.report(WeirError(f"policy {policy} matches {other!r:.200}, and was not applied to {path!r:.200}: "
                                       "if both have one route, add that path to the policy"))
 
-        core.io.start(compare())
+        for other in others:
+            core.io.start(compare(other))
 
     async def own_denial(self, request: R, verdict: Verdict) -> Any:
         """Returns the response of the hook denied, or None if the usual one is due."""

@@ -37,6 +37,14 @@ def _encoded(fields: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
     return [(name.lower().encode(), value.encode("latin-1")) for name, value in fields]
 
 
+def _with_fields(headers: list[Any], fields: Iterable[tuple[str, str]]) -> list[Any]:
+    """Adds the fields that a response lacks. An error handler may have copied or dropped those of a denial."""
+    present = {(bytes(name).lower(), bytes(value)) for name, value in headers}
+    has_wait = any(name == b"retry-after" for name, _ in present)
+    lacking = [field for field in _encoded(fields) if field not in present]
+    return headers + [(name, value) for name, value in lacking if not (has_wait and name == b"retry-after")]
+
+
 def _with_cors(inner: Any, response: App) -> App:
     """Wraps a denial in the application's CORSMiddleware, if that comes after this middleware."""
     for _ in range(64):
@@ -57,7 +65,7 @@ def _watched(send: Send, visit: Visit, ends: bool) -> Send:
             headers = list(message.get("headers") or ())
             fields = visit.respond(message.get("status", visit.status),
                                    ((str(name, "latin-1"), str(value, "latin-1")) for name, value in headers))
-            message = {**message, "headers": headers + _encoded(fields)}
+            message = {**message, "headers": _with_fields(headers, fields)}
             if message.get("trailers"):
                 last = "http.response.trailers"
         if ends and message["type"] == last and not (message.get("more_body") or message.get("more_trailers")):

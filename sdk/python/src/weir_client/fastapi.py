@@ -41,6 +41,7 @@ class Limiter(Gate[Any]):
     """
 
     blocking = False
+    shares_costs = False
 
     def prepare(self) -> None:
         _follow_starlette()
@@ -70,5 +71,4 @@ class Limiter(Gate[Any]):
             return own
         status, _, body = admission._denial()
         detail = (admission.verdict.response or {}).get("body") or json.loads(body)["detail"]
-        admission._told = True
         return HTTPException(status, detail, dict(admission.fields))

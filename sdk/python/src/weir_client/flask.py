@@ -25,7 +25,8 @@ def _respond(visit: Visit, response: Response) -> Response:
 
 
 def _tear_down(error: BaseException | None) -> None:
-    visit = request.environ.get(_OWN_VISIT)
+    # A context of copy_current_request_context is torn down while the request goes on. It has another g.
+    visit = request.environ.get(_OWN_VISIT) if "weir" in g else None
     if visit and (error is not None or not visit.status):  # the response may never be made, or never be closed
         run(visit.end(failed=error is not None))
 
