@@ -228,12 +228,15 @@ test("a visitor's spelling of a path does not change the policies of others", as
 
 test("a missed policy is named after its form was shown", async () => {
   const weir = connect(node, { domain: "forms" });
-  await listening(express().use("/app", middleware(weir, { exactPaths: true }), (req, res) => res.end()), async (url) => {
+  const app = express().use("/app", middleware(weir, { exactPaths: true }), (req, res) => res.end());
+  await listening(app, async (url) => {
+    for (let user = 0; user < 18; user++) await fetch(`${url}/app/users/${user}`);
     for (const [path, policy] of [["/users/", "signup"], ["/login/", "login"], ["/reset/", "reset"]]) {
       for (const method of ["GET", "POST"]) await fetch(`${url}/app${path}`, { method });
       await eventually(() => weir.errors.join().includes(`policy ${policy} matches`));
     }
   });
+  assert.equal(weir.errors.filter((text) => text.includes("policy users matches")).length, 1);
 });
 
 test("a route that a request has left does not name a limiter", async () => {

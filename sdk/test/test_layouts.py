@@ -33,6 +33,16 @@ def test_a_missed_policy_is_named_after_its_form_was_shown(node, path, policy):
     assert f"policy {policy} matches" in str(errors)
 
 
+def test_a_missed_policy_leaves_room_in_the_log(node):
+    errors = []
+    with Client(node, domain="forms", timeout=10, on_error=errors.append) as weir:
+        app = wsgi.Limiter(weir)(lambda environ, start: start("200 OK", []))
+        for user in range(18):
+            app({"REQUEST_METHOD": "GET", "SCRIPT_NAME": "/app", "PATH_INFO": f"/users/{user}"}, lambda *response: None)
+            weir.close()  # it waits for the comparison
+    assert str(errors).count("policy users matches") == 1
+
+
 @pytest.mark.parametrize("keeps_headers", [False, True])
 def test_a_denial_has_its_fields_once_after_an_error_handler(node, keeps_headers):
     app, weir = FastAPI(), AsyncClient(node, domain="site", timeout=10)

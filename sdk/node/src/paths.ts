@@ -12,6 +12,8 @@ const quoted = (path: string) => JSON.stringify(path.slice(0, 200));
 /** Warns of policies that miss a route only because they write its path in another way. */
 export class PathWatch {
   private readonly compared = new Set<string>();
+  /** The policies that were reported in this minute. The log has room for few messages. */
+  private readonly reported = new Set<string>();
   private until = 0;
 
   constructor(private readonly client: BaseClient) {}
@@ -26,7 +28,8 @@ export class PathWatch {
     if (!due) return;
     for (const path of others) {
       void this.missed({ ...attributes, path }, verdict).then((policy) => {
-        if (!policy) return;
+        if (!policy || this.reported.has(policy)) return;
+        this.reported.add(policy);
         this.client.onError(new WeirError(path === sent
           ? `policy ${policy} was not applied, because paths are checked in lower case and without a final slash: ` +
             "write its path that way, or set exactPaths"
@@ -40,6 +43,7 @@ export class PathWatch {
   private admits(request: string): boolean {
     if (performance.now() >= this.until) {
       this.compared.clear();
+      this.reported.clear();
       this.until = performance.now() + 60_000;
     }
     if (this.compared.has(request) || this.compared.size >= MAX_COMPARED) return false;
@@ -47,10 +51,10 @@ export class PathWatch {
     return true;
   }
 
-  /** Returns a policy that applies to other attributes but is not in a verdict. */
+  /** Returns a policy that applies to other attributes, is not in a verdict, and was not reported. */
   private async missed(other: Attributes, verdict: Verdict): Promise<string | undefined> {
     const applied = policiesOf(verdict);
     const would = await this.client.lookUp(other).then(policiesOf, () => applied); // the checks report failures
-    return would.find((policy) => !applied.includes(policy));
+    return would.find((policy) => !applied.includes(policy) && !this.reported.has(policy));
   }
 }

@@ -112,6 +112,7 @@ class Gate(Generic[R]):
         self.takes_costs, self.estimates = reserve, bool(reserve or cost_fields)
         self.place = self.own_name() if rate and not name else ""
         self.compared: set[tuple[str, str]] = set()  # methods and paths
+        self.missed: set[str] = set()  # the policies that were reported; the log has room for few messages
         self.compared_until = 0.0
         self.prepare()
 
@@ -183,7 +184,7 @@ class Gate(Generic[R]):
         if not others or verdict.degraded_reason == "no_answer":
             return
         if time.monotonic() >= self.compared_until:
-            self.compared, self.compared_until = set(), time.monotonic() + 60
+            self.compared, self.missed, self.compared_until = set(), set(), time.monotonic() + 60
         if (seen.method, path) in self.compared or len(self.compared) >= MAX_COMPARED:
             return
         self.compared.add((seen.method, path))
@@ -195,7 +196,8 @@ class Gate(Generic[R]):
                 [would] = await decide(core.cluster, core.io, [peek], True)
             except WeirError:
                 return  # the checks themselves report that
-            for policy in policies_of(would) - policies_of(verdict) if isinstance(would, Verdict) else ():
+            for policy in policies_of(would) - policies_of(verdict) - self.missed if isinstance(would, Verdict) else ():
+                self.missed.add(policy)
                 core.report(WeirError(f"policy {policy} matches {other!r:.200}, and was not applied to {path!r:.200}: "
                                       "if both have one route, add that path to the policy"))
 
