@@ -78,6 +78,38 @@ func TestDetect(t *testing.T) {
 	weir(t, "detect", log, "--lists", lists, "-o", "json").want(t, exitOK, `"incidents": []`)
 }
 
+// jsonLog returns ten lines a second for five minutes. fields gives the rest of each line.
+func jsonLog(fields func(n int) string) string {
+	var log strings.Builder
+	for n := range 3000 {
+		fmt.Fprintf(&log, `{"time":"2026-03-02T10:%02d:%02dZ",%s}`+"\n", n/600, n/10%60, fields(n))
+	}
+	return log.String()
+}
+
+func TestDetectKnowsClientsByTheAttributesOfANode(t *testing.T) {
+	t.Parallel()
+	log := file(t, "api.json", jsonLog(func(n int) string {
+		if n < 1200 {
+			return `"client_ip":"198.51.100.9","method":"GET","path":"/"`
+		}
+		return fmt.Sprintf(`"client_ip":%q,"method":"GET","path":"/quote","caller":"k%d"`, flooder, n/20)
+	}))
+	for _, attribute := range []string{"user", "client", "api_key"} {
+		weir(t, "detect", log, "--field", attribute+"=caller").want(t, exitOK, "key_rotation")
+	}
+}
+
+func TestDetectProposesAgainWhenARemarkBecomesAnAlarm(t *testing.T) {
+	t.Parallel()
+	log := file(t, "login.json", jsonLog(func(n int) string {
+		return fmt.Sprintf(`"client_ip":%q,"method":"POST","path":"/login","status":401,"user":"u%d"`, flooder, n)
+	}))
+	if r := weir(t, "detect", log).want(t, exitOK, "critical"); strings.Contains(r.out, "no harm was seen") {
+		t.Errorf("a critical incident has the proposal of a remark:\n%s", r.out)
+	}
+}
+
 func TestSecurityCommands(t *testing.T) {
 	t.Parallel()
 	clock := incidentstest.NewClock()

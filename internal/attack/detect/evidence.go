@@ -14,6 +14,7 @@ var evidenceNames = map[rules.Figure]string{
 	rules.MeanRate:    "requests a second on average",
 	rules.ClientRate:  "requests a second of each client",
 	rules.PerClient:   "requests of each client",
+	rules.Stay:        "seconds that each client had stayed",
 	rules.TimesDomain: "times the usual rate of the whole domain",
 	rules.Pages:       "different pages",
 	rules.Logins:      "login attempts",

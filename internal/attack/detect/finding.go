@@ -77,6 +77,7 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 
 		rules.SamePaths:   1 - max(paths, parts)/float64(len(hits)),
 		rules.Identified:  identified,
+		rules.Granted:     f.share(func(h *hit) bool { return h.identified() && !h.denied }),
 		rules.WithinLimit: f.share(func(h *hit) bool { return h.withinLimit }),
 		rules.Denied:      f.share(func(h *hit) bool { return h.denied }),
 		rules.Errors:      f.share(func(h *hit) bool { return h.status >= 500 }),
@@ -92,9 +93,13 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	}
 	if f.rate > 0 {
 		f.figures[rules.GoOn] = f.goOn()
+		f.figures[rules.Stay] = f.stay()
 	}
 	if logins := f.share(func(h *hit) bool { return h.login }); logins > 0 {
 		f.figures[rules.Logins] = logins * f.requests
+		if f.clients == 1 && f.users <= 1 && f.figures[rules.MeanRate] < dripRate {
+			f.figures[rules.Logins] = 1 // it is too slow to guess a password, so it repeats one mistake
+		}
 		f.figures[rules.Accounts] = float64(f.users)
 		f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / logins
 		f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
@@ -147,6 +152,16 @@ func (f *finding) goOn() float64 {
 		went[s] = slices.ContainsFunc(s.hits, isStep)
 	}
 	return f.share(func(h *hit) bool { return went[h.from] })
+}
+
+// stay returns the seconds from the first to the latest request of a hit's client: the median over the hits.
+func (f *finding) stay() float64 {
+	stays := make([]int64, len(f.hits))
+	for i, h := range f.hits {
+		stays[i] = h.from.hits[len(h.from.hits)-1].at - h.from.first
+	}
+	slices.Sort(stays)
+	return float64(stays[len(stays)/2] / second)
 }
 
 // distinct returns how many different values but 0 the hits have.

@@ -80,6 +80,10 @@ const (
 	Path      = "path"
 )
 
+// UserAttributes are the attributes that name a request's user. The first one that has a value counts. Nodes send each
+// other places in this list, so its order is fixed.
+var UserAttributes = [...]string{User, "client", "api_key"}
+
 // MaxSubjects is the most subjects of an incident.
 const MaxSubjects = 2000
 

@@ -72,6 +72,8 @@ func TestEachRule(t *testing.T) {
 		{"busy-client", load{rate: 40, request: "GET /healthz"}},
 		{"scraper", load{rate: 120, request: "GET /orders/#", minutes: 1}},
 		{"ignored-denials", load{rate: 60, request: "GET /orders/#", users: 1, denied: true}},
+		{"surge", load{rate: 20, request: "GET /orders", users: 1, denied: true}},
+		{"busy-client", load{rate: 20, request: "GET /orders", users: 1}},
 		{"overload", load{rate: 30, request: "GET /search", users: 1, withinLimit: true, status: 503}},
 		{"runaway-client", load{rate: 60, request: "GET /search", users: 1}},
 		{"busy-client", load{rate: 200, request: "GET /search", users: 1, withinLimit: true, minutes: 1}},
@@ -186,6 +188,34 @@ func TestClientsThatGoOnAreACrowd(t *testing.T) {
 	s.send(load{rate: 5, request: "POST /cart", addresses: 300, minutes: 1})
 	if len(s.seen) != 1 || s.seen[0].Severity != Info {
 		t.Errorf("after they have bought: got %+v, want one remark", s.seen)
+	}
+}
+
+func TestClientsThatGiveUpAreACrowd(t *testing.T) {
+	s := newSite(0)
+	s.run(10*time.Minute, 0, nil)
+	s.run(5*time.Minute, 300, func(n int) Event {
+		// 200 new visitors come every 40 seconds, and each reloads six times.
+		return Event{Addr: home(n/1200*200 + n%200), Agent: browser, Method: "GET", Path: "/tickets"}
+	})
+	if len(s.seen) == 0 || slices.ContainsFunc(s.seen, func(in Incident) bool { return in.Severity != Info }) {
+		t.Errorf("got %+v, want only remarks", s.seen)
+	}
+}
+
+func TestSlowLoginsAreAnAlarmOnlyForSeveralAccounts(t *testing.T) {
+	for accounts, want := range map[int]Severity{1: Info, 100: Warning} {
+		s := newSite(0)
+		s.run(10*time.Minute, 0, nil)
+		for n := range 40 {
+			s.run(Round, 1, func(int) Event {
+				return Event{Addr: home(0), Method: "POST", Path: "/login", Status: 401, User: fmt.Sprint("u", n%accounts)}
+			})
+			s.run(2*Round, 0, nil)
+		}
+		if len(s.seen) != 1 || s.seen[0].Kind != SlowDrip || s.seen[0].Severity != want {
+			t.Errorf("%d accounts: got %+v, want one slow drip of severity %s", accounts, s.seen, want)
+		}
 	}
 }
 

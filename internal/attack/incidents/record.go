@@ -28,7 +28,7 @@ const (
 const flagDenied, flagImpostor, flagNoLimit = 4, 8, 16
 
 var (
-	userAttributes = [4]string{detect.User, "client", "api_key"}
+	userAttributes = [4]string(append(detect.UserAttributes[:], ""))
 	wire           = binary.LittleEndian
 	errSample      = errors.New("the sample is cut off")
 )

@@ -51,9 +51,9 @@ var Retired = map[string][]string{
 // added has the bounds that release v0.4.0 does not know.
 var added = []string{
 	"stolen-passwords.min_users_per_address", "flood.max_writes", "runaway-client.max_variety",
-	"repeated-logins.min_mean_rate", "repeated-logins.min_per_client", "surge.max_identified", "surge.max_go_on",
+	"repeated-logins.min_mean_rate", "repeated-logins.min_per_client", "surge.max_granted", "surge.max_go_on",
 	"write-surge.min_client_rate", "write-surge.max_identified", "write-surge.max_go_on", "botnet.min_seconds",
-	"botnet.max_writes", "botnet.max_go_on", "scraper.max_writes",
+	"botnet.max_writes", "botnet.max_go_on", "botnet.min_stay", "scraper.max_writes",
 }
 
 // With returns the rules after changes, in the order in which they are tried: the more severe ones first.

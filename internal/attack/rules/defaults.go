@@ -73,8 +73,11 @@ var alarms = []Rule{{
 	},
 }, {
 	Name: "surge", Kind: "flood", Severity: "warning", Scope: Source,
-	Finds:  "One anonymous source repeats a few paths and does nothing else, at a multiple of the domain's usual rate.",
-	Bounds: []Bound{surgeRate, aboveDomain, aboveUsual, anonymous, samePaths, nothingElse, external},
+	Finds: "One source, which is anonymous or ignores denials, only repeats a few paths at a multiple of the domain's usual rate.",
+	Bounds: []Bound{
+		surgeRate, aboveDomain, aboveUsual, samePaths, nothingElse, external,
+		atMost(Granted, 0.2, "An identified client may send what the policies allow, but not five times that."),
+	},
 }, {
 	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Group,
 	Finds:  "Several anonymous clients write to a few paths quickly, at a multiple of the domain's usual rate.",
@@ -84,6 +87,7 @@ var alarms = []Rule{{
 	Finds: "New clients read a few paths for minutes and do nothing else, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{
 		surgeRate, atLeast(Seconds, 120, "A crowd needs time to go on."),
+		atLeast(Stay, 60, "A visitor who gets no further gives up sooner."),
 		repeats, aboveDomain, samePaths, reads, nothingElse, external, noCrowd,
 	},
 }, {

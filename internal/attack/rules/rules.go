@@ -15,16 +15,18 @@ const (
 	MeanRate    Figure = "mean_rate"    // Requests divided by Seconds
 	ClientRate  Figure = "client_rate"  // Rate of a typical one of its clients
 	PerClient   Figure = "per_client"   // Requests of a typical one of its clients
+	Stay        Figure = "stay"         // Seconds of a typical one of its clients
 	TimesDomain Figure = "times_domain" // Rate divided by the usual rate of the whole domain
 	TimesUsual  Figure = "times_usual"  // Rate divided by the source's usual rate, or that of strangers at the target
 	Pages       Figure = "pages"        // different paths and queries, without assets
-	Logins      Figure = "logins"       // attempts to log in
+	Logins      Figure = "logins"       // attempts to log in; one if a single client slowly repeats them for one account
 	Accounts    Figure = "accounts"     // user names tried
 	Keys        Figure = "keys"         // users at a source, or addresses of a user or of an IPv6 network
 	UsersEach   Figure = "users_per_address"
 
 	// Shares of the requests.
 	Identified  Figure = "identified"
+	Granted     Figure = "granted"      // identified, and not denied
 	WithinLimit Figure = "within_limit" // a limit applied, and allowed them
 	Denied      Figure = "denied"
 	Errors      Figure = "errors"  // status 5xx

@@ -78,8 +78,6 @@ func (s *scan) event(rec *accesslog.Record) detect.Event {
 	for name, value := range rec.Attributes() {
 		s.attributes = append(s.attributes, policy.Attribute{Key: name, Value: value})
 		switch name {
-		case detect.User:
-			e.User = value
 		case detect.UserAgent:
 			e.Agent = value
 		case detect.Path:
@@ -91,10 +89,23 @@ func (s *scan) event(rec *accesslog.Record) detect.Event {
 			e.Denied = value == "429"
 		}
 	}
+	e.UserAttribute, e.User = userOf(s.attributes)
 	if _, query, _ := strings.Cut(rec.Request.Target, "?"); query != "" {
 		e.Query = max(crc32.ChecksumIEEE([]byte(query)), 1)
 	}
 	return e
+}
+
+// userOf returns the attribute that names a request's user at a node, and its value.
+func userOf(attributes []policy.Attribute) (name, value string) {
+	for _, name := range detect.UserAttributes {
+		for _, a := range attributes {
+			if a.Key == name && a.Value != "" {
+				return name, a.Value
+			}
+		}
+	}
+	return "", ""
 }
 
 // step ends the present round. After a pause, which is longer for remarks, an incident gets a new proposal if it
@@ -110,7 +121,7 @@ func (s *scan) step() {
 			f = &finding{}
 			s.open[in.ID], s.all = f, append(s.all, f)
 		}
-		if in.Rule != f.incident.Rule {
+		if in.Rule != f.incident.Rule || in.Severity != f.incident.Severity {
 			f.proposal = nil
 		}
 		f.incident = in
