@@ -5,11 +5,16 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/metadata"
+
+	"github.com/weir-io/weir/internal/test/incidentstest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // diagnosis waits until the first line of weir doctor has a text.
@@ -56,6 +61,52 @@ func TestNodeThatHangsDidNotAnswerInTime(t *testing.T) {
 	for _, tls := range []string{"--tls=true", "--tls=false"} {
 		weir(t, "doctor", tls, "--addr", hanging.Addr().String()).want(t, exitDenied, "did not answer in time", "could not ask")
 	}
+}
+
+func TestDoctorNamesAnAddressThatDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, 1).Nodes[0]
+	diagnosis(t, n, "all is well")
+	closed := "unix:" + filepath.Join(t.TempDir(), "s")
+	weir(t, "doctor", "--addr", n.Addresses().GRPC+","+closed).want(t, exitDenied, "warning: ", closed)
+}
+
+func TestDoctorDoesNotBlameANodeForTheWrongProtocol(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, 1).Nodes[0]
+	if r := weir(t, "doctor", "--addr", n.Addresses().HTTP).want(t, exitError, "--tls-ca"); r.out != "" {
+		t.Errorf("got the diagnosis %q, want only an error", r.out)
+	}
+}
+
+func TestDoctorTellsATeamOnlyOfAttacksOnItsDomains(t *testing.T) {
+	t.Parallel()
+	clock := incidentstest.NewClock()
+	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock, cfg.Auth = clock, "on" }).Nodes[0]
+	at := func(line string, args ...string) result {
+		return weir(t, slices.Concat(strings.Fields(line), args, []string{"--addr", n.Addresses().GRPC})...)
+	}
+	key := at("auth bootstrap").want(t, exitOK).out
+	admin := file(t, "admin.key", key)
+	at("policy apply --yes", file(t, "shop.yaml", watchedShop), "--key-file", admin).want(t, exitOK)
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+strings.TrimSpace(key))
+	send := func(rounds, perSecond int, address string) {
+		check := &weirv1.CheckRequest{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: address}}}
+		batch := &weirv1.CheckBatchRequest{Requests: slices.Repeat([]*weirv1.CheckRequest{check}, perSecond)}
+		clock.Rounds(ctx, rounds, func() {
+			if _, err := n.Limiter.CheckBatch(ctx, batch); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	send(7, 1, "198.51.100.9")
+	send(3, 30, flooder)
+	readerOf := func(domain string) string {
+		made := at("auth key create --role reader --name "+domain+" --domain "+domain, "--key-file", admin)
+		return file(t, domain+".key", made.want(t, exitOK).out)
+	}
+	diagnosis(t, n, "critical: an attack is in progress", "--key-file", readerOf("shop")).want(t, exitDenied)
+	at("doctor --key-file", readerOf("blog")).want(t, exitOK, "no problem in your domains")
 }
 
 // Every name and secret here has the word "hush".

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/internal/frontend/ui/chart"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/alert"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -37,9 +38,7 @@ func (p problemRow) Tone() string { return severityTones[p.GetSeverity()] }
 func (p problemRow) Steps() [][]string { return withCommands(p.GetNext()) }
 
 // OfAttack reports whether the page Security has more about the problem.
-func (p problemRow) OfAttack() bool {
-	return p.GetName() == "WeirAttack" || p.GetName() == "WeirSuspicion"
-}
+func (p problemRow) OfAttack() bool { return alert.OfIncidents(p.ClusterProblem) }
 
 type overview struct {
 	Rates           rates

@@ -29,6 +29,9 @@ type DoctorConfig struct {
 // doctorTime is how long members may take to answer the doctor.
 const doctorTime = 2 * time.Second
 
+// allIncidents is more incidents than a cluster keeps.
+const allIncidents = 1000
+
 // Diagnose returns what is wrong. If ctx ends early, the members that have not answered are missing.
 func (s *Service) Diagnose(ctx context.Context, _ *weirv1.DiagnoseRequest) (*weirv1.DiagnoseResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, doctorTime)
@@ -36,7 +39,12 @@ func (s *Service) Diagnose(ctx context.Context, _ *weirv1.DiagnoseRequest) (*wei
 	facts := alert.Facts{Regions: map[string]string{}}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	if !auth.CallerOf(ctx).Limited() {
+	if auth.CallerOf(ctx).Limited() {
+		list, _ := s.ListIncidents(ctx, &weirv1.ListIncidentsRequest{Open: true, Limit: allIncidents}) // none if detection is off
+		for _, incident := range list.GetIncidents() {
+			facts.Incidents = append(facts.Incidents, incident.GetSeverity())
+		}
+	} else {
 		asking.Go(func() { facts.LedgerMarked = s.ledgerMarked(ctx) })
 		asking.Go(func() {
 			list, _ := s.cfg.Doctor.Regions(ctx, &weirv1.ListRegionsRequest{}) // the metrics show the problem anyway

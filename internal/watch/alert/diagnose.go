@@ -23,6 +23,8 @@ type Facts struct {
 	Regions map[string]string
 	// LedgerMarked is set if the ledger may lack hits of today or yesterday.
 	LedgerMarked bool
+	// Incidents has the severities of the open incidents in the domains of a caller who is limited to some.
+	Incidents []string
 }
 
 // freshFor is how long the metrics that were read for one diagnosis serve for others.
@@ -54,6 +56,10 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	}
 	if domains != nil {
 		foreign := func(p *weirv1.ClusterProblem) bool {
+			if OfIncidents(p) {
+				p.Since = nil // it may be that of another domain's incident
+				return !slices.Contains(known.Incidents, p.GetSeverity())
+			}
 			name, ofDomain := p.GetLabels()[domain]
 			return !ofDomain || !watch.Covers(domains, name)
 		}
@@ -62,6 +68,11 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	return &weirv1.DiagnoseResponse{
 		Problems: ranked(problems), Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
 	}, nil
+}
+
+// OfIncidents reports whether a problem tells of open incidents, which have its severity.
+func OfIncidents(p *weirv1.ClusterProblem) bool {
+	return p.GetName() == "WeirAttack" || p.GetName() == "WeirSuspicion"
 }
 
 // readFresh returns the readings of this node as of now: its gauges are read again, and its counters' windows get what

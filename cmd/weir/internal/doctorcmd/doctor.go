@@ -81,6 +81,7 @@ func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, v
 		}
 	}
 	if best != nil {
+		best.Problems = append(best.Problems, unreached(errs, best)...)
 		return best, via, nil
 	}
 	all := errors.Join(errs...)
@@ -99,6 +100,24 @@ func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, v
 		Effect: "Clients that know no other node get no verdicts. The rest of the cluster may be well.",
 		Next:   "Ask another node with `weir doctor --addr HOST:PORT`, and read the log of this one.",
 	}}}, nil, nil
+}
+
+// unreached returns a problem for each address that gave no answer, unless members that are missing may explain them
+// all. Members ask each other at their peer addresses, so they do not notice that clients cannot reach one of them.
+func unreached(errs []error, found *weirv1.DiagnoseResponse) (problems []*weirv1.ClusterProblem) {
+	for _, err := range errs {
+		if err != nil && status.Code(err) != codes.Unimplemented { // a node of an earlier release has answered
+			problems = append(problems, &weirv1.ClusterProblem{
+				Name: "WeirNodeDown", Severity: "warning", Cause: err.Error(),
+				Effect: "Clients that know only this address may get no verdicts.",
+				Next:   "Compare the address with those of `weir cluster members`, and check the network path to it.",
+			})
+		}
+	}
+	if len(problems) <= len(found.GetMissing()) {
+		return nil
+	}
+	return problems
 }
 
 func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {

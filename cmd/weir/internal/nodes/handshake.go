@@ -8,6 +8,9 @@ import (
 // tlsFails begins the errors of handshakes that will fail again.
 const tlsFails = "no TLS connection to "
 
+// wrongProtocol is in the errors of a listener that answers gRPC without TLS in HTTP.
+const wrongProtocol = "wants TLS, or speaks HTTP, not gRPC"
+
 // SpeaksTLS stands in a node's answer to HTTP without TLS.
 const SpeaksTLS = "this port speaks TLS"
 
@@ -48,8 +51,8 @@ func ExplainTLS(err error, addr string) error {
 		}
 	}
 	if strings.Contains(text, "looked like an HTTP/1.1 header") { // a node with TLS answers plaintext in HTTP
-		return &failure{fmt.Sprintf("what listens at %s wants TLS, or speaks HTTP, not gRPC: give --tls-ca if the node has TLS, "+
-			"or else its gRPC address with --addr (weir serve listens for gRPC on port 7070)", addr), err}
+		return &failure{fmt.Sprintf("what listens at %s %s: give --tls-ca if the node has TLS, "+
+			"or else its gRPC address with --addr (weir serve listens for gRPC on port 7070)", addr, wrongProtocol), err}
 	}
 	// Another server of TLS closes a connection that begins in plaintext, and so does one that is full or stops.
 	for _, words := range []string{"server preface: EOF", "connection reset by peer", "broken pipe"} {

@@ -146,8 +146,10 @@ func Explained(err error) error {
 func Refused(err error) bool {
 	code := status.Code(err)
 	_, unusable := errors.AsType[*unusableError](err)
-	return unusable || code == codes.Unauthenticated || code == codes.PermissionDenied ||
-		code == codes.Unavailable && strings.Contains(err.Error(), tlsFails)
+	if code == codes.Unavailable && !unusable {
+		return strings.Contains(err.Error(), tlsFails) || strings.Contains(err.Error(), wrongProtocol)
+	}
+	return unusable || code == codes.Unauthenticated || code == codes.PermissionDenied
 }
 
 // probe asks whether a node is at an address, by a call that every caller may make.
