@@ -23,8 +23,10 @@ type (
 )
 
 const (
-	// MaxMeterDays and MaxMeterMonths are the most periods that a Meter keeps.
-	MaxMeterDays, MaxMeterMonths = rules.MaxMeterDays, rules.MaxMeterMonths
+	// MaxMeterDays is the most days that a Meter keeps.
+	MaxMeterDays = rules.MaxMeterDays
+	// MaxMeterMonths is the most months that a Meter keeps.
+	MaxMeterMonths = rules.MaxMeterMonths
 	// MaxDay bounds [Charge.Day]. It is in the year 2200.
 	MaxDay = 84_000
 	// MaxName is the most bytes of an [Extra.Name].
