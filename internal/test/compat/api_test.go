@@ -35,17 +35,15 @@ func TestGoNames(t *testing.T) {
 	apidiff, present := tool(t, "apidiff"), filepath.Join(t.TempDir(), "present")
 	run(t, root, apidiff, "-m", "-w", present, module)
 	packagesNow := thisTree.importable(t)
-	exposedNow := exposedBy(packagesNow...)
+	exposedNow := exposedBy(nil, packagesNow...)
 	version := strings.TrimSpace(run(t, root, "go", "list", "-modfile=tools/go.mod", "-m", "-f={{.Version}}", "golang.org/x/exp"))
 	forReleases(t, "", func(t *testing.T, r release) {
-		tree, packages := r.tree(t), r.importable(t)
-		exposed := exposedBy(packages...)
+		tree, exposed := r.tree(t), exposedBy(aliasesOf(packagesNow...), r.importable(t)...)
 		old := cached(t, filepath.Base(tree)+"-"+runtime.Version()+"-apidiff-"+version, func(path string) {
 			run(t, tree, apidiff, "-m", "-w", path, module)
 		})
 		found, listed := differences(run(t, root, apidiff, "-m", "-incompatible", old, present)), r.differences(t)
 		found = append(slices.DeleteFunc(found, exposed.covers), exposed.brokenIn(exposedNow)...)
-		found = append(found, brokenBehindAliases(packages, packagesNow)...)
 		for _, line := range found {
 			if !slices.Contains(listed, line) {
 				t.Errorf("a program of %s may not compile: %s", r, line)

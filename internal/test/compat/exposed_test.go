@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/importer"
@@ -27,6 +28,30 @@ type exposure struct {
 	// this way, with its fields and methods. An internal package is written as internal/NAME.
 	types map[string]string
 	seen  map[*types.Named]bool
+	// moved has, for each type that a later tree has turned into an alias, the name of the type behind that alias.
+	moved map[string]string
+}
+
+// name returns the name of a type, which is that of its later home if it has moved.
+func (e *exposure) name(t *types.Named) string {
+	return cmp.Or(e.moved[qualified(t.Obj())], qualified(t.Obj()))
+}
+
+// aliasesOf returns the names of the types behind the aliases of some packages, by the names of the aliases.
+func aliasesOf(packages ...*types.Package) map[string]string {
+	aliases := map[string]string{}
+	for _, p := range packages {
+		for _, name := range p.Scope().Names() {
+			o, isType := p.Scope().Lookup(name).(*types.TypeName)
+			if !isType || !o.IsAlias() {
+				continue
+			}
+			if target, ok := types.Unalias(o.Type()).(*types.Named); ok {
+				aliases[qualified(o)] = qualified(target.Obj())
+			}
+		}
+	}
+	return aliases
 }
 
 func isInternal(p *types.Package) bool {
@@ -62,8 +87,11 @@ func (r release) importable(t *testing.T) (packages []*types.Package) {
 	return packages
 }
 
-func exposedBy(packages ...*types.Package) *exposure {
-	e := &exposure{types: map[string]string{}, seen: map[*types.Named]bool{}}
+// exposedBy describes some packages. moved is what aliasesOf returns for the tree that they are compared with: a program
+// cannot tell a type from an alias of the same name, so a type that has moved below internal is compared like one that
+// always lay there.
+func exposedBy(moved map[string]string, packages ...*types.Package) *exposure {
+	e := &exposure{types: map[string]string{}, seen: map[*types.Named]bool{}, moved: moved}
 	for _, p := range packages {
 		for _, name := range p.Scope().Names() {
 			if o := p.Scope().Lookup(name); o.Exported() {
@@ -86,7 +114,7 @@ func (e *exposure) visit(t *types.Named) {
 		return
 	}
 	e.seen[t] = true
-	name := qualified(t.Obj())
+	name := e.name(t)
 	if s, ok := t.Underlying().(*types.Struct); ok {
 		for f := range s.Fields() {
 			if f.Exported() || f.Embedded() {
@@ -111,7 +139,7 @@ func (e *exposure) text(t types.Type) string {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
 		e.visit(t.Origin())
-		parts = append(parts, qualified(t.Obj()))
+		parts = append(parts, e.name(t))
 		for arg := range t.TypeArgs().Types() {
 			parts = append(parts, "["+e.text(arg)+"]")
 		}
@@ -187,7 +215,7 @@ func TestExposedInternalTypes(t *testing.T) {
 		r := strings.NewReplacer(old, edit)
 		p, err := sources{"store": r.Replace(store), "seal": r.Replace(seal)}.Import(module + "/store")
 		must(t, err)
-		return exposedBy(p)
+		return exposedBy(nil, p)
 	}
 	for _, tt := range []struct{ old, edit, broken string }{
 		{"internal/seal", "internal/security/seal", ""},
@@ -202,6 +230,31 @@ func TestExposedInternalTypes(t *testing.T) {
 		{"ID string", "ID int", "internal/seal.ID"},
 	} {
 		got := strings.Join(edited("", "").brokenIn(edited(tt.old, tt.edit)), "\n")
+		if (got == "") != (tt.broken == "") || !strings.Contains(got, tt.broken) {
+			t.Errorf("%q in place of %q breaks %q, want %q", tt.edit, tt.old, got, tt.broken)
+		}
+	}
+}
+
+func TestTypesBehindAliases(t *testing.T) {
+	const rule = `type Rule struct{ Count int }; func (r *Rule) With(n int) *Rule { return r }`
+	released, err := sources{"bucket": rule + "; func Read() *Rule { return nil }"}.Import(module + "/bucket")
+	must(t, err)
+	for _, tt := range []struct{ old, edit, broken string }{
+		{"n int", "count int", ""},
+		{"Count int", "Count int; Burst int", ""},
+		{"Count int", "count int", "internal/rules.Rule.Count"},
+		{"Count int", "Count int64", "internal/rules.Rule.Count"},
+		{"n int", "n ...int", "internal/rules.Rule.With"},
+		{"Read() *Rule", "Read() []Rule", "bucket.Read"},
+	} {
+		r := strings.NewReplacer(tt.old, tt.edit)
+		later, err := sources{
+			"bucket": r.Replace(`import "` + module + `/internal/rules"; type Rule = rules.Rule; func Read() *Rule { return nil }`),
+			"rules":  r.Replace(rule),
+		}.Import(module + "/bucket")
+		must(t, err)
+		got := strings.Join(exposedBy(aliasesOf(later), released).brokenIn(exposedBy(nil, later)), "\n")
 		if (got == "") != (tt.broken == "") || !strings.Contains(got, tt.broken) {
 			t.Errorf("%q in place of %q breaks %q, want %q", tt.edit, tt.old, got, tt.broken)
 		}
