@@ -1,0 +1,118 @@
+//go:build slow
+
+package drill
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/auth"
+)
+
+var (
+	swarmSeeds  = flag.String("swarm", "", "the seeds of TestSwarm, as 7 or 1-200")
+	swarmEvents = flag.String("events", "", "the events that TestSwarm plays in place of those of a seed, with commas")
+)
+
+// eventsPerSeed is how many events a seed plays. Each has a day of its own.
+const eventsPerSeed = 6
+
+// TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
+// books of the clients. Each seed draws a few kinds of event, so that rare pairs meet and repeat.
+func TestSwarm(t *testing.T) {
+	if *swarmSeeds == "" {
+		t.Skip("run `make swarm`")
+	}
+	needBinary(t)
+	var first, last uint64
+	if n, _ := fmt.Sscanf(*swarmSeeds, "%d-%d", &first, &last); n == 0 {
+		t.Fatalf("-swarm=%s: give a seed, or a range such as 1-20", *swarmSeeds)
+	}
+	for seed := first; seed <= max(first, last); seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			names := eventsOf(seed)
+			if *swarmEvents != "" {
+				names = strings.Split(*swarmEvents, ",")
+			}
+			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s", seed, strings.Join(names, ","))
+			s := newSwarm(t, seed, len(names))
+			for _, name := range names {
+				i := slices.IndexFunc(events, func(e event) bool { return e.name == name })
+				if i < 0 {
+					t.Fatalf("there is no event %q", name)
+				}
+				s.play(&events[i])
+			}
+		})
+	}
+}
+
+// eventsOf returns the names of the events that a seed plays, in their order.
+func eventsOf(seed uint64) (names []string) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	kinds := random.Perm(len(events))[:3+random.IntN(eventsPerSeed-2)]
+	for i := range eventsPerSeed {
+		names = append(names, events[kinds[i%len(kinds)]].name)
+	}
+	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	return names
+}
+
+// trafficCalls are the calls of which the traffic consists.
+var trafficCalls = []string{"Limiter/Check", "Limiter/Settle"}
+
+// excused says why a call that changes state is no event.
+var excused = map[string]string{
+	"Limiter/CheckStream":        "it decides the batches of CheckBatch",
+	"Limiter/Release":            "permits are not metered",
+	"Limiter/ReportSignal":       "it scales a limit, as an edit of its rate does",
+	"Admin/ApplyPoliciesInParts": "it commits what ApplyPolicies commits",
+	"Admin/Warm":                 "it removes assumed hits, which the ledger never has",
+	"Admin/AddCounts":            "it adds hits to quotas on purpose, and says that it leaves the ledger out",
+	"Admin/RotateGossipKeys":     "gossip carries no counts",
+	"Watch/Forget":               "it erases the names by which the books find their rows",
+	"Security/ApplyResponse":     "it changes records, as ChangeRecords does",
+	"Security/UndoResponse":      "it changes records, as ChangeRecords does",
+	"Security/DismissIncident":   "it changes no limit",
+	"Silences/PutSilence":        "silences do not apply to notices",
+	"Auth/Bootstrap":             "credentials have no part in counting",
+	"Auth/CreateKey":             "credentials have no part in counting",
+	"Auth/RevokeKey":             "credentials have no part in counting",
+	"Auth/RotateKey":             "credentials have no part in counting",
+	"Auth/PutPrincipal":          "credentials have no part in counting",
+	"Auth/DeletePrincipal":       "credentials have no part in counting",
+	"Auth/ListPrincipals":        "it only reads",
+}
+
+// A feature that changes state must join the swarm, or say why it need not.
+func TestSwarmHasEveryChange(t *testing.T) {
+	played := slices.Clone(trafficCalls)
+	for _, e := range events {
+		played = append(played, e.calls...)
+	}
+	var changing []string
+	for _, rule := range access.Table() {
+		call, ours := strings.CutPrefix(rule.Method, "/weir.v1.")
+		if !ours || rule.Roles&(auth.Reader|auth.Auditor) != 0 && !strings.HasPrefix(call, "Limiter/") {
+			continue
+		}
+		changing = append(changing, call)
+		if slices.Contains(played, call) == (excused[call] != "") {
+			t.Errorf("%s changes state: either play it in one of the events, or excuse it with a reason", call)
+		}
+	}
+	for call := range excused {
+		played = append(played, call)
+	}
+	for _, call := range played {
+		if !slices.Contains(changing, call) {
+			t.Errorf("%s is played or excused, but is no call that changes state", call)
+		}
+	}
+}

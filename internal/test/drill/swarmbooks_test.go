@@ -1,0 +1,286 @@
+//go:build slow
+
+package drill
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/weir-io/weir/internal/test/poll"
+)
+
+// A damage is the most that an event may do to the rows of its day and month.
+type damage int
+
+const (
+	calm     damage = iota // they are exact, and have no mark
+	unsteady               // they lack no hit, and may be marked degraded
+	lossy                  // they may lack hits, if they are marked
+)
+
+// An account names a row of the ledger.
+type account struct{ domain, period, key, unit string }
+
+// A booking is what the clients know of an account.
+type booking struct {
+	used, denied, unsettled int
+	// unanswered is the most that calls without an answer may have added.
+	unanswered int
+	// certain is set if no fault excuses a loss of these hits.
+	certain bool
+}
+
+// books are the oracle of a swarm.
+type books struct {
+	// unit is that of the policy in force. It changes only while the gate is closed.
+	unit string
+	// closed has the policy that each row of a past period has shown.
+	closed map[account]string
+	// uneven has the months, and the keys in a month, whose quota is meant to differ from the ledger.
+	uneven map[string]bool
+
+	mu       sync.Mutex // guards the rest
+	bookings map[account]*booking
+	damages  map[string]damage // by period
+	owed     []call
+	late     []func()
+	notices  map[notice]int
+	// resets counts the resets of each key, after which its notices come anew.
+	resets map[string]int
+}
+
+type notice struct{ key, limit, month string }
+
+func newBooks() books {
+	return books{
+		unit: "tokens", closed: map[account]string{}, uneven: map[string]bool{}, bookings: map[account]*booking{},
+		damages: map[string]damage{}, notices: map[notice]int{}, resets: map[string]int{},
+	}
+}
+
+// book changes the bookings of a day and of its month.
+func (b *books) book(a account, change func(*booking)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, a.period = range []string{a.period, monthOf(a.period)} {
+		b.bookings[a] = cmp.Or(b.bookings[a], new(booking))
+		change(b.bookings[a])
+	}
+}
+
+// touch records that a day and its month may have suffered.
+func (b *books) touch(day string, h damage) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, period := range []string{day, monthOf(day)} {
+		b.damages[period] = max(b.damages[period], h)
+	}
+}
+
+// ServeHTTP receives notices.
+func (b *books) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var message struct {
+		Name   string
+		Alerts []struct {
+			Labels map[string]string
+			Since  string `json:"since"`
+		}
+	}
+	if err := json.NewDecoder(r.Body).Decode(&message); err != nil || message.Name != "WeirQuotaUsed" {
+		return
+	}
+	var told []notice
+	for _, a := range message.Alerts {
+		told = append(told, notice{strings.TrimPrefix(a.Labels["key"], "client="), a.Labels["limit"], monthOf(a.Since)})
+	}
+	if slices.ContainsFunc(told, func(n notice) bool { return n.key == customerName(rejectedCustomer) }) {
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, n := range told {
+		b.notices[n]++
+	}
+}
+
+// A row is one line of an export.
+type row struct {
+	policy, client, marks   string
+	used, denied, unsettled int
+}
+
+// An export is the ledger of both domains, by day and by month.
+type export struct {
+	rows map[account]row
+	// lossy has the domains whose exports say that keys may be missing.
+	lossy map[string]bool
+}
+
+func (s *swarm) export() (export, error) {
+	e := export{map[account]row{}, map[string]bool{}}
+	for _, domain := range []string{"llm", "other"} {
+		for _, by := range []string{"day", "month"} {
+			if err := e.read(s.configs[s.anyNode()].GRPCAddr, domain, "--by", by); err != nil {
+				return e, err
+			}
+		}
+	}
+	return e, nil
+}
+
+func (e export) read(addr, domain string, flags ...string) error {
+	args := append([]string{"usage", "--addr", addr, "--domain", domain, "--period", "all", "--format", "csv"}, flags...)
+	text, err := exec.Command(*binary, args...).Output()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+		return fmt.Errorf("weir %v: %s", args, failed.Stderr)
+	}
+	lines, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+	if err != nil {
+		return err
+	}
+	for _, line := range lines[1:] {
+		cell := map[string]string{}
+		for i, column := range lines[0] {
+			cell[column] = line[i]
+		}
+		number := func(column string) int { n, _ := strconv.Atoi(strings.TrimPrefix(cell[column], "'")); return n }
+		a := account{domain, cell["period"], strings.TrimPrefix(cell["key"], "client="), cell["unit"]}
+		if _, twice := e.rows[a]; twice && a.key != "" {
+			return fmt.Errorf("%v has two rows", a)
+		}
+		if a.period == "" {
+			e.lossy[domain] = true
+			continue
+		}
+		r := row{cell["policy"], cell["client"], cmp.Or(cell["marks"], cell["mark"]), number("used"), number("denied"), number("unsettled")}
+		if cell["unsettled"] == "" {
+			r.unsettled = -1
+		}
+		e.rows[a] = r
+	}
+	return nil
+}
+
+// verify checks the invariants while no request is under way. A row must be right or marked at once. The others get time
+// for hits and notices that are on their way.
+func (s *swarm) verify(event string) {
+	first, err := s.export()
+	if err == nil {
+		err = errors.Join(s.wrongRows(first, false)...)
+	}
+	if err != nil {
+		s.t.Fatalf("after %s: %v", event, err)
+	}
+	poll.Eventually(s.t, "the invariants after "+event, func() error {
+		e, err := s.export()
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(slices.Concat(s.wrongRows(e, true), s.wrongQuotas(e))...); err != nil {
+			return err
+		}
+		for a, r := range e.rows {
+			if a.period < s.today() && a.period != monthOf(s.today()) {
+				s.closed[a] = r.policy
+			}
+		}
+		return nil
+	})
+}
+
+// wrongRows compares an export with the books. Until the cluster is at rest, every mark excuses its row.
+func (b *books) wrongRows(e export, atRest bool) (wrong []error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for a, r := range e.rows {
+		if !strings.HasPrefix(a.key, "stranger-") && (atRest || r.marks == "") {
+			if why := b.judge(a, r); why != "" {
+				wrong = append(wrong, fmt.Errorf("%v %s: it has %+v, and the books %+v", a, why, r, b.bookings[a]))
+			}
+		}
+	}
+	for a, want := range b.bookings {
+		_, has := e.rows[a]
+		excused := e.lossy[a.domain] && (!atRest || b.damages[a.period] == lossy && !want.certain)
+		if !has && want.used != 0 && !excused {
+			wrong = append(wrong, fmt.Errorf("%v is missing: the books have %+v", a, want))
+		}
+	}
+	return firstFew(wrong)
+}
+
+// judge returns what is wrong with a row, or "".
+func (b *books) judge(a account, r row) string {
+	want, damage := cmp.Or(b.bookings[a], new(booking)), b.damages[a.period]
+	lost, degraded := strings.Contains(r.marks, "lost"), strings.Contains(r.marks, "degraded")
+	between := func(n, least int) bool { return n >= least && n <= least+want.unanswered }
+	switch policy, closed := b.closed[a]; {
+	case damage == lossy && a.key == "" && r.marks != "":
+		return "" // its name was lost
+	case a.key == "":
+		return "has no name"
+	case closed && policy != r.policy:
+		return "has changed its policy from " + policy
+	case r.marks != "" && damage == calm, lost && damage != lossy, r.marks != "" && !lost && !degraded:
+		return "has a mark that no fault explains"
+	case r.used < want.used && (want.certain || !lost):
+		return "lacks hits"
+	case r.marks == "" && !between(r.used, want.used):
+		return "has too many hits"
+	case r.marks == "" && !between(r.denied, want.denied):
+		return "has other denials"
+	case r.marks == "" && r.unsettled >= 0 && !between(r.unsettled, want.unsettled):
+		return "has another unsettled estimate"
+	}
+	return ""
+}
+
+// wrongQuotas compares what the customers have left with this month's rows, and with the notices that have come.
+func (s *swarm) wrongQuotas(e export) (wrong []error) {
+	month := monthOf(s.today())
+	for customer := range buyers {
+		a := account{"llm", month, customerName(customer), s.unit}
+		in := request(a.domain, a.key, 0)
+		in.Peek = true
+		v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
+		if err != nil {
+			return []error{err}
+		}
+		limit, r := int(v.GetLimit()), e.rows[a]
+		used := limit - int(v.GetRemaining())
+		s.mu.Lock()
+		want := cmp.Or(s.bookings[a], new(booking))
+		told, mayRepeat := s.notices[notice{a.key, fmt.Sprint(limit), month}], s.damages[month] == lossy
+		again := s.resets[a.key]
+		s.mu.Unlock()
+		// A crash takes the last hits from both, and a settlement of lost hits cannot bring a quota below 0.
+		agrees := used == min(max(r.used, 0), limit) || mayRepeat && used >= r.used && used <= max(want.used, r.used)+want.unanswered+200
+		switch {
+		case !agrees && !s.uneven[month] && !s.uneven[month+a.key]:
+			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, but its row has %+v", a, used, limit, r))
+		case told > 1+again && !mayRepeat:
+			wrong = append(wrong, fmt.Errorf("%v has got its notice %d times", a, told))
+		case told == 0 && used == limit && customer != rejectedCustomer && !mayRepeat && !s.uneven[month]:
+			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, and has got no notice", a, used, limit))
+		}
+	}
+	return firstFew(wrong)
+}
+
+func firstFew(errs []error) []error {
+	if len(errs) > 4 {
+		return append(errs[:4], fmt.Errorf("and %d more", len(errs)-4))
+	}
+	return errs
+}

@@ -1,0 +1,231 @@
+//go:build slow
+
+package drill
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/chaos/network"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
+	"github.com/weir-io/weir/internal/test/volume"
+	weirnode "github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// A swarm is a cluster in this process whose clock skips from day to day, with its clients and their books. Places 0 to 2
+// are the usual members, place 3 joins at times, and place 4 is the node of another region.
+type swarm struct {
+	t       *testing.T
+	random  *rand.Rand // only events use it
+	shift   atomic.Int64
+	configs []weirnode.Config
+	nodes   []*weirnode.Node
+	clients []weirv1.LimiterClient
+	links   *network.Network
+	// snapshot is where the cluster keeps its cold copy.
+	snapshot string
+	plan     plan
+	// gate is held for writing while no request may be under way.
+	gate sync.RWMutex
+	books
+}
+
+const (
+	spareNode  = 3
+	regionNode = 4
+)
+
+var (
+	usualNodes = []int{0, 1, 2}
+	// swarms counts the swarms of this process, each of which has loopback addresses of its own.
+	swarms atomic.Int32
+)
+
+func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
+
+// newSwarm starts the cluster and its traffic at noon, so that a month ends within some days.
+func newSwarm(t *testing.T, seed uint64, days int) *swarm {
+	s := &swarm{
+		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
+		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
+	}
+	now := time.Now().UTC()
+	s.shift.Store(int64(time.Until(time.Date(now.Year(), now.Month()-1, -s.random.IntN(days), 12, 0, 0, 0, time.UTC))))
+	s.configure()
+	s.start(usualNodes...)
+	s.settle()
+	s.apply()
+	s.run("policy", "apply", "--yes", s.file(otherDomain))
+	s.tighten()
+	s.startTraffic(seed)
+	return s
+}
+
+func (s *swarm) configure() {
+	receiver := httptest.NewServer(&s.books)
+	s.t.Cleanup(receiver.Close)
+	receivers := s.file("receivers: [{type: webhook, secret: a-secret-of-enough-bytes-for-it, url: '" + receiver.URL + "'}]")
+	block, own := byte(20+os.Getpid()%200), byte(20+2*(swarms.Add(1)%100))
+	log, err := os.Create(filepath.Join(s.t.ArtifactDir(), "nodes.log"))
+	must(s.t, err)
+	var ends []network.Node
+	for i := range byte(len(s.nodes)) {
+		cfg := nodetest.Config(s.t, fmt.Sprint("n", i+1))
+		end := network.Node{
+			Name: cfg.NodeID, TCP: []uint16{7071, 7946}, UDP: []uint16{7946},
+			Bound: netip.AddrFrom4([4]byte{127, block, own, i + 1}), Advertised: netip.AddrFrom4([4]byte{127, block, own + 1, i + 1}),
+		}
+		cfg.PeerAddr, cfg.GossipAddr, cfg.Advertise = fmt.Sprint(end.Bound, ":7071"), fmt.Sprint(end.Bound, ":7946"), end.Advertised.String()
+		cfg.GRPCAddr, cfg.RegionAddr, cfg.Clock, cfg.BucketMemory = process.Addr(s.t), fmt.Sprint(end.Bound, ":", regionPort), s, 8<<20
+		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+		if i != regionNode {
+			for seed := range usualNodes {
+				cfg.Join = append(cfg.Join, fmt.Sprintf("127.%d.%d.%d:7946", block, own+1, seed+1))
+			}
+			cfg.Notify, cfg.BootstrapExpect = receivers, len(usualNodes)
+		}
+		ends, s.configs = append(ends, end), append(s.configs, cfg)
+		s.clients = append(s.clients, weirv1.NewLimiterClient(nodetest.Dial(s.t, cfg.GRPCAddr)))
+	}
+	s.links, err = network.Listen(ends)
+	must(s.t, err)
+	s.t.Cleanup(func() {
+		s.kill(0, 1, 2, spareNode, regionNode)
+		must(s.t, s.links.Close())
+		must(s.t, log.Close())
+	})
+}
+
+// file returns the path of a new file with a text.
+func (s *swarm) file(text string) string {
+	path := filepath.Join(s.t.TempDir(), "file.yaml")
+	must(s.t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func (s *swarm) start(places ...int) {
+	for _, i := range places {
+		var err error
+		s.nodes[i], err = weirnode.Start(s.t.Context(), s.configs[i])
+		must(s.t, err)
+	}
+	for _, i := range places {
+		poll.Eventually(s.t, s.configs[i].NodeID+" to be ready", s.nodes[i].Ready)
+	}
+}
+
+// stop stops nodes in order, each some time after the one before, and waits for all.
+func (s *swarm) stop(apart time.Duration, places ...int) {
+	var wg sync.WaitGroup
+	for _, i := range places {
+		n := s.nodes[i]
+		s.nodes[i] = nil
+		wg.Go(func() {
+			if err := n.Close(s.t.Context()); err != nil {
+				s.t.Errorf("stop %s: %v", s.configs[i].NodeID, err)
+			}
+		})
+		time.Sleep(apart)
+	}
+	wg.Wait()
+}
+
+func (s *swarm) kill(places ...int) {
+	for _, i := range places {
+		if s.nodes[i] != nil {
+			s.nodes[i].Kill()
+			s.nodes[i] = nil
+		}
+	}
+}
+
+// empty gives stopped nodes new data directories.
+func (s *swarm) empty(places ...int) {
+	for _, i := range places {
+		s.configs[i].DataDir = volume.InMemory(s.t)
+	}
+}
+
+// isolate cuts a node off from the others of its region.
+func (s *swarm) isolate(place int) {
+	for _, other := range s.configs[:regionNode] {
+		s.links.Cut(s.configs[place].NodeID, other.NodeID, true)
+		s.links.Cut(other.NodeID, s.configs[place].NodeID, true)
+	}
+}
+
+// shuffled returns the usual members in random order.
+func (s *swarm) shuffled() []int { return s.random.Perm(len(usualNodes)) }
+
+// anyNode returns the place of a member that runs.
+func (s *swarm) anyNode() int {
+	return slices.IndexFunc(s.nodes, func(n *weirnode.Node) bool { return n != nil })
+}
+
+// run runs a command against a member, again if it fails: there may be no leader for a moment.
+func (s *swarm) run(args ...string) string { return s.runAt(s.anyNode(), args...) }
+
+func (s *swarm) runAt(place int, args ...string) (out string) {
+	s.t.Helper()
+	poll.Eventually(s.t, "a command to succeed", func() (err error) {
+		out, err = weir(s.t, append(args, "--addr", s.configs[place].GRPCAddr)...)
+		return err
+	})
+	return out
+}
+
+// offline runs a command that asks no node.
+func (s *swarm) offline(args ...string) {
+	s.t.Helper()
+	_, err := weir(s.t, args...)
+	must(s.t, err)
+}
+
+// settle waits until the members that run have all partitions in place.
+func (s *swarm) settle() {
+	s.t.Helper()
+	members := 0
+	for _, n := range s.nodes[:regionNode] {
+		if n != nil {
+			members++
+		}
+	}
+	s.run("cluster", "wait", "--members", fmt.Sprint(members), "--timeout", "2m")
+}
+
+// play gives an event a day of traffic, checks the invariants, and begins the next day.
+func (s *swarm) play(e *event) {
+	s.t.Logf("%s: %s", s.today(), e.name)
+	s.touch(s.today(), e.damage)
+	time.Sleep(time.Second) // for traffic before the event, and so that the owners record that they live on this day
+	e.run(s)
+	s.settle()
+	time.Sleep(time.Second / 2) // for traffic after it
+	s.gate.Lock()
+	defer s.gate.Unlock()
+	s.finishCalls()
+	s.verify(e.name)
+	month := monthOf(s.today())
+	s.check(0, "llm", "prepaid", 800)
+	s.shift.Add(int64(24 * time.Hour))
+	if monthOf(s.today()) != month { // a refund may come before the month has any use
+		s.adjust("llm", "prepaid", -200)
+	}
+}
+
+func (s *swarm) today() string { return time.Unix(0, s.Now()).UTC().Format(time.DateOnly) }
+
+func monthOf(day string) string { return day[:len("2006-01")] }

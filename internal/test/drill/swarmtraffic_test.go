@@ -1,0 +1,253 @@
+//go:build slow
+
+package drill
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/poll"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const (
+	buyers  = 100
+	workers = 8
+	// The first customers have a tight limit, so they get notices and denials.
+	tightCustomers = 6
+	tightLimit     = 1500
+	// rejectedCustomer has a tighter one, and the receiver rejects every message that names it.
+	rejectedCustomer = tightCustomers
+	// callTime is long enough for a node that waits for a silent owner.
+	callTime = 10 * time.Second
+)
+
+const otherDomain = `domain: other
+policies:
+  - {name: calls, key: [client], meter: true, limits: [{name: monthly, algorithm: fixed_window, rate: 10000000/month, cost: {attribute: tokens}}]}
+`
+
+func customerName(number int) string { return fmt.Sprint("c", number) }
+
+// startTraffic has workers ask the usual members until the test ends, whether or not those run.
+func (s *swarm) startTraffic(seed uint64) {
+	ctx, stop := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	s.t.Cleanup(func() { stop(); wg.Wait() })
+	for w := range uint64(workers) {
+		random := rand.New(rand.NewPCG(seed, 2+w))
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				s.gate.RLock()
+				s.buy(random)
+				s.gate.RUnlock()
+				time.Sleep(50 * time.Millisecond)
+			}
+		})
+	}
+}
+
+// buy makes one random call of a random customer, and repeats one that has had no answer.
+func (s *swarm) buy(random *rand.Rand) {
+	place, domain, key := random.IntN(len(usualNodes)), "llm", customerName(random.IntN(buyers))
+	if random.IntN(8) == 0 {
+		domain = "other"
+	}
+	if random.IntN(8) == 0 {
+		key = customerName(random.IntN(rejectedCustomer + 1))
+	}
+	switch cost := 1 + random.IntN(150); random.IntN(10) {
+	case 0, 1, 2:
+		s.check(place, domain, key, cost)
+	case 3:
+		s.adjust(domain, key, cost)
+	case 4:
+		s.reserve(place, domain, key, 0).settle(cost)
+	case 5:
+		s.postpone(s.reserve(place, domain, key, 100), random.IntN(3))
+	default:
+		s.reserve(place, domain, key, 100).settle(cost)
+	}
+	if call := s.nextCall(); call != nil {
+		s.attempt(call, place, random.IntN(5) == 0)
+	}
+}
+
+// request returns one that costs the same in every unit.
+func request(domain, key string, cost int) *weirv1.CheckRequest {
+	return apitest.Request(domain, "client", key, "tokens", fmt.Sprint(cost), "cents", fmt.Sprint(cost))
+}
+
+// ask books a request by its verdict, and returns the verdict if it allows.
+func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) *weirv1.CheckResponse {
+	ctx, cancel := context.WithTimeout(context.Background(), callTime)
+	defer cancel()
+	v, err := s.clients[place].Check(ctx, in)
+	if err != nil || v.GetDegraded() {
+		s.touch(a.period, unsteady)
+	}
+	s.book(a, func(b *booking) {
+		switch {
+		case err != nil && strings.Contains(err.Error(), "connection refused"): // it was never sent
+		case err != nil:
+			b.unanswered += cost + 1
+		case v.GetAllowed():
+			b.used += cost
+		default:
+			b.denied++
+		}
+	})
+	if !v.GetAllowed() {
+		return nil
+	}
+	return v
+}
+
+func (s *swarm) account(domain, key string) account {
+	a := account{domain: domain, period: s.today(), key: key, unit: "tokens"}
+	if domain == "llm" {
+		a.unit = s.unit
+	}
+	return a
+}
+
+// check asks a node for hits, and reports whether they are allowed.
+func (s *swarm) check(place int, domain, key string, cost int) bool {
+	return s.ask(place, request(domain, key, cost), s.account(domain, key), cost) != nil
+}
+
+// A reservation is one that a client has not settled. The nil reservation was not allowed.
+type reservation struct {
+	swarm    *swarm
+	account  account
+	token    []byte
+	estimate int
+}
+
+func (s *swarm) reserve(place int, domain, key string, estimate int) *reservation {
+	in, a := request(domain, key, estimate), s.account(domain, key)
+	in.Reserve = true
+	v := s.ask(place, in, a, estimate)
+	if v == nil {
+		return nil
+	}
+	s.book(a, func(b *booking) { b.unsettled += estimate })
+	return &reservation{s, a, v.GetReservation(), estimate}
+}
+
+// settle books the real cost, and sends it until a node has answered.
+func (r *reservation) settle(cost int) {
+	if r == nil {
+		return
+	}
+	r.swarm.book(r.account, func(b *booking) { b.used, b.unsettled = b.used+cost-r.estimate, b.unsettled-r.estimate })
+	r.swarm.owe(r.settlement(cost))
+}
+
+func (r *reservation) settlement(cost int) call {
+	return func(ctx context.Context, c weirv1.LimiterClient) error {
+		_, err := c.Settle(ctx, &weirv1.SettleRequest{Reservation: r.token, Hits: uint32(cost)})
+		return err
+	}
+}
+
+// postpone leaves a reservation to a later event. By its fate it is settled then, settled now and again then, or never.
+func (s *swarm) postpone(r *reservation, fate int) {
+	if r == nil || fate == 2 {
+		return
+	}
+	late := func() { r.settle(10) }
+	if fate == 1 {
+		r.settle(10)
+		late = func() { s.owe(r.settlement(10)) }
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.late = append(s.late, late)
+}
+
+// adjust reports hits, or refunds them if cost is negative.
+func (s *swarm) adjust(domain, key string, cost int) {
+	in := request(domain, key, max(cost, -cost))
+	in.Report, in.Refund, in.IdempotencyKey = cost > 0, cost < 0, fmt.Sprint(rand.Uint64())
+	s.book(s.account(domain, key), func(b *booking) { b.used += cost })
+	s.owe(func(ctx context.Context, c weirv1.LimiterClient) error {
+		v, err := c.Check(ctx, in)
+		if v.GetDegraded() {
+			s.touch(s.today(), unsteady)
+		}
+		return err
+	})
+}
+
+// A call is one that may be repeated at any node.
+type call func(context.Context, weirv1.LimiterClient) error
+
+func (s *swarm) owe(c call) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.owed = append(s.owed, c)
+}
+
+func (s *swarm) nextCall() (c call) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.owed) > 0 {
+		c, s.owed = s.owed[0], s.owed[1:]
+	}
+	return c
+}
+
+// attempt sends a call to a node. The call is owed again if it fails, or if its answer is to be lost.
+func (s *swarm) attempt(c call, place int, loseAnswer bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTime)
+	defer cancel()
+	err := c(ctx, s.clients[place])
+	if err != nil {
+		s.touch(s.today(), unsteady)
+	}
+	if status.Code(err) == codes.InvalidArgument {
+		s.t.Errorf("a repeatable call is refused: %v", err)
+	} else if err != nil || loseAnswer {
+		s.owe(c)
+	}
+}
+
+// finishCalls sends all calls that are owed.
+func (s *swarm) finishCalls() {
+	deadline := time.Now().Add(poll.Patience)
+	for c := s.nextCall(); c != nil; c = s.nextCall() {
+		s.attempt(c, s.anyNode(), false)
+		if time.Now().After(deadline) {
+			s.t.Fatalf("a call still fails: %v", c(s.t.Context(), s.clients[s.anyNode()]))
+		}
+	}
+}
+
+// flood asks for invented keys in batches. With an address, another policy denies nearly all of them.
+func (s *swarm) flood(keys, cost int, address string) (allowed int) {
+	for range keys / 500 {
+		in := new(weirv1.CheckBatchRequest)
+		for range 500 {
+			r := request("llm", fmt.Sprint("stranger-", s.random.Uint64()), cost)
+			r.Attributes = append(r.Attributes, &weirv1.Attribute{Key: "address", Value: address})
+			in.Requests = append(in.Requests, r)
+		}
+		out, err := s.clients[s.random.IntN(len(usualNodes))].CheckBatch(s.t.Context(), in)
+		must(s.t, err)
+		for _, v := range out.GetResponses() {
+			if v.GetAllowed() {
+				allowed++
+			}
+		}
+	}
+	return allowed
+}
