@@ -73,12 +73,16 @@ func (r release) importable(t *testing.T) (packages []*types.Package) {
 	tree := r.tree(t)
 	paths := strings.Fields(run(t, tree, "go", "list", `-f={{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
 	paths = slices.DeleteFunc(paths, func(p string) bool { return isInternal(types.NewPackage(p, "")) })
-	files := strings.Split(run(t, tree, "go", append([]string{"list", "-export", "-f={{.Export}}"}, paths...)...), "\n")
+	files := map[string]string{}
+	for line := range strings.Lines(run(t, tree, "go", append([]string{"list", "-export", "-f={{.ImportPath}}={{.Export}}"}, paths...)...)) {
+		p, file, _ := strings.Cut(strings.TrimSpace(line), "=")
+		files[p] = file
+	}
 	compiled := importer.ForCompiler(token.NewFileSet(), "gc", func(p string) (io.ReadCloser, error) {
-		return os.Open(files[slices.Index(paths, p)])
+		return os.Open(files[p])
 	})
-	for i, p := range paths {
-		if files[i] != "" { // a package that has only tests is not compiled
+	for _, p := range paths {
+		if files[p] != "" { // a package that has only tests is not compiled
 			imported, err := compiled.Import(p)
 			must(t, err)
 			packages = append(packages, imported)
@@ -121,6 +125,7 @@ func (e *exposure) visit(t *types.Named) {
 				e.add(name+"."+f.Name(), e.text(f.Type()))
 			}
 		}
+		e.addPromoted(name, t)
 	} else {
 		e.add(name, e.text(t.Underlying()))
 	}
@@ -129,6 +134,16 @@ func (e *exposure) visit(t *types.Named) {
 			if m.Obj().Exported() {
 				e.add(name+"."+m.Obj().Name(), e.text(m.Type()))
 			}
+		}
+	}
+}
+
+// addPromoted adds the fields that a struct has from those that it embeds.
+func (e *exposure) addPromoted(name string, t *types.Named) {
+	for _, member := range membersOf(t) {
+		o, path, _ := types.LookupFieldOrMethod(t, true, nil, member)
+		if field, ok := o.(*types.Var); ok && len(path) > 1 {
+			e.add(name+"."+member, e.text(field.Type()))
 		}
 	}
 }
