@@ -2,7 +2,7 @@ package bucket
 
 import "github.com/weir-io/weir/bucket/internal/ledger"
 
-// An Extra is what only a few charges carry. They report hits, return them or refund them.
+// An Extra is what only a few charges carry. They reserve hits, report them, return them or refund them.
 type Extra struct {
 	// Once, unless it is 0, keeps further charges of the bucket with the same number from having an effect.
 	Once uint64
@@ -10,30 +10,66 @@ type Extra struct {
 	Name string
 	// Unheeded is set if a member may ignore Once, so the charge must not be sent twice. It stays in this node.
 	Unheeded bool
+	// OnShare is set if the hits that a settlement gives back were taken on rights, and so have no receipt of the owner.
+	OnShare bool
+	// Reservation, unless it is 0, is the id of the reservation that a charge opens, or that a charge with Once settles.
+	Reservation uint64
+	// Issued is when the reservation of a settlement was made, in nanoseconds since the Unix epoch, or 0.
+	Issued int64
 }
 
-// account returns where the ledger books a charge that has a Day.
-func (c *Charge) account() ledger.Account {
-	return ledger.Account{Bucket: c.Bucket(), Rule: c.Rule, Day: c.Day}
+// once reports whether a charge has an effect only once.
+func (c *Charge) once() bool { return c.Extra != nil && c.Extra.Once != 0 }
+
+// opens returns the id of the reservation that a charge opens, or 0.
+func (c *Charge) opens() uint64 {
+	if c.Extra == nil || c.Extra.Once != 0 {
+		return 0
+	}
+	return c.Extra.Reservation
 }
 
-// bookAsked tells the ledger the verdict on a metered charge that was to be taken. now is the partition's time.
+func (c *Charge) booking() ledger.Booking {
+	return ledger.Booking{Bucket: c.Bucket(), Rule: c.Rule, Day: c.Day}
+}
+
+// bookAsked tells the ledger the verdict on a charge that was to be taken. now is the partition's time. A shadow is
+// charged only if its request is served, so its hits are booked even if its limit has no room for them.
 func (p *partition) bookAsked(status *Status, now int64, c *Charge) {
-	if status.Allowed {
-		p.books.Taken(status, now, c.account(), c.Hits)
-	} else {
-		p.books.Denied(status, now, c.account())
+	k, served := c.booking(), status.Allowed || c.Shadow
+	switch {
+	case c.Day == 0:
+	case served:
+		p.books.Taken(status, now, &k, c.Hits)
+	default:
+		p.books.Denied(status, now, &k)
+	}
+	if id := c.opens(); id != 0 && served && status.Degraded == 0 {
+		p.books.Reserve(status, now, &k, id, c.Hits)
 	}
 }
 
 // bookApplied tells the ledger of hits that were reported or returned, if they are metered.
 func (p *partition) bookApplied(status *Status, now int64, c *Charge) {
-	switch {
+	switch k := c.booking(); {
 	case c.Day == 0:
 	case c.Intent == Return:
-		p.books.Returned(status, now, c.account(), c.Hits)
+		p.books.Returned(now, &k, c.Hits)
 	default:
-		p.books.Taken(status, now, c.account(), c.Hits)
+		p.books.Taken(status, now, &k, c.Hits)
+	}
+}
+
+// bookGivenBack tells the ledger that a take, or a part of it, is given back with a receipt. The ledger also credits hits
+// that the bucket has forgotten or never had. A stranger's hits in the reserve were not booked.
+func (p *partition) bookGivenBack(now int64, c *Charge, receipt Receipt) {
+	k := c.booking()
+	if id := c.opens(); id != 0 {
+		p.books.Withdraw(&k, id)
+	}
+	booked := receipt&ofReserve == 0 || p.books.Knows(k.Bucket, k.Rule, now)
+	if c.Day != 0 && booked && (receipt != 0 || c.once()) {
+		p.books.Refunded(now, &k, c.Hits)
 	}
 }
 
@@ -42,10 +78,11 @@ func (p *partition) applies(now int64, c *Charge) bool {
 	if c.Extra == nil {
 		return true
 	}
-	if c.Extra.Name != "" && c.Day != 0 {
-		p.books.Name(now, c.account(), c.Extra.Name)
+	k, x := c.booking(), c.Extra
+	if x.Name != "" && c.Day != 0 {
+		p.books.Name(now, &k, x.Name)
 	}
-	return c.Extra.Once == 0 || p.books.Once(now, c.Bucket(), c.Extra.Once)
+	return x.Once == 0 || p.books.Once(now, &k, ledger.Claim{Number: x.Once, Reservation: x.Reservation, Issued: x.Issued})
 }
 
 // A Deferred is what a node leaves to a bucket's owner, which it could not reach.
@@ -72,7 +109,7 @@ func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 		p.books.Lost(d.LostSince, now)
 	}
 	if c.Day != 0 && d.Once == 0 {
-		p.books.Deferred(now, c.account(), d.Used, d.Denied)
+		p.books.Deferred(now, new(c.booking()), d.Used, d.Denied)
 	}
 	first := p.applies(now, c)
 	if !first || c.Hits == 0 {

@@ -47,7 +47,7 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	if c.Rule.Signal != 0 {
 		rules.RetryScaled(c.Rule, status, n)
 	}
-	if c.Day != 0 && take {
+	if take && (c.Day != 0 || c.Extra != nil) {
 		p.bookAsked(status, at, c)
 	}
 }
@@ -61,7 +61,7 @@ func (s *Store) yields(status *Status, p *partition, at int64, c *Charge, n int6
 	}
 	status.Remaining = max(status.Remaining-free, 0)
 	if take && c.Day != 0 {
-		p.books.Yielded(status, at, c.account())
+		p.books.Yielded(status, at, new(c.booking()))
 	}
 	return true
 }
@@ -138,7 +138,7 @@ func (s *Store) askNew(status *Status, p *partition, name Hash, now int64, rule 
 		if take {
 			p.Tidy(now)
 		}
-		if !p.Admit(rule, now) {
+		if !p.Admit(name, rule, now) {
 			l.Clear(&st, &p.Heap().Arena)
 			return false
 		}

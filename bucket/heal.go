@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -70,6 +71,8 @@ type Chunk struct {
 	Partition int
 	Number    int64 // from 1
 	Tallies   []Tally
+	// Sender, unless it is empty, names an earlier process of the sending node, which saved the chunk when it stopped.
+	Sender string
 }
 
 // ErrNotServing is returned by Heal for a partition that does not decide. The chunk is to be sent
@@ -94,7 +97,7 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 		return 0, ErrNotServing
 	}
 	now = p.Time(limit.Clamp(now))
-	from := record.SenderOf(&p.Table, sender)
+	from := record.SenderOf(&p.Table, cmp.Or(c.Sender, sender))
 	switch {
 	case from.Taken():
 		return 0, fmt.Errorf("%w sender: a bucket has its name", ErrMalformed)
@@ -143,5 +146,6 @@ func (s *Store) addTally(p *partition, now, shift int64, t *Tally) (room bool) {
 		room = l.Add(&rule.Limit, &sl.State, &limit.Place{Heap: p.Heap()}, at, shift, t.Tally)
 		return true
 	})
+	p.redeem(now, name, rule)
 	return room && shared
 }

@@ -33,6 +33,8 @@ const (
 	MaxName = record.MaxName
 	// AppliedDomain is the domain of the records by which a store knows what it has applied once.
 	AppliedDomain = ledger.AppliedDomain
+	// ReservationTime is for how long the owner knows a reservation that it tracks.
+	ReservationTime = time.Duration(record.ReservationTime)
 	// ToldAll is the bit of a notice's Told that closes the notice.
 	ToldAll = ledger.ToldAll
 	// NoticeDoubt is how long a notice from before a loss is held back. An owner that was cut off may have sent it, and
@@ -67,6 +69,12 @@ func (s *Store) Rename(now int64, number int, change func(domain uint64, name st
 	return changed, ok
 }
 
+// PurgeLedger deletes the counters and the names of the buckets whose entries a query finds and selects accepts. selects is
+// given the entries of one bucket at a time, while the partition is locked. It reports false if the partition does not serve.
+func (s *Store) PurgeLedger(now int64, number int, q LedgerQuery, selects func([]LedgerEntry) bool) bool {
+	return s.ifServing(now, number, func(p *partition, now int64) { p.books.Purge(now, q, selects) })
+}
+
 // Notices returns the notices of a partition that are not closed, if the partition serves. It leaves out those that
 // this owner has had for less than some time.
 func (s *Store) Notices(now int64, number int, age time.Duration) (due []Notice) {
@@ -88,6 +96,14 @@ func (s *Store) TendLedger(now int64, metered bool) {
 				p.books.Tend(now)
 			}
 		})
+	}
+}
+
+// SuspectLoss records in the ledgers of all partitions that serve that hits may be missing since a time, for a reason that
+// no owner can see. Partitions that are handed over in the next seconds tell their new owners so.
+func (s *Store) SuspectLoss(now, since int64) {
+	for i := range s.partitions {
+		s.ifServing(now, i, func(p *partition, at int64) { p.books.Suspect(since+at-now, at) })
 	}
 }
 

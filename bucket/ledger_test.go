@@ -94,11 +94,11 @@ func TestLedgerKeepsWhatWasUsed(t *testing.T) {
 	b.want("a late settlement, repeated at the next owner", "20/1 3/0 | 20/1 3/0")
 	b.now += dayLength
 	b.do(Return, 50, nil)
-	b.want("a refund of more than the month has", "20/1 3/0 -3/0 | 20/1")
+	b.want("a refund of more than this month and the last one have", "20/1 3/0 -23/0 | 20/1 -20/0")
 	b.now += 60 * dayLength
-	b.want("62 days", "20/1 3/0 -3/0 | 20/1")
+	b.want("62 days", "20/1 3/0 -23/0 | 20/1 -20/0")
 	b.now += 330 * dayLength
-	b.want("13 months", " | 20/1")
+	b.want("13 months", " | 20/1 -20/0")
 	b.now += 100 * dayLength
 	b.want("16 months", " | ")
 }

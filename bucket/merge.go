@@ -71,6 +71,9 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
 		}
 	}
+	if m.Base != nil {
+		p.books.CloseSettled(at, &base.Table, &from.Table)
+	}
 	return cold, err
 }
 
@@ -137,6 +140,10 @@ func (s *Store) mend(live, base, newer *version, at int64) (room bool) {
 	if !baseKnown || !newer.BeganCold() || base.BeganCold() { // otherwise newer has none of the base's hits
 		missed -= base.hits(at)
 	}
+	given := record.GivenOf(&p.Table, live.Name())
+	if hits, _ := given.Hits(at); hits > 0 && baseKnown {
+		missed = min(missed, max(newer.hits(at)-hits, 0))
+	}
 	p.Change(live.Name(), func(sl *slots.Slot, rule *Rule) bool {
 		place := &limit.Place{Heap: p.Heap()}
 		sl.Last, sl.Until = max(sl.Last, at), max(sl.Until, newer.Until)
@@ -157,6 +164,8 @@ func (s *Store) mendRecord(live, base, newer *version, at int64) (room bool) {
 	}
 	p.books.Merged()
 	switch {
+	case live.missing() && base.in != p && !base.missing() && record.IsReservation(newer.rule):
+		return true // it was settled here
 	case live.missing():
 		return s.copyInto(p, newer, at)
 	case base.in == p:

@@ -27,27 +27,31 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 // giveBack is Refund with the partition locked. by is the limit of the charge, nil for
 // what was taken under the lock that is still held.
 func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt Receipt) bool {
-	// The ledger also credits hits that the bucket has forgotten, and those of a settlement that were taken on rights.
-	if c.Day != 0 && receipt&ofReserve == 0 && (receipt != 0 || c.Extra != nil) {
-		p.books.Refunded(p.Time(now), c.account(), c.Hits)
+	p.bookGivenBack(p.Time(now), c, receipt)
+	if c.once() && c.Extra.OnShare {
+		return p.refundShare(p.Time(now), c)
 	}
 	if receipt == 0 || c.Hits <= 0 {
 		return false
 	}
 	if receipt&ofReserve == 0 {
-		return p.refund(p.Time(now), c.Bucket(), c.Hits, by, receipt)
+		return p.refund(p.Time(now), c.Bucket(), c, by, receipt)
 	}
 	r := &s.reserve
 	r.Lock()
 	defer r.Unlock()
-	return r.refund(now, s.reserveOf(c), c.Hits, by, receipt)
+	return r.refund(now, s.reserveOf(c), c, by, receipt)
 }
 
-// refund gives n hits back to one bucket.
-func (p *partition) refund(now int64, name Hash, n int64, by *Limit, receipt Receipt) (back bool) {
+// refund gives the hits of a charge back to one bucket. A settlement also ends a block, which began while its hits were
+// only reserved.
+func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt Receipt) (back bool) {
 	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 		valid := l.Algorithm == Concurrency || stampedBy(receipt, sl.Gen)
-		back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, n, receipt)
+		back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, c.Hits, receipt)
+		if back && c.once() {
+			sl.Until = min(sl.Until, at)
+		}
 		return back
 	})
 	return back
@@ -117,6 +121,7 @@ func (s *Store) Reset(now int64, c *Charge) PartitionState {
 		}
 		p.links.Reset(c.Bucket(), now)
 	}
+	p.books.Reset(c.Bucket(), c.Rule)
 	if !p.Has(c.Bucket()) && p.Cold().Affects(c.Rule, now) && p.Room(now) {
 		p.Add(c.Bucket(), c.Rule) // or it would start cold
 	}

@@ -112,7 +112,7 @@ func (p *partition) recall(live *version, e *slots.Entry, cells []limit.Cell, at
 		return p.Replace(e, cells, at)
 	case record.Is(e.Rule):
 		p.Unmark(e.Name)
-		record.Merge(&p.Table, e.Name, &slots.Slot{State: e.State, Last: e.Last, Until: e.Until}, new(limit.State))
+		record.Merge(&p.Table, e.Name, &slots.Slot{State: e.State, Last: e.Last, Gen: e.Gen, Until: e.Until}, new(limit.State))
 		return true
 	case e.Rule.Version < live.rule.AfreshSince && live.rule.Limit.Algorithm != Concurrency:
 		p.Amend(e.Name, &live.rule.Limit, new(limit.State), at) // the copy's hits were reset

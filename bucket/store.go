@@ -27,7 +27,7 @@ type partition struct {
 	slots.Table
 	books ledger.Books
 	links region.Links
-	_     [48]byte
+	_     [32]byte
 }
 
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.
@@ -63,11 +63,11 @@ func NewStore(cfg Config) *Store {
 	}
 	s.commons = slots.NewCommons(s.NewPermit)
 	s.importer, s.regions = slots.NewImporter(s.commons), region.NewExchange(s.commons.Rules)
-	unrecorded := new(ledger.Recent)
+	recent := new(ledger.Recent)
 	prepare := func(p *partition, budget *limit.Budget, pool rules.Pool) {
 		p.Init(s.commons, budget, pool)
 		p.links.Init(&p.Table, s.regions)
-		p.books.Init(&p.Table, &p.links, unrecorded)
+		p.books.Init(&p.Table, &p.links, recent)
 	}
 	for i := range s.partitions {
 		prepare(&s.partitions[i], s.budget, rules.PoolOwn)

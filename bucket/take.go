@@ -50,7 +50,7 @@ func (s *Store) Touch(charges []Charge) {
 		p := s.of(c)
 		p.Touch(c.Bucket())
 		if c.Day != 0 {
-			p.books.Touch(c.account())
+			p.books.Touch(new(c.booking()))
 		}
 		if c.Rule.Global {
 			p.links.Touch(c.Bucket(), c.Rule)

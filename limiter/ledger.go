@@ -25,6 +25,18 @@ func (b *Batch) dayIn(zone *time.Location) int32 {
 	return b.day.number
 }
 
+// wantsName reports whether the bucket of one of a request's limits needs its name. A settlement has no attributes to make
+// one of, so a reservation sends it even if it takes nothing. Hits that were given back leave no row.
+func (s *LimitStatus) wantsName(r *Request, v *Verdict) bool {
+	switch {
+	case r.Peek:
+		return r.Reserve && s.day != 0
+	case v.Allowed:
+		return s.Unnamed && (s.Hits > 0 || r.Reserve)
+	}
+	return s.Unnamed && !s.Allowed && !s.Shadow
+}
+
 // sendNames tells the owners the names that they have asked for. If that fails, they ask again at the next check.
 func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snapshot) {
 	var charges []bucket.Charge
@@ -32,8 +44,7 @@ func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snap
 		r, v := &b.Requests[i], &b.Verdicts[i]
 		for j := range v.Limits {
 			s := &v.Limits[j]
-			settledLater := r.Peek && r.Reserve && s.day != 0 // a settlement has no attributes to make a name of
-			if s.Unnamed || settledLater {
+			if s.wantsName(r, v) {
 				b.reader.Load(snapshot, b.facts, r.Domain, r.Attributes)
 				charges = append(charges, bucket.Charge{
 					Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day,

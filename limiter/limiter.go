@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
@@ -96,10 +97,12 @@ type Limiter struct {
 	meter    compare.Meter
 	now      func() int64 // clock.Now, bound once
 
-	members    members
-	greeted    func() uint32
-	namer      Namer
-	limitNames atomic.Pointer[limitNames]
+	members members
+	// greetedMembers knows what the members that can be sent charges can read.
+	greetedMembers members
+	greeted        func() uint32
+	namer          Namer
+	limitNames     atomic.Pointer[limitNames]
 
 	inlineAllowed bool
 	inline        inlineLimits
@@ -119,7 +122,7 @@ func New(cfg Config) *Limiter {
 		l.clock = clock.NewSystem()
 	}
 	l.metrics.shed, l.greeted, l.namer = cfg.Shed, cfg.GreetedProtocol, cfg.Namer
-	l.now, l.members.protocol = l.clock.Now, cfg.Protocol
+	l.now, l.members.protocol, l.greetedMembers.protocol = l.clock.Now, cfg.Protocol, cfg.GreetedProtocol
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l
 }
@@ -173,7 +176,7 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		b.sendNames(ctx, l, snapshot)
 	}
 	if b.permits {
-		b.signPermits(snapshot, limited || l.members.readSignedPermits(b.At))
+		b.signPermits(snapshot, limited || l.members.speak(format.SignedPermits, b.At))
 	}
 	if b.split {
 		b.compare(ctx, l, snapshot)
@@ -252,12 +255,15 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		}
 	}
 	if v.Err == nil && r.adjusts() {
-		v.Err, v.issuer = b.adjustable(r), issuer{snapshot, r}
+		v.issuer = issuer{snapshot: snapshot, request: r}
+		v.Err = b.adjustable(&v.issuer)
 	}
 	b.elsewhere = b.elsewhere || r.Elsewhere != Elsewhere{}
-	var once *bucket.Extra
+	var extra *bucket.Extra
 	if v.Err == nil && r.IdempotencyKey != "" {
-		once, v.Err = l.once(snapshot, r)
+		extra, v.Err = l.once(snapshot, r)
+	} else if v.issuer.issued != 0 && !r.Peek && len(b.choice.Winners) > 0 {
+		extra = l.open(&v.issuer, b.At)
 	}
 	if v.Err == nil {
 		v.Allowed, v.Reason = true, NoPolicy
@@ -268,7 +274,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}
-		v.Err = b.charge(r, once, r.Peek, join)
+		v.Err = b.charge(r, extra, r.Peek, join)
 	}
 	v.end, v.item = int32(len(b.limits)), int32(len(b.decision.Items)-1)
 	if b.held() > b.load.room {
@@ -279,7 +285,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 // charge appends the charges of the winners of b.choice. Fields are set in place, and
 // those that the decision sets are left as they are: copying would cost as much as
 // hashing the key. It is an error if the request does not say what it costs a limit.
-func (b *Batch) charge(r *Request, once *bucket.Extra, peek, join bool) *Error {
+func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error {
 	first, asked := len(b.limits), r.hits()
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
@@ -309,7 +315,10 @@ func (b *Batch) charge(r *Request, once *bucket.Extra, peek, join bool) *Error {
 			if c.Rule.Meter.Days != 0 {
 				s.day = b.dayIn(w.Policy.Spec().Meter.Zone)
 			}
-			c.Day, c.Extra, c.Leave = s.day, once, w.Leave
+			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
+			if extra != nil && r.Reserve && !settles(s.Limit) {
+				c.Extra = nil
+			}
 		}
 	}
 	if len(b.limits) == first {

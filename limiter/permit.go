@@ -52,7 +52,7 @@ func (s *LimitStatus) AppendPermit(dst []byte) []byte {
 func (b *Batch) signPermits(snapshot *policy.Snapshot, signed bool) {
 	for i := range b.Verdicts {
 		v := &b.Verdicts[i]
-		v.issuer = issuer{snapshot, &b.Requests[i]}
+		v.issuer.snapshot, v.issuer.request = snapshot, &b.Requests[i]
 		for j := range v.Limits {
 			if v.Limits[j].issuer = nil; signed {
 				v.Limits[j].issuer = &v.issuer

@@ -2,14 +2,17 @@ package limiter
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -25,21 +28,24 @@ const (
 
 // A signed reservation has more fields within its rules. Earlier releases skip them, and so settle it too.
 const (
-	fieldOwed  protowire.Number = 2042 // the estimate of a peek, whose charge has 0 hits
-	fieldTerm  protowire.Number = 2043 // see appendTerms
-	fieldDay   protowire.Number = 2044 // of a metered charge
-	fieldNonce protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
-	fieldCost  protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
-	fieldSeal  protowire.Number = 2047 // ends the last rule: the request's domain, and the MAC of all bytes before it
+	fieldIssued protowire.Number = 2041 // in the last rule: when the reservation was made, in milliseconds
+	fieldOwed   protowire.Number = 2042 // the estimate of a peek, whose charge has 0 hits
+	fieldTerm   protowire.Number = 2043 // see appendTerms
+	fieldDay    protowire.Number = 2044 // of a metered charge
+	fieldNonce  protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
+	fieldCost   protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
+	fieldSeal   protowire.Number = 2047 // ends the last rule: the request's domain, and the MAC of all bytes before it
 
 	fieldHead = 3 // bytes of the tag and length of either
 )
 
 // The flags of fieldCost.
 const (
-	costKnown  = 1 << iota // always set; the charges of an unsigned reservation have no flags
-	costSent               // the request had the attribute; otherwise it cost its hits
-	costShadow             // the limit is of a shadow policy
+	costKnown   = 1 << iota // always set; the charges of an unsigned reservation have no flags
+	costSent                // the request had the attribute; otherwise it cost its hits
+	costShadow              // the limit is of a shadow policy
+	costTracked             // the owner has a record of the reservation
+	costOnShare             // the hits were taken on rights, and not by the owner
 )
 
 // settles reports whether a settlement can change what a request costs a limit.
@@ -48,9 +54,12 @@ func settles(l *policy.CompiledLimit) bool {
 }
 
 // reserved reports whether a reservation has the charge.
-func (s *LimitStatus) reserved() bool { return settles(s.Limit) && (s.Allowed || !s.Shadow) }
+// The ledger books the hits of a shadow also if its limit had no room for them.
+func (s *LimitStatus) reserved() bool {
+	return settles(s.Limit) && (s.Allowed || !s.Shadow || s.day != 0)
+}
 
-// reservedSize returns the most bytes that a charge of a limit takes in a reservation.
+// reservedSize returns the most bytes that a charge of a limit takes in a reservation, without its series.
 func reservedSize(l *policy.CompiledLimit, peek bool) int {
 	const head = 16 + 8 + binary.MaxVarintLen32 + 2
 	var buf [128]byte
@@ -61,7 +70,30 @@ func reservedSize(l *policy.CompiledLimit, peek bool) int {
 	if peek {
 		optional += 2 + binary.MaxVarintLen32
 	}
-	return head + optional + len(appendTerms(nil, l, nil)) + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule))
+	return head + optional + len(appendTerms(nil, l, nil)) + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule)) -
+		seriesSize(l.Rule.Series)
+}
+
+func seriesSize(series uint32) int {
+	if series == 0 {
+		return 0
+	}
+	return 2 + protowire.SizeVarint(uint64(series))
+}
+
+// trackingSize returns the most bytes of fieldIssued and of the series of some limits. A reservation that has no room
+// for them does without.
+func trackingSize(limits int) int {
+	return 2 + binary.MaxVarintLen64 + limits*(2+binary.MaxVarintLen32)
+}
+
+// open returns what makes the owners keep a reservation until it is settled, or nil if a member would not close it then.
+func (l *Limiter) open(by *issuer, now int64) *bucket.Extra {
+	if !l.greetedMembers.speak(format.Reservations, now) {
+		return nil
+	}
+	by.opens.Reservation = max(rand.Uint64(), 1)
+	return &by.opens
 }
 
 // sealSize returns the bytes of fieldNonce and fieldSeal.
@@ -98,7 +130,7 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		if r != nil {
 			rule = appendTerms(s.appendCost(rule, r), s.Limit, r.Attributes)
 		}
-		rule = bucket.AppendRule(rule, s.Limit.Rule)
+		rule = bucket.AppendRule(rule, v.issuer.fitted(s.Limit.Rule))
 		if r != nil && s.day != 0 {
 			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldDay, protowire.VarintType), uint64(s.day))
 		}
@@ -106,7 +138,11 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldOwed, protowire.VarintType), uint64(s.Hits))
 		}
 		if r != nil && i == last {
-			rule = protowire.AppendFixed64(protowire.AppendTag(rule, fieldNonce, protowire.Fixed64Type), rand.Uint64())
+			if issued := time.Duration(v.issuer.issued); issued != 0 {
+				rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldIssued, protowire.VarintType), uint64(issued.Milliseconds()))
+			}
+			nonce := cmp.Or(v.issuer.opens.Reservation, rand.Uint64())
+			rule = protowire.AppendFixed64(protowire.AppendTag(rule, fieldNonce, protowire.Fixed64Type), nonce)
 			rule = protowire.AppendTag(rule, fieldSeal, protowire.BytesType)
 			rule = append(append(rule, byte(len(r.Domain)+macSize)), r.Domain...)
 			return v.issuer.sign(append(binary.AppendUvarint(dst, uint64(len(rule)+macSize)), rule...), first)
@@ -114,6 +150,16 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		dst = append(binary.AppendUvarint(dst, uint64(len(rule))), rule...)
 	}
 	return dst
+}
+
+// fitted returns a rule as the reservation has room for it.
+func (i *issuer) fitted(rule *bucket.Rule) *bucket.Rule {
+	if i.issued != 0 || rule.Series == 0 {
+		return rule
+	}
+	short := rule.With(rule.Limit)
+	short.Series = 0
+	return short
 }
 
 // appendCost appends fieldCost of a charge of r.
@@ -125,6 +171,12 @@ func (s *LimitStatus) appendCost(b []byte, r *Request) []byte {
 	if s.Shadow {
 		flags |= costShadow
 	}
+	if s.Tracked {
+		flags |= costTracked
+	}
+	if s.Receipt != 0 && ownerFailed(s.Degraded) && s.Degraded != bucket.Memory {
+		flags |= costOnShare
+	}
 	return append(append(protowire.AppendTag(b, fieldCost, protowire.BytesType), byte(1+len(name)), flags), name...)
 }
 
@@ -134,11 +186,13 @@ type taken struct {
 	receipt   bucket.Receipt
 	attribute string           // that says what a request costs the limit; "" for none
 	flags     byte             // of fieldCost
-	unique    bool             // its rule has fieldNonce
 	weights   document.Weights // if it has some, attribute is the name of their unit
 	amounts   [document.MaxWeights]document.Decimal
 	// estimate is what the charge costs unless a settlement names its cost. It equals Hits, except after a peek.
 	estimate int64
+	// nonce and issued are those of fieldNonce and fieldIssued, or 0.
+	nonce  uint64
+	issued int64
 }
 
 // parseReservation reads what AppendReservation wrote, or an unsigned reservation of an older node. It reports
@@ -165,10 +219,15 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 		}
 		b, charges = b[n:], append(charges, c)
 	}
-	if len(charges) > 0 && charges[len(charges)-1].unique {
-		once := onceBy(mac)
+	if len(charges) > 0 && charges[len(charges)-1].nonce != 0 {
+		last := charges[len(charges)-1]
 		for i := range charges {
-			charges[i].Extra = once
+			c := &charges[i]
+			c.Extra = onceBy(mac)
+			c.Extra.Issued, c.Extra.OnShare = last.issued, c.flags&costOnShare != 0 && last.issued != 0
+			if c.flags&costTracked != 0 {
+				c.Extra.Reservation = last.nonce
+			}
 		}
 	}
 	return charges, true
@@ -204,8 +263,14 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 		case fieldDay:
 			day, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
 			c.Day = int32(day)
+		case fieldNonce:
+			nonce, _ := protowire.ConsumeFixed64(b[protowire.SizeTag(field):])
+			c.nonce = max(nonce, 1)
+		case fieldIssued:
+			issued, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
+			c.issued = int64(issued) * int64(time.Millisecond)
 		}
-		c.unique, b = c.unique || field == fieldNonce, b[size:]
+		b = b[size:]
 	}
 	return true
 }

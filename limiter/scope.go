@@ -42,7 +42,7 @@ func (b *Batch) confine(caller *auth.Caller) {
 // ownsPermit reports whether a caller may release a permit that parsePermit has accepted.
 func ownsPermit(caller *auth.Caller, permit []byte, snapshot *policy.Snapshot) bool {
 	return caller.Owns(func(domain string) bool {
-		hash := (&issuer{snapshot, &Request{Domain: domain}}).domainHash()
+		hash := (&issuer{snapshot: snapshot, request: &Request{Domain: domain}}).domainHash()
 		return permit[0] == signedPermit && bytes.HasPrefix(permit[unsignedPermitSize:], hash[:permitDomainSize])
 	})
 }

@@ -3,6 +3,7 @@ package limiter
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -63,9 +64,8 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 	if bill.Repeat && len(charges) > 0 && (charges[0].Extra == nil || !l.Repeatable()) {
 		return nil, ErrMayApplyTwice
 	}
-	if len(charges) > 0 && charges[0].Extra != nil { // all charges share it
-		charges[0].Extra.Unheeded = !l.Repeatable()
-		charges[0].Extra.Once = max(charges[0].Extra.Once+uint64(bill.Revision), 1)
+	if bad := l.prepare(charges, bill.Revision); bad != nil {
+		return nil, bad
 	}
 	if bill.Revision > 0 {
 		counted, bad := finalCosts(charges, bill.Previous)
@@ -87,6 +87,28 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 		return nil, unreached("settle", err)
 	}
 	return left, nil
+}
+
+// errTooOld refuses a settlement that cannot be told from a repetition.
+var errTooOld = &Error{Code: InvalidArgument, Field: "reservation", Message: "is older than 35 days, so weir no longer knows " +
+	"whether it was settled: if it was not, send the difference as a report or a refund"}
+
+// prepare makes charges those of one revision of their settlement, or says why they cannot be settled.
+func (l *Limiter) prepare(charges []taken, revision uint32) *Error {
+	for i := range charges {
+		x := charges[i].Extra
+		if x == nil {
+			continue
+		}
+		if x.Reservation != 0 && time.Duration(l.clock.Now()-x.Issued) > bucket.ReservationTime {
+			return errTooOld
+		}
+		x.Unheeded, x.Once = !l.Repeatable(), max(x.Once+uint64(revision), 1)
+		if revision > 0 { // the first bill has closed the reservation
+			x.Reservation = 0
+		}
+	}
+	return nil
 }
 
 // settle gives charges their final hits. Each ends with a report, of no hits if necessary: that marks the bucket as

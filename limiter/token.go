@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -17,6 +17,10 @@ const macSize = 16
 type issuer struct {
 	snapshot *policy.Snapshot // has the cluster's secret
 	request  *Request
+	// opens is what the charges carry to their owners. Its Reservation also makes the token unique, unless it is 0.
+	opens bucket.Extra
+	// issued is when the reservation was made. It is 0 if the reservation has no room for that and for the series of its rules.
+	issued int64
 }
 
 // sign appends the MAC of the token that begins at b[first].
@@ -47,18 +51,18 @@ const askMembersEvery = 100 * time.Millisecond
 // members knows what the nodes of the cluster can read.
 type members struct {
 	protocol func() uint32 // nil = all are of this release
-	signed   atomic.Bool
-	until    atomic.Int64 // when signed is to be found out again
+	spoken   atomic.Uint32
+	until    atomic.Int64 // when spoken is to be found out again
 }
 
-// readSignedPermits reports whether every member can release a signed permit.
-func (m *members) readSignedPermits(now int64) bool {
+// speak reports whether every member speaks a version of the peer protocol.
+func (m *members) speak(version uint32, now int64) bool {
 	if m.protocol == nil {
 		return true
 	}
 	if now >= m.until.Load() {
-		m.signed.Store(m.protocol() >= format.SignedPermits)
+		m.spoken.Store(m.protocol())
 		m.until.Store(now + int64(askMembersEvery))
 	}
-	return m.signed.Load()
+	return m.spoken.Load() >= version
 }

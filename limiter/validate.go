@@ -10,7 +10,7 @@ import (
 // MaxTogether is how many requests may be decided together.
 const MaxTogether = 64
 
-var errExclusive = &Error{Code: InvalidArgument, Message: "report and refund exclude each other, peek and reserve: set one of them"}
+var errExclusive = &Error{Code: InvalidArgument, Message: "report and refund cannot be combined with each other, with peek or with reserve: set one of them"}
 
 // checked remembers what requests of a batch looked like.
 type checked struct{ request.Checker }
@@ -36,9 +36,10 @@ func (c *checked) validate(r *Request) *Error {
 	return nil
 }
 
-// adjustable reports why hits of r cannot be reported, given back or settled under the
+// adjustable reports why the hits of an issuer's request cannot be reported, given back or settled under the
 // winners of b.choice, nil if they can.
-func (b *Batch) adjustable(r *Request) *Error {
+func (b *Batch) adjustable(by *issuer) *Error {
+	r := by.request
 	limits, size := 0, sealSize(r.Domain)
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
@@ -62,6 +63,9 @@ func (b *Batch) adjustable(r *Request) *Error {
 	if size >= maxReservation {
 		return &Error{Code: InvalidArgument, Field: "reserve", Message: fmt.Sprintf(
 			"the reservation would exceed %d bytes: have fewer limits apply, or shorten the names of their costs", maxReservation)}
+	}
+	if r.Reserve && size+trackingSize(limits) < maxReservation {
+		by.issued = b.At
 	}
 	return nil
 }

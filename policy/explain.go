@@ -88,6 +88,8 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 				contender.Outcome, contender.Why = IsOff, "mode is off"
 			case why != "":
 				contender.Outcome, contender.Why = NoMatch, why
+			case e.shadow && first == nil && e.rank.policy.Meter != nil && e.rank.policy.By != "":
+				contender.Outcome, contender.Why = Reported, "bypassed by "+e.rank.policy.By+", and only metered"
 			case e.shadow && first == nil:
 				contender.Outcome, contender.Why = Reported, "would win if it were enforced"
 			case e.shadow:

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -242,6 +243,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 			}}
 			if p.Meter != nil && l.Numbers.Algorithm != bucket.Concurrency {
 				cp.Limits[j].Rule.Meter, c.metered = p.Meter.Meter, true
+				cp.Limits[j].Rule.Series = rowname.HeadOf(p.Name, l.Name, l.Cost.Attribute, p.Meter.Zone).Series()
 			}
 		}
 	}

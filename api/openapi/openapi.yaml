@@ -208,7 +208,7 @@ paths:
         - {name: domain, in: query, schema: {type: string}, description: Domain of the policies. A credential with one domain may leave it out.}
         - {name: period, in: query, schema: {type: string}, description: "A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all."}
         - {name: by, in: query, schema: {type: string}, description: "day or month; empty for the unit in which period is written, or month."}
-        - {name: key, in: query, schema: {type: string}, description: "Only keys with this value, such as acme or client=acme."}
+        - {name: key, in: query, schema: {type: string}, description: "Only one customer: a value of a key or a label, such as acme or client=acme. A value that fits several customers is refused."}
         - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
         - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Approximate maximum number of rows per page: up to 5000, 0 for 1000."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
@@ -1278,6 +1278,11 @@ components:
         rows: {type: array, items: {$ref: "#/components/schemas/LedgerRow"}}
         next_cursor: {type: string, description: Empty on the last page. Other pages may have no rows.}
         lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
+        lossy_periods:
+          description: The periods in which keys may be missing.
+          type: [object, "null"]
+          additionalProperties: false
+          properties: {first: {type: string}, last: {type: string}}
     LedgerRow:
       description: What one key has used of one limit in one day or month.
       type: object
@@ -1292,7 +1297,9 @@ components:
         used: {type: integer, description: "The sum of admitted costs, after settlements and refunds."}
         unit: {type: string}
         denied: {type: integer, minimum: 0}
-        mark: {type: string, enum: ["", lost, degraded], description: Empty if the row is exact.}
+        mark: {type: string, enum: ["", lost, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
+        marks: {type: array, items: {type: string}, description: "All reasons why the row may not be exact, the gravest first."}
+        unsettled: {type: integer, description: The part of used that is the estimate of reservations which are not settled.}
         id: {type: string, description: Identifies the key and limit in all periods.}
         global: {type: boolean, description: "It was counted by a global policy, so the key has this id in all regions."}
         superseded: {type: boolean, description: "The key has another id by now, because global was switched or a global limit began anew. Add up both rows."}

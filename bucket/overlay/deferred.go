@@ -13,13 +13,13 @@ type deferral struct {
 }
 
 // deferredBytes is what a deferred tally takes without its name, with its places in the map and the list.
-const deferredBytes = 256
+const deferredBytes = 272
 
 // Defer keeps something for the owner of a charge's bucket: a booking of used and denied on the charge's day, or what
 // its Extra says. It reports whether the ledger wants the bucket's name, and whether memory has room.
 func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unnamed, ok bool) {
 	var extra bucket.Extra
-	if c.Extra != nil {
+	if c.Extra != nil && c.Intent != bucket.Ask { // only an owner opens a reservation
 		extra = *c.Extra
 	}
 	place, key := c.Hash.Partition(), deferral{c.Bucket(), c.Day, extra.Once}
@@ -29,12 +29,13 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 	d := p.deferrals[key]
 	if d == nil {
 		if !o.budget.Reserve(deferredBytes) {
-			if c.Extra == nil && p.deferrals[deferral{}] == nil { // one such tally a partition needs no room
+			if extra == (bucket.Extra{}) && p.deferrals[deferral{}] == nil { // one such tally a partition needs no room
 				o.addDeferred(deferral{}, bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{LostSince: max(now, 1)}})
 			}
 			return false, false
 		}
-		d = &bucket.Deferred{Day: c.Day, Extra: bucket.Extra{Once: extra.Once}, Intent: c.Intent}
+		d = &bucket.Deferred{Day: c.Day, Intent: c.Intent}
+		d.Once, d.Reservation, d.Issued = extra.Once, extra.Reservation, extra.Issued
 		t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: d}
 		if extra.Once != 0 && c.Hits > 0 {
 			t.Cells = []limit.Cell{{At: limit.Clamp(now), Val: uint64(c.Hits)}}

@@ -125,7 +125,7 @@ func (o *Overlay) RefundCounted(now int64, c *bucket.Charge, receipt bucket.Rece
 		return false
 	}
 	unbooked := *c
-	unbooked.Day = 0 // the caller defers that
+	unbooked.Day, unbooked.Extra = 0, nil // the caller defers that
 	back, _ := o.base.Refund(now, &unbooked, receipt)
 	return back
 }

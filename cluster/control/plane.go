@@ -65,6 +65,7 @@ type Plane struct {
 	peers  map[string]*peer // guarded by mu, by id
 	closed bool             // guarded by mu
 	tracer tracer           // guarded by mu
+	unsent unsent           // guarded by mu
 	noRoom rate.Sometimes   // logs that a copy found no memory
 
 	recall   *recall.Machine // guarded by mu: core's
@@ -131,7 +132,7 @@ func (p *Plane) Finish(ctx context.Context) {
 // logUnfinished tells operators of the buckets and rows that Finish has waited for in vain.
 func (p *Plane) logUnfinished(unsent, expected int) {
 	if unsent > 0 {
-		p.log.Warn("hits that were admitted on this node's share are lost: no owner has counted them", "buckets", unsent)
+		p.log.Warn("no owner has counted the hits that were admitted on this node's share: they are lost unless it starts again with its local copy", "buckets", unsent)
 	}
 	if expected > 0 {
 		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)
@@ -237,6 +238,7 @@ func (p *Plane) step(ev core.Event) {
 	p.tracer.note(began, p, l)
 	p.logLosses(before, p.core.Rows().Stats())
 	p.logRecalledLocked()
+	p.watchUnsentLocked(now.Now)
 	if p.recall.NextJob() != nil {
 		broadcast.Notify(p.jobs)
 	}

@@ -63,6 +63,9 @@ func (c *Call) Add(ask wire.Ask, ref int32) {
 
 // Charge appends a charge to the newest item, with its receipt; 0 is none.
 func (c *Call) Charge(charge bucket.Charge, receipt bucket.Receipt) {
+	if charge.Extra != nil { // a call may outlive the batch that holds it
+		charge.Extra = new(*charge.Extra)
+	}
 	c.Charges, c.Receipts = append(c.Charges, charge), append(c.Receipts, receipt)
 	c.Items[len(c.Items)-1].End++
 }

@@ -76,6 +76,9 @@ type Machine struct {
 	stats    Stats
 	quickest []arrival // one for each recent sender
 	stopping bool
+	// inherited has, for each partition, the chunks that an earlier process has left, in their order. It is
+	// nil if there are none.
+	inherited map[int][]*bucket.Chunk
 }
 
 // A closed is a chunk that no owner has acknowledged.
@@ -97,6 +100,11 @@ func (m *Machine) Unsent() int {
 	n := int(m.overlay.Usage().Unsent)
 	for _, c := range m.open {
 		n += len(c.chunk.Tallies)
+	}
+	for p := 0; p < ring.Partitions && m.inherited != nil; p++ {
+		for _, c := range m.inherited[p] {
+			n += len(c.Tallies)
+		}
 	}
 	return n
 }
@@ -122,6 +130,9 @@ func (m *Machine) close(now event.Time, partition int, own bool) *bucket.Chunk {
 	if m.budget <= 0 {
 		return nil
 	}
+	if c := m.nextInherited(partition); c != nil {
+		return c
+	}
 	take := m.overlay.CloseDue
 	if own || m.stopping {
 		take = m.overlay.Close
@@ -139,7 +150,7 @@ func (m *Machine) close(now event.Time, partition int, own bool) *bucket.Chunk {
 // leased reports whether another member has a lease: one without would count nothing.
 func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string) bool) (sends []Send) {
 	m.budget = stepTallies
-	for p := range m.overlay.Unsent() {
+	for p := range m.due() {
 		to, ok := receiver(s, leased, p, "")
 		if !ok {
 			continue

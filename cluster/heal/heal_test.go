@@ -102,6 +102,23 @@ func TestChunkIsSentUntilItIsAcknowledged(t *testing.T) {
 	}
 }
 
+func TestNextProcessDeliversWhatIsLeftOnce(t *testing.T) {
+	sender, owner := newNode(0, 1), newNode(1, 1)
+	sender.admit(key(1))
+	sender.deliver(t, 0, owner) // the answer is lost
+	sender.admit(key(1))
+	next := newNode(0, 1)
+	next.Self.Boot++
+	next.Inherit(sender.Bequeath(at(10), sender.Self), 0)
+	next.admit(key(1))
+	for ms := int64(1000); ms <= 3000; ms += 1000 {
+		next.Acknowledged(owner.Self, next.deliver(t, ms, owner))
+	}
+	if owner.wantCount(t, key(1), 3); !next.Idle() {
+		t.Error("hits are left")
+	}
+}
+
 func TestHealWaitsForNoTable(t *testing.T) {
 	sender, old, owner := newNode(0, 1), newNode(1, 2), newNode(2, 2)
 	sender.admit(key(1))

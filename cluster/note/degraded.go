@@ -22,7 +22,7 @@ func fromLoan(l *weirv1.Loan) (rights.Round, ring.Set, error) {
 func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 	out, places := &weirv1.Delivery{SentNanos: d.Sent}, map[*bucket.Rule]uint32{}
 	for _, c := range d.Chunks {
-		chunk := &weirv1.HealChunk{Partition: uint32(c.Partition), Number: c.Number}
+		chunk := &weirv1.HealChunk{Partition: uint32(c.Partition), Number: c.Number, Sender: c.Sender}
 		for _, t := range c.Tallies {
 			if _, listed := places[t.Rule]; !listed {
 				places[t.Rule] = uint32(len(out.Limits))
@@ -32,7 +32,7 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 			if d := t.Deferred; d != nil {
 				tally.Deferred = &weirv1.Deferred{
 					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
-					LostSinceNanos: d.LostSince,
+					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued,
 				}
 			}
 			for _, cell := range t.Cells {
@@ -64,7 +64,7 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 		if len(c.GetTallies()) > overlay.MaxTallies {
 			return nil, fmt.Errorf("a chunk of %d tallies, want at most %d", len(c.GetTallies()), overlay.MaxTallies)
 		}
-		chunk := &bucket.Chunk{Partition: p, Number: c.GetNumber()}
+		chunk := &bucket.Chunk{Partition: p, Number: c.GetNumber(), Sender: c.GetSender()}
 		for _, t := range c.GetTallies() {
 			ages, values := t.GetAgesNanos(), t.GetValues()
 			if t.GetLimit() >= uint32(len(rules)) || len(ages) != len(values) {
@@ -77,7 +77,8 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 			if d := t.GetDeferred(); d != nil {
 				tally.Deferred = &bucket.Deferred{
 					Day: int32(min(d.GetDay(), bucket.MaxDay)), Used: d.GetUsed(), Denied: d.GetDenied(), LostSince: d.GetLostSinceNanos(),
-					Extra: bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName())}, Intent: bucket.Intent(d.GetIntent()),
+					Intent: bucket.Intent(d.GetIntent()),
+					Extra:  bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName()), Reservation: d.GetReservation(), Issued: max(d.GetIssuedNanos(), 0)},
 				}
 			}
 			for i, age := range ages {

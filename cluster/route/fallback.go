@@ -46,7 +46,7 @@ func (b *Batch) fallBack(i int) {
 	member, via := ring.None, wire.OnRights
 	switch next {
 	case byBridge:
-		if !p.reached && (!p.doubtful || p.kind != wire.Refund || charges[0].Extra != nil && !charges[0].Extra.Unheeded) {
+		if !p.reached && (!p.doubtful || p.kind != wire.Refund || appliesOnce(&charges[0])) {
 			member, via = b.bridge(p, &charges[0]), wire.PassOn
 		}
 		if member != ring.None { // by its table the partitions may have several owners
@@ -99,6 +99,11 @@ func (p *portion) nextStep() step {
 
 // strict reports whether a charge denies its item unless an owner with a lease decides it.
 func strict(c bucket.Charge) bool { return c.Rule.PartitionMode == bucket.PartitionStrict && !c.Shadow }
+
+// appliesOnce reports whether a charge may be sent again without having its effect twice.
+func appliesOnce(c *bucket.Charge) bool {
+	return c.Extra != nil && c.Extra.Once != 0 && !c.Extra.Unheeded
+}
 
 func returns(c *bucket.Charge) bool   { return c.Intent == bucket.Return && c.Extra == nil }
 func failsOpen(c *bucket.Charge) bool { return c.Rule.FailMode == bucket.FailOpen && !c.Shadow }

@@ -99,11 +99,13 @@ func (b *Batch) merge() {
 	for first, end := 0, 0; first < len(b.portions); first = end {
 		it := &b.out.Items[b.portions[first].item]
 		it.Allowed = true
+		var unbooked []*portion // shadows that no node has decided
 		for end = first; end < len(b.portions) && b.portions[end].item == b.portions[first].item; end++ {
 			p := &b.portions[end]
 			if p.state == failed && p.shadow { // it denies nothing
 				p.on(noneLeft)
 				refuse(b.chargesOf(p), b.statusesOf(p))
+				unbooked = append(unbooked, p)
 			}
 			it.Allowed = it.Allowed && p.state == decided && (p.allowed || p.shadow)
 			if p.state == failed && it.Err == nil {
@@ -111,12 +113,22 @@ func (b *Batch) merge() {
 			}
 		}
 		if it.Allowed {
+			b.bookShadows(unbooked)
 			continue
 		}
 		for i := first; i < end; i++ {
 			if p := &b.portions[i]; p.kind == wire.Take && p.state == decided && p.allowed {
 				b.refund(p)
 			}
+		}
+	}
+}
+
+// bookShadows leaves the metered hits of shadows to their owners, since their request is served.
+func (b *Batch) bookShadows(portions []*portion) {
+	for _, p := range portions {
+		if p.kind == wire.Take {
+			b.cfg.deferAll(&b.m, &request{charges: b.chargesOf(p), statuses: b.statusesOf(p)}, true)
 		}
 	}
 }

@@ -76,14 +76,14 @@ func (s *Stores) onRights(m *Moment, r *request) (d decision) {
 func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 	for i := range r.charges {
 		switch c, status := &r.charges[i], &r.statuses[i]; {
-		case c.Extra != nil && allowed:
+		case isDeferred(c) && allowed:
 			if status.Unnamed, ok = s.Overlay.Defer(m.Now, c, 0, 0); !ok {
 				return false
 			}
 		case c.Day == 0:
-		case !status.Allowed && status.Degraded != bucket.Closed && (allowed || !c.Shadow):
+		case !allowed && !status.Allowed && status.Degraded != bucket.Closed && !c.Shadow:
 			status.Unnamed, _ = s.Overlay.Defer(m.Now, c, 0, 1)
-		case !allowed || !status.Allowed:
+		case !allowed: // otherwise the request is served, also beyond the limit of a shadow
 		case c.Intent == bucket.Return:
 			s.Overlay.Defer(m.Now, c, -c.Hits, 0)
 		default:
@@ -92,6 +92,9 @@ func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 	}
 	return true
 }
+
+// isDeferred reports whether only the owner can apply a charge: it is to be applied once, or carries a name.
+func isDeferred(c *bucket.Charge) bool { return c.Extra != nil && c.Intent != bucket.Ask }
 
 // takeRights takes charges that each fitted a moment ago. Those that can be refused come first, and
 // are given back if one of them is.
@@ -136,7 +139,7 @@ func usesRight(c *bucket.Charge, failing bool) bool {
 func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right int64, lacks bool) {
 	c, status := &r.charges[i], &r.statuses[i]
 	switch most := c.Rule.Limit.Most(); {
-	case c.Extra != nil: // it is deferred, and needs no right
+	case isDeferred(c): // it needs no right
 		s.Overlay.Charge(status, m.Now, c, m.right(c), false)
 		status.Degraded = m.View.role(c)
 	case usesRight(c, r.failing):

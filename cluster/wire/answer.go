@@ -95,8 +95,8 @@ func (f *Frame) AnswerAll(epoch ring.Epoch, outcome Outcome) []byte {
 }
 
 // numbers returns the varints of a status, by field; fields that are 0 are not written.
-func numbers(s *bucket.Status) [10]uint64 {
-	n := [10]uint64{1: uint64(s.Limit), 2: uint64(s.Remaining), 3: micros(s.Reset), 4: micros(s.RetryAfter) + 1, 5: micros(s.Wait), 7: uint64(s.Degraded)}
+func numbers(s *bucket.Status) [11]uint64 {
+	n := [11]uint64{1: uint64(s.Limit), 2: uint64(s.Remaining), 3: micros(s.Reset), 4: micros(s.RetryAfter) + 1, 5: micros(s.Wait), 7: uint64(s.Degraded)}
 	if s.Allowed {
 		n[0] = 1
 	}
@@ -105,6 +105,9 @@ func numbers(s *bucket.Status) [10]uint64 {
 	}
 	if s.Unnamed {
 		n[9] = 1
+	}
+	if s.Tracked {
+		n[10] = 1
 	}
 	if s.RetryAfter < 0 {
 		n[4] = 0
@@ -272,6 +275,8 @@ func readStatus(b []byte, s *bucket.Status) error {
 			s.Cold = v.n != 0
 		case 10:
 			s.Unnamed = v.n != 0
+		case 11:
+			s.Tracked = v.n != 0
 		}
 	}
 	return nil

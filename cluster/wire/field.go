@@ -20,6 +20,9 @@ const (
 	varint8  = 8 << 3
 	varint9  = 9 << 3
 	varint11 = 11 << 3
+	varint12 = 12 << 3
+	varint13 = 13 << 3
+	varint14 = 14 << 3
 	bytes10  = 10<<3 | 2
 	fixed1   = 1<<3 | byte(protowire.Fixed64Type)
 	fixed2   = 2<<3 | byte(protowire.Fixed64Type)

@@ -202,8 +202,24 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	}
 	if c.Extra != nil {
 		size += 2 + protowire.SizeVarint(c.Extra.Once) + protowire.SizeBytes(len(c.Extra.Name))
+		var room [32]byte
+		size += len(appendReservation(room[:0], c.Extra))
 	}
 	return size
+}
+
+// appendReservation appends the fields of a charge that opens or settles a reservation.
+func appendReservation(b []byte, x *bucket.Extra) []byte {
+	if x.Reservation != 0 {
+		b = protowire.AppendVarint(append(b, varint12), x.Reservation)
+	}
+	if x.Issued != 0 {
+		b = protowire.AppendVarint(append(b, varint13), uint64(x.Issued))
+	}
+	if x.OnShare {
+		b = append(b, varint14, 1)
+	}
+	return b
 }
 
 func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receipt) []byte {
@@ -229,10 +245,13 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 	if c.Extra != nil {
 		b = protowire.AppendVarint(append(b, varint9), c.Extra.Once)
 		b = protowire.AppendString(append(b, bytes10), c.Extra.Name)
-		e.extras += len(c.Extra.Name) + 16
+		e.extras += len(c.Extra.Name) + 40
 	}
 	if c.Leave != 0 {
 		b = append(b, varint11, c.Leave)
+	}
+	if c.Extra != nil {
+		b = appendReservation(b, c.Extra)
 	}
 	return b
 }
@@ -410,6 +429,12 @@ func (f *Frame) readCharge(b []byte) error {
 			extra.Once = v.n
 		case num == 11:
 			c.Leave = uint8(min(v.n, 100))
+		case num == 12:
+			extra.Reservation = v.n
+		case num == 13:
+			extra.Issued = int64(min(v.n, math.MaxInt64))
+		case num == 14:
+			extra.OnShare = v.n != 0
 		}
 	}
 	if extra != (bucket.Extra{}) {

@@ -113,7 +113,7 @@ func running(st *state.State, now int64) (active []*weirv1.StoredEmergency, next
 }
 
 // overlay returns documents with emergencies on top: their policies are added, in groups of
-// their own, and those to be bypassed are off. Documents that no emergency names are the same.
+// their own, and those to be bypassed deny nothing. Documents that no emergency names are the same.
 func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*document.Document, error) {
 	if len(active) == 0 {
 		return docs, nil
@@ -143,7 +143,7 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 			docs = replaced(docs, domain, e, func(d *document.Document) {
 				for i := range d.Policies {
 					if d.Policies[i].Name == policy {
-						d.Policies[i].Mode, d.Policies[i].By, found = document.Off, "emergency:"+name, true
+						d.Policies[i].Mode, d.Policies[i].By, found = bypassed(&d.Policies[i]), "emergency:"+name, true
 					}
 				}
 			})
@@ -153,6 +153,14 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 		}
 	}
 	return docs, nil
+}
+
+// bypassed returns the mode of a policy that an emergency bypasses. A metered one goes on counting what is served.
+func bypassed(p *document.Policy) document.Mode {
+	if p.Meter != nil && p.Mode != document.Off {
+		return document.Shadow
+	}
+	return document.Off
 }
 
 // replaced returns docs with a changed copy of one domain's document. Its text says why it

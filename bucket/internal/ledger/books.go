@@ -1,8 +1,8 @@
 // Package ledger books what metered buckets use, in records beside them: see docs/adr/0059. It also knows which hits may
-// be missing, which notices of quotas are due, and which charges were applied already.
+// be missing, which notices of quotas are due, and which reservations and charges were applied already.
 //
 // [Books] is the ledger of one partition. The code that decides a limit tells it the outcome of each metered charge, and
-// the ledger never changes a decision. The caller holds the lock of the partition's table. Times are the partition's own,
+// the ledger never changes a verdict. The caller holds the lock of the partition's table. Times are the partition's own,
 // in nanoseconds since the Unix epoch.
 package ledger
 
@@ -17,21 +17,40 @@ import (
 type Books struct {
 	table  *slots.Table
 	others Regions
-	// unrecorded has the charges that were applied once while memory had no room for a record. All partitions share it.
-	unrecorded *Recent
+	// recent is what the store remembers of charges that were applied once. All partitions share it.
+	recent *Recent
 	owner
+	calendar calendar
 }
 
 // owner is what an owner knows of a partition's ledger apart from its records.
 type owner struct {
 	// tenure is when this owner's tenure began, which names its record. It is 0 if the owner has none.
 	tenure int64
-	// dropped is set if something has found no memory since the last call of Tend.
-	dropped bool
+	// suspected is the time until which hits go missing that the owner cannot see, or 0.
+	suspected int64
+	// unrecorded is set if a loss has found no memory since the last call of Tend.
+	unrecorded bool
 	// examined is set if no tenure of another owner is open.
 	examined bool
 	// notified is set if no notice is due.
 	notified bool
+}
+
+// A calendar has the periods of the last booking, which take long to compute.
+type calendar struct {
+	days, months uint16
+	day, month   record.Addition
+}
+
+// additions returns what adds n to the day and to the month of a booking. They are valid until the next call.
+func (c *calendar) additions(k *Booking, n int64) (day, month *record.Addition) {
+	if m := k.Rule.Meter; c.day.Period.Number != k.Day || c.days != m.Days || c.months != m.Months {
+		c.days, c.months, c.day.Period, c.month.Period = m.Days, m.Months, record.DayOf(k.Day), record.MonthOf(k.Day)
+		c.day.Needed, c.month.Needed = c.day.Period.Needed(m), c.month.Period.Needed(m)
+	}
+	c.day.N, c.month.N = n, n
+	return &c.day, &c.month
 }
 
 // Regions tells what other regions have used of a quota.
@@ -41,109 +60,104 @@ type Regions interface {
 }
 
 // Init prepares zero Books for the partition of a table.
-func (b *Books) Init(t *slots.Table, others Regions, unrecorded *Recent) {
-	b.table, b.others, b.unrecorded = t, others, unrecorded
+func (b *Books) Init(t *slots.Table, others Regions, recent *Recent) {
+	b.table, b.others, b.recent = t, others, recent
+	t.SetKnown(b)
 }
 
-// An Account says where the hits of a charge are booked.
-type Account struct {
+// A Booking says where the hits of a charge are booked.
+type Booking struct {
 	Bucket rules.Hash
 	Rule   *rules.Rule
-	// Day is the day of the booking, counted from 1970-01-01.
+	// Day is counted from 1970-01-01. It is 0 if the charge is not metered.
 	Day int32
 }
 
-// Taken books hits that were taken or reported, and records the notices that are due.
-func (b *Books) Taken(status *limit.Status, now int64, a Account, hits int64) {
-	if status.Degraded == limit.Memory { // records would take the room that is left for known keys
-		b.dropped = true
-		return
+// Taken books hits that were served, and records the notices that are due.
+func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
+	status.Unnamed = b.book(now, k, record.Used, hits)
+	if status.Degraded != limit.Memory {
+		b.notice(status, now, k)
+	} else if hits != 0 && b.Knows(k.Bucket, k.Rule, now) {
+		b.doubt(now, k) // the hits have no receipt by which they would be given back
 	}
-	status.Unnamed = b.book(now, a, record.Used, hits)
-	b.notice(status, now, a)
 }
 
-// Returned books hits that were given back without a receipt, up to what the month has used.
-func (b *Books) Returned(status *limit.Status, now int64, a Account, hits int64) {
-	if status.Degraded == limit.Memory {
-		b.dropped = true
-		return
-	}
-	b.book(now, a, record.Used, -min(hits, b.refundable(a)))
+// Returned books hits that were given back without a receipt, up to what this month and the last one have used.
+func (b *Books) Returned(now int64, k *Booking, hits int64) {
+	b.book(now, k, record.Used, -min(hits, b.refundable(now, k)))
 }
 
 // Refunded books hits that were given back with the receipt of their take.
-func (b *Books) Refunded(now int64, a Account, hits int64) { b.book(now, a, record.Used, -hits) }
+func (b *Books) Refunded(now int64, k *Booking, hits int64) { b.book(now, k, record.Used, -hits) }
 
 // Denied books a charge that its limit has refused, and records the notices that are due.
-func (b *Books) Denied(status *limit.Status, now int64, a Account) {
+func (b *Books) Denied(status *limit.Status, now int64, k *Booking) {
 	if status.Degraded == 0 {
-		status.Unnamed = b.book(now, a, record.Denied, 1)
-		b.notice(status, now, a)
+		b.Yielded(status, now, k)
+		b.notice(status, now, k)
 	}
 }
 
 // Yielded books a charge that was refused because it had to leave a part of its limit free.
-func (b *Books) Yielded(status *limit.Status, now int64, a Account) {
-	status.Unnamed = b.book(now, a, record.Denied, 1)
+func (b *Books) Yielded(status *limit.Status, now int64, k *Booking) {
+	status.Unnamed = b.book(now, k, record.Denied, 1)
 }
 
 // Deferred books what another node has decided without the owner.
-func (b *Books) Deferred(now int64, a Account, used, denied int64) {
-	b.book(now, a, record.Used, max(used, -b.refundable(a)))
-	b.book(now, a, record.Denied, denied)
-	b.book(now, a, record.Degraded, 1)
-}
-
-// refundable returns what an account has used in the month of its day.
-func (b *Books) refundable(a Account) int64 {
-	month := record.MonthOf(a.Day)
-	used := record.CounterOf(b.table, a.Bucket, record.Used, month)
-	return max(used.Count(month), 0)
-}
-
-// book adds n to a measure of an account's day and month, and reports whether the bucket's name is wanted.
-func (b *Books) book(now int64, a Account, m record.Measure, n int64) (unnamed bool) {
-	if n == 0 {
-		return false
+func (b *Books) Deferred(now int64, k *Booking, used, denied int64) {
+	b.book(now, k, record.Used, max(used, 0)) // a stranger gets the other records only while it has hits
+	b.book(now, k, record.Denied, denied)
+	b.doubt(now, k)
+	if used < 0 {
+		b.Returned(now, k, -used)
 	}
-	if b.tenure == 0 {
+}
+
+// doubt marks the day and the month of a booking as degraded.
+func (b *Books) doubt(now int64, k *Booking) { b.book(now, k, record.Doubts, 1) }
+
+// refundable returns what the account of a booking has used in its month and the one before.
+func (b *Books) refundable(now int64, k *Booking) (hits int64) {
+	a, month := b.accountOf(now, k), record.MonthOf(k.Day)
+	for _, p := range [...]record.Period{month, {Monthly: true, Number: max(month.Number-1, 0)}} {
+		used := record.CounterOf(b.table, a, record.Used, p)
+		hits += used.Count(p)
+	}
+	return max(hits, 0)
+}
+
+// book adds n to a measure of a booking's day and month, and reports whether the bucket's name is wanted.
+func (b *Books) book(now int64, k *Booking, m record.Measure, n int64) (unnamed bool) {
+	if b.tenure == 0 && n != 0 {
 		b.renewTenure(now)
 	}
-	for _, period := range [...]record.Period{record.MonthOf(a.Day), record.DayOf(a.Day)} {
-		counter := record.CounterOf(b.table, a.Bucket, m, period)
-		named, room := counter.Add(a.Rule, period, now, n)
-		b.require(room)
-		unnamed = room && !named // the daily counter decides
+	day, month := b.calendar.additions(k, n)
+	a, named := b.addIfNamed(now, k, m, day)
+	if n == 0 {
+		return !named
 	}
-	return unnamed
-}
-
-// require records a loss unless memory had room for a record, and returns room.
-func (b *Books) require(room bool) bool {
+	room := true
+	if !named {
+		a = b.accountOf(now, k)
+		if admitted := b.admit(now, k, a, m); !admitted {
+			return false
+		}
+		daily := record.CounterOf(b.table, a, m, day.Period)
+		room = daily.Add(k.Rule.Domain, now, day)
+	}
+	monthly := record.CounterOf(b.table, a, m, month.Period)
+	room = monthly.Add(k.Rule.Domain, now, month) && room
 	if !room {
-		b.dropped = true
+		b.lose(now, k, knownKeys)
 	}
-	return room
+	return !named
 }
 
-// Touch brings the counters of an account into the cache. It needs no lock.
-func (b *Books) Touch(a Account) {
-	for _, period := range [...]record.Period{record.DayOf(a.Day), record.MonthOf(a.Day)} {
-		used := record.CounterOf(b.table, a.Bucket, record.Used, period)
+// Touch brings the usual counters of a booking into the cache. It needs no lock.
+func (b *Books) Touch(k *Booking) {
+	for _, period := range [...]record.Period{record.DayOf(k.Day), record.MonthOf(k.Day)} {
+		used := record.CounterOf(b.table, record.Account{Bucket: k.Bucket}, record.Used, period)
 		used.Touch()
-	}
-}
-
-// Name writes what an account's bucket stands for.
-func (b *Books) Name(now int64, a Account, text string) {
-	name := record.NameOf(b.table, a.Bucket)
-	room := name.Write(text, a.Rule, a.Day, now)
-	if !b.require(room) {
-		return
-	}
-	for _, m := range [...]record.Measure{record.Used, record.Denied} {
-		counter := record.CounterOf(b.table, a.Bucket, m, record.DayOf(a.Day))
-		counter.SetNamed()
 	}
 }

@@ -7,7 +7,19 @@ import (
 )
 
 // A Loss is a span of time of which the ledger may lack hits, in nanoseconds since the Unix epoch.
-type Loss struct{ From, To int64 }
+type Loss struct {
+	From, To int64
+	// Day, unless it is 0, is the only day that lacks hits, as charges name it. The span then says only when they were lost.
+	Day int32
+	// Strangers is set if only keys without records have lost hits. Those that got records later have a mark of their own.
+	Strangers bool
+}
+
+// Whose hits were lost.
+const (
+	knownKeys = false
+	strangers = true
+)
 
 const (
 	// tenureBeat is how often an owner records that it still writes a partition.
@@ -26,15 +38,17 @@ func (b *Books) renewTenure(now int64) {
 		}
 		b.tenure = tenure.Began()
 	}
-	b.require(tenure.Beat(now, tenureBeat))
+	if room := tenure.Beat(now, tenureBeat); !room {
+		b.unrecorded = true
+	}
 }
 
 // HasTenure reports whether this owner has begun to write the ledger.
 func (b *Books) HasTenure() bool { return b.tenure != 0 }
 
-// HandOver records that the next owner gets every change. No booking may follow.
+// HandOver records that the next owner gets every change, unless that is not known. No booking may follow.
 func (b *Books) HandOver() {
-	if b.tenure != 0 && !b.dropped {
+	if b.tenure != 0 && !b.unrecorded && b.suspected == 0 {
 		tenure := record.TenureOf(b.table, b.tenure)
 		tenure.Close()
 	}
@@ -50,11 +64,13 @@ func (b *Books) Merged() { b.examined, b.notified = false, false }
 // owners.
 func (b *Books) Tend(now int64) {
 	b.renewTenure(now)
-	if b.dropped {
-		b.dropped = !b.recordLoss(now-tenureBeat, now)
+	if b.unrecorded {
+		b.unrecorded = !b.recordLoss(now-tenureBeat, now)
 	}
-	endMayCome := b.table.AwaitsCopy() && now-b.tenure < int64(time.Hour) // a copy may close a tenure
-	if b.examined || endMayCome {
+	if now > b.suspected {
+		b.suspected = 0
+	}
+	if b.examined || b.copyMayCome(now) { // a copy may close a tenure
 		return
 	}
 	var open []record.Tenure
@@ -72,13 +88,58 @@ func (b *Books) Tend(now int64) {
 	}
 }
 
-// Lost records that another node had no room for some bookings since a time.
+// copyMayCome reports whether the partition has lost its records a short time ago, and may get them back.
+func (b *Books) copyMayCome(now int64) bool {
+	return b.table.AwaitsCopy() && (b.tenure == 0 || now-b.tenure < int64(time.Hour))
+}
+
+// Lost records that hits of any domain may be missing since a time.
 func (b *Books) Lost(since, now int64) { b.recordLoss(min(since, now)-lossMargin, now) }
+
+// Suspect is Lost for hits that may go on to be lost for a moment, also at the partition's next owner.
+func (b *Books) Suspect(since, now int64) {
+	b.suspected = now + lossMargin
+	loss := record.LossOf(b.table, now)
+	if from, to := loss.Span(); now-to > lossMargin/2 || since < from {
+		b.Lost(since, now)
+	}
+}
 
 // recordLoss reports whether memory has room for a loss that ends now.
 func (b *Books) recordLoss(from, now int64) bool {
 	loss := record.LossOf(b.table, now)
-	return b.require(loss.Extend(from, now))
+	room := loss.Extend(from, now)
+	b.unrecorded = b.unrecorded || !room
+	return room
+}
+
+// lose is called for every booking that this owner drops. The loss stays within the booking's domain and day.
+func (b *Books) lose(now int64, k *Booking, ofStrangers bool) {
+	loss := record.DroppedOf(b.table, k.Rule.Domain, k.Day, ofStrangers)
+	recorded := loss.Exists() || loss.Extend(now-lossMargin, now)
+	b.unrecorded = b.unrecorded || !recorded
+}
+
+// inheritLosses marks the rows of a key that has just become known, if strangers have lost hits in their periods.
+func (b *Books) inheritLosses(now int64, k *Booking, a record.Account) {
+	day, month := b.calendar.additions(k, record.LostMark)
+	for d := k.Day; d > 0 && record.MonthOf(d) == month.Period; d-- {
+		loss := record.DroppedOf(b.table, k.Rule.Domain, d, strangers)
+		if !loss.Exists() {
+			continue
+		}
+		marks := []*record.Addition{month}
+		if d == k.Day {
+			marks = append(marks, day)
+		}
+		for _, mark := range marks {
+			doubts := record.CounterOf(b.table, a, record.Doubts, mark.Period)
+			if room := doubts.Add(k.Rule.Domain, now, mark); !room {
+				b.lose(now, k, knownKeys)
+			}
+		}
+		return
+	}
 }
 
 // openTenure reports whether a record is the open tenure of another owner.
@@ -87,14 +148,15 @@ func (b *Books) openTenure(r record.Any) (record.Tenure, bool) {
 	return tenure, ok && !tenure.Closed() && tenure.Began() != b.tenure
 }
 
-// lossOf returns the loss that a record stands for: a recorded one, or the open tenure of another owner.
-func (b *Books) lossOf(r record.Any, now int64) (Loss, bool) {
+// lossOf returns the loss of a domain that a record stands for: a recorded one, or the open tenure of another owner.
+func (b *Books) lossOf(r record.Any, domain uint64, now int64) (Loss, bool) {
 	if loss, ok := r.Loss(); ok {
 		from, to := loss.Span()
-		return Loss{from, to + lossMargin}, true
+		of, day, ofStrangers := loss.Scope()
+		return Loss{from, to + lossMargin, day, ofStrangers}, day == 0 || of == domain
 	}
 	if tenure, ok := b.openTenure(r); ok {
-		return Loss{tenure.LastBeat() - lossMargin, now}, true
+		return Loss{From: tenure.LastBeat() - lossMargin, To: now}, true
 	}
 	return Loss{}, false
 }
@@ -104,8 +166,8 @@ func (b *Books) unrecordedLosses(now int64) (losses []Loss) {
 	if lost := b.table.Cold().Lost(); lost != 0 {
 		losses = append(losses, Loss{To: lost})
 	}
-	if b.dropped {
-		losses = append(losses, Loss{now - tenureBeat, now})
+	if b.unrecorded {
+		losses = append(losses, Loss{From: now - tenureBeat, To: now})
 	}
 	return losses
 }

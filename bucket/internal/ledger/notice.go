@@ -8,7 +8,8 @@ import (
 	"github.com/weir-io/weir/bucket/limit"
 )
 
-// A Notice says that a key has reached a share of its quota. There is one for each key, share and window.
+// A Notice says that a key has reached a share of its quota. There is one for each key, share and window, and
+// another whenever the key reaches that share anew.
 type Notice struct {
 	Bucket      rules.Hash
 	Name        string
@@ -35,33 +36,49 @@ func IsQuota(l *limit.Limit) bool {
 
 // notice records the notices that are due after a charge. A key whose requests cost many hits never uses the last ones,
 // so a denial in the last tenth of the quota counts as 100 %.
-func (b *Books) notice(status *limit.Status, now int64, a Account) {
-	if a.Rule.Meter.Notices[0] == 0 || status.Limit == 0 || status.Cold && rules.ColdHits(a.Rule) > 0 {
+func (b *Books) notice(status *limit.Status, now int64, k *Booking) {
+	if k.Rule.Meter.Notices[0] == 0 || status.Limit == 0 || status.Cold && rules.ColdHits(k.Rule) > 0 {
 		return
 	}
 	percent := 100 * (status.Limit - status.Remaining) / status.Limit
 	if !status.Allowed && percent >= 90 {
 		percent = 100
 	}
-	for _, share := range a.Rule.Meter.Notices {
+	for _, share := range k.Rule.Meter.Notices {
 		if share == 0 || percent < int64(share) {
 			continue
 		}
-		bucket, rule := b.table.Get(a.Bucket)
+		bucket, rule := b.table.Get(k.Bucket)
 		if rule == nil || !IsQuota(&rule.Limit) {
 			return
 		}
 		used, ends := bucket.Window()
-		used += b.others.WindowHits(a.Bucket, ends)
+		used += b.others.WindowHits(k.Bucket, ends)
 		blocked := now >= ends || 100*used < status.Limit*int64(min(share, 90)) // a block leaves nothing remaining too
-		notice := record.NoticeOf(b.table, a.Bucket, ends, share)
-		if blocked || notice.Exists() {
+		notice := record.NoticeOf(b.table, k.Bucket, ends, share)
+		if blocked || notice.Exists() && !reachedAnew(&notice, k.Rule, status.Limit) {
 			continue
 		}
-		room := notice.Create(a.Rule.Domain, now, used, status.Limit)
-		if b.require(room) {
-			b.notified = false
-		}
+		room := notice.Write(k.Rule.Domain, b.accountOf(now, k).Series, now, used, status.Limit)
+		b.notified = b.notified && !room // without room, the next charge tries again
+	}
+}
+
+// reachedAnew reports whether a key has been below the share of a closed notice since that was due: it was reset, or its
+// limit was raised by enough. A limit that a signal scales rises all the time, which does not count.
+func reachedAnew(n *record.Notice, rule *rules.Rule, most int64) bool {
+	_, used, was := n.Reached()
+	raised := rule.Signal == 0 && most > was && 100*used < most*int64(n.Percent())
+	return n.Receivers()&ToldAll != 0 && (raised || n.Spent())
+}
+
+// Reset records that a bucket is about to be reset, so that its notices come anew.
+func (b *Books) Reset(bucket rules.Hash, rule *rules.Rule) {
+	s, _ := b.table.Get(bucket)
+	_, ends := s.Window()
+	for _, share := range rule.Meter.Notices {
+		notice := record.NoticeOf(b.table, bucket, ends, share)
+		notice.Spend()
 	}
 }
 
@@ -89,7 +106,7 @@ func (b *Books) Notices(now int64, age time.Duration) (due []Notice) {
 		if b.tenure == 0 || now-max(at, b.tenure) < int64(age) || b.doubts(at, now) {
 			continue
 		}
-		name := record.NameOf(b.table, n.Bucket())
+		name := record.NameOf(b.table, n.Account())
 		due = append(due, Notice{
 			Bucket: n.Bucket(), Name: name.Text(), Domain: n.Domain(), Percent: n.Percent(),
 			Used: used, Limit: of, Told: n.Receivers(), At: at, Ends: n.Ends(),
@@ -101,5 +118,5 @@ func (b *Books) Notices(now int64, age time.Duration) (due []Notice) {
 // NoticeSent adds bits to the Told of a notice.
 func (b *Books) NoticeSent(n *Notice, told int64) {
 	notice := record.NoticeOf(b.table, n.Bucket, n.Ends, n.Percent)
-	notice.AddReceivers(told)
+	notice.AddReceivers(n.At, told)
 }

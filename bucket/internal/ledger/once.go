@@ -4,33 +4,131 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
-	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
 )
 
-// AppliedDomain is the domain of the records by which a store knows what it has applied once.
-const AppliedDomain uint64 = 3
+// The domains in whose accounts the records of calls count.
+const (
+	// AppliedDomain has the records by which a store knows what it has applied once.
+	AppliedDomain uint64 = 3
+	// meteredReservations and otherReservations have the reservations that are open.
+	meteredReservations uint64 = 4
+	otherReservations   uint64 = 5
+)
+
+const (
+	longestApplied  = int64(24 * time.Hour)
+	shortestApplied = int64(time.Minute)
+)
 
 // appliedTime returns for how long the store keeps a new record of a charge. The more of its memory such records take,
 // the shorter that is.
-func (b *Books) appliedTime() time.Duration {
-	switch bytes, memory := b.table.Share(AppliedDomain); {
-	case bytes < memory/64:
-		return 24 * time.Hour
-	case bytes < memory/16:
-		return 10 * time.Minute
+func (b *Books) appliedTime(now int64) int64 {
+	bytes, memory := b.table.Share(AppliedDomain)
+	if bytes < memory/64 {
+		return longestApplied
 	}
-	return time.Minute
+	b.recent.shortened.Store(now)
+	if bytes < memory/16 {
+		return 10 * shortestApplied
+	}
+	return shortestApplied
 }
 
-// Once records that the charge of a bucket with a number is applied, and reports false if it was before.
-func (b *Books) Once(now int64, bucket rules.Hash, number uint64) (first bool) {
-	applied := record.AppliedOf(b.table, bucket, number)
-	if applied.Holds(now) || b.unrecorded.has(applied.ID()) {
+// Reserve records that an estimate was taken, and sets the status's Tracked if the record will tell a first settlement
+// from a later one. That is of no use for a limit that is not metered and forgets its hits before an applied record does.
+func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, hits int64) {
+	e, domain, share := record.Estimate{Day: k.Day, Hits: hits, At: now}, otherReservations, int64(64)
+	if k.Day != 0 {
+		e.Account, domain, share = b.accountOf(now, k), meteredReservations, 16
+	} else if l := &k.Rule.Limit; l.Count == 0 || l.Forgets(now)-now <= shortestApplied {
+		return
+	}
+	bytes, memory := b.table.Share(domain)
+	r := record.ReservationOf(b.table, k.Bucket, id)
+	status.Tracked = bytes < memory/share && r.Open(domain, e)
+	if !status.Tracked && k.Day != 0 {
+		b.doubt(now, k) // the row cannot say what is unsettled
+	}
+}
+
+// Withdraw forgets a reservation whose take is given back.
+func (b *Books) Withdraw(k *Booking, id uint64) {
+	r := record.ReservationOf(b.table, k.Bucket, id)
+	r.Close()
+}
+
+// CloseSettled closes the reservations of a copy that a newer one has settled. Their records are gone there, so a merge
+// would not see that.
+func (b *Books) CloseSettled(now int64, older, newer *slots.Table) {
+	for r := range record.All(older, now) {
+		was, ok := r.Reservation()
+		if !ok {
+			continue
+		}
+		e, _ := was.Estimate(now)
+		later, live := was.In(newer), was.In(b.table)
+		if _, open := later.Estimate(now); !open && newer.Cold().Lost() < e.At {
+			b.close(&live, now)
+		}
+	}
+}
+
+// A Claim names a charge that is to be applied only once.
+type Claim struct {
+	Number uint64
+	// Reservation is the id of the tracked reservation that the charge settles, or 0.
+	Reservation uint64
+	// Issued is when that reservation, or an untracked one, was made. It is 0 if that is not known.
+	Issued int64
+}
+
+// Once records that a charge is applied, and reports false if it was before. If it cannot tell, it takes the charge for
+// the first one and marks its row.
+func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
+	applied := record.AppliedOf(b.table, k.Bucket, c.Number)
+	if applied.Holds(now) || b.recent.has(applied.ID()) {
 		return false
 	}
-	room := applied.Keep(AppliedDomain, now, now+int64(b.appliedTime()))
-	if !b.require(room) {
-		b.unrecorded.add(applied.ID())
+	first, sure := b.settle(now, k, c)
+	if !first {
+		return false
+	}
+	room := applied.Keep(AppliedDomain, now, now+b.appliedTime(now))
+	if !room {
+		b.recent.add(applied.ID())
+	}
+	if k.Day != 0 && (!sure || !room && c.Reservation == 0) {
+		b.doubt(now, k)
 	}
 	return true
+}
+
+// settle closes the reservation of a charge that has no applied record, and reports whether the charge is the first one.
+func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
+	age := now - c.Issued
+	young := c.Issued == 0 || age < shortestApplied-lossMargin // its applied record would still exist
+	if c.Reservation == 0 {
+		return true, young || age < longestApplied-lossMargin && b.recent.shortened.Load() < c.Issued-lossMargin
+	}
+	r := record.ReservationOf(b.table, k.Bucket, c.Reservation)
+	if _, open := r.Estimate(now); open {
+		b.close(&r, now)
+		return true, true
+	}
+	if b.table.Cold().Lost() >= c.Issued-lossMargin && !r.Holds(now) {
+		r.CloseAhead(meteredReservations, now)
+		return true, false
+	}
+	return young, true
+}
+
+// close frees a reservation, unless a copy may yet come that has it as an open one.
+func (b *Books) close(r *record.Reservation, now int64) {
+	if e, _ := r.Estimate(now); b.table.AwaitsCopy() && e.At <= b.table.Cold().Since+lossMargin {
+		r.CloseAhead(meteredReservations, now)
+	} else {
+		r.Close()
+	}
 }

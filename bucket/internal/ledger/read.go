@@ -18,7 +18,7 @@ type LedgerQuery struct { //nolint:revive // package bucket has released the typ
 	Match func(name string) bool
 }
 
-// A LedgerEntry is what one bucket used in one day or month.
+// A LedgerEntry is what one bucket used in one day or month, under one name.
 type LedgerEntry struct { //nolint:revive // package bucket has released the type under this name
 	Bucket rules.Hash
 	// Name is empty if it never reached the owner.
@@ -27,21 +27,58 @@ type LedgerEntry struct { //nolint:revive // package bucket has released the typ
 	Used, Denied int64
 	// Degraded is set if some of it was decided without the owner.
 	Degraded bool
+	// Lost is set if the key may have lost hits before it got its records.
+	Lost bool
+	// Unsettled is the part of Used that open reservations have estimated.
+	Unsettled int64
+
+	// series tells apart the entries of one bucket and period.
+	series uint32
 }
 
 // Read returns an entry for each count that a query selects, and the spans of time of which the partition may lack hits.
 // [Join] adds up the entries of each bucket and period, and needs no lock.
 func (b *Books) Read(now int64, q LedgerQuery) (parts []LedgerEntry, losses []Loss) {
 	losses = b.unrecordedLosses(now)
+	type place struct {
+		account record.Account
+		period  int32
+	}
+	unsettled := map[place]int64{}
 	for r := range record.All(b.table, now) {
-		if loss, ok := b.lossOf(r, now); ok {
+		if loss, ok := b.lossOf(r, q.Domain, now); ok {
 			losses = append(losses, loss)
 		}
 		if counter, ok := r.Counter(); ok {
 			parts = b.appendCounts(parts, &counter, &q)
 		}
+		if e, ok := openEstimate(r, now); ok {
+			unsettled[place{e.Account, q.periodOf(e.Day)}] += e.Hits
+		}
+	}
+	for i := range parts {
+		at := place{record.Account{Bucket: parts[i].Bucket, Series: parts[i].series}, parts[i].Period}
+		parts[i].Unsettled = unsettled[at]
+		delete(unsettled, at)
 	}
 	return parts, losses
+}
+
+func (q *LedgerQuery) periodOf(day int32) int32 {
+	if q.Monthly {
+		return record.MonthOf(day).Number
+	}
+	return day
+}
+
+// openEstimate returns what a record has taken, if it is an open reservation of a metered limit.
+func openEstimate(r record.Any, now int64) (record.Estimate, bool) {
+	reservation, ok := r.Reservation()
+	if !ok {
+		return record.Estimate{}, false
+	}
+	e, open := reservation.Estimate(now)
+	return e, open && e.Day != 0
 }
 
 func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQuery) []LedgerEntry {
@@ -49,20 +86,20 @@ func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQu
 	if c.Monthly() != q.Monthly || first > q.To || last < q.From || c.Domain() != q.Domain {
 		return parts
 	}
-	stored := record.NameOf(b.table, c.Bucket())
+	stored := record.NameOf(b.table, c.Account())
 	name := stored.Text()
 	if !q.Match(name) {
 		return parts
 	}
 	for period, n := range c.Counts() {
-		e := LedgerEntry{Bucket: c.Bucket(), Name: name, Period: period}
+		e := LedgerEntry{Bucket: c.Bucket(), Name: name, Period: period, series: c.Account().Series}
 		switch c.Measure() {
 		case record.Used:
 			e.Used = n
 		case record.Denied:
 			e.Denied = n
-		case record.Degraded:
-			e.Degraded = true
+		case record.Doubts:
+			e.Degraded, e.Lost = n%record.LostMark != 0, n >= record.LostMark
 		}
 		if period >= q.From && period <= q.To {
 			parts = append(parts, e)
@@ -71,20 +108,44 @@ func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQu
 	return parts
 }
 
-// Join sorts what Read has returned by bucket and period, and makes one entry of each. It uses the memory of parts.
+// Join sorts what Read has returned by bucket and period, and makes one entry of each name. It uses the memory of parts.
 func Join(parts []LedgerEntry) []LedgerEntry {
-	slices.SortFunc(parts, func(a, b LedgerEntry) int { return cmp.Or(a.Bucket.Compare(b.Bucket), cmp.Compare(a.Period, b.Period)) })
+	slices.SortFunc(parts, func(a, b LedgerEntry) int { return compare(&a, &b) })
 	entries := parts[:0]
 	for _, part := range parts {
 		last := len(entries) - 1
-		if last < 0 || entries[last].Bucket != part.Bucket || entries[last].Period != part.Period {
+		if last < 0 || compare(&entries[last], &part) != 0 {
 			entries = append(entries, part)
 			continue
 		}
 		e := &entries[last]
 		e.Used, e.Denied, e.Degraded = e.Used+part.Used, e.Denied+part.Denied, e.Degraded || part.Degraded
+		e.Lost, e.Unsettled = e.Lost || part.Lost, e.Unsettled+part.Unsettled
 	}
 	return entries
+}
+
+func compare(a, b *LedgerEntry) int {
+	return cmp.Or(a.Bucket.Compare(b.Bucket), cmp.Compare(a.Period, b.Period), cmp.Compare(a.series, b.series))
+}
+
+// Purge deletes the counters and the names of the buckets whose entries a query finds and selects accepts.
+func (b *Books) Purge(now int64, q LedgerQuery, selects func([]LedgerEntry) bool) {
+	parts, _ := b.Read(now, q)
+	purged := map[rules.Hash]bool{}
+	for entries := Join(parts); len(entries) > 0; {
+		n := 1
+		for n < len(entries) && entries[n].Bucket == entries[0].Bucket {
+			n++
+		}
+		purged[entries[0].Bucket] = selects(entries[:n])
+		entries = entries[n:]
+	}
+	for r := range record.All(b.table, now) {
+		if r.OfAccount() && purged[r.Bucket()] {
+			r.Delete()
+		}
+	}
 }
 
 // Rename replaces each name by what change returns for it, and returns how many differ.
@@ -98,7 +159,7 @@ func (b *Books) Rename(now int64, change func(domain uint64, name string) string
 	for _, name := range names {
 		old := name.Text()
 		if text := change(name.Domain(), old); text != old {
-			b.require(name.Rewrite(text, now))
+			name.Rewrite(text, now) // a name that finds no room is missing, and its rows say so
 			changed++
 		}
 	}

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 )
@@ -9,8 +10,11 @@ import (
 // recentGeneration is how many hashes a Recent keeps at least. It keeps at most twice as many, in about 2 MiB.
 const recentGeneration = 25_000
 
-// A Recent holds the hashes that were added last. It is safe for concurrent use.
+// A Recent holds the charges that were last applied once while memory had no room for a record. It is safe for concurrent use.
 type Recent struct {
+	// shortened is when a record of a charge was last kept for less than a day.
+	shortened atomic.Int64
+
 	mu           sync.RWMutex
 	newer, older map[rules.Hash]struct{}
 }

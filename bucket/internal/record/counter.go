@@ -14,10 +14,14 @@ type Measure uint8
 
 // The measures.
 const (
-	Used     Measure = usedKind
-	Denied   Measure = deniedKind
-	Degraded Measure = degradedKind // the bookings that were made without the owner
+	Used   Measure = usedKind
+	Denied Measure = deniedKind
+	// Doubts counts the bookings that were made without the owner, and LostMark for each that may be missing.
+	Doubts Measure = degradedKind
 )
+
+// LostMark is what a counter of Doubts gains if its period may lack hits. Release v0.4.0 reads that as degraded.
+const LostMark = 1 << 40
 
 // A Period is a day or a month, counted from January 1970.
 type Period struct {
@@ -34,8 +38,8 @@ func MonthOf(day int32) Period {
 	return Period{true, int32(12*(year-1970) + int(month) - 1)}
 }
 
-// needed returns until when a meter keeps the last period of the counter that has p.
-func (p Period) needed(m rules.Meter) int64 {
+// Needed returns until when a meter keeps the last period of the counter that has p.
+func (p Period) Needed(m rules.Meter) int64 {
 	next := int(p.Number/perRecord+1) * perRecord
 	if !p.Monthly {
 		return int64(next+int(m.Days)) * Day
@@ -43,19 +47,36 @@ func (p Period) needed(m rules.Meter) int64 {
 	return time.Date(1970, time.Month(1+next+int(m.Months)), 1, 0, 0, 0, 0, time.UTC).UnixNano()
 }
 
-// A Counter holds one measure of a bucket for three days, or for three months: one in each number.
+// An Account is the counters and the name that a bucket has under one name of its policy, and in one unit.
+type Account struct {
+	Bucket rules.Hash
+	// Series is 0 in the bucket's first account, and that of their rules in later ones. It is the upper half of the index
+	// of their records.
+	Series uint32
+}
+
+func (a Account) record(t *slots.Table, k *kind, index uint32) record {
+	return record{t, k, a.Bucket, uint64(a.Series)<<32 | uint64(index)}
+}
+
+// Account returns the account of a counter or a name.
+func (r *record) Account() Account { return Account{r.of, uint32(r.index >> 32)} }
+
+// A Counter holds one measure of an account for three days, or for three months: one in each number. The generation of
+// a daily one says whether the account's name was written since it began, and for which series.
 type Counter struct{ record }
 
-// named is the bit in the generation of a daily counter which says that its bucket's name was written since it began.
 const named = 1
 
+func namedFor(series uint32) uint32 { return series<<1 | named }
+
 // CounterOf returns the counter that has a period.
-func CounterOf(t *slots.Table, bucket rules.Hash, m Measure, p Period) Counter {
+func CounterOf(t *slots.Table, a Account, m Measure, p Period) Counter {
 	place := int(m)
 	if p.Monthly {
 		place += monthlyUsedKind
 	}
-	return Counter{record{t, &kinds[place], bucket, uint64(p.Number / perRecord)}}
+	return Counter{a.record(t, &kinds[place], uint32(p.Number/perRecord))}
 }
 
 // Counter returns the record as a counter.
@@ -92,20 +113,49 @@ func (c *Counter) Counts() iter.Seq2[int32, int64] {
 	}
 }
 
-// Add adds n to one of the counter's periods, which a rule meters. It reports whether the bucket's name was written since
-// the counter began, and whether memory has room.
-func (c *Counter) Add(rule *rules.Rule, p Period, now, n int64) (isNamed, room bool) {
-	add := func(s *slots.Slot, _ *rules.Rule) bool {
-		count(numbersOf(&s.State)[p.Number%perRecord], n)
-		s.Last, isNamed = max(s.Last, now), s.Gen&named != 0
-		return true
-	}
-	room = c.table.Change(c.name(), add) || c.open(rule.Domain, now, p.needed(rule.Meter)) && c.table.Change(c.name(), add)
-	return isNamed, room
+// An Addition adds to one period of a counter.
+type Addition struct {
+	Period Period
+	N      int64
+	// Needed is until when the counter is needed at least.
+	Needed int64
 }
 
-// SetNamed records that the bucket's name was written, if the counter exists.
-func (c *Counter) SetNamed() { c.edit(func(s *slots.Slot) { s.Gen |= named }) }
+// add frees a counter that is back at 0 and has no name, as that of a stranger whose hits were given back.
+func (c *Counter) add(s *slots.Slot, now int64, a *Addition) {
+	count(numbersOf(&s.State)[a.Period.Number%perRecord], a.N)
+	s.Last, s.Until = max(s.Last, now), max(s.Until, c.expiry(a.Needed))
+	if a.N < 0 && s.State == (limit.State{}) && s.Gen&named == 0 {
+		s.Discard()
+	}
+}
+
+// Add makes an addition, to a counter of a domain that may not exist yet. It reports whether memory has room.
+func (c *Counter) Add(domain uint64, now int64, a *Addition) (room bool) {
+	add := func(s *slots.Slot, _ *rules.Rule) bool {
+		c.add(s, now, a)
+		return true
+	}
+	return c.table.Change(c.name(), add) || c.open(domain, now, a.Needed) && c.table.Change(c.name(), add)
+}
+
+// AddIfNamed makes an addition if the account's name was written for a series since the counter began, and reports
+// whether it was. Series 0 stands for any.
+func (c *Counter) AddIfNamed(series uint32, now int64, a *Addition) (isNamed bool) {
+	c.table.Change(c.name(), func(s *slots.Slot, _ *rules.Rule) bool {
+		isNamed = s.Resets() == namedFor(series) || series == 0 && s.Gen&named != 0
+		if isNamed && a.N != 0 {
+			c.add(s, now, a)
+		}
+		return isNamed && a.N != 0
+	})
+	return isNamed
+}
+
+// SetNamed records that the account's name was written for a series, if the counter exists.
+func (c *Counter) SetNamed(series uint32) {
+	c.edit(func(s *slots.Slot) { s.Gen = s.Gen&slots.StartedCold | namedFor(series) })
+}
 
 func mergeCounter(r *record, other *slots.Slot, base *limit.State) {
 	r.mergeNumbers(other, func(s *slots.Slot) {

@@ -40,6 +40,9 @@ const (
 	ownKind
 	seenKind
 	foreignKind
+	reservationKind
+	creditKind
+	givenKind
 	senderKind
 )
 
@@ -49,6 +52,8 @@ const (
 
 	// Day is the length of a day in nanoseconds.
 	Day = int64(24 * time.Hour)
+	// ReservationTime is for how long a reservation can be settled. Its record outlasts that, whatever the clocks say.
+	ReservationTime = 35 * Day
 	// anyPeriod is longer than a meter can keep a period.
 	anyPeriod = 3800 * Day
 	// closedTenure replaces anyPeriod once a tenure is closed. It is kept so that an older copy cannot open it again.
@@ -75,6 +80,11 @@ var kinds = [...]kind{
 	// A tenure counts from its beginning, and a loss from the end of its first span.
 	tenureKind: {tag: firstTag + 9, merge: takeNewer, outlasts: anyPeriod, vital: true},
 	lossKind:   {tag: firstTag + 10, merge: mergeLoss, outlasts: anyPeriod, vital: true},
+	// A reservation counts from its take, and a credit is needed while its limit counts those hits.
+	reservationKind: {tag: firstTag + 14, merge: takeNewer, outlasts: ReservationTime + Day},
+	creditKind:      {tag: firstTag + 15, merge: takeNewer},
+	// What a region has given back is needed while a copy may come.
+	givenKind: {tag: firstTag + 16},
 	// A total is needed until its bucket has drained.
 	ownKind:  {tag: firstTag + 11, merge: mergeOwn, outlasts: ownHold, adds: true},
 	seenKind: {tag: firstTag + 12, merge: mergeSeen, outlasts: 2 * ownHold, adds: true},
@@ -86,7 +96,7 @@ var kinds = [...]kind{
 // kindOf returns the kind of the records that have a rule, and nil for the rule of a limit.
 func kindOf(rule *rules.Rule) *kind {
 	switch place := rule.Hash.Hi - firstTag; {
-	case place <= foreignKind:
+	case place < senderKind:
 		return &kinds[place]
 	case rule.Hash == senderHash:
 		return &kinds[senderKind]

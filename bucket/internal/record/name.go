@@ -22,15 +22,13 @@ const (
 // nameBytes holds the parts of a name. The last byte lets each number be read as eight bytes.
 type nameBytes [nameParts*partBytes + 1]byte
 
-// NameOf returns the name of a bucket.
-func NameOf(t *slots.Table, bucket rules.Hash) Name {
-	return Name{record{t, &kinds[nameKind], bucket, 0}}
-}
+// NameOf returns the name of an account.
+func NameOf(t *slots.Table, a Account) Name { return Name{a.record(t, &kinds[nameKind], 0)} }
 
 // Name returns the record as a name, if it is the first part of one.
-func (a Any) Name() (Name, bool) { return Name(a), a.kind == &kinds[nameKind] && a.index == 0 }
+func (a Any) Name() (Name, bool) { return Name(a), a.kind == &kinds[nameKind] && uint32(a.index) == 0 }
 
-func (n *Name) part(i int) *record { return &record{n.table, n.kind, n.of, uint64(i)} }
+func (n *Name) part(i int) *record { return &record{n.table, n.kind, n.of, n.index + uint64(i)} }
 
 // Text returns the name, or "" if a part of it is missing.
 func (n *Name) Text() string {
@@ -53,7 +51,7 @@ func (n *Name) Text() string {
 // Write replaces the name, and keeps it for as long as a rule keeps the counters of a day. It reports whether memory has
 // room.
 func (n *Name) Write(text string, rule *rules.Rule, day int32, now int64) bool {
-	needed := max(DayOf(day).needed(rule.Meter), MonthOf(day+perRecord).needed(rule.Meter))
+	needed := max(DayOf(day).Needed(rule.Meter), MonthOf(day+perRecord).Needed(rule.Meter))
 	return n.write(text, rule.Domain, now, needed)
 }
 

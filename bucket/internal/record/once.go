@@ -21,9 +21,6 @@ func AppliedOf(t *slots.Table, bucket rules.Hash, number uint64) Applied {
 // ID returns a hash of the record's bucket and number.
 func (a *Applied) ID() rules.Hash { return a.name() }
 
-// Holds reports whether the record exists and has not expired at now.
-func (a *Applied) Holds(now int64) bool { return a.read().Until > now }
-
 // Keep writes the record, which is needed until a time, and reports whether memory has room.
 func (a *Applied) Keep(domain uint64, now, needed int64) bool {
 	return a.open(domain, now, needed) && a.edit(func(s *slots.Slot) {

@@ -1,5 +1,5 @@
 // Package record gives a type to each kind of slot that decides nothing: the ledger's counters, names, notices, tenures
-// and losses, the proofs that something was applied once, and the states of other regions. See docs/adr/0059.
+// and losses, open reservations, the proofs that something was applied once, and the states of other regions. See docs/adr/0059.
 //
 // A record holds three numbers until a time. Its rule admits nothing and its Until is its expiry, so code that does not
 // know records keeps and copies it as a blocked bucket. The upper half of its rule's hash is its kind, and the lower half
@@ -45,6 +45,9 @@ func (r *record) name() rules.Hash     { return r.of.Xor(r.ruleHash()) }
 
 // Exists reports whether the record has a slot. It may have expired.
 func (r *record) Exists() bool { return r.table.Has(r.name()) }
+
+// Holds reports whether the record exists and has not expired at now.
+func (r *record) Holds(now int64) bool { return r.read().Until > now }
 
 // Bucket returns the name of the bucket that the record belongs to.
 func (r *record) Bucket() rules.Hash { return r.of }
@@ -132,6 +135,17 @@ type Any struct{ record }
 // anyOf returns the record that a slot holds. Its kind is nil if the slot holds a bucket.
 func anyOf(t *slots.Table, name rules.Hash, rule *rules.Rule) Any {
 	return Any{record{t, kindOf(rule), name.Xor(rule.Hash), rule.Hash.Lo}}
+}
+
+// OfAccount reports whether the record is a counter or a part of a name.
+func (a *Any) OfAccount() bool { return a.kind.tag-firstTag <= nameKind }
+
+// Delete empties the record, and lets the next sweep free it.
+func (a *Any) Delete() {
+	a.edit(func(s *slots.Slot) {
+		s.State, s.Gen = limit.State{}, 0
+		s.Discard()
+	})
 }
 
 // All yields the records that expire after now. The caller adds no slot meanwhile.

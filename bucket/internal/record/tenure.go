@@ -57,6 +57,30 @@ func LossOf(t *slots.Table, at int64) Loss {
 	return Loss{record{t, &kinds[lossKind], rules.Hash{Lo: uint64(at / Day)}, 0}}
 }
 
+// The flags beside the day in the name of a loss that has a domain.
+const (
+	dropped = 1 << (32 + iota)
+	ofStrangers
+)
+
+// DroppedOf returns the loss of the bookings that were dropped for a day of a domain, those of strangers or the others.
+// Release v0.4.0 reads it as a loss of all domains.
+func DroppedOf(t *slots.Table, domain uint64, day int32, strangers bool) Loss {
+	of := rules.Hash{Hi: domain, Lo: dropped | uint64(day)}
+	if strangers {
+		of.Lo |= ofStrangers
+	}
+	return Loss{record{t, &kinds[lossKind], of, 0}}
+}
+
+// Scope returns what DroppedOf was given. The day is 0 for any other loss.
+func (l *Loss) Scope() (domain uint64, day int32, strangers bool) {
+	if l.of.Lo&dropped == 0 {
+		return 0, 0, false
+	}
+	return l.of.Hi, int32(l.of.Lo), l.of.Lo&ofStrangers != 0
+}
+
 // Loss returns the record as a loss.
 func (a Any) Loss() (Loss, bool) { return Loss(a), a.kind == &kinds[lossKind] }
 

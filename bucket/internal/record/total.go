@@ -52,6 +52,23 @@ func (o *Own) Add(domain uint64, now, drained, n int64) bool {
 // End lets the total expire at now, if it exists.
 func (o *Own) End(now int64) { o.edit(func(s *slots.Slot) { s.Until = now }) }
 
+// RetireBefore moves the total to another place if it began before a loss. Other regions may know a higher number of it, and
+// would then miss the hits that are added.
+func (o *Own) RetireBefore(lost, now int64) {
+	old := o.read()
+	for place := uint64(1); place < OwnPlaces && old.Until > now && old.State.A < lost; place++ {
+		other := record{o.table, o.kind, o.of, place}
+		if other.Holds(now) {
+			continue
+		}
+		if room := other.open(o.Domain(), now, 0); room {
+			other.mergeNumbers(&old, func(s *slots.Slot) { s.State, s.Gen = old.State, 0 })
+			o.End(now)
+			return
+		}
+	}
+}
+
 // mergeOwn keeps a total that began at another time apart, since the other regions know each by that time.
 func mergeOwn(r *record, other *slots.Slot, base *limit.State) {
 	domain, now := r.Domain(), r.read().Last
@@ -89,6 +106,9 @@ func (s *Seen) Previous() (hits, drained int64, known bool) {
 	sl := s.read()
 	return counted(sl.State.B), sl.Until - s.kind.outlasts, sl.Until != 0
 }
+
+// Received returns when the total was last received.
+func (s *Seen) Received() int64 { return s.read().Last }
 
 // Update records a total that was received. uncharged is how many of its new hits had drained already.
 func (s *Seen) Update(t Total, uncharged, now int64) {

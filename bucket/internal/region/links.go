@@ -65,7 +65,7 @@ func (x *Exchange) Set(others []RegionID, global map[rules.Hash]*rules.Rule) {
 		for _, p := range x.links {
 			p.table.Lock()
 			if p.table.State() == slots.Serving {
-				p.dropForeign(id, 0)
+				p.dropForeign(id)
 			}
 			p.Unlink()
 			p.table.Unlock()
@@ -110,6 +110,16 @@ type link struct {
 	lacking int64
 	// current is the time up to which the region's hits are known, or at which the link was made.
 	current int64
+	// wholeSince is when whole was last set.
+	wholeSince int64
+
+	// lost is when the region has lost counts, by the series that it sends, or 0.
+	lost int64
+	// owed has the buckets that are to be sent back to the region.
+	owed []rules.Hash
+	// backlogsAt is from when on the backlogs are sent back, or 0. backlogsOwed is set until they are in owed.
+	backlogsAt   int64
+	backlogsOwed bool
 }
 
 // link returns the link to one of some regions. It returns nil if the partition does not serve, or if the region is
@@ -156,8 +166,11 @@ func (p *Links) Reset(bucket rules.Hash, now int64) {
 	r := p.exchange.others.Load()
 	for _, id := range r.ids {
 		l := p.link(r, id, now)
+		foreign := record.ForeignOf(p.table, bucket, uint64(id))
+		if foreign.Held() {
+			foreign.Empty()
+		}
 		if !l.whole || now-l.current > int64(2*Beat) {
-			foreign := record.ForeignOf(p.table, bucket, uint64(id))
 			foreign.Empty()
 			l.series = 0
 		}

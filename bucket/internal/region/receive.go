@@ -32,6 +32,8 @@ type foreignLimit struct{ sent, kept *rules.Rule }
 type foreignState struct {
 	slots.Entry
 	total record.Total
+	// back is set for an entry that is sent back to this region, of any algorithm.
+	back bool
 }
 
 // TakeUpdates applies the updates of one message, which name its limits. It returns those that it has refused.
@@ -46,7 +48,7 @@ func (x *Exchange) TakeUpdates(now int64, from RegionID, limits [][]byte, update
 		if err != nil {
 			return nil, err
 		}
-		m.limits = append(m.limits, foreignLimit{sent, x.keptRule(r.rules[sent.Hash], &sent.Limit, from)})
+		m.limits = append(m.limits, foreignLimit{sent, x.keptRule(r.rules[sent.Hash], sent, from)})
 	}
 	for i := range updates {
 		if err := m.read(&updates[i]); err != nil {
@@ -61,14 +63,14 @@ func (x *Exchange) TakeUpdates(now int64, from RegionID, limits [][]byte, update
 
 // keptRule returns the rule for the states of a limit, given its rule in this region. The sender's numbers may be those
 // of one client, and its policy versions mean nothing here.
-func (x *Exchange) keptRule(local *rules.Rule, sent *limit.Limit, from RegionID) *rules.Rule {
+func (x *Exchange) keptRule(local *rules.Rule, sent *rules.Rule, from RegionID) *rules.Rule {
 	switch {
-	case local == nil || local.Limit.Drains() != sent.Drains() || sent.Algorithm == limit.Concurrency:
+	case local == nil || local.Limit.Drains() != sent.Limit.Drains() || sent.Limit.Algorithm == limit.Concurrency:
 		return nil
-	case sent.Drains():
-		return x.rules.Intern(local.With(*sent))
+	case sent.Limit.Drains() || sent.Yields:
+		return x.rules.Intern(local.With(sent.Limit))
 	}
-	return x.rules.Intern(record.ForeignRule(sent, uint64(from), local.Domain))
+	return x.rules.Intern(record.ForeignRule(local, &sent.Limit, uint64(from)))
 }
 
 // read decodes the states of an update.
@@ -84,8 +86,8 @@ func (m *updateReader) read(u *Update) (err error) {
 			continue
 		}
 		l := m.limits[place-1]
-		st.Rule = l.sent
-		if l.sent.Limit.Drains() {
+		st.Rule, st.back = l.sent, l.sent.Yields
+		if l.sent.Limit.Drains() && !st.back {
 			st.total = record.Total{Began: d.Time(u.Time), Hits: d.Varint(), Last: d.Time(u.Time), Drained: d.Time(u.Time)}
 			st.total.Hits = min(max(st.total.Hits, -1<<record.NumberBits), 1<<record.NumberBits)
 		} else if m.cells, err = st.Read(&d, m.cells, u.Time); err != nil {
@@ -115,22 +117,26 @@ func (x *Exchange) takeUpdate(r *regions, now int64, from RegionID, u *Update) b
 	}
 	if u.Number == 0 && u.Series != l.series {
 		l.series, l.next, l.whole, l.lacking = u.Series, 0, false, 0
+		l.lost = min(limit.Clamp(u.Lost), now)
 	}
 	if u.Series != l.series || u.Number != l.next || l.lacking != 0 && now-l.lacking > lackingRetry {
 		return false
 	}
 	l.next++
-	room := p.takeStates(&x.reader, now, from, u)
+	room := p.takeStates(l, &x.reader, now, from, u)
 	if !room {
 		l.lacking = cmp.Or(l.lacking, now)
 	}
 	if u.Flags&UpdateMore != 0 {
 		return true
 	}
-	if !l.whole && u.Flags&UpdateCold == 0 {
-		p.dropForeign(from, u.Series) // these were reset or refunded while no update came
+	if !l.whole {
+		p.dropOmitted(l, from, u, now)
+		l.whole, l.wholeSince = true, now
+		if l.lost != 0 {
+			l.backlogsAt, l.backlogsOwed = now+backlogWait, true
+		}
 	}
-	l.whole = true
 	if l.lacking == 0 {
 		l.current = min(u.Time, now)
 	}
@@ -138,7 +144,7 @@ func (x *Exchange) takeUpdate(r *regions, now int64, from RegionID, u *Update) b
 }
 
 // takeStates reports whether memory has room for all states that were read last.
-func (p *Links) takeStates(m *updateReader, now int64, from RegionID, u *Update) (room bool) {
+func (p *Links) takeStates(l *link, m *updateReader, now int64, from RegionID, u *Update) (room bool) {
 	for i := range min(len(m.states), slots.BatchEntries) {
 		if st := &m.states[i]; st.Rule != nil && st.Rule.Global {
 			seen := record.SeenOf(p.table, st.Name, uint64(from), st.total.Began)
@@ -152,16 +158,32 @@ func (p *Links) takeStates(m *updateReader, now int64, from RegionID, u *Update)
 	room = true
 	for i := range m.states {
 		st := &m.states[i]
-		switch foreign := record.ForeignOf(p.table, st.Name, uint64(from)); {
-		case st.Rule == nil:
-			foreign.Empty()
-		case st.Rule.Global:
-			room = p.takeTotal(st, from, now, u.Flags&UpdateOld != 0) && room
+		foreign := record.ForeignOf(p.table, st.Name, uint64(from))
+		switch {
+		case st.back:
+			room = p.takeBack(st.Entry, m.cells, now) && room
+		case st.Rule != nil && st.Rule.Global:
+			room = p.takeTotal(l, st, from, now, u.Flags&UpdateOld != 0) && room
 		default:
-			room = foreign.Replace(st.Entry, m.cells, u.Series, now) && room
+			room = p.takeState(l, &foreign, st.Entry, m.cells, now) && room
 		}
 	}
 	return room
+}
+
+// takeState stores a region's state of a window or a log, and reports whether memory has room.
+func (p *Links) takeState(l *link, foreign *record.Foreign, e slots.Entry, cells []limit.Cell, now int64) bool {
+	if l.lost != 0 {
+		if held := p.holdOn(l, foreign, e.Hits(cells, now), now); held {
+			return true
+		}
+		e.Last = max(e.Last, l.lost) // so that the state shows that it is newer than the loss
+	}
+	if e.Rule == nil {
+		foreign.Empty()
+		return true
+	}
+	return foreign.Replace(e, cells, l.series, now)
 }
 
 // A RegionState says how well the serving partitions of a store know the hits of a region.
@@ -181,7 +203,8 @@ func (x *Exchange) State(now int64, of RegionID) (st RegionState) {
 		at := p.table.Time(limit.Clamp(now))
 		l := p.link(x.others.Load(), of, at)
 		if l != nil {
-			st = RegionState{max(st.Age, time.Duration(at-l.current)), st.Partial || !l.whole, st.NoRoom || l.lacking != 0}
+			partial := !l.whole || l.awaitsBacklogs(p, at)
+			st = RegionState{max(st.Age, time.Duration(at-l.current)), st.Partial || partial, st.NoRoom || l.lacking != 0}
 		}
 		p.table.Unlock()
 	}

@@ -34,6 +34,8 @@ type Update struct {
 	Flags     UpdateFlags
 	// Time is when the states were read.
 	Time int64
+	// Lost is when the sender has lost counts that may still count, or 0. Only the first pass of a series says it.
+	Lost int64
 	// States has for each bucket the place of its limit plus one, its name, and an entry or a total. A bucket without
 	// hits has only a 0 and its name.
 	States []byte
@@ -48,7 +50,7 @@ type UpdateWriter struct {
 	// Bytes is the size of the limits and states so far.
 	Bytes int
 
-	places map[*rules.Rule]uint64
+	places map[sentRule]uint64
 	cells  []limit.Cell
 	buf    []byte
 }
@@ -68,6 +70,7 @@ func (x *Exchange) Send(now int64, partition int, to RegionID, on bool) bool {
 	if !on {
 		return true
 	}
+	p.oweHeld(l, to, p.table.Time(limit.Clamp(now)))
 	for s, rule := range p.table.All() {
 		if rule.Global || r.rules[rule.Hash] != nil {
 			l.unsent = append(l.unsent, s.Name())
@@ -121,7 +124,7 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	p.table.Lock()
 	defer p.table.Unlock()
 	r := x.others.Load()
-	u.Time, u.Flags, w.buf = p.table.Time(limit.Clamp(now)), 0, w.buf[:0]
+	u.Time, u.Flags, u.Lost, w.buf = p.table.Time(limit.Clamp(now)), 0, 0, w.buf[:0]
 	l := p.link(r, to, u.Time)
 	if l == nil || !l.sending {
 		return false
@@ -131,6 +134,9 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	}
 	if l.sentAll == 0 && r.cold(p, u.Time) {
 		u.Flags |= UpdateCold
+	}
+	if l.sentAll == 0 {
+		u.Lost = r.lostAt(p, u.Time)
 	}
 	left := l.compact()
 	for _, name := range l.unsent[max(left-slots.BatchEntries, 0):] {
@@ -142,7 +148,11 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 		w.append(p, l.unsent[left-1], r.rules, u)
 	}
 	l.unsent = l.unsent[:left]
-	if left > 0 {
+	p.oweBacklogs(l, u.Time)
+	for ; len(l.owed) > 0 && len(w.buf) < updateBytes; l.owed = l.owed[1:] {
+		w.appendOwed(p, l.owed[0], to, r, u)
+	}
+	if left > 0 || len(l.owed) > 0 {
 		u.Flags |= UpdateMore
 	} else {
 		l.sentAll = u.Time
@@ -184,9 +194,9 @@ func (w *UpdateWriter) append(p *Links, name rules.Hash, inForce map[rules.Hash]
 	}
 	var e slots.Entry
 	if rule != nil {
-		w.cells = p.table.CopyOut(&e, &s, u.Time, w.cells[:0])
+		w.cells = p.table.CopyReal(&e, &s, u.Time, w.cells[:0])
 	}
-	w.begin(e.Rule, name)
+	w.begin(ownRule(e.Rule), name)
 	if e.Rule != nil {
 		e.Gen, e.Until = 0, 0
 		w.buf = e.Append(w.buf, w.cells, u.Time)
@@ -195,21 +205,37 @@ func (w *UpdateWriter) append(p *Links, name rules.Hash, inForce map[rules.Hash]
 
 func (w *UpdateWriter) appendTotal(own record.Own, rule *rules.Rule, at int64) {
 	if t, ok := own.Total(at); ok {
-		w.begin(rule, own.Bucket())
+		w.begin(ownRule(rule), own.Bucket())
 		for _, n := range [...]int64{at - t.Began, t.Hits, at - t.Last, at - t.Drained} {
 			w.buf = binary.AppendVarint(w.buf, n)
 		}
 	}
 }
 
-// begin writes the rule, which may be nil, and the name of a bucket.
-func (w *UpdateWriter) begin(rule *rules.Rule, name rules.Hash) {
+// A sentRule is a limit as an update names it. The zero sentRule is that of a bucket without hits.
+type sentRule struct {
+	// numbers has the limit.
+	numbers *rules.Rule
+	hash    rules.Hash
+	// back is set for a state that is sent back to the region that has lost it. It travels as the rule's Yields.
+	back bool
+}
+
+func ownRule(rule *rules.Rule) sentRule {
+	if rule == nil {
+		return sentRule{}
+	}
+	return sentRule{numbers: rule, hash: rule.Hash}
+}
+
+// begin writes the rule and the name of a bucket.
+func (w *UpdateWriter) begin(rule sentRule, name rules.Hash) {
 	place := w.places[rule]
-	if place == 0 && rule != nil {
+	if place == 0 && rule.numbers != nil {
 		if w.places == nil {
-			w.places = map[*rules.Rule]uint64{}
+			w.places = map[sentRule]uint64{}
 		}
-		numbers := rules.AppendRule(nil, &rules.Rule{Limit: rule.Limit, Hash: rule.Hash})
+		numbers := rules.AppendRule(nil, &rules.Rule{Limit: rule.numbers.Limit, Hash: rule.hash, Yields: rule.back})
 		w.Limits, w.Bytes = append(w.Limits, numbers), w.Bytes+len(numbers)
 		place = uint64(len(w.Limits))
 		w.places[rule] = place

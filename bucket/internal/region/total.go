@@ -32,6 +32,9 @@ func (p *Links) Backlog(s *slots.Slot, rule *rules.Rule, now int64) int64 {
 func (p *Links) CountOwn(bucket rules.Hash, now, n int64) bool {
 	s, rule := p.table.Get(bucket)
 	own := record.OwnOf(p.table, bucket, 0)
+	if lost := p.table.Cold().Since; lost != 0 {
+		own.RetireBefore(lost, now)
+	}
 	room := own.Add(rule.Domain, now, max(s.Drained(), now), n)
 	if room {
 		p.markUnsent(bucket)
@@ -52,7 +55,7 @@ func (p *Links) OwnHits(bucket rules.Hash, now int64) (hits int64) {
 
 // takeTotal charges a bucket with the change of a region's total, and reports whether memory has room. old says that the
 // change may have built up over a long time.
-func (p *Links) takeTotal(st *foreignState, from RegionID, now int64, old bool) bool {
+func (p *Links) takeTotal(l *link, st *foreignState, from RegionID, now int64, old bool) bool {
 	t, bucket, rule, total := p.table, st.Name, st.Rule, st.total
 	seen := record.SeenOf(t, bucket, uint64(from), total.Began)
 	if t.HoldsOther(bucket, rule.Hash) || seen.Taken() {
@@ -72,6 +75,9 @@ func (p *Links) takeTotal(st *foreignState, from RegionID, now int64, old bool) 
 		t.Adopt(bucket, rule, now)
 	}
 	n, charged := total.Hits-hits, int64(0)
+	if n < 0 && total.Began < l.lost { // the region has not refunded these hits, but lost them
+		return true
+	}
 	t.Change(bucket, func(s *slots.Slot, has *rules.Rule) bool {
 		s.Last = max(s.Last, now)
 		before := has.Limit.Backlog(&s.State, s.Last)

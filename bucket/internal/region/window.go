@@ -57,10 +57,22 @@ func (p *Links) WindowHits(bucket rules.Hash, ends int64) (sum int64) {
 	return sum
 }
 
-// dropForeign empties the states of a region, except those that a series has brought.
-func (p *Links) dropForeign(of RegionID, except uint32) {
-	for foreign, series := range record.AllForeign(p.table, uint64(of)) {
-		if series != except {
+// dropForeign empties the states of a region.
+func (p *Links) dropForeign(of RegionID) {
+	for foreign := range record.AllForeign(p.table, uint64(of)) {
+		foreign.Empty()
+	}
+}
+
+// dropOmitted deals with the states that the first pass of a region's series has not brought. Those that the region has not
+// lost were reset or refunded while no update came, unless it says that it is cold.
+func (p *Links) dropOmitted(l *link, from RegionID, u *Update, now int64) {
+	for foreign, series := range record.AllForeign(p.table, uint64(from)) {
+		if series == u.Series {
+			continue
+		}
+		held := p.holdOn(l, &foreign, 0, now)
+		if !held && u.Flags&UpdateCold == 0 {
 			foreign.Empty()
 		}
 	}

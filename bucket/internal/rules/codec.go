@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/rowname"
 )
 
 // ErrMalformed is wrapped by the errors of reading rules and buckets that no store wrote.
@@ -51,6 +52,7 @@ const (
 	fieldDrain
 	fieldMeter
 	fieldGlobal
+	fieldSeries
 )
 
 // AppendRule appends all that another node needs to decide by r.
@@ -73,6 +75,7 @@ func AppendRule(b []byte, r *Rule) []byte {
 	}
 	m := &r.Meter
 	b = appendNumber(b, fieldMeter, uint64(m.Days)|uint64(m.Months)<<16|uint64(binary.LittleEndian.Uint32(m.Notices[:]))<<32)
+	b = appendNumber(b, fieldSeries, uint64(r.Series))
 	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
 	b = appendNumber(b, fieldAssumedHits, uint64(r.assumed.Hits))
 	return appendNumber(b, fieldAssumedAt, uint64(r.assumed.At))
@@ -243,6 +246,8 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		return r.Meter.Days <= MaxMeterDays && r.Meter.Months <= MaxMeterMonths
 	case fieldGlobal:
 		r.Global = n != 0
+	case fieldSeries:
+		r.Series, most = uint32(n), 1<<rowname.SeriesBits-1
 	case fieldDrain:
 		l.Drain = n != 0
 	default:

@@ -63,6 +63,7 @@ type ruleKey struct {
 	domain        uint64
 	yields        bool
 	meter         Meter
+	series        uint32
 	global        bool
 }
 
@@ -70,7 +71,7 @@ func (r *Rule) key() ruleKey {
 	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode, cold: r.ColdStart, carry: r.Carry, afresh: r.AfreshSince}
 	k.limit.Zone, k.warmSince, k.assumed, k.yields = nil, r.WarmSince, r.assumed, r.Yields
 	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
-	k.meter, k.global = r.Meter, r.Global
+	k.meter, k.series, k.global = r.Meter, r.Series, r.Global
 	return k
 }
 

@@ -62,6 +62,8 @@ type Rule struct {
 	Yields bool
 	// Meter says what the ledger keeps of the charges that have a Day.
 	Meter Meter
+	// Series changes with the name and the unit under which the ledger books the limit. It is 0 if it is not known.
+	Series uint32
 
 	assumed Assumption // of a bucket that began cold; none in the rule of a charge
 
@@ -90,7 +92,7 @@ func (r *Rule) With(l limit.Limit) *Rule {
 	return &Rule{
 		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
 		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
-		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter, Global: r.Global,
+		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter, Series: r.Series, Global: r.Global,
 	}
 }
 

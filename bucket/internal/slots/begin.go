@@ -32,7 +32,7 @@ func (t *Table) Ensure(name rules.Hash, rule *rules.Rule, now int64) bool {
 	}
 	t.Tidy(now)
 	var st limit.State
-	if !t.Admit(rule, now) || !t.Start(&st, rule, now) {
+	if !t.Admit(name, rule, now) || !t.Start(&st, rule, now) {
 		return false
 	}
 	t.Insert(name, rule, st, now, max(now, t.earliest))

@@ -98,10 +98,21 @@ func (t *Table) ample(a *rules.Account) bool {
 	return weighs/ratio <= free/(ratio+2)
 }
 
-// Admit makes sure that a new key of a rule has a slot. It reports false if the rule's domain has had its part of the
-// memory, or memory has no room.
-func (t *Table) Admit(rule *rules.Rule, now int64) bool {
+// Known tells the keys that a store knows although they have no bucket.
+type Known interface {
+	Knows(bucket rules.Hash, rule *rules.Rule, now int64) bool
+}
+
+// SetKnown says which buckets without a slot are not those of new keys.
+func (t *Table) SetKnown(k Known) { t.known = k }
+
+// Admit makes sure that a bucket of a rule has a slot. It reports false if the bucket's key is new and the rule's domain
+// has had its part of the memory, or if memory has no room.
+func (t *Table) Admit(bucket rules.Hash, rule *rules.Rule, now int64) bool {
 	if !t.affords(t.rules.Account(rule), claimKey, 0) {
+		if t.known != nil && t.known.Knows(bucket, rule, now) {
+			return t.AdmitKnown(rule, now)
+		}
 		t.sweep(now, fullLooks)
 		if !t.affords(t.rules.Account(rule), claimKey, 0) {
 			return t.Refuse()

@@ -39,14 +39,49 @@ func (t *Table) CopyOut(e *Entry, s *Slot, at int64, cells []limit.Cell) []limit
 		return cells
 	}
 	e.Rule, e.Gen, e.Last, e.Until, e.State = t.ruleOf(s), s.Gen, s.Last, max(s.Until, 0), s.State
+	return e.copyCells(cells, &t.heap.Arena, at)
+}
+
+// copyCells replaces the state of a log or of permits by its cells, which it appends.
+func (e *Entry) copyCells(cells []limit.Cell, arena *limit.Arena, at int64) []limit.Cell {
 	l := &e.Rule.Limit
 	if !l.Holds() {
 		return cells
 	}
 	e.first = int32(len(cells))
-	cells = l.AppendCells(cells, &s.State, &t.heap.Arena, at)
+	cells = l.AppendCells(cells, &e.State, arena, at)
 	e.end, e.State = int32(len(cells)), limit.State{}
 	return cells
+}
+
+// CopyReal is CopyOut without the hits that a cold start has assumed.
+func (t *Table) CopyReal(e *Entry, s *Slot, at int64, cells []limit.Cell) []limit.Cell {
+	rule := t.ruleOf(s)
+	l, assumed := &rule.Limit, t.cold.Assumed(rule)
+	if !s.BeganCold() || assumed.Hits == 0 || l.Count == 0 {
+		return t.CopyOut(e, s, at, cells)
+	}
+	now := max(at, s.Last)
+	st, heap := t.Detach(s, now)
+	l.Suppose(&st, new(limit.State), &limit.Place{Heap: heap}, now, assumed.At, assumed.Hits)
+	e.Name = s.name
+	if l.Neutral(&st, &heap.Arena, now) {
+		return cells
+	}
+	e.Rule, e.Gen, e.Last, e.State = rule, s.Resets(), s.Last, st
+	return e.copyCells(cells, &heap.Arena, at)
+}
+
+// Hits returns how many hits an entry counts at now, or 0 if it has no rule.
+func (e *Entry) Hits(cells []limit.Cell, now int64) int64 {
+	if e.Rule == nil {
+		return 0
+	}
+	l, st, heap := &e.Rule.Limit, e.State, UnboundedHeap()
+	if l.Holds() {
+		l.Hold(&st, e.Cells(cells), heap)
+	}
+	return l.Used(&st, &heap.Arena, max(now, e.Last))
 }
 
 // Append appends what an entry says besides its bucket and rule. Times are written as ages

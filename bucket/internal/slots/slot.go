@@ -51,6 +51,9 @@ func (s *Slot) Drained() int64 { return s.State.A }
 // Use records that hits were taken at a time.
 func (s *Slot) Use(at int64) { s.Last, s.Until = at, max(s.Until, 0) }
 
+// Discard lets the next sweep free a slot that says nothing, although it was used lately.
+func (s *Slot) Discard() { s.Until = onTrial }
+
 // put fills a slot that Touch may see.
 func (s *Slot) put(v *Slot) {
 	s.name, s.State, s.Last, s.Gen, s.Until = v.name, v.State, v.Last, v.Gen, v.Until

@@ -37,6 +37,7 @@ type Table struct {
 	row
 	commons *Commons
 	watcher Watcher
+	known   Known
 	// hand is the next slot that sweep looks at.
 	hand int32
 }

@@ -30,6 +30,8 @@ const (
 	Alerts = 1
 	// Feeds is the version of the record of feeds' downloads in a data directory.
 	Feeds = 1
+	// Unsent is the version of the hits in a data directory that no owner has counted.
+	Unsent = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.
 	Envelope = 1
 )
@@ -52,6 +54,7 @@ const (
 	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
 	Agents        = 4 // they derive agent.class, agent.bot and agent.verified
 	Quotas        = 5 // they keep the ledger, and apply a settlement only once
+	Reservations  = 6 // they close the record of a reservation when they settle it
 	Severities    = 6 // they read severities and exemptions in the field detect
 )
 

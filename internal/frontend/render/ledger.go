@@ -1,10 +1,12 @@
 package render
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -14,13 +16,14 @@ import (
 // says so if keys may be missing, or if the export has broken off.
 func LedgerCSV(w io.Writer, page *weirv1.GetLedgerResponse, next func(cursor string) (*weirv1.GetLedgerResponse, error)) error {
 	out, lossy := csv.NewWriter(w), false
-	rows := [][]string{{"period", "policy", "limit", "key", "client", "used", "unit", "denied", "id", "mark"}}
-	remark := func(text string) error { return out.WriteAll([][]string{{9: Cell(text)}}) }
+	rows := [][]string{{"period", "policy", "limit", "key", "client", "used", "unit", "denied", "id", "mark", "marks", "unsettled"}}
+	remark := func(text string) error { return out.WriteAll([][]string{{9: Cell(text), 11: ""}}) }
 	for {
 		for _, r := range page.GetRows() {
 			rows = append(rows, []string{
 				r.GetPeriod(), Cell(r.GetPolicy()), Cell(r.GetLimitName()), Cell(printable.Pairs(r.GetKey())), Cell(printable.Pairs(r.GetClient())),
 				strconv.FormatInt(r.GetUsed(), 10), Cell(r.GetUnit()), strconv.FormatUint(r.GetDenied(), 10), r.GetId(), r.GetMark(),
+				cmp.Or(strings.Join(r.GetMarks(), " "), r.GetMark()), strconv.FormatInt(r.GetUnsettled(), 10),
 			})
 		}
 		err := out.WriteAll(rows)

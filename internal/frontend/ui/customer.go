@@ -124,16 +124,17 @@ func (c *customer) findHistories(ctx context.Context, keys *keyCollector, values
 		}
 	}
 	for _, in := range questions {
-		for _, row := range ledger.Sum(slices.Collect(ledgerRows(ctx, q, in))) {
+		for _, row := range ledger.Sum(&weirv1.GetLedgerResponse{Rows: slices.Collect(ledgerRows(ctx, q, in))}) {
 			keys.addRow(in.GetDomain(), row)
-			h := byID[row.GetId()]
+			id := row.GetId() + row.GetUnit()
+			h := byID[id]
 			if h == nil && len(byID) == maxCustomerCharts {
 				q.notice(fmt.Sprintf("Only %d limits have a chart. The command weir usage --customer shows the history of all.", maxCustomerCharts))
 				continue
 			}
 			if h == nil {
 				h = &customerHistory{LedgerRow: row, days: make([]float64, historyDays, historyDays+1)}
-				byID[row.GetId()], c.Histories = h, append(c.Histories, h)
+				byID[id], c.Histories = h, append(c.Histories, h)
 			}
 			at, _ := time.Parse(time.DateOnly, row.GetPeriod()) // the zero time is before the first day
 			if i := int(at.Sub(first) / day); i >= 0 && i <= historyDays {

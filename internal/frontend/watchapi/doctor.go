@@ -80,10 +80,9 @@ func (s *Service) ledgerMarked(ctx context.Context) bool {
 	}
 	defer m.reading.Unlock()
 	if began.After(m.due) {
-		// Losses belong to partitions, so a domain without rows shows them too.
 		today := time.Unix(0, s.cfg.Clock.Now()).UTC().Format(time.DateOnly)
-		if page, err := s.cfg.Ledger.Get(ctx, &weirv1.GetLedgerRequest{Domain: "weir-doctor", Period: today}); err == nil {
-			m.marked.Store(page.GetLossy())
+		if lossy, err := s.cfg.Ledger.Lossy(ctx, today); err == nil {
+			m.marked.Store(lossy)
 			m.due = began.Add(min(100*time.Since(began), time.Minute))
 		}
 	}

@@ -3,13 +3,19 @@ package watchapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/ledger"
+	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -23,6 +29,32 @@ func (s *Service) GetLedger(ctx context.Context, in *weirv1.GetLedgerRequest) (*
 
 func (g server) GetLedger(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.GetLedgerResponse, error) {
 	return withStatus(g.s.GetLedger(ctx, in))
+}
+
+// PurgeLedger deletes the rows of some keys. The audit record names the domain and the policy, and no key.
+func (s *Service) PurgeLedger(ctx context.Context, in *weirv1.PurgeLedgerRequest) (out *weirv1.PurgeLedgerResponse, err error) {
+	if err := validNames("", in.GetPolicy()); err != nil {
+		return nil, err
+	}
+	preview := proto.CloneOf(in)
+	preview.DryRun = true
+	out, err = s.cfg.Ledger.Purge(ctx, preview)
+	if err != nil || in.GetDryRun() {
+		return out, err
+	}
+	record := chain.Record{Action: "keys.purge", Object: in.GetDomain() + "/" + cmp.Or(in.GetPolicy(), "*")}
+	err = s.cfg.Recorder.Do(ctx, record, func() (err error) {
+		out, err = s.cfg.Ledger.Purge(ctx, in)
+		return err
+	})
+	if errors.Is(err, audit.ErrUnrecorded) {
+		return nil, &limiter.Error{Code: limiter.Shed, Message: err.Error()}
+	}
+	return out, err
+}
+
+func (g server) PurgeLedger(ctx context.Context, in *weirv1.PurgeLedgerRequest) (*weirv1.PurgeLedgerResponse, error) {
+	return withStatus(g.s.PurgeLedger(ctx, in))
 }
 
 // ledgerHTTP answers GET /v1/ledger: with one page in JSON, or with all of them in CSV.

@@ -270,7 +270,7 @@ func TestCopiesThatComeBackCountNoHitTwice(t *testing.T) {
 		m.replace(0, 1<<26)
 		m.stores[0].SetHeader(0, bucket.Header{ColdSince: m.time.Now})
 		m.settle()
-		m.wantRemaining("while the first region is cold", 48, 37, 37)
+		m.wantRemaining("once the others have given its hits back", 37, 37, 37)
 		m.hit(0, 3)
 		m.hit(2, 4)
 		for _, merge := range []bucket.Merge{{From: older, Provisional: 1}, {From: newer, Base: older}} {
@@ -281,6 +281,38 @@ func TestCopiesThatComeBackCountNoHitTwice(t *testing.T) {
 		}
 		m.settle()
 		m.wantRemaining("with both copies", 30, 30, 30)
+	})
+}
+
+func TestRegionGetsBackWhatItHasLost(t *testing.T) {
+	eachAlgorithm(t, func(_ *testing.T, m *mesh) {
+		m.pass(time.Minute)
+		m.replace(0, 1<<26)
+		m.stores[0].SetHeader(0, bucket.Header{ColdSince: m.time.Now})
+		m.settle()
+		m.settle()
+		m.wantRemaining("after a region has lost all", 40, 40, 40)
+		m.hit(0, 3)
+		m.settle()
+		m.wantRemaining("after its next hits", 37, 37, 37)
+	})
+}
+
+func TestRegionGoesOnFromAnOldCopy(t *testing.T) {
+	eachAlgorithm(t, func(t *testing.T, m *mesh) {
+		old := m.copyOf(0)
+		m.hit(0, 15)
+		m.settle()
+		m.replace(0, 1<<26)
+		m.stores[0].SetHeader(0, bucket.Header{ColdSince: m.time.Now})
+		if _, err := m.stores[0].Merge(m.time.Now, 0, bucket.Merge{From: old, Provisional: 1}); err != nil {
+			t.Fatal(err)
+		}
+		m.settle()
+		m.settle()
+		m.hit(0, 3)
+		m.settle()
+		m.wantRemaining("after its next hits", 22, 22, 22)
 	})
 }
 

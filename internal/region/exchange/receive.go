@@ -34,7 +34,7 @@ func Take(store *bucket.Store, now int64, part *weirv1.RegionFrame) (*weirv1.Reg
 	for i, u := range part.GetUpdates() {
 		updates[i] = bucket.Update{
 			Partition: int(u.GetPartition()), Series: u.GetSeries(), Number: u.GetNumber(),
-			Flags: bucket.UpdateFlags(u.GetFlags()), Time: u.GetTimeNanos(), States: u.GetStates(),
+			Flags: bucket.UpdateFlags(u.GetFlags()), Time: u.GetTimeNanos(), States: u.GetStates(), Lost: u.GetLostNanos(),
 		}
 	}
 	refused, err := store.TakeUpdates(now, bucket.RegionOf(part.GetRegion()), part.GetLimits(), updates)

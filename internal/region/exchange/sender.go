@@ -113,7 +113,7 @@ func (s *Sender) update(t Time, partition int, w *bucket.UpdateWriter) *weirv1.R
 	p.number, p.beat = p.number+1, beat
 	return &weirv1.RegionUpdate{
 		Partition: uint32(partition), Series: p.id, Number: p.number - 1,
-		Flags: uint32(u.Flags), TimeNanos: u.Time, States: u.States,
+		Flags: uint32(u.Flags), TimeNanos: u.Time, States: u.States, LostNanos: u.Lost,
 	}
 }
 

@@ -135,7 +135,7 @@ var table = slices.Concat(
 	rules(Rule{Roles: auth.Admin, Scope: Cluster},
 		bootstrap, authService+"CreateKey", authService+"RevokeKey", authService+"RotateKey",
 		authService+"PutPrincipal", authService+"DeletePrincipal", authService+"ListPrincipals",
-		adminService+"RemoveMember", adminService+"RotateGossipKeys", adminService+"AddCounts",
+		adminService+"RemoveMember", adminService+"RotateGossipKeys", adminService+"AddCounts", watchService+"PurgeLedger",
 		"/weir.v1.Peering/InviteRegion", "/weir.v1.Peering/JoinRegion", "/weir.v1.Peering/RemoveRegion",
 	),
 	rules(Rule{Roles: auth.Admin, Scope: Cluster, Reveals: true}, adminService+"ExportSnapshot"),

@@ -63,7 +63,8 @@ type Member struct {
 	recalled atomic.Bool           // the counts that were expected at the start have come back
 	former   atomic.Pointer[error] // set if the cluster was recovered without this node
 	waiting  rate.Sometimes        // logs whose counts are waited for
-	marking  sync.WaitGroup        // the goroutine of met
+	absent   absences
+	marking  sync.WaitGroup // the goroutine of met
 }
 
 // Open reads the log and builds the cluster on it. The listener of cfg.Cluster is bound and not started. It belongs

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/control"
+	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
@@ -38,6 +39,9 @@ func (c clockCheck) Loaded(copies []recall.Copy) {
 	case written != 0 && -behind > maxClockError:
 		c.env.Log.Warn("the local copy of counts is old by this machine's clock, so counts may have expired: "+
 			"if the node was not off for so long, check the time service", "age", (-behind).Round(time.Hour))
+	}
+	if store := c.member.Store; store.Restored() && store.Policies().Metered() {
+		localcopy.Reopen(copies)
 	}
 	c.Copies.Loaded(copies)
 }

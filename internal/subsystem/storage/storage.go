@@ -10,9 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/policystore/datadir"
@@ -39,6 +41,7 @@ type Storage struct {
 	member    *member.Member    // set by Attach
 	snapshots *snapshot.Copier  // nil if none are written
 	localCopy *localcopy.Writer // nil if none is kept
+	unsent    *unsentFile       // likewise
 }
 
 // Open reads the data keys, and opens and locks the data directory.
@@ -92,6 +95,9 @@ func (s *Storage) Attach(m *member.Member) error {
 	}
 	copies := m.Cluster.Copies()
 	copies.Await()
+	state := statefile.Dir{Path: s.cfg.DataDir, Keys: s.Keys, Logger: s.cfg.Log}
+	s.unsent = &unsentFile{file: state.File("unsent", format.Unsent), copies: copies, metered: func() bool { return m.Store.Policies().Metered() }}
+	s.unsent.load()
 	s.localCopy = localcopy.New(localcopy.Config{
 		Path: s.Dir.CountsFile(), Keys: s.Keys, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Node: clockCheck{copies, m, s.cfg.Env},
 		MaxBytes: 4*s.cfg.BucketMemory + 64<<20, Interval: s.cfg.SnapshotInterval,
@@ -121,10 +127,15 @@ func (s *Storage) Start() {
 // reserveEvery is how often a node looks whether raft has used its reserve of disk space.
 const reserveEvery = time.Minute
 
-// Run keeps disk space reserved for raft's log until ctx ends.
+// Run keeps disk space reserved for raft's log, and a warning of unsent hits on disk, until ctx ends.
 func (s *Storage) Run(ctx context.Context) {
 	if s.Dir == nil {
 		return
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if s.unsent != nil {
+		wg.Go(func() { s.unsent.run(ctx) })
 	}
 	reserve := func() {
 		if err := s.Dir.Reserve(); err != nil {
@@ -140,9 +151,10 @@ func (s *Storage) Run(ctx context.Context) {
 // snapshot of a node that has no local copy.
 func (s *Storage) Finish(ctx context.Context) error {
 	var wg sync.WaitGroup
-	var local, outside error
+	var local, unsent, outside error
 	if s.localCopy != nil {
 		wg.Go(func() { local = s.localCopy.Close(ctx) })
+		wg.Go(func() { unsent = s.unsent.finish(ctx) })
 	}
 	if s.snapshots != nil {
 		outside = s.snapshots.Close(ctx)
@@ -151,7 +163,7 @@ func (s *Storage) Finish(ctx context.Context) error {
 		}
 	}
 	wg.Wait()
-	return errors.Join(local, outside)
+	return errors.Join(local, unsent, outside)
 }
 
 // Close unlocks the data directory.

@@ -106,8 +106,10 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
 	w.ledger = ledger.New(ledger.Config{
-		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync,
-		Owner: func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
+		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
+		UnsentSince: func() int64 { since, _ := m.Cluster.Copies().Unsent(); return since },
+		Joined:      func() bool { return len(m.Store.State().Regions.GetPeers()) > 0 },
+		Owner:       func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
 	})
 	w.API = watchapi.New(watchapi.Config{
 		Config: w.partConfig(0), Stats: w.stats, Usage: w.usage, Violations: w.violations, Cost: w.cost,

@@ -42,7 +42,7 @@ var cells = []struct {
 	cluster      bool
 }{
 	{`Health/|/healthz|/readyz|/healthcheck|/openapi.json|/HealthCheck|/LiveCheck`, "open", false},
-	{`v1.Auth/|v1.Peering/|RemoveMember|RotateGossipKeys|ExportSnapshot|AddCounts`, "admin", true},
+	{`v1.Auth/|v1.Peering/|RemoveMember|RotateGossipKeys|ExportSnapshot|AddCounts|PurgeLedger`, "admin", true},
 	{`v1.Audit/|/v1/audit`, "auditor admin", true},
 	{`DrainMember|/drain|PutSilence|/v1/silences|GetNodeReport`, "operator admin", true},
 	{`ListMembers|ListRegions|/v1/regions|GetTable|/v1/members|/metrics`, "reader operator admin", true},

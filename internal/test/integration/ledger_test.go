@@ -86,6 +86,66 @@ func TestSettlementsAndTheLedger(t *testing.T) {
 	}
 }
 
+const accounts = `domain: shop
+policies:
+  - {name: plan, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 100/366d, cost: {attribute: %s}}]}
+  - {name: seats, group: seats, key: [user], meter: true, limits: [{algorithm: fixed_window, rate: 100/366d}]}
+`
+
+func TestFindingAndPurgingCustomers(t *testing.T) {
+	t.Parallel()
+	c, ctx := nodetest.Start(t, 2), t.Context()
+	site, watch := policySite{T: t, cluster: c}, weirv1.NewWatchClient(c.Nodes[1].Conn)
+	for _, unit := range []string{"tokens", "cents"} {
+		c.Apply(c.Nodes[0], fmt.Sprintf(accounts, unit))
+		for _, key := range [][]string{{"client", "acme"}, {"client", "gold"}, {"client", "k1"}, {"client", "k2"}, {"client", "bob"}, {"user", "bob"}} {
+			allowedOf(t, c.Nodes[0].Limiter, 1, func(int) *weirv1.CheckRequest {
+				return apitest.Request("shop", append(key, "tokens", "7", "cents", "2")...)
+			})
+		}
+	}
+	var changes []*weirv1.RecordChange
+	for _, record := range []string{`"k1","tier":"gold","labels":{"account":"big"}`, `"k2","labels":{"account":"big","was":"acme"}`} {
+		changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: []byte(`{"domain":"shop","id":` + record + "}")}})
+	}
+	if _, err := weirv1.NewAdminClient(c.Nodes[0].Conn).ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{Changes: changes}); err != nil {
+		t.Fatal(err)
+	}
+	finds := func(value, want string) {
+		t.Helper()
+		poll.Eventually(t, "the rows of "+value, func() error {
+			page, err := watch.GetLedger(ctx, &weirv1.GetLedgerRequest{Domain: "shop", Key: value})
+			var rows []string
+			for _, r := range page.GetRows() {
+				rows = append(rows, fmt.Sprint(r.GetKey()["client"], r.GetKey()["user"], ":", r.GetUsed(), r.GetUnit(), r.GetMark()))
+			}
+			if slices.Sort(rows); err != nil || strings.Join(rows, " ") != want {
+				return fmt.Errorf("got %q, %v; want %s", rows, err, want)
+			}
+			return nil
+		})
+	}
+	finds("big", "k1:2cents k1:7tokens k2:2cents k2:7tokens")
+	finds("acme", "acme:2cents acme:7tokens")
+	finds("was=acme", "k2:2cents k2:7tokens")
+	finds("gold", "gold:2cents gold:7tokens")
+	finds("tier=gold", "k1:2cents k1:7tokens")
+	finds("user=bob", "bob:2hits")
+	site.visit("/v1/ledger?domain=shop&key=bob", "", http.StatusBadRequest, "client=VALUE or user=VALUE")
+
+	purge := &weirv1.PurgeLedgerRequest{Domain: "shop", Policy: "plan", WithoutRecord: true}
+	for _, step := range []struct {
+		dry  bool
+		keys uint64
+	}{{true, 3}, {false, 3}, {false, 0}} {
+		purge.DryRun = step.dry
+		if r, err := watch.PurgeLedger(ctx, purge); err != nil || r.GetKeys() != step.keys {
+			t.Errorf("purge %+v: got %v, %v", step, r, err)
+		}
+	}
+	finds("", "bob:2hits k1:2cents k1:7tokens k2:2cents k2:7tokens")
+}
+
 const pricedShop = `domain: shop
 policies:
   - name: budget

@@ -157,7 +157,7 @@ func (a *Alerter) answer(_ context.Context, q *question) (*answer, error) {
 	if q.Fresh {
 		return &answer{Leads: a.leads(), Readings: a.readFresh()}, nil
 	}
-	out := answer{Leads: a.leads(), Readings: a.read()}
+	out := answer{Leads: a.leads(), Readings: a.read(), Listeners: a.notifier.ListenerStatuses()}
 	a.mu.Lock()
 	out.Silences = a.silences
 	if q.Asker != a.cfg.NodeID {

@@ -38,6 +38,9 @@ func (a *Alerter) judge(ctx context.Context) {
 	}
 	before, serial := a.inheritLocked(answers)
 	s := &state{Serial: serial, Judge: a.cfg.NodeID, Judged: r.now, Heard: slices.Collect(maps.Keys(answers))}
+	for _, id := range slices.Sorted(maps.Keys(answers)) {
+		s.Listeners = append(s.Listeners, answers[id].Listeners...)
+	}
 	s.Roll = before.Roll.next(r, members)
 	s.Resumed = before.Resumed
 	if before.Restored {

@@ -51,6 +51,11 @@ func (a *Alerter) List(ctx context.Context) (*weirv1.ListAlertsResponse, error) 
 	if domains == nil {
 		out.Silences = silenced.inForce(now)
 		for _, r := range s.Receivers {
+			for _, l := range s.Listeners {
+				if l.Name == r.Name {
+					r.Waiting, r.Failure = r.Waiting+l.Waiting, cmp.Or(r.Failure, l.Failure)
+				}
+			}
 			out.Receivers = append(out.Receivers,
 				&weirv1.AlertReceiver{Name: r.Name, Type: r.Type, Waiting: uint32(r.Waiting), Failure: r.Failure})
 		}

@@ -32,6 +32,8 @@ type answer struct {
 	Silences silences `json:"silences,omitempty"`
 	// State is sent if it is newer than the asker's, or if the member has made it.
 	State *state `json:"state,omitempty"`
+	// Listeners are the receivers that fail to take this member's notices of quotas.
+	Listeners []notify.Status `json:"listeners,omitempty"`
 }
 
 // A state is all that the next judge needs. It is not changed once it is made.
@@ -45,6 +47,8 @@ type state struct {
 	Told      json.RawMessage `json:"told,omitempty"` // the state of the notifier
 	Receivers []notify.Status `json:"receivers"`
 	Silences  silences        `json:"silences,omitempty"`
+	// Listeners are the receivers that fail to take the notices of some member.
+	Listeners []notify.Status `json:"listeners,omitempty"`
 	// Restored is set if the state was read from a data directory, and no judge has gone on from it.
 	Restored bool `json:"restored,omitempty"`
 	// Resumed is when a judge last went on from a restored state.

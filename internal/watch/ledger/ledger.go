@@ -7,6 +7,7 @@ package ledger
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -30,6 +32,14 @@ type Config struct {
 	Owner func(partition int) string
 	// InSync reports whether the next owners would learn what this node changes now.
 	InSync func() bool
+	// Records returns the clients' records in force.
+	Records func() *records.Table
+	// UnsentSince returns from when on this node may have hits that their owners lack, or 0. AbsentSince returns the same
+	// of a member that does not answer.
+	UnsentSince func() int64
+	AbsentSince func(member string) int64
+	// Joined reports whether the cluster has other regions.
+	Joined func() bool
 }
 
 // maxReaders is how many pages a node puts together at a time; further requests wait.
@@ -37,9 +47,10 @@ const maxReaders = 4
 
 // A Ledger answers for the whole cluster.
 type Ledger struct {
-	cfg     Config
-	asker   *ask.Asker
-	readers chan struct{}
+	cfg       Config
+	asker     *ask.Asker
+	readers   chan struct{}
+	hashedIDs hashedIDs
 }
 
 var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledger.read")
@@ -48,6 +59,7 @@ var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledg
 func New(cfg Config) *Ledger {
 	l := &Ledger{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger), readers: make(chan struct{}, maxReaders)}
 	readTopic.Handle(cfg.Members, l.readOwn)
+	purgeTopic.Handle(cfg.Members, l.purgeOwn)
 	sentTopic.Handle(cfg.Members, l.answerSent)
 	return l
 }
@@ -70,8 +82,7 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 		return nil, refused
 	}
 	in.Domain = domain
-	q, err := l.parse(in)
-	if err != nil {
+	if _, err := l.parse(in); err != nil {
 		return nil, err
 	}
 	select {
@@ -80,12 +91,47 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	attribute, err := l.nameCustomer(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	q, err := l.parse(in)
+	if err != nil {
+		return nil, err
+	}
+	page, err := l.gather(ctx, q, in)
+	if page.GetNextCursor() != "" && attribute != "" {
+		page.NextCursor += cursorAttribute + attribute
+	}
+	return page, err
+}
+
+// Lossy reports whether the ledger of any metered domain may lack hits of a period.
+func (l *Ledger) Lossy(ctx context.Context, period string) (bool, error) {
+	asked := map[string]bool{}
+	for _, p := range l.cfg.Policies().Policies {
+		if p.Spec().Meter == nil || asked[p.Domain] {
+			continue
+		}
+		asked[p.Domain] = true
+		// No row has this key, so the first page covers all partitions.
+		page, err := l.Get(ctx, &weirv1.GetLedgerRequest{Domain: p.Domain, Period: period, Key: "= ="})
+		if err != nil || page.GetLossy() {
+			return page.GetLossy(), err
+		}
+	}
+	return false, nil
+}
+
+// gather asks the members for the page of a request, which q was made of.
+func (l *Ledger) gather(ctx context.Context, q *query, in *weirv1.GetLedgerRequest) (*weirv1.GetLedgerResponse, error) {
 	for range attempts {
 		parts, err := readTopic.Gather(ctx, l.asker, in)
 		if err != nil {
 			return nil, err
 		}
 		if page := l.join(q, parts.Of); page != nil {
+			l.complete(q, page, parts)
 			return page, nil
 		}
 		select {
@@ -97,6 +143,31 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 	return nil, &limiter.Error{Code: limiter.Shed, Message: fmt.Sprintf(
 		"node %q has a part of the ledger, and is down or of an earlier release: try again when weir cluster members shows no warning",
 		l.cfg.Owner(q.partition))}
+}
+
+// complete gives a page the marks that no owner can know of. It also drops the rows of other customers, which members of
+// release v0.4.0 send.
+func (l *Ledger) complete(q *query, page *weirv1.GetLedgerResponse, parts ask.Answers[*weirv1.LedgerPart]) {
+	page.Rows = slices.DeleteFunc(page.Rows, func(row *weirv1.LedgerRow) bool { return !q.customer.has(row) })
+	joined := l.cfg.Joined()
+	for _, row := range page.GetRows() {
+		mark(row)
+		if joined && row.GetGlobal() {
+			mark(row, Regional)
+		}
+	}
+	var unsent []int64
+	for _, part := range parts.Of {
+		if since := part.GetUnsentSinceNanos(); since != 0 {
+			unsent = append(unsent, since)
+		}
+	}
+	for member := range parts.Silent {
+		unsent = append(unsent, l.cfg.AbsentSince(member))
+	}
+	if len(unsent) > 0 {
+		q.markPending(page, slices.Min(unsent), l.cfg.Clock.Now())
+	}
 }
 
 // join makes a page of the owners' answers, or returns nil if its first partition is missing.
@@ -116,7 +187,7 @@ func (l *Ledger) join(q *query, parts map[string]*weirv1.LedgerPart) *weirv1.Get
 	size := 0
 	for n := q.partition; n < bucket.Partitions; n++ {
 		after := ""
-		page.Lossy = page.Lossy || read[n].GetLossy()
+		AddLosses(page, read[n].GetLossy(), read[n].GetLossyPeriods())
 		for _, row := range read[n].GetRows() {
 			if row.GetId() != after && (len(page.Rows) >= q.rows || size >= pageBytes) {
 				page.NextCursor = cursor(n, after)
@@ -144,31 +215,64 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 	if err != nil {
 		return nil, err
 	}
+	q.customer.findLabelled()
 	part, began, rows, size := new(weirv1.LedgerPart), time.Now(), 0, 0
+	defer func() { part.UnsentSinceNanos = l.cfg.UnsentSince() }() // last, so that it covers the time of reading
 	for n := q.partition; n < bucket.Partitions && ctx.Err() == nil; n++ {
-		entries, losses, ok := l.cfg.Buckets.Ledger(l.cfg.Clock.Now(), n, q.LedgerQuery)
+		entries, losses, ok := l.readPartition(q, n)
 		if !ok {
 			continue
 		}
-		p := &weirv1.LedgerPartition{Partition: uint32(n), Lossy: q.lossy(losses)}
-		part.Partitions = append(part.Partitions, p)
-		for i, e := range entries {
-			id := idOf(e.Bucket)
-			if n == q.partition && id <= q.after {
+		p := &weirv1.LedgerPartition{Partition: uint32(n), LossyPeriods: q.lossyPeriods(losses)}
+		p.Lossy, part.Partitions = p.GetLossyPeriods() != nil, append(part.Partitions, p)
+		for own := range byBucket(entries) {
+			if n == q.partition && idOf(own[0].Bucket) <= q.after {
 				continue
 			}
-			if (i == 0 || e.Bucket != entries[i-1].Bucket) && (rows >= q.rows || size >= pageBytes) {
+			more := q.rowsOf(own, losses)
+			if len(more) > 0 && (rows >= q.rows || size >= pageBytes) {
 				p.More = true
 				return part, nil
 			}
-			row := q.row(id, &e, losses)
-			p.Rows, rows, size = append(p.Rows, row), rows+1, size+proto.Size(row)
+			for _, row := range more {
+				p.Rows, rows, size = append(p.Rows, row), rows+1, size+proto.Size(row)
+			}
 		}
 		if time.Since(began) > readTime {
 			break
 		}
 	}
 	return part, nil
+}
+
+// readPartition is [bucket.Store.Ledger]. A row without a name may be one that a query for a customer or a policy wants,
+// so it counts as a key that may be missing.
+func (l *Ledger) readPartition(q *query, partition int) (entries []bucket.LedgerEntry, losses []bucket.Loss, ok bool) {
+	withUnnamed := q.LedgerQuery
+	withUnnamed.Match = func(name string) bool { return name == "" || q.Match(name) }
+	entries, losses, ok = l.cfg.Buckets.Ledger(l.cfg.Clock.Now(), partition, withUnnamed)
+	for _, e := range entries {
+		if e.Name == "" && (q.customer != nil || q.policy != "") {
+			losses = append(losses, bucket.Loss{Day: bucket.DayOf(q.start(e.Period, time.UTC)), Strangers: true})
+		}
+	}
+	return entries, losses, ok
+}
+
+// byBucket yields the entries of one bucket after the other.
+func byBucket(entries []bucket.LedgerEntry) iter.Seq[[]bucket.LedgerEntry] {
+	return func(yield func([]bucket.LedgerEntry) bool) {
+		for len(entries) > 0 {
+			n := 1
+			for n < len(entries) && entries[n].Bucket == entries[0].Bucket {
+				n++
+			}
+			if !yield(entries[:n]) {
+				return
+			}
+			entries = entries[n:]
+		}
+	}
 }
 
 // idOf returns a text that sorts as its hash does.
@@ -197,7 +301,7 @@ func (l *Ledger) Forget(domains []string, attribute, label string) (erased int, 
 				return text
 			}
 			if name := parseName(text); name.key[attribute] == label {
-				return string(name.appendHead(nil))
+				return string(name.appendID(name.appendHead(nil)))
 			}
 			return text
 		})

@@ -1,31 +1,30 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
-	"math"
 	"strings"
-	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
 
-// A name says what a bucket stands for. It is stored as texts that each follow their length in one byte: policy, limit,
-// unit and zone, and then pairs of an attribute and its label. An attribute begins with keyTag or clientTag.
+// A name says what a bucket stands for, in the form of package rowname. An attribute begins with keyTag or clientTag.
 // The name of a global limit ends in its [globalSuffix].
 type name struct {
-	policy, limit string
-	suffix        string
-	unit, zone    string // are empty for hits and for UTC
-	key, client   map[string]string
+	rowname.Head
+	suffix      string
+	key, client map[string]string
+	// id is that of the policy. Release v0.4.0 did not store it.
+	id string
 }
 
 const (
 	keyTag    = "k"
 	clientTag = "c"
-	headTexts = 4
 )
 
 // globalSuffix tells the hashes apart that a global limit has had. It is empty for a regional limit.
@@ -36,47 +35,26 @@ func globalSuffix(r *bucket.Rule) string {
 	return fmt.Sprintf("|%08x", uint32(r.Hash.Lo))
 }
 
-// suffixesOf returns the present suffixes of the limits of a domain, by the names of policy and limit.
-func suffixesOf(s *policy.Snapshot, domain string) map[[2]string]string {
-	all := map[[2]string]string{}
-	for _, p := range s.Policies {
-		if p.Domain == domain && p.Arm == policy.Current {
-			for _, l := range p.Limits {
-				all[[2]string{p.Name, l.Name}] = globalSuffix(l.Rule)
-			}
-		}
-	}
-	return all
-}
-
-func appendText(b []byte, text string) []byte {
-	text = text[:min(len(text), math.MaxUint8)]
-	return append(append(b, byte(len(text))), text...)
-}
-
-func cutText(s string) (text, rest string) {
-	if s == "" || int(s[0]) >= len(s) {
-		return "", ""
-	}
-	end := 1 + int(s[0])
-	return strings.ToValidUTF8(s[1:end], "?"), s[end:]
-}
-
 func (n *name) appendHead(b []byte) []byte {
-	return appendText(appendText(appendText(appendText(b, n.policy), n.limit+n.suffix), n.unit), n.zone)
+	h := n.Head
+	h.Limit += n.suffix
+	return h.Append(b)
 }
+
+// appendID ends a name. An empty id stands for the policy's name.
+func (n *name) appendID(b []byte) []byte { return rowname.AppendText(append(b, 0), n.id) }
 
 // Name is a [limiter.Namer]. It leaves out the pairs for which a name has no room.
 func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limiter.LimitStatus) string {
 	spec := s.Policy.Spec()
-	n := name{policy: spec.Name, limit: s.Limit.Name, suffix: globalSuffix(s.Limit.Rule), unit: s.Limit.Cost.Attribute}
-	if spec.Meter.Zone != time.UTC {
-		n.zone = spec.Meter.Zone.String()
+	n := name{Head: rowname.HeadOf(spec.Name, s.Limit.Name, s.Limit.Cost.Attribute, spec.Meter.Zone), suffix: globalSuffix(s.Limit.Rule)}
+	if spec.ID != spec.Name {
+		n.id = spec.ID
 	}
-	b := n.appendHead(make([]byte, 0, 128))
+	b, room := n.appendHead(make([]byte, 0, 128)), bucket.MaxName-len(n.appendID(nil))
 	add := func(tag, attribute, value string) {
 		label := l.cfg.Namer.Value(snapshot, attribute, value)
-		if longer := appendText(appendText(b, tag+attribute), label); len(longer) <= bucket.MaxName {
+		if longer := rowname.AppendText(rowname.AppendText(b, tag+attribute), label); len(longer) <= room {
 			b = longer
 		}
 	}
@@ -91,40 +69,73 @@ func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limi
 			add(clientTag, a.Key, a.Value)
 		}
 	}
-	return string(b)
+	return string(n.appendID(b))
 }
 
-// pairsOf yields the tagged attributes of a stored name, with their labels.
+// pairsOf yields the tagged attributes of a stored name, with their labels. The last tag is empty if the name ends in
+// the field of an id, which is the label then.
 func pairsOf(stored string) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for range headTexts {
-			_, stored = cutText(stored)
-		}
-		for stored != "" {
-			tagged, rest := cutText(stored)
-			label, rest := cutText(rest)
-			if tagged == "" || !yield(tagged, label) {
+		for _, rest := rowname.CutHead(stored); rest != ""; {
+			var tagged, label string
+			tagged, rest = rowname.CutText(rest)
+			label, rest = rowname.CutText(rest)
+			if !yield(tagged, label) || tagged == "" {
 				return
 			}
-			stored = rest
 		}
 	}
 }
 
 func parseName(stored string) name {
-	n, rest := name{key: map[string]string{}, client: map[string]string{}}, stored
-	for _, text := range [headTexts]*string{&n.policy, &n.limit, &n.unit, &n.zone} {
-		*text, rest = cutText(rest)
-	}
-	if at := strings.IndexByte(n.limit, '|'); at >= 0 {
-		n.limit, n.suffix = n.limit[:at], n.limit[at:]
+	n := name{key: map[string]string{}, client: map[string]string{}}
+	n.Head, _ = rowname.CutHead(stored)
+	if at := strings.IndexByte(n.Limit, '|'); at >= 0 {
+		n.Limit, n.suffix = n.Limit[:at], n.Limit[at:]
 	}
 	for tagged, label := range pairsOf(stored) {
 		if attribute, ok := strings.CutPrefix(tagged, keyTag); ok {
 			n.key[attribute] = label
-		} else {
+		} else if tagged != "" {
 			n.client[strings.TrimPrefix(tagged, clientTag)] = label
+		} else {
+			n.id = cmp.Or(label, n.Policy)
 		}
 	}
 	return n
+}
+
+// policies finds the policies of one domain that rows name.
+type policies struct {
+	byName, byID map[string]*policy.CompiledPolicy
+}
+
+func policiesOf(s *policy.Snapshot, domain string) policies {
+	all := policies{map[string]*policy.CompiledPolicy{}, map[string]*policy.CompiledPolicy{}}
+	for _, p := range s.Policies {
+		if p.Domain == domain && p.Arm == policy.Current {
+			all.byName[p.Name], all.byID[p.Spec().ID] = p, p
+		}
+	}
+	return all
+}
+
+// of returns the policy in force that a name stands for, also if it was renamed since. It returns nil if it was removed.
+func (all policies) of(n *name) *policy.CompiledPolicy {
+	if n.id != "" {
+		return all.byID[n.id]
+	}
+	return cmp.Or(all.byID[n.Policy], all.byName[n.Policy])
+}
+
+// suffix returns the present suffix of a name's limit.
+func (all policies) suffix(n *name) string {
+	if p := all.of(n); p != nil {
+		for _, l := range p.Limits {
+			if l.Name == n.Limit {
+				return globalSuffix(l.Rule)
+			}
+		}
+	}
+	return ""
 }

@@ -81,7 +81,7 @@ func (l *Ledger) passOn(ctx context.Context, recent []sentNotice) []sentNotice {
 		if !l.cfg.Buckets.NoticeSent(n.partition, &n.Notice, n.told) && ctx.Err() == nil {
 			answers, _ := sentTopic.Gather(ctx, l.asker, &weirv1.NoticeSent{ // if it fails, the next round tries again
 				Partition: uint32(n.partition), BucketHi: n.Bucket.Hi, BucketLo: n.Bucket.Lo,
-				Percent: uint32(n.Percent), EndsNanos: n.Ends, Told: uint32(n.told),
+				Percent: uint32(n.Percent), EndsNanos: n.Ends, AtNanos: n.At, Told: uint32(n.told),
 			})
 			if answers.Of[l.cfg.Owner(n.partition)].GetTold() != 0 {
 				return true
@@ -116,6 +116,7 @@ func (l *Ledger) due(receivers int) [][]notice {
 func (l *Ledger) answerSent(_ context.Context, in *weirv1.NoticeSent) (*weirv1.NoticeSent, error) {
 	p := int(in.GetPartition() % bucket.Partitions)
 	n := bucket.Notice{Bucket: bucket.Hash{Hi: in.GetBucketHi(), Lo: in.GetBucketLo()}, Percent: uint8(in.GetPercent()), Ends: in.GetEndsNanos()}
+	n.At = cmp.Or(in.GetAtNanos(), n.Ends) // release v0.4.0 does not say it
 	if !l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold())) {
 		return new(weirv1.NoticeSent), nil
 	}
@@ -132,9 +133,9 @@ func (l *Ledger) alertsOf(notices []notice) (alerts []notify.Alert) {
 func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 	name, ends := parseName(n.Name), time.Unix(0, n.Ends).UTC().Format(time.RFC3339)
 	domain, _ := l.cfg.Policies().DomainByID(n.Domain)
-	who, unit := printable.Pairs(name.key), cmp.Or(name.unit, "hits")
+	who, unit := printable.Pairs(name.key), cmp.Or(name.Unit, "hits")
 	labels := map[string]string{
-		"domain": domain, "policy": name.policy, "limit_name": name.limit, "key": who, "id": idOf(n.Bucket), "unit": unit,
+		"domain": domain, "policy": name.Policy, "limit_name": name.Limit, "key": who, "id": idOf(n.Bucket), "unit": unit,
 		"percent": fmt.Sprint(n.Percent), "used": fmt.Sprint(n.Used), "limit": fmt.Sprint(n.Limit), "period_end": ends,
 	}
 	if len(name.client) > 0 {
@@ -144,7 +145,7 @@ func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 	return notify.Alert{
 		Name: "WeirQuotaUsed", Severity: "info", Labels: labels, Since: time.Unix(0, n.At).UTC().Truncate(time.Second),
 		Summary: fmt.Sprintf("%s has reached %d %% of quota %s/%s/%s: %d of %d %s until %s",
-			cmp.Or(who, "A key"), n.Percent, domain, name.policy, name.limit, n.Used, n.Limit, unit, ends),
+			cmp.Or(who, "A key"), n.Percent, domain, name.Policy, name.Limit, n.Used, n.Limit, unit, ends),
 		Runbook: "https://github.com/weir-io/weir/blob/main/docs/quotas.md#notices",
 		// Without these, the notice of a global policy has the same id in all regions.
 		Incidental: []string{"policy", "limit_name", "unit", "key", "client", "used"},

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,17 +15,27 @@ import (
 // A query is a request that was validated.
 type query struct {
 	bucket.LedgerQuery
-	rows      int
-	partition int    // is where the page begins
-	after     string // is the id of the last row that was read there
+	rows int
+	// partition is where the page begins, and after is the id of the last row that was read there.
+	partition int
+	after     string
+	policy    string
+	customer  *customer
+	policies  policies
+	clients   *clients
 	zones     map[string]*time.Location
-	suffixes  map[[2]string]string // see suffixesOf
 }
+
+// cursorAttribute precedes the attribute that a bare value of the first page was found under, at the end of a cursor.
+const cursorAttribute = "@"
 
 func cursor(partition int, after string) string { return strconv.Itoa(partition) + "-" + after }
 
 func (l *Ledger) parse(in *weirv1.GetLedgerRequest) (q *query, err error) {
-	q = &query{zones: map[string]*time.Location{}, suffixes: suffixesOf(l.cfg.Policies(), in.GetDomain())}
+	snapshot := l.cfg.Policies()
+	q = &query{zones: map[string]*time.Location{}, policy: in.GetPolicy(), policies: policiesOf(snapshot, in.GetDomain())}
+	q.clients = &clients{l, l.cfg.Records(), in.GetDomain(), snapshot.ClientAttribute(in.GetDomain()), l.cfg.Clock.Now()}
+	q.customer = newCustomer(in.GetKey(), q.policies, q.clients)
 	if d := in.GetDomain(); d != "*" && !bounds.IsName(d) {
 		return nil, watch.Invalid("domain", "%.80q is not a domain: name the one whose policies are metered", d)
 	}
@@ -44,7 +53,7 @@ func (l *Ledger) parse(in *weirv1.GetLedgerRequest) (q *query, err error) {
 	if q.rows, err = watch.Limit(in.GetLimit(), usualRows, MaxRows); err != nil {
 		return nil, err
 	}
-	q.Domain, q.Match = bucket.DomainID(in.GetDomain()), l.matcher(in.GetPolicy(), in.GetKey())
+	q.Domain, q.Match = bucket.DomainID(in.GetDomain()), q.customer.mayHave
 	return q, q.setPeriod(in.GetPeriod(), strings.ToLower(in.GetBy()))
 }
 
@@ -93,38 +102,20 @@ func (q *query) start(period int32, zone *time.Location) time.Time {
 	return time.Date(1970, 1, int(1+period), 0, 0, 0, 0, zone)
 }
 
-func overlaps(losses []bucket.Loss, from, until time.Time) bool {
-	return slices.ContainsFunc(losses, func(l bucket.Loss) bool { return l.From < until.UnixNano() && l.To >= from.UnixNano() })
-}
-
-// lossy reports whether a loss falls into the query's periods in some zone.
-func (q *query) lossy(losses []bucket.Loss) bool {
-	const furthestZone = 14 * time.Hour
-	return overlaps(losses, q.start(q.From, time.UTC).Add(-furthestZone), q.start(q.To+1, time.UTC).Add(furthestZone))
-}
-
-// settleTime is for how long after a period a loss is assumed to hit settlements that belong to it.
-const settleTime = 10 * time.Minute
-
-func (q *query) row(id string, e *bucket.LedgerEntry, losses []bucket.Loss) *weirv1.LedgerRow {
-	n := parseName(e.Name)
-	row := &weirv1.LedgerRow{
-		Period: q.start(e.Period, time.UTC).Format(dayLayout), Policy: n.policy, LimitName: n.limit, Key: n.key, Client: n.client,
-		Used: e.Used, Unit: cmp.Or(n.unit, "hits"), Denied: uint64(max(e.Denied, 0)), Id: id,
-		Global: n.suffix != "", Superseded: n.suffix != q.suffixes[[2]string{n.policy, n.limit}],
-	}
+// periodOf returns the query's period that has a day.
+func (q *query) periodOf(day int32) int32 {
 	if q.Monthly {
-		row.Period = row.Period[:len(monthLayout)]
+		return bucket.MonthOf(day)
 	}
-	if e.Name == "" {
-		row.Unit = ""
+	return day
+}
+
+// text returns a period as rows show it.
+func (q *query) text(period int32) string {
+	if q.Monthly {
+		return q.start(period, time.UTC).Format(monthLayout)
 	}
-	if zone := q.zone(n.zone); overlaps(losses, q.start(e.Period, zone), q.start(e.Period+1, zone).Add(settleTime)) {
-		row.Mark = "lost"
-	} else if e.Degraded {
-		row.Mark = "degraded"
-	}
-	return row
+	return q.start(period, time.UTC).Format(dayLayout)
 }
 
 func (q *query) zone(name string) *time.Location {
@@ -133,29 +124,4 @@ func (q *query) zone(name string) *time.Location {
 		q.zones[name] = cmp.Or(zone, time.UTC)
 	}
 	return q.zones[name]
-}
-
-// matcher returns a test of names for a policy and a key, either of which may be empty. A key matches a value of the
-// bucket's key or of its client's record, alone or as attribute=value.
-func (l *Ledger) matcher(policy, key string) func(name string) bool {
-	if policy == "" && key == "" {
-		return func(string) bool { return true }
-	}
-	labels := map[string][]string{} // has the ways in which each attribute would show the key
-	return func(name string) bool {
-		if own, _ := cutText(name); policy != "" && own != policy {
-			return false
-		}
-		for tagged, label := range pairsOf(name) {
-			attribute := tagged[1:]
-			if labels[attribute] == nil {
-				value := strings.TrimPrefix(key, attribute+"=")
-				labels[attribute] = []string{value, l.cfg.Namer.Value(l.cfg.Policies(), attribute, value)}
-			}
-			if slices.Contains(labels[attribute], label) {
-				return true
-			}
-		}
-		return key == ""
-	}
 }

@@ -10,25 +10,30 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Partial is the mark of a row whose key may have further rows, from other regions. Its value is hashed by each
-// cluster's own secret, or is missing.
-const Partial = "partial"
-
 // An account is one key's use of one limit, in all periods and regions.
 type account struct {
-	first  *weirv1.LedgerRow
-	region int // is the last one that had a row of it
+	first *weirv1.LedgerRow
+	// region is the last one that had a row of it.
+	region int
 }
 
-// Sum adds up the rows of some regions to one for each key, limit and period. It reuses the rows.
+// A cell is the sum of an account in one period and unit.
+type cell struct {
+	sum *weirv1.LedgerRow
+	// regions are those that have a part of it.
+	regions []int
+}
+
+// Sum adds up the ledgers of some regions to one row for each key, limit, period and unit. It reuses the rows. A sum has the
+// marks of its parts, and is marked as lost if a region that has no part of it may have lost one.
 //
 // Rows of one id belong together, as those of a global policy have in all regions. So do rows of one name, if they are
 // of different regions or superseded. Other rows of one name stay apart, since a name may be shortened.
-func Sum(regions ...[]*weirv1.LedgerRow) (sums []*weirv1.LedgerRow) {
-	byID, byName, cells := map[string]*account{}, map[string]*account{}, map[[3]string]*weirv1.LedgerRow{}
+func Sum(regions ...*weirv1.GetLedgerResponse) (sums []*weirv1.LedgerRow) {
+	byID, byName, cells := map[string]*account{}, map[string]*account{}, map[[3]string]*cell{}
 	for _, superseded := range []bool{false, true} {
-		for region, rows := range regions {
-			for _, row := range rows {
+		for region, page := range regions {
+			for _, row := range page.GetRows() {
 				if row.GetSuperseded() != superseded {
 					continue
 				}
@@ -41,20 +46,37 @@ func Sum(regions ...[]*weirv1.LedgerRow) (sums []*weirv1.LedgerRow) {
 				byID[row.GetId()], byName[name], a.region = a, a, region
 				row.Id = a.first.GetId()
 				if len(regions) > 1 && !shared && (!a.first.GetGlobal() || a.first.GetSuperseded()) {
-					row.Mark = Partial
+					mark(row, Partial)
 				}
-				cell := [3]string{row.GetId(), row.GetPeriod(), row.GetUnit()}
-				if sum := cells[cell]; sum != nil {
-					sum.Used += row.GetUsed()
-					sum.Denied += row.GetDenied()
-					sum.Mark = max(sum.GetMark(), row.GetMark()) // the graver mark sorts later
+				at := [3]string{row.GetId(), row.GetPeriod(), row.GetUnit()}
+				if cells[at] == nil {
+					cells[at], sums = &cell{sum: row}, append(sums, row)
 				} else {
-					cells[cell], sums = row, append(sums, row)
+					addRow(cells[at].sum, row)
 				}
+				cells[at].regions = append(cells[at].regions, region)
 			}
 		}
 	}
+	for _, c := range cells {
+		c.markMissing(regions)
+	}
 	return sums
+}
+
+// markMissing gives a sum over several regions the marks that fit all of them.
+func (c *cell) markMissing(regions []*weirv1.GetLedgerResponse) {
+	if len(regions) == 1 {
+		return
+	}
+	setMarks(c.sum, slices.DeleteFunc(Marks(c.sum), func(m string) bool { return m == Regional }))
+	for region, page := range regions {
+		periods, period := cmp.Or(page.GetLossyPeriods(), allPeriods()), c.sum.GetPeriod()
+		lossy := page.GetLossy() && period >= periods.GetFirst() && period <= periods.GetLast()
+		if lossy && !slices.Contains(c.regions, region) {
+			mark(c.sum, Lost)
+		}
+	}
 }
 
 // accountName returns the name of a row's key and limit, and whether other regions have the same name for them.

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -64,14 +65,15 @@ func TestSum(t *testing.T) {
 			[]sum{{id: "a", used: 2}},
 		},
 	} {
-		regions := make([][]*weirv1.LedgerRow, len(tt.regions))
+		regions := make([]*weirv1.GetLedgerResponse, len(tt.regions))
 		for i, rows := range tt.regions {
+			regions[i] = new(weirv1.GetLedgerResponse)
 			for _, r := range rows {
 				row := &weirv1.LedgerRow{Id: r.id, Used: 1, Mark: r.mark, Global: r.global, Superseded: r.superseded}
 				if r.client != "" {
 					row.Key = map[string]string{"client": r.client}
 				}
-				regions[i] = append(regions[i], row)
+				regions[i].Rows = append(regions[i].Rows, row)
 			}
 		}
 		var got []sum
@@ -81,5 +83,26 @@ func TestSum(t *testing.T) {
 		if !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestSumKeepsMarksAndUnits(t *testing.T) {
+	row := func(period, unit string, marks ...string) *weirv1.LedgerRow {
+		return &weirv1.LedgerRow{Id: "a", Key: map[string]string{"client": "acme"}, Global: true, Period: period, Used: 1, Unit: unit, Marks: marks}
+	}
+	one := &weirv1.GetLedgerResponse{Rows: []*weirv1.LedgerRow{
+		row("2027-01", "tokens", Regional, Degraded), row("2027-02", "tokens", Regional), row("2027-03", "tokens", Regional),
+	}}
+	other := &weirv1.GetLedgerResponse{
+		Rows:  []*weirv1.LedgerRow{row("2027-01", "tokens", Pending, Regional), row("2027-01", "cents", Regional)},
+		Lossy: true, LossyPeriods: &weirv1.PeriodRange{First: "2027-02", Last: "2027-02"},
+	}
+	var got []string
+	for _, r := range Sum(one, other) {
+		got = append(got, fmt.Sprintf("%s %d %s %v", r.GetPeriod(), r.GetUsed(), r.GetUnit(), r.GetMarks()))
+	}
+	want := []string{"2027-01 2 tokens [pending degraded]", "2027-02 1 tokens [lost]", "2027-03 1 tokens []", "2027-01 1 cents []"}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -294,7 +294,7 @@ func (n *Notifier) note(s *sender, g group, err error) {
 		failure, outcome = err.Error(), "failed"
 	}
 	cluster, gone := n.cfg.Cluster(), refusedWith(err, http.StatusGone)
-	rejected := refusedWith(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity)
+	rejected := isRejection(err)
 	n.mu.Lock()
 	before := s.failure
 	s.failure, s.gone = failure, gone

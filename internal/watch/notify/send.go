@@ -50,6 +50,11 @@ func refusedWith(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, r.status)
 }
 
+// isRejection reports whether an error says that the receiver will never take the message.
+func isRejection(err error) bool {
+	return refusedWith(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity)
+}
+
 // send delivers one message. Errors hold no address, since that of Slack is a secret.
 func (n *Notifier) send(ctx context.Context, s *sender, g group) error {
 	m := message{g, &s.Receiver, n.cfg.Cluster(), n.now()}

@@ -1745,7 +1745,9 @@ type HealChunk struct {
 	// Rises within the sender's process. An owner counts only a number above the last that it counted.
 	Number int64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	// At most 256.
-	Tallies       []*Tally `protobuf:"bytes,3,rep,name=tallies,proto3" json:"tallies,omitempty"`
+	Tallies []*Tally `protobuf:"bytes,3,rep,name=tallies,proto3" json:"tallies,omitempty"`
+	// If set, an earlier process of the sending node has numbered the chunk, and saved it when it stopped.
+	Sender        string `protobuf:"bytes,4,opt,name=sender,proto3" json:"sender,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1799,6 +1801,13 @@ func (x *HealChunk) GetTallies() []*Tally {
 		return x.Tallies
 	}
 	return nil
+}
+
+func (x *HealChunk) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
 }
 
 // Hits of one bucket.
@@ -1927,8 +1936,12 @@ type Deferred struct {
 	Intent uint32 `protobuf:"varint,6,opt,name=intent,proto3" json:"intent,omitempty"`
 	// From when on the sender had no room for some bookings, in nanoseconds since the Unix epoch; 0 if it had.
 	LostSinceNanos int64 `protobuf:"varint,7,opt,name=lost_since_nanos,json=lostSinceNanos,proto3" json:"lost_since_nanos,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// As in ItemCharge.
+	Reservation uint64 `protobuf:"varint,8,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	// As in ItemCharge.
+	IssuedNanos   int64 `protobuf:"varint,9,opt,name=issued_nanos,json=issuedNanos,proto3" json:"issued_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Deferred) Reset() {
@@ -2006,6 +2019,20 @@ func (x *Deferred) GetIntent() uint32 {
 func (x *Deferred) GetLostSinceNanos() int64 {
 	if x != nil {
 		return x.LostSinceNanos
+	}
+	return 0
+}
+
+func (x *Deferred) GetReservation() uint64 {
+	if x != nil {
+		return x.Reservation
+	}
+	return 0
+}
+
+func (x *Deferred) GetIssuedNanos() int64 {
+	if x != nil {
+		return x.IssuedNanos
 	}
 	return 0
 }
@@ -2245,11 +2272,12 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"sent_nanos\x18\x01 \x01(\x03R\tsentNanos\x12\x16\n" +
 	"\x06limits\x18\x02 \x03(\fR\x06limits\x12*\n" +
-	"\x06chunks\x18\x03 \x03(\v2\x12.weir.v1.HealChunkR\x06chunks\"k\n" +
+	"\x06chunks\x18\x03 \x03(\v2\x12.weir.v1.HealChunkR\x06chunks\"\x83\x01\n" +
 	"\tHealChunk\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x03R\x06number\x12(\n" +
-	"\atallies\x18\x03 \x03(\v2\x0e.weir.v1.TallyR\atallies\"\xe9\x01\n" +
+	"\atallies\x18\x03 \x03(\v2\x0e.weir.v1.TallyR\atallies\x12\x16\n" +
+	"\x06sender\x18\x04 \x01(\tR\x06sender\"\xe9\x01\n" +
 	"\x05Tally\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
 	"\ahash_lo\x18\x02 \x01(\x06R\x06hashLo\x12\x14\n" +
@@ -2261,7 +2289,7 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"ages_nanos\x18\x05 \x03(\x12R\tagesNanos\x12\x16\n" +
 	"\x06values\x18\x06 \x03(\x04R\x06values\x12\x12\n" +
 	"\x04debt\x18\a \x01(\x03R\x04debt\x12-\n" +
-	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\xb2\x01\n" +
+	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\xf7\x01\n" +
 	"\bDeferred\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x12R\x04used\x12\x16\n" +
@@ -2269,7 +2297,9 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\x04once\x18\x04 \x01(\x04R\x04once\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\fR\x04name\x12\x16\n" +
 	"\x06intent\x18\x06 \x01(\rR\x06intent\x12(\n" +
-	"\x10lost_since_nanos\x18\a \x01(\x03R\x0elostSinceNanos\":\n" +
+	"\x10lost_since_nanos\x18\a \x01(\x03R\x0elostSinceNanos\x12 \n" +
+	"\vreservation\x18\b \x01(\x04R\vreservation\x12!\n" +
+	"\fissued_nanos\x18\t \x01(\x03R\vissuedNanos\":\n" +
 	"\tDelivered\x12-\n" +
 	"\aresults\x18\x01 \x03(\v2\x13.weir.v1.HealResultR\aresults\"X\n" +
 	"\n" +

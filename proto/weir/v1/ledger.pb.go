@@ -30,7 +30,8 @@ type GetLedgerRequest struct {
 	Period string `protobuf:"bytes,2,opt,name=period,proto3" json:"period,omitempty"`
 	// day or month; empty for the unit in which period is written, or month.
 	By string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
-	// Only keys with this value, as acme or client=acme. A secret value may be given plain or as its hash.
+	// Only one customer: a value of a key or of a label, as acme, or with its name, as client=acme. A value that fits several
+	// customers is refused. A secret value may be given plain or as its hash.
 	Key string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	// Only this policy.
 	Policy string `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
@@ -129,7 +130,9 @@ type GetLedgerResponse struct {
 	// Continues the answer; empty on the last page. Other pages may have no rows.
 	NextCursor string `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3" json:"next_cursor,omitempty"`
 	// Counts of the periods that were asked for may have been lost, so keys may be missing altogether.
-	Lossy         bool `protobuf:"varint,3,opt,name=lossy,proto3" json:"lossy,omitempty"`
+	Lossy bool `protobuf:"varint,3,opt,name=lossy,proto3" json:"lossy,omitempty"`
+	// With lossy: the periods in which keys may be missing.
+	LossyPeriods  *PeriodRange `protobuf:"bytes,4,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +188,68 @@ func (x *GetLedgerResponse) GetLossy() bool {
 	return false
 }
 
+func (x *GetLedgerResponse) GetLossyPeriods() *PeriodRange {
+	if x != nil {
+		return x.LossyPeriods
+	}
+	return nil
+}
+
+// Some days or months in a row.
+type PeriodRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first one, written as the period of a row.
+	First string `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"`
+	// The last one.
+	Last          string `protobuf:"bytes,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeriodRange) Reset() {
+	*x = PeriodRange{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeriodRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeriodRange) ProtoMessage() {}
+
+func (x *PeriodRange) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeriodRange.ProtoReflect.Descriptor instead.
+func (*PeriodRange) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PeriodRange) GetFirst() string {
+	if x != nil {
+		return x.First
+	}
+	return ""
+}
+
+func (x *PeriodRange) GetLast() string {
+	if x != nil {
+		return x.Last
+	}
+	return ""
+}
+
 // What one key has used of one limit in one day or month.
 type LedgerRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -196,7 +261,7 @@ type LedgerRow struct {
 	LimitName string `protobuf:"bytes,3,opt,name=limit_name,json=limitName,proto3" json:"limit_name,omitempty"`
 	// The key's attributes. Secret values are hashed. It is empty once the key was forgotten.
 	Key map[string]string `protobuf:"bytes,4,rep,name=key,proto3" json:"key,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The tier and the labels of the client's record, if it has one.
+	// The tier and the labels that the client's record has now, or had last.
 	Client map[string]string `protobuf:"bytes,5,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The sum of admitted costs, after settlements and refunds.
 	Used int64 `protobuf:"varint,6,opt,name=used,proto3" json:"used,omitempty"`
@@ -204,21 +269,25 @@ type LedgerRow struct {
 	Unit string `protobuf:"bytes,7,opt,name=unit,proto3" json:"unit,omitempty"`
 	// Requests that this limit denied.
 	Denied uint64 `protobuf:"varint,8,opt,name=denied,proto3" json:"denied,omitempty"`
-	// Empty if the row is exact. lost: hits may be missing. degraded: some were decided without the key's owner.
+	// Empty if the row is exact, and otherwise the first of its marks.
 	Mark string `protobuf:"bytes,9,opt,name=mark,proto3" json:"mark,omitempty"`
 	// Identifies the key and limit in all periods.
 	Id string `protobuf:"bytes,10,opt,name=id,proto3" json:"id,omitempty"`
 	// It was counted by a global policy, so the key has this id in all regions.
 	Global bool `protobuf:"varint,11,opt,name=global,proto3" json:"global,omitempty"`
 	// The key has another id by now, because global was switched or a global limit began anew. Add up both rows.
-	Superseded    bool `protobuf:"varint,12,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	Superseded bool `protobuf:"varint,12,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	// All reasons why the row may not be exact, the gravest first: lost, pending, unnamed, partial, regional, degraded.
+	Marks []string `protobuf:"bytes,13,rep,name=marks,proto3" json:"marks,omitempty"`
+	// The part of used that is the estimate of reservations which are not settled.
+	Unsettled     int64 `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	mi := &file_weir_v1_ledger_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +299,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	mi := &file_weir_v1_ledger_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +312,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *LedgerRow) GetPeriod() string {
@@ -330,18 +399,34 @@ func (x *LedgerRow) GetSuperseded() bool {
 	return false
 }
 
+func (x *LedgerRow) GetMarks() []string {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+func (x *LedgerRow) GetUnsettled() int64 {
+	if x != nil {
+		return x.Unsettled
+	}
+	return 0
+}
+
 // A member's rows for a GetLedgerRequest.
 type LedgerPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions that the member has read, in rising order.
-	Partitions    []*LedgerPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Partitions []*LedgerPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// From when on the member may have hits that no owner has, in nanoseconds since the Unix epoch; 0 = it has none.
+	UnsentSinceNanos int64 `protobuf:"varint,2,opt,name=unsent_since_nanos,json=unsentSinceNanos,proto3" json:"unsent_since_nanos,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *LedgerPart) Reset() {
 	*x = LedgerPart{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[3]
+	mi := &file_weir_v1_ledger_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +438,7 @@ func (x *LedgerPart) String() string {
 func (*LedgerPart) ProtoMessage() {}
 
 func (x *LedgerPart) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[3]
+	mi := &file_weir_v1_ledger_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +451,7 @@ func (x *LedgerPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerPart.ProtoReflect.Descriptor instead.
 func (*LedgerPart) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LedgerPart) GetPartitions() []*LedgerPartition {
@@ -374,6 +459,13 @@ func (x *LedgerPart) GetPartitions() []*LedgerPartition {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *LedgerPart) GetUnsentSinceNanos() int64 {
+	if x != nil {
+		return x.UnsentSinceNanos
+	}
+	return 0
 }
 
 // The rows of one partition.
@@ -386,14 +478,16 @@ type LedgerPartition struct {
 	// Further rows follow.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	// As in GetLedgerResponse.
-	Lossy         bool `protobuf:"varint,4,opt,name=lossy,proto3" json:"lossy,omitempty"`
+	Lossy bool `protobuf:"varint,4,opt,name=lossy,proto3" json:"lossy,omitempty"`
+	// As in GetLedgerResponse.
+	LossyPeriods  *PeriodRange `protobuf:"bytes,5,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LedgerPartition) Reset() {
 	*x = LedgerPartition{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[4]
+	mi := &file_weir_v1_ledger_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -405,7 +499,7 @@ func (x *LedgerPartition) String() string {
 func (*LedgerPartition) ProtoMessage() {}
 
 func (x *LedgerPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[4]
+	mi := &file_weir_v1_ledger_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -418,7 +512,7 @@ func (x *LedgerPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerPartition.ProtoReflect.Descriptor instead.
 func (*LedgerPartition) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LedgerPartition) GetPartition() uint32 {
@@ -449,6 +543,13 @@ func (x *LedgerPartition) GetLossy() bool {
 	return false
 }
 
+func (x *LedgerPartition) GetLossyPeriods() *PeriodRange {
+	if x != nil {
+		return x.LossyPeriods
+	}
+	return nil
+}
+
 // Says that the receivers have got a notice whose partition has moved meanwhile.
 type NoticeSent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -463,14 +564,16 @@ type NoticeSent struct {
 	// When the window ends, in nanoseconds since the Unix epoch.
 	EndsNanos int64 `protobuf:"varint,5,opt,name=ends_nanos,json=endsNanos,proto3" json:"ends_nanos,omitempty"`
 	// A bit for each receiver that has it.
-	Told          uint32 `protobuf:"varint,6,opt,name=told,proto3" json:"told,omitempty"`
+	Told uint32 `protobuf:"varint,6,opt,name=told,proto3" json:"told,omitempty"`
+	// When the share was reached, in nanoseconds since the Unix epoch.
+	AtNanos       int64 `protobuf:"varint,7,opt,name=at_nanos,json=atNanos,proto3" json:"at_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NoticeSent) Reset() {
 	*x = NoticeSent{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[5]
+	mi := &file_weir_v1_ledger_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +585,7 @@ func (x *NoticeSent) String() string {
 func (*NoticeSent) ProtoMessage() {}
 
 func (x *NoticeSent) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[5]
+	mi := &file_weir_v1_ledger_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +598,7 @@ func (x *NoticeSent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeSent.ProtoReflect.Descriptor instead.
 func (*NoticeSent) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NoticeSent) GetPartition() uint32 {
@@ -540,6 +643,168 @@ func (x *NoticeSent) GetTold() uint32 {
 	return 0
 }
 
+func (x *NoticeSent) GetAtNanos() int64 {
+	if x != nil {
+		return x.AtNanos
+	}
+	return 0
+}
+
+// Selects keys whose rows are to be deleted, in all periods. At least one field must narrow the domain.
+type PurgeLedgerRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Domain of the policies.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// Only this policy.
+	Policy string `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	// As in GetLedgerRequest.
+	Key string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	// Only keys that have used at most so much of a limit, in all months together.
+	UsedAtMost *int64 `protobuf:"varint,4,opt,name=used_at_most,json=usedAtMost,proto3,oneof" json:"used_at_most,omitempty"`
+	// Only keys whose client has no record.
+	WithoutRecord bool `protobuf:"varint,5,opt,name=without_record,json=withoutRecord,proto3" json:"without_record,omitempty"`
+	// Count the keys, and delete nothing.
+	DryRun        bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeLedgerRequest) Reset() {
+	*x = PurgeLedgerRequest{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeLedgerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeLedgerRequest) ProtoMessage() {}
+
+func (x *PurgeLedgerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeLedgerRequest.ProtoReflect.Descriptor instead.
+func (*PurgeLedgerRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PurgeLedgerRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *PurgeLedgerRequest) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *PurgeLedgerRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *PurgeLedgerRequest) GetUsedAtMost() int64 {
+	if x != nil && x.UsedAtMost != nil {
+		return *x.UsedAtMost
+	}
+	return 0
+}
+
+func (x *PurgeLedgerRequest) GetWithoutRecord() bool {
+	if x != nil {
+		return x.WithoutRecord
+	}
+	return false
+}
+
+func (x *PurgeLedgerRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// What was deleted, or would be.
+type PurgeLedgerResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many keys. One with several limits counts once for each.
+	Keys uint64 `protobuf:"varint,1,opt,name=keys,proto3" json:"keys,omitempty"`
+	// The sum of what they had used, whatever the units.
+	Used int64 `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
+	// The members that did not answer, and may still have such rows.
+	Missing       []string `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeLedgerResponse) Reset() {
+	*x = PurgeLedgerResponse{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeLedgerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeLedgerResponse) ProtoMessage() {}
+
+func (x *PurgeLedgerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeLedgerResponse.ProtoReflect.Descriptor instead.
+func (*PurgeLedgerResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PurgeLedgerResponse) GetKeys() uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *PurgeLedgerResponse) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *PurgeLedgerResponse) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
 var File_weir_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_weir_v1_ledger_proto_rawDesc = "" +
@@ -552,12 +817,16 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06policy\x18\x05 \x01(\tR\x06policy\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06cursor\x18\a \x01(\tR\x06cursor\"r\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\"\xad\x01\n" +
 	"\x11GetLedgerResponse\x12&\n" +
 	"\x04rows\x18\x01 \x03(\v2\x12.weir.v1.LedgerRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
 	"nextCursor\x12\x14\n" +
-	"\x05lossy\x18\x03 \x01(\bR\x05lossy\"\xd0\x03\n" +
+	"\x05lossy\x18\x03 \x01(\bR\x05lossy\x129\n" +
+	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"7\n" +
+	"\vPeriodRange\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\tR\x04last\"\x84\x04\n" +
 	"\tLedgerRow\x12\x16\n" +
 	"\x06period\x18\x01 \x01(\tR\x06period\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
@@ -574,23 +843,27 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x06global\x18\v \x01(\bR\x06global\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\f \x01(\bR\n" +
-	"superseded\x1a6\n" +
+	"superseded\x12\x14\n" +
+	"\x05marks\x18\r \x03(\tR\x05marks\x12\x1c\n" +
+	"\tunsettled\x18\x0e \x01(\x03R\tunsettled\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"t\n" +
 	"\n" +
 	"LedgerPart\x128\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x18.weir.v1.LedgerPartitionR\n" +
-	"partitions\"\x81\x01\n" +
+	"partitions\x12,\n" +
+	"\x12unsent_since_nanos\x18\x02 \x01(\x03R\x10unsentSinceNanos\"\xbc\x01\n" +
 	"\x0fLedgerPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12&\n" +
 	"\x04rows\x18\x02 \x03(\v2\x12.weir.v1.LedgerRowR\x04rows\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
-	"\x05lossy\x18\x04 \x01(\bR\x05lossy\"\xb1\x01\n" +
+	"\x05lossy\x18\x04 \x01(\bR\x05lossy\x129\n" +
+	"\rlossy_periods\x18\x05 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"\xcc\x01\n" +
 	"\n" +
 	"NoticeSent\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1b\n" +
@@ -599,7 +872,21 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\apercent\x18\x04 \x01(\rR\apercent\x12\x1d\n" +
 	"\n" +
 	"ends_nanos\x18\x05 \x01(\x03R\tendsNanos\x12\x12\n" +
-	"\x04told\x18\x06 \x01(\rR\x04toldB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\x04told\x18\x06 \x01(\rR\x04told\x12\x19\n" +
+	"\bat_nanos\x18\a \x01(\x03R\aatNanos\"\xce\x01\n" +
+	"\x12PurgeLedgerRequest\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12%\n" +
+	"\fused_at_most\x18\x04 \x01(\x03H\x00R\n" +
+	"usedAtMost\x88\x01\x01\x12%\n" +
+	"\x0ewithout_record\x18\x05 \x01(\bR\rwithoutRecord\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRunB\x0f\n" +
+	"\r_used_at_most\"W\n" +
+	"\x13PurgeLedgerResponse\x12\x12\n" +
+	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x18\n" +
+	"\amissing\x18\x03 \x03(\tR\amissingB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_ledger_proto_rawDescOnce sync.Once
@@ -613,28 +900,33 @@ func file_weir_v1_ledger_proto_rawDescGZIP() []byte {
 	return file_weir_v1_ledger_proto_rawDescData
 }
 
-var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_weir_v1_ledger_proto_goTypes = []any{
-	(*GetLedgerRequest)(nil),  // 0: weir.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil), // 1: weir.v1.GetLedgerResponse
-	(*LedgerRow)(nil),         // 2: weir.v1.LedgerRow
-	(*LedgerPart)(nil),        // 3: weir.v1.LedgerPart
-	(*LedgerPartition)(nil),   // 4: weir.v1.LedgerPartition
-	(*NoticeSent)(nil),        // 5: weir.v1.NoticeSent
-	nil,                       // 6: weir.v1.LedgerRow.KeyEntry
-	nil,                       // 7: weir.v1.LedgerRow.ClientEntry
+	(*GetLedgerRequest)(nil),    // 0: weir.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),   // 1: weir.v1.GetLedgerResponse
+	(*PeriodRange)(nil),         // 2: weir.v1.PeriodRange
+	(*LedgerRow)(nil),           // 3: weir.v1.LedgerRow
+	(*LedgerPart)(nil),          // 4: weir.v1.LedgerPart
+	(*LedgerPartition)(nil),     // 5: weir.v1.LedgerPartition
+	(*NoticeSent)(nil),          // 6: weir.v1.NoticeSent
+	(*PurgeLedgerRequest)(nil),  // 7: weir.v1.PurgeLedgerRequest
+	(*PurgeLedgerResponse)(nil), // 8: weir.v1.PurgeLedgerResponse
+	nil,                         // 9: weir.v1.LedgerRow.KeyEntry
+	nil,                         // 10: weir.v1.LedgerRow.ClientEntry
 }
 var file_weir_v1_ledger_proto_depIdxs = []int32{
-	2, // 0: weir.v1.GetLedgerResponse.rows:type_name -> weir.v1.LedgerRow
-	6, // 1: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
-	7, // 2: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
-	4, // 3: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
-	2, // 4: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3,  // 0: weir.v1.GetLedgerResponse.rows:type_name -> weir.v1.LedgerRow
+	2,  // 1: weir.v1.GetLedgerResponse.lossy_periods:type_name -> weir.v1.PeriodRange
+	9,  // 2: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
+	10, // 3: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
+	5,  // 4: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
+	3,  // 5: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
+	2,  // 6: weir.v1.LedgerPartition.lossy_periods:type_name -> weir.v1.PeriodRange
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_ledger_proto_init() }
@@ -642,13 +934,14 @@ func file_weir_v1_ledger_proto_init() {
 	if File_weir_v1_ledger_proto != nil {
 		return
 	}
+	file_weir_v1_ledger_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_ledger_proto_rawDesc), len(file_weir_v1_ledger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

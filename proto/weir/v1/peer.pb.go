@@ -1046,7 +1046,9 @@ type LimitNumbers struct {
 	// What the ledger keeps: days in bits 0 to 15, months in bits 16 to 31, then a byte for each share of a notice.
 	Meter uint64 `protobuf:"varint,30,opt,name=meter,proto3" json:"meter,omitempty"`
 	// The hits of other regions count too.
-	Global        bool `protobuf:"varint,31,opt,name=global,proto3" json:"global,omitempty"`
+	Global bool `protobuf:"varint,31,opt,name=global,proto3" json:"global,omitempty"`
+	// Changes with the name and the unit under which the ledger books the limit; 0 = it is not known.
+	Series        uint32 `protobuf:"varint,32,opt,name=series,proto3" json:"series,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1298,6 +1300,13 @@ func (x *LimitNumbers) GetGlobal() bool {
 	return false
 }
 
+func (x *LimitNumbers) GetSeries() uint32 {
+	if x != nil {
+		return x.Series
+	}
+	return 0
+}
+
 // The charges of one request at one owner, decided together.
 type Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1415,7 +1424,13 @@ type ItemCharge struct {
 	// What the bucket stands for in the ledger.
 	Name []byte `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
 	// The percent of the limit that must remain after the hits.
-	Leave         uint32 `protobuf:"varint,11,opt,name=leave,proto3" json:"leave,omitempty"`
+	Leave uint32 `protobuf:"varint,11,opt,name=leave,proto3" json:"leave,omitempty"`
+	// The id of the reservation that the charge opens, or that it settles if it has once; 0 = none.
+	Reservation uint64 `protobuf:"varint,12,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	// When the reservation of a settlement was made, in nanoseconds since the Unix epoch; 0 = it is not known.
+	IssuedNanos int64 `protobuf:"varint,13,opt,name=issued_nanos,json=issuedNanos,proto3" json:"issued_nanos,omitempty"`
+	// The hits that a settlement gives back were taken on rights.
+	OnShare       bool `protobuf:"varint,14,opt,name=on_share,json=onShare,proto3" json:"on_share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1525,6 +1540,27 @@ func (x *ItemCharge) GetLeave() uint32 {
 		return x.Leave
 	}
 	return 0
+}
+
+func (x *ItemCharge) GetReservation() uint64 {
+	if x != nil {
+		return x.Reservation
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetIssuedNanos() int64 {
+	if x != nil {
+		return x.IssuedNanos
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetOnShare() bool {
+	if x != nil {
+		return x.OnShare
+	}
+	return false
 }
 
 // Answers to items of one frame; a frame's answers may come in several parts.
@@ -1706,7 +1742,9 @@ type ChargeAnswer struct {
 	// nodes of protocol 3 read every reason that they do not know as MEMORY.
 	Cold bool `protobuf:"varint,9,opt,name=cold,proto3" json:"cold,omitempty"`
 	// The ledger wants the bucket's name.
-	Unnamed       bool `protobuf:"varint,10,opt,name=unnamed,proto3" json:"unnamed,omitempty"`
+	Unnamed bool `protobuf:"varint,10,opt,name=unnamed,proto3" json:"unnamed,omitempty"`
+	// The owner knows the reservation until it is settled.
+	Tracked       bool `protobuf:"varint,11,opt,name=tracked,proto3" json:"tracked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1807,6 +1845,13 @@ func (x *ChargeAnswer) GetCold() bool {
 func (x *ChargeAnswer) GetUnnamed() bool {
 	if x != nil {
 		return x.Unnamed
+	}
+	return false
+}
+
+func (x *ChargeAnswer) GetTracked() bool {
+	if x != nil {
+		return x.Tracked
 	}
 	return false
 }
@@ -2201,7 +2246,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\xae\a\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\xc6\a\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2239,7 +2284,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tfirst_hit\x18\x1c \x01(\bR\bfirstHit\x12\x14\n" +
 	"\x05drain\x18\x1d \x01(\bR\x05drain\x12\x14\n" +
 	"\x05meter\x18\x1e \x01(\x04R\x05meter\x12\x16\n" +
-	"\x06global\x18\x1f \x01(\bR\x06global\"\xec\x02\n" +
+	"\x06global\x18\x1f \x01(\bR\x06global\x12\x16\n" +
+	"\x06series\x18  \x01(\rR\x06series\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
@@ -2257,7 +2303,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\x82\x02\n" +
+	"\vKIND_CANCEL\x10\a\"\xe2\x02\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2271,7 +2317,10 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x04once\x18\t \x01(\x04R\x04once\x12\x12\n" +
 	"\x04name\x18\n" +
 	" \x01(\fR\x04name\x12\x14\n" +
-	"\x05leave\x18\v \x01(\rR\x05leave\"i\n" +
+	"\x05leave\x18\v \x01(\rR\x05leave\x12 \n" +
+	"\vreservation\x18\f \x01(\x04R\vreservation\x12!\n" +
+	"\fissued_nanos\x18\r \x01(\x03R\vissuedNanos\x12\x19\n" +
+	"\bon_share\x18\x0e \x01(\bR\aonShare\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +
@@ -2293,7 +2342,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0eOUTCOME_SILENT\x10\x05\x12\x10\n" +
 	"\fOUTCOME_SHED\x10\x06\x12\x10\n" +
 	"\fOUTCOME_LATE\x10\a\x12\x11\n" +
-	"\rOUTCOME_STALE\x10\b\"\xdd\x02\n" +
+	"\rOUTCOME_STALE\x10\b\"\xf7\x02\n" +
 	"\fChargeAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1c\n" +
@@ -2306,7 +2355,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0fdegraded_reason\x18\b \x01(\x0e2\x17.weir.v1.DegradedReasonR\x0edegradedReason\x12\x12\n" +
 	"\x04cold\x18\t \x01(\bR\x04cold\x12\x18\n" +
 	"\aunnamed\x18\n" +
-	" \x01(\bR\aunnamed\"*\n" +
+	" \x01(\bR\aunnamed\x12\x18\n" +
+	"\atracked\x18\v \x01(\bR\atracked\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"/\n" +
 	"\x0fProposeResponse\x12\x16\n" +

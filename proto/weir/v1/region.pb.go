@@ -319,7 +319,10 @@ type RegionUpdate struct {
 	// When the states were read, in nanoseconds since the Unix epoch.
 	TimeNanos int64 `protobuf:"fixed64,5,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
 	// Written and read by package bucket.
-	States        []byte `protobuf:"bytes,6,opt,name=states,proto3" json:"states,omitempty"`
+	States []byte `protobuf:"bytes,6,opt,name=states,proto3" json:"states,omitempty"`
+	// When the sender has lost counts that may still count, in nanoseconds since the Unix epoch; 0 = it has not. The
+	// receiver then sends back the states that it has from before.
+	LostNanos     int64 `protobuf:"varint,7,opt,name=lost_nanos,json=lostNanos,proto3" json:"lost_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -394,6 +397,13 @@ func (x *RegionUpdate) GetStates() []byte {
 		return x.States
 	}
 	return nil
+}
+
+func (x *RegionUpdate) GetLostNanos() int64 {
+	if x != nil {
+		return x.LostNanos
+	}
+	return 0
 }
 
 // The answer to a frame.
@@ -622,7 +632,7 @@ const file_weir_v1_region_proto_rawDesc = "" +
 	"\vRegionFrame\x12\x16\n" +
 	"\x06limits\x18\x01 \x03(\fR\x06limits\x12/\n" +
 	"\aupdates\x18\x02 \x03(\v2\x15.weir.v1.RegionUpdateR\aupdates\x12\x16\n" +
-	"\x06region\x18\x03 \x01(\tR\x06region\"\xa9\x01\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\"\xc8\x01\n" +
 	"\fRegionUpdate\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06series\x18\x02 \x01(\rR\x06series\x12\x16\n" +
@@ -630,7 +640,9 @@ const file_weir_v1_region_proto_rawDesc = "" +
 	"\x05flags\x18\x04 \x01(\rR\x05flags\x12\x1d\n" +
 	"\n" +
 	"time_nanos\x18\x05 \x01(\x10R\ttimeNanos\x12\x16\n" +
-	"\x06states\x18\x06 \x01(\fR\x06states\"\xd1\x01\n" +
+	"\x06states\x18\x06 \x01(\fR\x06states\x12\x1d\n" +
+	"\n" +
+	"lost_nanos\x18\a \x01(\x03R\tlostNanos\"\xd1\x01\n" +
 	"\vRegionReply\x12;\n" +
 	"\arefused\x18\x01 \x03(\v2!.weir.v1.RegionReply.RefusedEntryR\arefused\x12\x1d\n" +
 	"\n" +

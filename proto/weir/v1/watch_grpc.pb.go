@@ -23,6 +23,7 @@ const (
 	Watch_GetTopKeys_FullMethodName       = "/weir.v1.Watch/GetTopKeys"
 	Watch_GetUsage_FullMethodName         = "/weir.v1.Watch/GetUsage"
 	Watch_GetLedger_FullMethodName        = "/weir.v1.Watch/GetLedger"
+	Watch_PurgeLedger_FullMethodName      = "/weir.v1.Watch/PurgeLedger"
 	Watch_ListViolations_FullMethodName   = "/weir.v1.Watch/ListViolations"
 	Watch_StreamViolations_FullMethodName = "/weir.v1.Watch/StreamViolations"
 	Watch_Forget_FullMethodName           = "/weir.v1.Watch/Forget"
@@ -45,6 +46,8 @@ type WatchClient interface {
 	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error)
 	// Returns one page of what the keys of metered policies have used. It also answers if watching is off.
 	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
+	// Deletes the rows of some keys from the ledger, and frees their memory.
+	PurgeLedger(ctx context.Context, in *PurgeLedgerRequest, opts ...grpc.CallOption) (*PurgeLedgerResponse, error)
 	// Returns one page of violations, the newest first.
 	ListViolations(ctx context.Context, in *ListViolationsRequest, opts ...grpc.CallOption) (*ListViolationsResponse, error)
 	// Sends violations as they begin, go on and end.
@@ -99,6 +102,16 @@ func (c *watchClient) GetLedger(ctx context.Context, in *GetLedgerRequest, opts 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetLedgerResponse)
 	err := c.cc.Invoke(ctx, Watch_GetLedger_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *watchClient) PurgeLedger(ctx context.Context, in *PurgeLedgerRequest, opts ...grpc.CallOption) (*PurgeLedgerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PurgeLedgerResponse)
+	err := c.cc.Invoke(ctx, Watch_PurgeLedger_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -179,6 +192,8 @@ type WatchServer interface {
 	GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error)
 	// Returns one page of what the keys of metered policies have used. It also answers if watching is off.
 	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
+	// Deletes the rows of some keys from the ledger, and frees their memory.
+	PurgeLedger(context.Context, *PurgeLedgerRequest) (*PurgeLedgerResponse, error)
 	// Returns one page of violations, the newest first.
 	ListViolations(context.Context, *ListViolationsRequest) (*ListViolationsResponse, error)
 	// Sends violations as they begin, go on and end.
@@ -210,6 +225,9 @@ func (UnimplementedWatchServer) GetUsage(context.Context, *GetUsageRequest) (*Ge
 }
 func (UnimplementedWatchServer) GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetLedger not implemented")
+}
+func (UnimplementedWatchServer) PurgeLedger(context.Context, *PurgeLedgerRequest) (*PurgeLedgerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PurgeLedger not implemented")
 }
 func (UnimplementedWatchServer) ListViolations(context.Context, *ListViolationsRequest) (*ListViolationsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListViolations not implemented")
@@ -319,6 +337,24 @@ func _Watch_GetLedger_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Watch_PurgeLedger_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PurgeLedgerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WatchServer).PurgeLedger(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Watch_PurgeLedger_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WatchServer).PurgeLedger(ctx, req.(*PurgeLedgerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Watch_ListViolations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListViolationsRequest)
 	if err := dec(in); err != nil {
@@ -424,6 +460,10 @@ var Watch_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetLedger",
 			Handler:    _Watch_GetLedger_Handler,
+		},
+		{
+			MethodName: "PurgeLedger",
+			Handler:    _Watch_PurgeLedger_Handler,
 		},
 		{
 			MethodName: "ListViolations",

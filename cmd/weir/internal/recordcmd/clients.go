@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,6 +64,9 @@ func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, 
 	version, err := inTurn(ctx, flags, reason, changes)
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(changes, allows) {
+		s.Note("requests with access allow pass all policies, so a metered policy does not bill them")
 	}
 	if s.JSON {
 		return s.PrintJSON(map[string]any{"policy_version": version, "records": 1})
@@ -373,4 +377,11 @@ func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes 
 		s.Printf("of these, %d removed\n", removed)
 	}
 	return nil
+}
+
+// allows reports whether a change puts a client or a list whose requests pass all policies.
+func allows(change *weirv1.RecordChange) bool {
+	var record struct{ Access, Action string }
+	_ = json.Unmarshal(slices.Concat(change.GetClient(), change.GetList()), &record) // other changes have no text
+	return record.Access == "allow" || record.Action == "allow"
 }

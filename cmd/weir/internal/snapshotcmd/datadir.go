@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
+	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
@@ -18,7 +21,7 @@ import (
 // begin makes the data directory of a cluster's first node.
 func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapshot.Store, st *savedState) error {
 	cluster := st.Identity.Cluster
-	copies, sum, err := readCopies(ctx, store, cluster)
+	copies, sum, err := readCopies(ctx, store, cluster, st.metered())
 	if err != nil {
 		return err
 	}
@@ -56,7 +59,8 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 
 // offerCounts puts the counts of a snapshot beside those in the data directory of a stopped node.
 func (c *restoreCmd) offerCounts(ctx context.Context, s *console.Streams, store snapshot.Store, cluster string) error {
-	copies, sum, err := readCopies(ctx, store, cluster)
+	st, _ := saved(ctx, store, cluster) // counts are of use without their policies
+	copies, sum, err := readCopies(ctx, store, cluster, st == nil || st.metered())
 	if err == nil && !c.DryRun {
 		err = c.writeCopies(cluster, copies)
 	}
@@ -73,8 +77,16 @@ func (c *restoreCmd) offerCounts(ctx context.Context, s *console.Streams, store 
 	return refusal(&sum)
 }
 
-// readCopies returns the usable partitions of a snapshot.
-func readCopies(ctx context.Context, store snapshot.Store, cluster string) (copies []recall.Copy, sum snapshot.Summary, err error) {
+// metered reports whether a saved policy may be metered.
+func (st *savedState) metered() bool {
+	return slices.ContainsFunc(st.Documents, func(d *state.Document) bool {
+		doc, err := document.Parse(d.File, []byte(d.Text))
+		return err != nil || slices.ContainsFunc(doc.Policies, func(p document.Policy) bool { return p.Meter != nil })
+	})
+}
+
+// readCopies returns the usable partitions of a snapshot. With metered, their ledgers say that later hits are missing.
+func readCopies(ctx context.Context, store snapshot.Store, cluster string, metered bool) (copies []recall.Copy, sum snapshot.Summary, err error) {
 	var mu sync.Mutex // guards copies
 	sum, err = snapshot.Chunks(ctx, store, cluster, func(chunks []*chunk.Chunk) error {
 		mu.Lock()
@@ -82,6 +94,9 @@ func readCopies(ctx context.Context, store snapshot.Store, cluster string) (copi
 		copies = append(copies, localcopy.FromChunks(chunks))
 		return nil
 	})
+	if metered {
+		localcopy.Reopen(copies)
+	}
 	return copies, sum, err
 }
 

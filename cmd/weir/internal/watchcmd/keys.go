@@ -15,6 +15,7 @@ import (
 type WatchedKeys struct {
 	Top    topCmd    `cmd:"" help:"Show the busiest or the most denied keys."`
 	Forget forgetCmd `cmd:"" help:"Erase one person's data from usage and violations."`
+	Purge  purgeCmd  `cmd:"" help:"Delete the rows of some keys from the ledger."`
 }
 
 type topCmd struct {

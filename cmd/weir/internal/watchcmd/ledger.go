@@ -35,7 +35,7 @@ func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []n
 	var all *weirv1.GetLedgerResponse
 	if regions == nil {
 		all, err = c.readLedger(ctx, &c.Flags)
-		all.Rows = ledger.Sum(all.GetRows())
+		all.Rows = ledger.Sum(all)
 	} else {
 		all, err = c.sumRegions(ctx, s, regions)
 	}
@@ -45,14 +45,34 @@ func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []n
 	case err == nil:
 		err = printLedgerRows(s, all)
 	}
-	if err == nil && all.GetLossy() {
-		s.Warn("a node failed, or a backup was restored: rows marked lost may lack hits, and a key with no other hits may be missing")
+	if err == nil {
+		explainMarks(s, all)
 	}
 	if err == nil && len(all.GetRows()) == 0 {
 		s.Note("no metered usage%s: a policy needs \"meter: true\" for it",
 			filtered("domain", c.Domain, "policy", c.Policy, "period", c.Period, "customer", c.Customer))
 	}
 	return err
+}
+
+// markWarnings say what to do about the rows that have a mark.
+var markWarnings = [][2]string{
+	{ledger.Pending, "a member is out of reach, or has hits that their owners lack: read the rows marked pending again later"},
+	{ledger.Unnamed, "the key of a row marked unnamed is not known: it gets its name when it is used again"},
+	{ledger.Partial, "the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy"},
+	{ledger.Regional, "a row marked regional is this region's part of a global policy: --all-regions adds up all parts"},
+}
+
+// explainMarks warns of what a ledger lacks.
+func explainMarks(s *console.Streams, all *weirv1.GetLedgerResponse) {
+	if all.GetLossy() {
+		s.Warn("a node failed, memory was full, or a backup was restored: rows marked lost may lack hits, and a key with no other hits may be missing")
+	}
+	for _, w := range markWarnings {
+		if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return slices.Contains(ledger.Marks(r), w[0]) }) {
+			s.Warn("%s", w[1])
+		}
+	}
 }
 
 // readLedger returns all pages of one cluster as one. With an error, it returns those before it.
@@ -67,7 +87,8 @@ func (c *Usage) readLedger(ctx context.Context, flags *nodes.Flags) (*weirv1.Get
 		if err != nil {
 			return all, err
 		}
-		all.Rows, all.Lossy = append(all.Rows, page.GetRows()...), all.GetLossy() || page.GetLossy()
+		all.Rows = append(all.Rows, page.GetRows()...)
+		ledger.AddLosses(all, page.GetLossy(), page.GetLossyPeriods())
 		all.NextCursor, in.Cursor = page.GetNextCursor(), page.GetNextCursor()
 		if in.GetCursor() == "" {
 			return all, nil
@@ -100,13 +121,9 @@ func (c *Usage) sumRegions(ctx context.Context, s *console.Streams, regions []no
 	if !slices.Contains(checked, true) {
 		s.Warn("no cluster lists its regions for this caller: the sums are complete only if %s lists them all", c.Regions)
 	}
-	var rows [][]*weirv1.LedgerRow
+	all := &weirv1.GetLedgerResponse{Rows: ledger.Sum(parts...)}
 	for _, part := range parts {
-		rows = append(rows, part.GetRows())
-	}
-	all := &weirv1.GetLedgerResponse{Rows: ledger.Sum(rows...), Lossy: slices.ContainsFunc(parts, (*weirv1.GetLedgerResponse).GetLossy)}
-	if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return r.GetMark() == ledger.Partial }) {
-		s.Warn("the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy")
+		ledger.AddLosses(all, part.GetLossy(), part.GetLossyPeriods())
 	}
 	return all, nil
 }
@@ -119,14 +136,14 @@ func printLedgerRows(s *console.Streams, all *weirv1.GetLedgerResponse) error {
 	if s.JSON {
 		return printJSON(s, all)
 	}
-	t := console.Table{Head: []string{"PERIOD", "POLICY", "LIMIT", "USED", "UNIT", "DENIED", "MARK", "KEY"}, TextLast: true}
+	t := console.Table{Head: []string{"PERIOD", "POLICY", "LIMIT", "USED", "UNIT", "UNSETTLED", "DENIED", "MARK", "KEY"}, TextLast: true}
 	for _, r := range all.GetRows() {
 		key := keyText(r.GetKey())
 		if len(r.GetClient()) > 0 {
 			key += " (" + keyText(r.GetClient()) + ")"
 		}
-		t.Add(r.GetPeriod(), r.GetPolicy(), r.GetLimitName(), console.Grouped(r.GetUsed()), r.GetUnit(),
-			console.Grouped(r.GetDenied()), cmp.Or(r.GetMark(), "-"), key)
+		t.Add(r.GetPeriod(), r.GetPolicy(), r.GetLimitName(), console.Grouped(r.GetUsed()), r.GetUnit(), console.Grouped(r.GetUnsettled()),
+			console.Grouped(r.GetDenied()), cmp.Or(strings.Join(ledger.Marks(r), ","), "-"), key)
 	}
 	if len(all.GetRows()) > 0 {
 		t.Print(s.Out, "")

@@ -1,0 +1,57 @@
+package bucket
+
+import (
+	"math/big"
+
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// refundShare gives back hits that a node has taken on its rights, as far as they still count, and reports whether any
+// did. That node may not have delivered them yet. The bucket then keeps a credit for those that it lacks.
+func (p *partition) refundShare(now int64, c *Charge) bool {
+	l, taken := &c.Rule.Limit, min(c.Extra.Issued, now)
+	n := stillCounted(l, c.Hits, taken, now)
+	if n == 0 {
+		return false
+	}
+	credit := record.CreditOf(&p.Table, c.Bucket())
+	earlier, _ := credit.Hits(now)
+	back := p.giveBackHeld(now, c.Bucket(), n)
+	if back < n {
+		credit.Set(c.Rule.Domain, now, l.Forgets(taken), earlier+n-back, taken)
+	}
+	return true
+}
+
+// redeem sets a bucket's credit against hits that a tally has brought.
+func (p *partition) redeem(now int64, name Hash, rule *Rule) {
+	credit := record.CreditOf(&p.Table, name)
+	if hits, taken := credit.Hits(now); hits > 0 {
+		back := p.giveBackHeld(now, name, stillCounted(&rule.Limit, hits, taken, now))
+		credit.Set(rule.Domain, now, rule.Limit.Forgets(taken), hits-back, taken)
+	}
+}
+
+// giveBackHeld takes up to n hits out of a bucket, and returns how many it had.
+func (p *partition) giveBackHeld(now int64, name Hash, n int64) (back int64) {
+	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
+		back = min(n, p.Hits(sl, at))
+		l.GiveBack(&sl.State, &limit.Place{Heap: p.Heap()}, at, back)
+		return back > 0
+	})
+	return back
+}
+
+// stillCounted returns how many of n hits that were taken at a time a limit counts at now, at least.
+func stillCounted(l *Limit, n, taken, now int64) int64 {
+	switch {
+	case l.Count == 0 || now >= l.Forgets(taken):
+		return 0
+	case !l.Drains():
+		return n
+	}
+	drained := new(big.Int).Mul(big.NewInt(now-taken), big.NewInt(l.Count))
+	return max(n-drained.Div(drained, big.NewInt(int64(l.Period))).Int64(), 0)
+}

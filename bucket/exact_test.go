@@ -1,0 +1,135 @@
+package bucket
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// named gives the key of the books a name, which makes it a known key.
+func (b *testBooks) named() *testBooks {
+	b.do(Ask, 1, nil)
+	b.do(Report, 0, &Extra{Name: "acme"})
+	return b
+}
+
+// flood charges invented keys of the books' rule.
+func (b *testBooks) flood(keys uint64, hits int64) {
+	for i := range keys {
+		c := b.chargeOf(Ask, hits, nil)
+		c.Hash.Lo = (i + 1) << 20
+		b.Take(b.now, []Charge{*c}, make([]Status, 1))
+	}
+}
+
+func TestDeniedStrangersGetNoRecords(t *testing.T) {
+	b := newBooks(t).named()
+	b.flood(30_000, 101)
+	b.now += dayLength
+	b.do(Ask, 2, nil)
+	b.do(Ask, 101, nil)
+	b.want("a flood that was denied", "1/0 2/1 | 1/0 2/1")
+}
+
+func TestAdmittedStrangersLeaveAKnownKeyExact(t *testing.T) {
+	b := newBooks(t).named()
+	b.flood(30_000, 1)
+	b.now += dayLength
+	b.do(Ask, 2, nil)
+	entries, losses := b.read(true)
+	entries = slices.DeleteFunc(entries, func(e LedgerEntry) bool { return e.Name != "acme" })
+	if len(entries) != 2 || entries[1].Used != 2 || entries[0].Lost || entries[1].Lost {
+		t.Errorf("the known key has %+v, want two exact months", entries)
+	}
+	if len(losses) == 0 || slices.ContainsFunc(losses, func(l Loss) bool { return !l.Strangers }) {
+		t.Errorf("got losses %+v, want only those of strangers", losses)
+	}
+	all := LedgerQuery{Domain: 10, Monthly: true, To: MaxDay, Match: func(string) bool { return true }}
+	if _, losses, _ = b.Ledger(b.now, 0, all); len(losses) > 0 {
+		t.Errorf("another domain has losses %+v", losses)
+	}
+	all.Domain = 9
+	b.PurgeLedger(b.now, 0, all, func(own []LedgerEntry) bool { return own[0].Name == "" })
+	b.want("a purge of the strangers", "1/0 2/0 | 1/0 2/0")
+}
+
+func TestSettlementActsOnceHoweverLate(t *testing.T) {
+	b := newBooks(t)
+	taken, issued := b.do(Ask, 60, &Extra{Reservation: 5}), b.now
+	settlement := b.chargeOf(Ask, 45, &Extra{Once: 1, Reservation: 5, Issued: issued})
+	unsettled := func(want int64) {
+		t.Helper()
+		if entries, _ := b.read(true); entries[0].Unsettled != want || entries[0].Degraded {
+			t.Errorf("got %+v, want %d unsettled and no mark", entries[0], want)
+		}
+	}
+	unsettled(60)
+	for range 3 { // the record of a call lasts a day
+		b.now += 10 * dayLength
+		b.Refund(b.now, settlement, taken.Receipt)
+		b.want("a late settlement", "15/0 | 15/0")
+		unsettled(0)
+	}
+}
+
+func TestNoCopyOpensASettledReservation(t *testing.T) {
+	for _, cold := range []bool{false, true} {
+		lost := newBooks(t)
+		taken := []Status{lost.do(Ask, 10, &Extra{Reservation: 1}), lost.do(Ask, 20, &Extra{Reservation: 2}), lost.do(Ask, 40, &Extra{Reservation: 3})}
+		settle := func(b *testBooks, id uint64) {
+			b.Refund(b.now, b.chargeOf(Ask, 1, &Extra{Once: id, Reservation: id, Issued: lost.now}), taken[id-1].Receipt)
+		}
+		old, live := lost.successor(), lost.successor()
+		if cold {
+			live.SetHeader(0, Header{Time: live.now, ColdSince: live.now, Gap: 1})
+		}
+		settle(lost, 1)
+		settle(live, 2)
+		live.now += int64(time.Minute)
+		live.Sweep(live.now, 1<<20)
+		if _, err := live.Merge(live.now, 0, Merge{From: lost.successor().Store, Base: old.Store}); err != nil {
+			t.Fatal(err)
+		}
+		if entries, _ := live.read(true); entries[0].Unsettled != 40 || entries[0].Used != 68 {
+			t.Errorf("cold %v: got %+v, want 68 used, of which 40 are unsettled", cold, entries[0])
+		}
+	}
+}
+
+func TestSettlementMayOvertakeTheHitsOfAShare(t *testing.T) {
+	b := newBooks(t)
+	b.Refund(b.now, b.chargeOf(Ask, 45, &Extra{Once: 1, OnShare: true, Issued: b.now}), 0)
+	hits := Tally{Hash: Hash{Hi: 7}, Rule: b.rule, Tally: limit.Tally{Cells: []limit.Cell{{At: b.now, Val: 60}}}}
+	if _, err := b.Heal(b.now, "a", b.now, &Chunk{Number: 1, Tallies: []Tally{hits}}); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.do(Ask, 0, nil).Remaining; got != 85 {
+		t.Errorf("%d are left, want 85", got)
+	}
+}
+
+func TestShareThatIsReachedAnewIsToldAnew(t *testing.T) {
+	b := newBooks(t)
+	told := func(after string, hits int64, want int) {
+		t.Helper()
+		b.do(Ask, hits, nil)
+		due := b.Notices(b.now, 0, 0)
+		if len(due) != want {
+			t.Errorf("after %s: got %+v, want %d notices", after, due, want)
+		}
+		for i := range due {
+			b.NoticeSent(0, &due[i], ToldAll)
+		}
+	}
+	told("80 of 100", 80, 1)
+	b.Reset(b.now, b.chargeOf(Ask, 0, nil))
+	told("a reset", 79, 0)
+	told("80 of 100 again", 1, 1)
+	b.rule = b.rule.With(Limit{Algorithm: FixedWindow, Count: 1000, Calendar: Month, Zone: time.UTC})
+	b.rule.Version++
+	told("a higher limit", 1, 0)
+	told("800 of 1000", 719, 1)
+	told("801 of 1000", 1, 0)
+}

@@ -1,0 +1,113 @@
+package record
+
+import (
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// A Reservation exists from the take of an estimate until its settlement. It has its id in A and the estimate in B. C
+// is 0 once it is closed, and otherwise has a bit, the day of its booking, and the series of that account.
+type Reservation struct {
+	record
+	id uint64
+}
+
+const (
+	// MaxReservationID is the highest id of a reservation.
+	MaxReservationID = 1<<NumberBits - 1
+	dayBits          = 20
+)
+
+// ReservationOf returns the reservation of a bucket that has an id.
+func ReservationOf(t *slots.Table, bucket rules.Hash, id uint64) Reservation {
+	id &= MaxReservationID
+	return Reservation{record{t, &kinds[reservationKind], bucket.Xor(rules.Hash{Lo: id}), 0}, id}
+}
+
+// Reservation returns the record as a reservation.
+func (a Any) Reservation() (Reservation, bool) {
+	if a.kind != &kinds[reservationKind] {
+		return Reservation{}, false
+	}
+	return Reservation{a.record, uint64(a.read().State.A)}, true
+}
+
+// IsReservation reports whether the slots of a rule are reservations.
+func IsReservation(rule *rules.Rule) bool { return kindOf(rule) == &kinds[reservationKind] }
+
+// In returns the same reservation in another table.
+func (r *Reservation) In(t *slots.Table) Reservation {
+	other := *r
+	other.table = t
+	return other
+}
+
+// An Estimate is what a reservation has taken.
+type Estimate struct {
+	Account Account
+	// Day is that of its booking, or 0 if it is not metered.
+	Day  int32
+	Hits int64
+	// At is when it was taken.
+	At int64
+}
+
+// Estimate returns what the reservation has taken, and reports whether it is open at now.
+func (r *Reservation) Estimate(now int64) (Estimate, bool) {
+	s := r.read()
+	account := Account{r.of.Xor(rules.Hash{Lo: r.id}), uint32(s.State.C >> (1 + dayBits))}
+	return Estimate{account, int32(s.State.C >> 1 % (1 << dayBits)), s.State.B, s.Last}, s.Until > now && s.State.C != 0
+}
+
+// Open records an estimate in a domain's account, and reports whether memory has room.
+func (r *Reservation) Open(domain uint64, e Estimate) bool {
+	return r.open(domain, e.At, e.At) && r.edit(func(s *slots.Slot) {
+		booked := (int64(e.Account.Series)<<dayBits|int64(e.Day))<<1 | 1
+		s.State, s.Last, s.Until = limit.State{A: int64(r.id), B: e.Hits, C: booked}, e.At, r.expiry(e.At)
+	})
+}
+
+// Close frees the record, if it exists.
+func (r *Reservation) Close() { r.edit((*slots.Slot).Discard) }
+
+// CloseAhead closes a reservation that a copy may yet bring as an open one.
+func (r *Reservation) CloseAhead(domain uint64, now int64) {
+	if room := r.open(domain, now, now); room {
+		r.edit(func(s *slots.Slot) { rewrite(s, now, limit.State{A: int64(r.id)}) })
+	}
+}
+
+// A Credit is hits that were given back to a bucket before they had arrived there. It has the time at which the latest of
+// them were taken in A, and their number in B.
+type Credit struct{ record }
+
+// CreditOf returns the credit of a bucket.
+func CreditOf(t *slots.Table, bucket rules.Hash) Credit {
+	return Credit{record{t, &kinds[creditKind], bucket, 0}}
+}
+
+// GivenOf returns how many hits another region has given back to a bucket that had lost them. They are a credit against a
+// copy that brings the same hits.
+func GivenOf(t *slots.Table, bucket rules.Hash) Credit {
+	return Credit{record{t, &kinds[givenKind], bucket, 0}}
+}
+
+// Hits returns the hits that are left at now, and when they were taken.
+func (c *Credit) Hits(now int64) (hits, taken int64) {
+	s := c.read()
+	if s.Until <= now {
+		return 0, 0
+	}
+	return s.State.B, s.State.A * milli
+}
+
+// Set replaces the credit, which is needed until a time. It does nothing if memory has no room.
+func (c *Credit) Set(domain uint64, now, needed, hits, taken int64) {
+	if room := c.open(domain, now, needed); room {
+		c.edit(func(s *slots.Slot) {
+			rewrite(s, now, limit.State{A: taken / milli, B: hits})
+			s.Until = c.expiry(needed)
+		})
+	}
+}

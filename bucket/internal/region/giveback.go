@@ -1,0 +1,144 @@
+package region
+
+import (
+	"time"
+
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// A region that has lost counts says when, in the first updates of each series. The others then hold on to the states that
+// it sent before, and send them back. It takes each as it would take a copy of unknown age: the higher count wins.
+
+const (
+	// backlogWait is how long a region waits before it sends back the backlogs of token and leaky buckets. They hold the
+	// hits of all regions, so they must come after the totals of all.
+	backlogWait = int64(2 * time.Second)
+	// backlogTime is for how long after that they are sent again with each new series.
+	backlogTime = int64(time.Minute)
+	// copyTime is for how long after a loss a copy of the partition may come.
+	copyTime = int64(time.Hour)
+)
+
+// lostAt returns when the partition lost buckets that a global rule would still count, or 0.
+func (r *regions) lostAt(p *Links, now int64) int64 {
+	since := p.table.Cold().Since
+	for _, rule := range r.rules {
+		if rules.Remembers(rule, since, now) {
+			return since
+		}
+	}
+	return 0
+}
+
+// awaitsBacklogs reports whether the partition has lost buckets so lately that a region has yet to send them back.
+func (l *link) awaitsBacklogs(p *Links, now int64) bool {
+	since := p.table.Cold().Since
+	return since != 0 && now-since < backlogTime && now-l.wholeSince < backlogWait+int64(Beat)
+}
+
+// holdOn reports whether a region's state is to be kept in place of one with so many hits, because the region has lost it.
+// The state is then sent back.
+func (p *Links) holdOn(l *link, foreign *record.Foreign, hits, now int64) bool {
+	s, rule := foreign.Read()
+	if rule == nil || !foreign.Held() && s.Last >= l.lost || p.table.Hits(&s, max(now, s.Last)) <= hits {
+		return false
+	}
+	foreign.Hold()
+	if len(l.owed) <= 2*p.table.Live() { // a longer list repeats names
+		l.owed = append(l.owed, foreign.Bucket())
+	}
+	return true
+}
+
+// oweHeld makes a link send back all states that are held for its region, and the backlogs if they are due.
+func (p *Links) oweHeld(l *link, to RegionID, now int64) {
+	l.owed, l.backlogsOwed = nil, l.backlogsAt != 0 && now < l.backlogsAt+backlogTime
+	for foreign := range record.AllForeign(p.table, uint64(to)) {
+		if foreign.Held() {
+			l.owed = append(l.owed, foreign.Bucket())
+		}
+	}
+}
+
+// oweBacklogs makes a link send back the backlogs, once they are due.
+func (p *Links) oweBacklogs(l *link, now int64) {
+	if !l.backlogsOwed || now < l.backlogsAt {
+		return
+	}
+	l.backlogsOwed = false
+	for s, rule := range p.table.All() {
+		if p.Backlog(&s, rule, max(now, s.Last)) > 0 {
+			l.owed = append(l.owed, s.Name())
+		}
+	}
+}
+
+// appendOwed writes what this region knows of a bucket that another one has lost.
+func (w *UpdateWriter) appendOwed(p *Links, name rules.Hash, to RegionID, r *regions, u *Update) {
+	foreign := record.ForeignOf(p.table, name, uint64(to))
+	s, rule := foreign.Read()
+	var local *rules.Rule
+	if foreign.Held() {
+		local = r.ruleOfForeign(name, rule, u.Partition)
+	} else if s, rule = p.table.Get(name); rule != nil && rule.Limit.Drains() {
+		local = r.rules[rule.Hash]
+	}
+	if local == nil {
+		return
+	}
+	var e slots.Entry
+	w.cells = p.table.CopyReal(&e, &s, u.Time, w.cells[:0])
+	if e.Rule != nil {
+		w.begin(sentRule{rule, local.Hash, true}, name)
+		e.Gen, e.Until = 0, 0
+		w.buf = e.Append(w.buf, w.cells, u.Time)
+	}
+}
+
+// ruleOfForeign returns the global rule of a bucket of which only another region's state is known, or nil.
+func (r *regions) ruleOfForeign(bucket rules.Hash, kept *rules.Rule, partition int) *rules.Rule {
+	for hash, rule := range r.rules {
+		if bucket.Xor(hash).Partition() == partition && record.IsForeignOf(kept, rule) {
+			return rule
+		}
+	}
+	return nil
+}
+
+// takeBack gives a bucket the hits that another region has sent back, and reports whether memory has room.
+func (p *Links) takeBack(e slots.Entry, cells []limit.Cell, now int64) bool {
+	t := p.table
+	own, has := t.Get(e.Name)
+	if t.Cold().Since == 0 || t.HoldsOther(e.Name, e.Rule.Hash) || own.Resets() > 0 {
+		return true
+	}
+	theirs, given := e.Hits(cells, now), record.GivenOf(t, e.Name)
+	if before, _ := given.Hits(now); t.AwaitsCopy() && theirs > before {
+		given.Set(e.Rule.Domain, now, min(e.Rule.Limit.Forgets(now), now+copyTime), theirs, now)
+	}
+	switch {
+	case has == nil:
+		e.Gen, e.Last, e.Until = 0, min(e.Last, now), 0
+		return t.Admit(e.Name, e.Rule, now) && t.Replace(&e, cells, now)
+	case t.LacksCopy(&own) && !has.Limit.Drains():
+		was := e.State
+		if held := e.Cells(cells); len(held) > 0 && !e.Rule.Limit.Hold(&was, held, t.Heap()) {
+			return false
+		}
+		t.Amend(e.Name, &e.Rule.Limit, &was, now)
+		return true
+	case t.LacksCopy(&own):
+		t.Amend(e.Name, &has.Limit, new(limit.State), now)
+	}
+	room := true
+	t.Change(e.Name, func(s *slots.Slot, rule *rules.Rule) bool {
+		s.Last = max(s.Last, now)
+		missed := max(theirs-t.Hits(s, s.Last), 0)
+		room = rule.Limit.Report(&s.State, &limit.Place{Heap: t.Heap()}, s.Last, missed)
+		return missed > 0
+	})
+	return room
+}
