@@ -136,6 +136,11 @@ drills: ## Faults: total stops, frozen and full disks (as root), failing compile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
+.PHONY: swarm
+swarm: build ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestSwarm -parallel=4 -timeout=0 -args -weir='$(CURDIR)/bin/weir' \
+		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)'
+
 .PHONY: drill-doctor
 drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestDoctor/$(DRILL)' -args -weir='$(CURDIR)/bin/weir' -doctor

@@ -46,6 +46,7 @@ var events = []event{
 	{"reset", calm, []string{"Limiter/Reset"}, (*swarm).reset},
 	{"denied-flood", calm, []string{"Limiter/CheckBatch"}, func(s *swarm) { s.flood(40_000, 2*s.plan.limit, "") }},
 	{"limited-flood", calm, nil, func(s *swarm) { s.flood(40_000, 1, "192.0.2.1") }},
+	{"admitted-flood", calm, []string{"Watch/PurgeLedger"}, (*swarm).admittedFlood},
 	{"late-settlements", calm, nil, (*swarm).settleLate},
 	{"region", calm, []string{"Peering/InviteRegion", "Peering/JoinRegion", "Peering/RemoveRegion"}, (*swarm).region},
 }
@@ -235,7 +236,7 @@ func (s *swarm) edit() {
 	s.plan.limit += 1000
 	s.apply()
 	s.plan.limit -= 1000
-	s.run("policy", "rollback", "llm", "--yes", "--to", fmt.Sprint(before.Version))
+	s.run("policy", "rollback", "llm", "--yes", "--to", fmt.Sprint(before.Version), "--reason", "a mistake")
 }
 
 // rename also checks that the new name finds the rows of all periods.
@@ -283,15 +284,15 @@ func (s *swarm) shadow() {
 }
 
 func (s *swarm) bypass() {
-	s.run("policy", "emergency", "bypass", "outage", "llm/"+s.plan.name, "--for", "10m")
+	s.run("policy", "emergency", "bypass", "outage", "llm/"+s.plan.name, "--for", "10m", "--reason", "an outage")
 	s.settle()
 	s.exceed()
-	s.run("policy", "emergency", "end", "outage")
+	s.run("policy", "emergency", "end", "outage", "--reason", "it is over")
 }
 
 func (s *swarm) rollout() {
 	s.plan.limit += 1000
-	s.run("policy", "rollout", "start", s.file(s.plan.String()))
+	s.run("policy", "rollout", "start", s.file(s.plan.String()), "--reason", "more for all")
 	s.run("policy", "rollout", "step", "llm")
 	s.last(2)
 	if s.random.IntN(2) == 0 {
@@ -299,7 +300,7 @@ func (s *swarm) rollout() {
 		return
 	}
 	s.plan.limit -= 1000
-	s.run("policy", "rollout", "abort", "llm")
+	s.run("policy", "rollout", "abort", "llm", "--reason", "a mistake")
 }
 
 // changeRecords raises the limit of a customer who has used it up, and gives that customer a new label.
@@ -327,6 +328,20 @@ func (s *swarm) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.resets[key]++
+}
+
+// admittedFlood fills the memory with the rows of strangers, and deletes them. Only customers that were known before have
+// a claim to exact rows meanwhile.
+func (s *swarm) admittedFlood() {
+	s.gate.Lock()
+	for customer := range buyers {
+		s.check(0, "llm", customerName(customer), 2)
+	}
+	s.check(0, "llm", "prepaid", 2)
+	s.gate.Unlock()
+	s.flood(30_000, 1, "")
+	s.last(4)
+	s.run("keys", "purge", "--domain", "llm", "--without-record", "--used-at-most", "1", "--yes")
 }
 
 // settleLate sends the settlements that were postponed, on earlier days too.

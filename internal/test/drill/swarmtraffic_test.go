@@ -101,6 +101,7 @@ func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) *we
 			b.unanswered += cost + 1
 		case v.GetAllowed():
 			b.used += cost
+		case v.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_CLOSED: // no node could ask the limit
 		default:
 			b.denied++
 		}
