@@ -88,6 +88,7 @@ var excused = map[string]string{
 	"Auth/PutPrincipal":          "credentials have no part in counting",
 	"Auth/DeletePrincipal":       "credentials have no part in counting",
 	"Auth/ListPrincipals":        "it only reads",
+	"Doctor/GetNodeReport":       "it only reads",
 }
 
 // A feature that changes state must join the swarm, or say why it need not.
