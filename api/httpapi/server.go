@@ -2,7 +2,8 @@
 // /v1/keys/reset and /v1/report, health and metrics, and every path that is added to it.
 //
 // It translates JSON to a [limiter.Batch] and back; package limiter decides. Errors are
-// problem documents, written by package problem.
+// problem documents, written by package problem. Plain requests for the routes of checks reach
+// their handlers through package fastpath, and all others through net/http.
 //
 // # Concurrency
 //
@@ -30,6 +31,7 @@ import (
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/frontend/fastpath"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
@@ -67,7 +69,7 @@ type Server struct {
 	paths   []string        // those of mux, in the order they were added
 	private map[string]bool // those of HandlePrivate
 	pages   string          // the prefix of HandlePages
-	server  *http.Server
+	server  *fastpath.Server
 
 	mu       sync.Mutex
 	shut     bool           // guarded by mu: no request may begin
@@ -83,18 +85,24 @@ const (
 	maxHeaderBytes = 64 << 10 // proxies pass on what their clients sent
 )
 
+// fastRoutes are the routes of checks. Their handlers keep the rules of package fastpath.
+var fastRoutes = []string{
+	"POST /v1/check", "GET " + decidePath, "POST /v1/check/batch", "POST /v1/settle", "POST /v1/release",
+	"POST " + decidePath, "HEAD " + decidePath,
+}
+
 // New returns a server that listens nowhere yet: add further paths with Handle, then call Serve.
 func New(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{cfg: cfg, mux: http.NewServeMux(), private: map[string]bool{}}
-	s.server = &http.Server{
+	s.server = fastpath.New(&http.Server{
 		Handler:           http.HandlerFunc(s.serve),
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ConnContext: admission.ConnContext,
 		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-	}
+	}, fastRoutes...)
 	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage)
 	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage)
 	s.route("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle}, maxSettle)

@@ -1,0 +1,181 @@
+package fastpath
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+)
+
+// maxRequest is the most bytes of a plain request, with its head and its body.
+const maxRequest = 8 << 10
+
+// A conn is a connection on the fast path. Other goroutines than its own use only raw and idle.
+type conn struct {
+	server *Server
+	raw    net.Conn
+	// idle is true between requests. Shutdown closes the connection if it is the one that resets idle.
+	idle atomic.Bool
+	// base has the values of the contexts of all requests.
+	base context.Context
+
+	// in holds the bytes that were received and not answered. It always begins at the start of its array.
+	in []byte
+	// renewed is when the deadlines were last set for an idle connection, and zero if one has been changed since.
+	renewed time.Time
+
+	head    head
+	request http.Request
+	body    body
+	answer  answer
+}
+
+// A body is that of a request, in the connection's buffer.
+type body struct{ bytes.Reader }
+
+// Close does nothing.
+func (*body) Close() error { return nil }
+
+func newConn(s *Server, raw net.Conn) *conn { return &conn{server: s, raw: raw} }
+
+// serve answers plain requests. It returns the connection for net/http, or nil if the connection is to be closed.
+func (c *conn) serve() net.Conn {
+	standard := c.server.standard
+	defer func() {
+		if cause := recover(); cause != nil {
+			standard.ErrorLog.Printf("http: panic serving %v: %v\n%s", c.raw.RemoteAddr(), cause, debug.Stack())
+		}
+	}()
+	c.base = standard.ConnContext(context.WithValue(context.Background(), http.LocalAddrContextKey, c.raw.LocalAddr()), c.raw)
+	c.in, c.head = make([]byte, 0, maxRequest), newHead(c.raw.RemoteAddr().String())
+	c.answer = answer{out: bufio.NewWriter(c.raw), header: http.Header{}, stopping: &c.server.stopping}
+
+	began := time.Now()
+	c.setReadDeadline(began.Add(standard.ReadHeaderTimeout))
+	if !c.await(1) {
+		return nil
+	}
+	for {
+		size, plain := c.receive(began)
+		if !plain {
+			rest := &handedConn{Conn: c.raw, unread: c.in}
+			rest.waited.Store(int64(time.Since(began)))
+			return rest
+		}
+		if !c.handle(size) || !c.await(lookAhead) {
+			return nil
+		}
+		if c.request.Method == http.MethodPost {
+			c.discard(lookAhead - len(bytes.TrimLeft(c.in[:lookAhead], "\r\n")))
+		}
+		began = time.Now()
+	}
+}
+
+// lookAhead is how many bytes end a connection's idle time. After a POST, line ends among them are skipped, because old
+// clients send some. Both rules are those of net/http.
+const lookAhead = 4
+
+// await waits until n bytes of the next request have arrived. It reports false if the connection or the server ends.
+func (c *conn) await(n int) bool {
+	c.idle.Store(true)
+	if c.server.stopping.Load() {
+		return false
+	}
+	for len(c.in) < n {
+		if c.read() != nil {
+			return false
+		}
+	}
+	return c.idle.CompareAndSwap(true, false)
+}
+
+// receive waits for the rest of a request whose time began to run at began. It returns the size of the request if that
+// is plain. A request that does not arrive whole and in time is not plain.
+func (c *conn) receive(began time.Time) (size int, plain bool) {
+	standard := c.server.standard
+	lines := lines{routes: c.server.routes}
+	for !lines.scan(c.in) {
+		if lines.unusual || !c.readBy(began.Add(standard.ReadHeaderTimeout)) {
+			return 0, false
+		}
+	}
+	if !c.head.parse(c.in[:lines.end]) || c.head.request.ContentLength > int64(maxRequest-lines.end) {
+		return 0, false
+	}
+	size = lines.end + int(c.head.request.ContentLength)
+	for len(c.in) < size {
+		if !c.readBy(began.Add(standard.ReadTimeout)) {
+			return 0, false
+		}
+	}
+	c.body.Reset(c.in[lines.end:size])
+	c.renewDeadlines(began)
+	return size, true
+}
+
+// handle answers the request of size bytes that was received, and reports whether the connection may carry another.
+func (c *conn) handle(size int) bool {
+	ctx := newRequestContext(c)
+	defer c.discard(size)
+	defer ctx.end()
+	r := &c.request
+	*r = *c.head.request.WithContext(ctx) // allocates nothing
+	if r.ContentLength > 0 {
+		r.Body = &c.body
+	}
+	c.answer.begin(r.Method)
+	c.server.standard.Handler.ServeHTTP(&c.answer, r)
+	return c.answer.finish() == nil
+}
+
+// deadlineSlack is by how much the timeouts of an answer and of an idle connection may be off. It saves a busy connection
+// from moving two timers for each request.
+const deadlineSlack = 100 * time.Millisecond
+
+// renewDeadlines sets the deadlines for the answer to a request that began at now, and for the idle time after it.
+func (c *conn) renewDeadlines(now time.Time) {
+	if !c.renewed.IsZero() && now.Sub(c.renewed) < deadlineSlack {
+		return
+	}
+	now = time.Now()
+	c.setReadDeadline(now.Add(c.server.standard.IdleTimeout))
+	_ = c.raw.SetWriteDeadline(now.Add(c.server.standard.WriteTimeout)) // if it is closed, the next write says so
+	c.renewed = now
+}
+
+func (c *conn) setReadDeadline(t time.Time) {
+	c.renewed = time.Time{}
+	_ = c.raw.SetReadDeadline(t) // if it is closed, the next read says so
+}
+
+// readBy reports whether more bytes have arrived by a deadline.
+func (c *conn) readBy(deadline time.Time) bool {
+	c.setReadDeadline(deadline)
+	return c.read() == nil
+}
+
+// read appends what arrives next to c.in. It returns [io.ErrShortBuffer] if there is no room.
+func (c *conn) read() error {
+	if len(c.in) == cap(c.in) {
+		return io.ErrShortBuffer
+	}
+	n, err := c.raw.Read(c.in[len(c.in):cap(c.in)])
+	c.in = c.in[:len(c.in)+n]
+	if n > 0 {
+		return nil // an error comes again with the next read
+	}
+	return err
+}
+
+// discard drops the first n bytes of c.in.
+func (c *conn) discard(n int) {
+	if n > 0 {
+		c.in = c.in[:copy(c.in, c.in[n:])]
+	}
+}

@@ -1,0 +1,90 @@
+package fastpath
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A handover is the listener from which net/http accepts the connections that leave the fast path.
+type handover struct {
+	net.Listener
+	conns chan net.Conn
+	// failed carries the errors of the listener beneath.
+	failed chan error
+	// closed is closed by Close.
+	closed  chan struct{}
+	closing sync.Once
+}
+
+// Accept returns the next connection that leaves the fast path.
+func (h *handover) Accept() (net.Conn, error) {
+	select {
+	case c := <-h.conns:
+		return c, nil
+	case err := <-h.failed:
+		return nil, err
+	case <-h.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close closes the listener beneath.
+func (h *handover) Close() error {
+	h.closing.Do(func() { close(h.closed) })
+	return h.Listener.Close()
+}
+
+// give passes a connection to net/http. It reports false if net/http has stopped.
+func (h *handover) give(c net.Conn) bool {
+	select {
+	case h.conns <- c:
+		return true
+	case <-h.closed:
+		return false
+	}
+}
+
+// A handedConn is a connection that has left the fast path.
+type handedConn struct {
+	net.Conn
+	// unread are the bytes that the fast path has received and not answered.
+	unread []byte
+	// waited is how long the fast path has waited for the first request, in nanoseconds. It is 0 once that is answered.
+	waited atomic.Int64
+}
+
+// Read returns the unread bytes first.
+func (c *handedConn) Read(p []byte) (int, error) {
+	if len(c.unread) == 0 {
+		c.unread = nil
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
+}
+
+// Write sends a part of an answer.
+func (c *handedConn) Write(p []byte) (int, error) {
+	c.waited.Store(0)
+	return c.Conn.Write(p)
+}
+
+// SetReadDeadline deducts the time on the fast path, so that a slow client gains nothing by the handover.
+func (c *handedConn) SetReadDeadline(t time.Time) error {
+	if !t.IsZero() {
+		t = t.Add(-time.Duration(c.waited.Load()))
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+// CloseWrite closes the sending half, as net/http does before it closes a connection with unread data.
+func (c *handedConn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
