@@ -230,6 +230,10 @@ bench-proxies: ## Measurements: what limits cost before a service, beside nginx 
 bench-cluster: build ## Measurements: one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
 	deploy/bench/run.sh cluster bin/weir $(OTHER)
 
+.PHONY: bench-single
+bench-single: build ## Measurements: processor time of one check a call, beside a script in Redis and nginx (needs wrk and Redis)
+	deploy/bench/run.sh single bin/weir
+
 .PHONY: bench-overload
 bench-overload: build ## Measurements: verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Measures nodes that run as processes of their own, on addresses of 127.77.0.0/24 (Linux).
+# Measures nodes that run as processes of their own, on addresses of 127.77.0.0/23 (Linux).
 #
 #   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
 #   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server
+#   run.sh single WEIR       processor time of one check a call, beside a script in Redis and nginx's limit_req
 #   run.sh security WEIR     checks/s with and without credentials and TLS
 #   run.sh watch WEIR        checks/s with watching on, three pages and five streams open, and with it off
 #
-# The first binary generates the load. ROUNDS (3) and DURATION (1s; for watch 2s) say how long.
+# The first binary generates the load. ROUNDS (3) and DURATION (1s; for watch and single 2s) say how long.
 set -euo pipefail
 policies=$(dirname "${BASH_SOURCE[0]}")/policies.yaml
 net=127.77.0
@@ -179,8 +180,11 @@ watch() {
 	done
 }
 
-if (($# < 2)) || [[ $1 != cluster && $1 != redis && $1 != security && $1 != watch ]]; then
-	echo "usage: $0 cluster|redis|security|watch WEIR..." >&2
+# shellcheck source=deploy/bench/single/single.sh
+source "$(dirname "${BASH_SOURCE[0]}")/single/single.sh"
+
+if (($# < 2)) || [[ ! $1 =~ ^(cluster|redis|single|security|watch)$ ]]; then
+	echo "usage: $0 cluster|redis|single|security|watch WEIR..." >&2
 	exit 2
 fi
 "$@"

@@ -1,0 +1,94 @@
+# shellcheck shell=bash disable=SC2154 # run.sh sets net, temp and pids
+# The part of run.sh that measures the processor time of a server for one check a call. The servers have one core and
+# the generators another. Each generator keeps 64 calls in flight, and prints how many were answered.
+# CORES (0 1) names the two cores. wrk runs for DURATION, and the other generators send CALLS (100000) calls.
+files=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+keys=20000
+calls=${CALLS:-100000}
+
+generate() { taskset -c "$generator_core" "$@"; }
+
+over_http() { generate wrk -t1 -c64 -d"${DURATION:-2s}" -s "$files/wrk.lua" "${@:2}" "http://$1" -- $keys | tail -1; }
+
+# redis-benchmark fails at the first error in an answer.
+over_resp() { generate redis-benchmark -h "$net.1" -p "$1" -c 64 -n $calls -r $keys -q "${@:2}" &>/dev/null && echo $calls; }
+
+# The message has the domain bench and one attribute or descriptor, whose key is always the same.
+over_grpc() {
+	printf '%b' "$2" >"$temp/message"
+	generate h2load -c4 -m16 -n$calls -d "$temp/message" -H 'content-type: application/grpc' -H 'te: trailers' \
+		"http://$net.1:7070/$1" | grep -oE '[0-9]+ succeeded' | cut -d' ' -f1
+}
+
+# ticks PID prints the processor time of a process.
+ticks() { awk '{ print $14 + $15 }' "/proc/$1/stat"; }
+
+# checks HOST prints how many checks a node has allowed.
+checks() {
+	curl -fsS --noproxy '*' -H "Authorization: Bearer $admin" "http://$1:7072/metrics" |
+		awk '/^weir_checks_total.*"allowed"/ { n += $2 } END { printf "%d", n }'
+}
+
+# cost NAME PID HOST GENERATOR... records the microseconds that a process spends on a call. Unless HOST is -, the node
+# there must have allowed as many checks as the generator counts.
+cost() {
+	local before=0 began answered spent
+	if [[ $3 != - ]]; then before=$(checks "$3"); fi
+	began=$(ticks "$2")
+	answered=$("${@:4}") || answered=0
+	spent=$(($(ticks "$2") - began))
+	if ((answered == 0)) || { [[ $3 != - ]] && (($(checks "$3") - before < answered)); }; then
+		echo "$1: calls have failed, or were not counted" >&2 && exit 1
+	fi
+	echo "$1|$((spent * 1000000000 / $(getconf CLK_TCK) / answered))" >>"$temp/costs"
+}
+
+single() {
+	local tool cores generator_core node guarded redis nginx='' admin key script name base cost row='%-36s %10s %22s\n'
+	for tool in taskset curl wrk redis-server redis-cli redis-benchmark; do
+		if ! command -v $tool >/dev/null; then echo "$tool is missing: install it" >&2 && exit 1; fi
+	done
+	read -r -a cores <<<"${CORES:-0 1}"
+	generator_core=${cores[1]}
+	taskset -pc "${cores[0]}" $$ >/dev/null # the servers inherit it
+
+	redis-server --bind "$net.1" --port 6379 --save '' --dir "$temp" >/dev/null &
+	redis=$! && pids+=($!)
+	if command -v nginx >/dev/null; then
+		nginx -p "$temp" -e stderr -c "$files/nginx.conf" &
+		nginx=$! && pids+=($!)
+	else
+		echo "nginx is missing, so its row is left out" >&2
+	fi
+	if ! command -v h2load >/dev/null; then echo "h2load is missing, so the rows of gRPC are left out" >&2; fi
+	start "$1" 1
+	node=${pids[-1]}
+	mkdir "$temp/guarded"
+	WEIR_AUTH=on net=127.77.1 temp=$temp/guarded start "$1" 1
+	guarded=${pids[-1]}
+	admin=$("$1" auth bootstrap --addr 127.77.1.1 2>/dev/null)
+	key=$(WEIR_KEY=$admin "$1" auth key create --addr 127.77.1.1 --name load --role limiter --domain bench 2>/dev/null)
+	script=$(redis-cli -h "$net.1" script load "$(cat "$files/gcra.lua")")
+
+	for _ in $(seq "${ROUNDS:-3}"); do
+		cost 'Redis, the script' $redis - over_resp 6379 EVALSHA "$script" 1 gcra:__rand_int__ 1000000 1000000
+		cost 'Redis, INCR' $redis - over_resp 6379 INCR count:__rand_int__
+		if [[ $nginx ]]; then cost 'nginx, limit_req' $nginx - over_http "$net.1:8080/"; fi
+		cost 'weir, /v1/check' "$node" "$net.1" over_http "$net.1:7072/v1/check"
+		cost 'weir, /v1/check with an API key' "$guarded" 127.77.1.1 over_http 127.77.1.1:7072/v1/check -H "Authorization: Bearer $key"
+		cost 'weir, /v1/decide' "$node" "$net.1" over_http "$net.1:7072/v1/decide?domain=bench&header.key=X-Key"
+		cost 'weir, Redis protocol' "$node" "$net.1" over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
+		if command -v h2load >/dev/null; then
+			cost 'weir, gRPC' "$node" "$net.1" over_grpc weir.v1.Limiter/Check '\0\0\0\0\x11\n\x05bench\x12\x08\n\x03key\x12\x01k'
+			cost 'weir, Envoy' "$node" "$net.1" over_grpc envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit \
+				'\0\0\0\0\x13\n\x05bench\x12\n\n\x08\n\x03key\x12\x01k'
+		fi
+	done
+
+	printf "$row" server 'us a check' "rate / the script's"
+	while read -r name; do
+		cost=$(awk -F'|' -v name="$name" '$1 == name { print $2 / 1000 }' "$temp/costs" | median)
+		base=${base:-$cost}
+		printf "$row" "$name" "$cost" "$(awk "BEGIN { printf \"%.2f\", $base / $cost }")"
+	done < <(awk -F'|' '!seen[$1]++ { print $1 }' "$temp/costs")
+}
