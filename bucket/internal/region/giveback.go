@@ -1,6 +1,7 @@
 package region
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
@@ -13,24 +14,28 @@ import (
 // it sent before, and send them back. It takes each as it would take a copy of unknown age: the higher count wins.
 
 const (
-	// backlogWait is how long a region waits before it sends back the backlogs of token and leaky buckets. They hold the
-	// hits of all regions, so they must come after the totals of all.
+	// backlogWait is how long a region waits before it sends the backlogs of token and leaky buckets, and between two such
+	// rounds. They hold the hits of all regions, so they must come after the totals of all.
 	backlogWait = int64(2 * time.Second)
-	// backlogTime is for how long after that they are sent again with each new series.
+	// backlogRounds is how often they are sent, since a region ignores them while it lacks a total.
+	backlogRounds = 4
+	// backlogTime is for how long after its loss a region says that it awaits them.
 	backlogTime = int64(time.Minute)
+	// noLoss is what a region says that has lost nothing. One of release v0.4.0 says 0, and cannot read what is sent back.
+	noLoss = 1
 	// copyTime is for how long after a loss a copy of the partition may come.
 	copyTime = int64(time.Hour)
 )
 
-// lostAt returns when the partition lost buckets that a global rule would still count, or 0.
+// lostAt returns when the partition lost buckets that a global rule would still count, or noLoss.
 func (r *regions) lostAt(p *Links, now int64) int64 {
 	since := p.table.Cold().Since
 	for _, rule := range r.rules {
 		if rules.Remembers(rule, since, now) {
-			return since
+			return max(since, noLoss)
 		}
 	}
-	return 0
+	return noLoss
 }
 
 // awaitsBacklogs reports whether the partition has lost buckets so lately that a region has yet to send them back.
@@ -53,9 +58,9 @@ func (p *Links) holdOn(l *link, foreign *record.Foreign, hits, now int64) bool {
 	return true
 }
 
-// oweHeld makes a link send back all states that are held for its region, and the backlogs if they are due.
-func (p *Links) oweHeld(l *link, to RegionID, now int64) {
-	l.owed, l.backlogsOwed = nil, l.backlogsAt != 0 && now < l.backlogsAt+backlogTime
+// oweHeld makes a link send back all states that are held for its region.
+func (p *Links) oweHeld(l *link, to RegionID) {
+	l.owed = nil
 	for foreign := range record.AllForeign(p.table, uint64(to)) {
 		if foreign.Held() {
 			l.owed = append(l.owed, foreign.Bucket())
@@ -63,12 +68,25 @@ func (p *Links) oweHeld(l *link, to RegionID, now int64) {
 	}
 }
 
-// oweBacklogs makes a link send back the backlogs, once they are due.
+// anotherHasLost reports whether another region has lost counts.
+func (p *Links) anotherHasLost() bool {
+	return slices.ContainsFunc(p.each, func(l link) bool { return l.lost != 0 })
+}
+
+// planBacklogs has the backlogs sent to all regions if one has lost counts. Its totals lack those hits for good, so a third
+// region that has missed them gets them in no other way.
+func (p *Links) planBacklogs(now int64) {
+	for i := 0; i < len(p.each) && p.anotherHasLost(); i++ {
+		p.each[i].backlogsAt, p.each[i].backlogRounds = now+backlogWait, backlogRounds
+	}
+}
+
+// oweBacklogs makes a link send the backlogs, once they are due.
 func (p *Links) oweBacklogs(l *link, now int64) {
-	if !l.backlogsOwed || now < l.backlogsAt {
+	if l.backlogRounds == 0 || now < l.backlogsAt {
 		return
 	}
-	l.backlogsOwed = false
+	l.backlogsAt, l.backlogRounds = now+backlogWait, l.backlogRounds-1
 	for s, rule := range p.table.All() {
 		if p.Backlog(&s, rule, max(now, s.Last)) > 0 {
 			l.owed = append(l.owed, s.Name())
@@ -108,11 +126,21 @@ func (r *regions) ruleOfForeign(bucket rules.Hash, kept *rules.Rule, partition i
 	return nil
 }
 
+// hasAllTotals reports whether the hits of all other regions have come. A backlog has those too, so they would count twice
+// if they came after it.
+func (p *Links) hasAllTotals(now int64) bool {
+	return !slices.ContainsFunc(p.each, func(l link) bool { return !l.whole || now-l.current > backlogWait })
+}
+
 // takeBack gives a bucket the hits that another region has sent back, and reports whether memory has room.
 func (p *Links) takeBack(e slots.Entry, cells []limit.Cell, now int64) bool {
 	t := p.table
 	own, has := t.Get(e.Name)
-	if t.Cold().Since == 0 || t.HoldsOther(e.Name, e.Rule.Hash) || own.Resets() > 0 {
+	wanted := t.Cold().Since != 0
+	if e.Rule.Limit.Drains() {
+		wanted = (wanted || p.anotherHasLost()) && p.hasAllTotals(now)
+	}
+	if !wanted || t.HoldsOther(e.Name, e.Rule.Hash) || own.Resets() > 0 {
 		return true
 	}
 	theirs, given := e.Hits(cells, now), record.GivenOf(t, e.Name)

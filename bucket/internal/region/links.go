@@ -115,11 +115,13 @@ type link struct {
 
 	// lost is when the region has lost counts, by the series that it sends, or 0.
 	lost int64
+	// takesBack is set if the sender of that series can read what is sent back.
+	takesBack bool
 	// owed has the buckets that are to be sent back to the region.
 	owed []rules.Hash
-	// backlogsAt is from when on the backlogs are sent back, or 0. backlogsOwed is set until they are in owed.
-	backlogsAt   int64
-	backlogsOwed bool
+	// backlogsAt is when the backlogs are sent next, and backlogRounds is how often they are still to be sent.
+	backlogsAt    int64
+	backlogRounds int
 }
 
 // link returns the link to one of some regions. It returns nil if the partition does not serve, or if the region is

@@ -117,7 +117,10 @@ func (x *Exchange) takeUpdate(r *regions, now int64, from RegionID, u *Update) b
 	}
 	if u.Number == 0 && u.Series != l.series {
 		l.series, l.next, l.whole, l.lacking = u.Series, 0, false, 0
-		l.lost = min(limit.Clamp(u.Lost), now)
+		l.lost, l.takesBack = min(limit.Clamp(u.Lost), now), u.Lost != 0
+		if u.Lost == noLoss {
+			l.lost = 0
+		}
 	}
 	if u.Series != l.series || u.Number != l.next || l.lacking != 0 && now-l.lacking > lackingRetry {
 		return false
@@ -133,9 +136,7 @@ func (x *Exchange) takeUpdate(r *regions, now int64, from RegionID, u *Update) b
 	if !l.whole {
 		p.dropOmitted(l, from, u, now)
 		l.whole, l.wholeSince = true, now
-		if l.lost != 0 {
-			l.backlogsAt, l.backlogsOwed = now+backlogWait, true
-		}
+		p.planBacklogs(now)
 	}
 	if l.lacking == 0 {
 		l.current = min(u.Time, now)

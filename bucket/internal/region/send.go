@@ -34,7 +34,7 @@ type Update struct {
 	Flags     UpdateFlags
 	// Time is when the states were read.
 	Time int64
-	// Lost is when the sender has lost counts that may still count, or 0. Only the first pass of a series says it.
+	// Lost is when the sender has lost counts that may still count, or 1. Only the first pass of a series says it.
 	Lost int64
 	// States has for each bucket the place of its limit plus one, its name, and an entry or a total. A bucket without
 	// hits has only a 0 and its name.
@@ -70,7 +70,7 @@ func (x *Exchange) Send(now int64, partition int, to RegionID, on bool) bool {
 	if !on {
 		return true
 	}
-	p.oweHeld(l, to, p.table.Time(limit.Clamp(now)))
+	p.oweHeld(l, to)
 	for s, rule := range p.table.All() {
 		if rule.Global || r.rules[rule.Hash] != nil {
 			l.unsent = append(l.unsent, s.Name())
@@ -149,6 +149,9 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	}
 	l.unsent = l.unsent[:left]
 	p.oweBacklogs(l, u.Time)
+	if !l.takesBack {
+		l.owed = nil
+	}
 	for ; len(l.owed) > 0 && len(w.buf) < updateBytes; l.owed = l.owed[1:] {
 		w.appendOwed(p, l.owed[0], to, r, u)
 	}

@@ -320,7 +320,7 @@ type RegionUpdate struct {
 	TimeNanos int64 `protobuf:"fixed64,5,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
 	// Written and read by package bucket.
 	States []byte `protobuf:"bytes,6,opt,name=states,proto3" json:"states,omitempty"`
-	// When the sender has lost counts that may still count, in nanoseconds since the Unix epoch; 0 = it has not. The
+	// When the sender has lost counts that may still count, in nanoseconds since the Unix epoch; 1 = it has not. The
 	// receiver then sends back the states that it has from before.
 	LostNanos     int64 `protobuf:"varint,7,opt,name=lost_nanos,json=lostNanos,proto3" json:"lost_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
