@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/rowname"
 )
 
 // named gives the key of the books a name, which makes it a known key.
@@ -95,6 +96,49 @@ func TestNoCopyOpensASettledReservation(t *testing.T) {
 		if entries, _ := live.read(true); entries[0].Unsettled != 40 || entries[0].Used != 68 {
 			t.Errorf("cold %v: got %+v, want 68 used, of which 40 are unsettled", cold, entries[0])
 		}
+	}
+}
+
+func TestReplicaPassesADeletionOnToItsCopy(t *testing.T) {
+	stores := []*testBooks{newBooks(t), newBooks(t), newBooks(t)} // an owner, its replica, and the replica's copy
+	for i, b := range stores[1:] {
+		b.SetState(0, Shadow)
+		stores[i].Capture(0, LocalCopy, true)
+	}
+	b := stores[0]
+	passOn := func() {
+		for i, to := range stores[1:] {
+			changes, _ := stores[i].Changes(b.now, 0, LocalCopy, nil, 1<<20)
+			if err := to.Import(0, changes); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	taken := b.do(Ask, 60, &Extra{Reservation: 5})
+	passOn()
+	b.Refund(b.now, b.chargeOf(Ask, 45, &Extra{Once: 1, Reservation: 5, Issued: b.now}), taken.Receipt)
+	passOn()
+	stores[2].SetState(0, Serving)
+	if entries, _ := stores[2].read(true); entries[0].Used != 15 || entries[0].Unsettled != 0 {
+		t.Errorf("the copy has %+v, want 15 used and none unsettled", entries[0])
+	}
+}
+
+func TestHitsBeforeACopyGetItsName(t *testing.T) {
+	head := rowname.Head{Policy: "plan", Limit: "tokens"}
+	old, b := newBooks(t), newBooks(t)
+	old.rule.Series, b.rule.Series = head.Series(), head.Series()
+	old.do(Ask, 30, nil)
+	old.do(Report, 0, &Extra{Name: string(head.Append(nil))})
+	b.now += int64(time.Minute)
+	b.SetHeader(0, Header{Time: b.now, ColdSince: b.now})
+	b.do(Report, 5, nil)
+	if _, err := b.Replay(b.now, 0, old.Store); err != nil {
+		t.Fatal(err)
+	}
+	entries, _ := b.read(true)
+	if len(entries) == 0 || slices.ContainsFunc(entries, func(e LedgerEntry) bool { return e.Name == "" }) {
+		t.Errorf("got %+v, want a name in each entry", entries)
 	}
 }
 

@@ -69,7 +69,7 @@ func (s *Store) Rename(now int64, number int, change func(domain uint64, name st
 	return changed, ok
 }
 
-// PurgeLedger deletes the counters and the names of the buckets whose entries a query finds and selects accepts. selects is
+// PurgeLedger deletes all records of the buckets whose entries a query finds and selects accepts. selects is
 // given the entries of one bucket at a time, while the partition is locked. It reports false if the partition does not serve.
 func (s *Store) PurgeLedger(now int64, number int, q LedgerQuery, selects func([]LedgerEntry) bool) bool {
 	return s.ifServing(now, number, func(p *partition, now int64) { p.books.Purge(now, q, selects) })

@@ -132,7 +132,8 @@ func (p *Plane) Finish(ctx context.Context) {
 // logUnfinished tells operators of the buckets and rows that Finish has waited for in vain.
 func (p *Plane) logUnfinished(unsent, expected int) {
 	if unsent > 0 {
-		p.log.Warn("no owner has counted the hits that were admitted on this node's share: they are lost unless it starts again with its local copy", "buckets", unsent)
+		p.log.Warn("no owner has counted the hits that were admitted on this node's share: "+
+			"they are lost unless it starts again with its local copy", "buckets", unsent)
 	}
 	if expected > 0 {
 		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)

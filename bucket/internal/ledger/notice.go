@@ -106,9 +106,8 @@ func (b *Books) Notices(now int64, age time.Duration) (due []Notice) {
 		if b.tenure == 0 || now-max(at, b.tenure) < int64(age) || b.doubts(at, now) {
 			continue
 		}
-		name := record.NameOf(b.table, n.Account())
 		due = append(due, Notice{
-			Bucket: n.Bucket(), Name: name.Text(), Domain: n.Domain(), Percent: n.Percent(),
+			Bucket: n.Bucket(), Name: b.nameOf(n.Account()), Domain: n.Domain(), Percent: n.Percent(),
 			Used: used, Limit: of, Told: n.Receivers(), At: at, Ends: n.Ends(),
 		})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/internal/base/rowname"
 )
 
 // A LedgerQuery selects entries of the ledger.
@@ -86,8 +87,7 @@ func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQu
 	if c.Monthly() != q.Monthly || first > q.To || last < q.From || c.Domain() != q.Domain {
 		return parts
 	}
-	stored := record.NameOf(b.table, c.Account())
-	name := stored.Text()
+	name := b.nameOf(c.Account())
 	if !q.Match(name) {
 		return parts
 	}
@@ -106,6 +106,19 @@ func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQu
 		}
 	}
 	return parts
+}
+
+// nameOf returns the name of an account, or "". One that began while a copy was awaited is never named if the copy has
+// brought a first account of its series.
+func (b *Books) nameOf(a record.Account) string {
+	own, first := record.NameOf(b.table, a), record.NameOf(b.table, record.Account{Bucket: a.Bucket})
+	if name := own.Text(); name != "" || a.Series == 0 {
+		return name
+	}
+	if head, _ := rowname.CutHead(first.Text()); head.Series() == a.Series {
+		return first.Text()
+	}
+	return ""
 }
 
 // Join sorts what Read has returned by bucket and period, and makes one entry of each name. It uses the memory of parts.
@@ -129,7 +142,7 @@ func compare(a, b *LedgerEntry) int {
 	return cmp.Or(a.Bucket.Compare(b.Bucket), cmp.Compare(a.Period, b.Period), cmp.Compare(a.series, b.series))
 }
 
-// Purge deletes the counters and the names of the buckets whose entries a query finds and selects accepts.
+// Purge deletes the counters, names and reservations of the buckets whose entries a query finds and selects accepts.
 func (b *Books) Purge(now int64, q LedgerQuery, selects func([]LedgerEntry) bool) {
 	parts, _ := b.Read(now, q)
 	purged := map[rules.Hash]bool{}
@@ -142,7 +155,8 @@ func (b *Books) Purge(now int64, q LedgerQuery, selects func([]LedgerEntry) bool
 		entries = entries[n:]
 	}
 	for r := range record.All(b.table, now) {
-		if r.OfAccount() && purged[r.Bucket()] {
+		e, open := openEstimate(r, now)
+		if r.OfAccount() && purged[r.Bucket()] || open && purged[e.Account.Bucket] {
 			r.Delete()
 		}
 	}

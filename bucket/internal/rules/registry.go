@@ -68,7 +68,8 @@ type ruleKey struct {
 }
 
 func (r *Rule) key() ruleKey {
-	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode, cold: r.ColdStart, carry: r.Carry, afresh: r.AfreshSince}
+	k := ruleKey{limit: r.Limit, zone: r.Limit.ZoneName(), hash: r.Hash, version: r.Version, failMode: r.FailMode}
+	k.cold, k.carry, k.afresh = r.ColdStart, r.Carry, r.AfreshSince
 	k.limit.Zone, k.warmSince, k.assumed, k.yields = nil, r.WarmSince, r.assumed, r.Yields
 	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
 	k.meter, k.series, k.global = r.Meter, r.Series, r.Global

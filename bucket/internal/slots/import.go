@@ -139,6 +139,14 @@ func (t *Table) replace(e *Entry, cells []limit.Cell, at int64) (i int, room boo
 	switch {
 	case e.Rule == nil && fresh:
 		return -1, true
+	case e.Rule == nil && t.capture.on != 0 && t.slots[i].Until > at: // this store's own copies must hear of it
+		t.change(i, func(s *Slot, had *rules.Rule) bool {
+			had.Limit.Clear(&s.State, &t.heap.Arena)
+			s.State, s.Gen = limit.State{}, 0
+			s.Discard()
+			return true
+		})
+		return -1, true
 	case e.Rule == nil:
 		t.remove(i)
 		return -1, true

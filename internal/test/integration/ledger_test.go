@@ -133,7 +133,13 @@ func TestFindingAndPurgingCustomers(t *testing.T) {
 	finds("user=bob", "bob:2hits")
 	site.visit("/v1/ledger?domain=shop&key=bob", "", http.StatusBadRequest, "client=VALUE or user=VALUE")
 
-	purge := &weirv1.PurgeLedgerRequest{Domain: "shop", Policy: "plan", WithoutRecord: true}
+	c.Apply(c.Nodes[0], strings.Replace(fmt.Sprintf(accounts, "tokens"), "name: plan", "name: renamed, id: plan", 1))
+	allowedOf(t, c.Nodes[0].Limiter, 1, func(int) *weirv1.CheckRequest { return apitest.Request("shop", "client", "acme", "tokens", "50") })
+	purge := &weirv1.PurgeLedgerRequest{Domain: "shop", Policy: "plan", Key: "acme", UsedAtMost: new(int64(20))}
+	if r, err := watch.PurgeLedger(ctx, purge); err != nil || r.GetKeys() != 0 {
+		t.Errorf("a key that has used more under a later name: got %v, %v", r, err)
+	}
+	purge = &weirv1.PurgeLedgerRequest{Domain: "shop", Policy: "plan", WithoutRecord: true}
 	for _, step := range []struct {
 		dry  bool
 		keys uint64

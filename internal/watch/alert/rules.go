@@ -348,7 +348,7 @@ var rules = []rule{
 		description: "The receiver gets no notifications. The command `weir alerts` shows its answer.",
 		remedy: remedy{
 			atOnce: true, detail: receiverDetail,
-			effect: "The receiver hears of no alert and no quota.",
+			effect: "The receiver misses alerts or notices of quotas.",
 			next:   "Correct it in the file of notify, and send SIGHUP. `weir alerts` shows what waits.",
 		},
 	},

@@ -106,6 +106,9 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 	return page, err
 }
 
+// noKey asks for no rows, so that one page has the losses of all partitions.
+const noKey = "= ="
+
 // Lossy reports whether the ledger of any metered domain may lack hits of a period.
 func (l *Ledger) Lossy(ctx context.Context, period string) (bool, error) {
 	asked := map[string]bool{}
@@ -114,8 +117,7 @@ func (l *Ledger) Lossy(ctx context.Context, period string) (bool, error) {
 			continue
 		}
 		asked[p.Domain] = true
-		// No row has this key, so the first page covers all partitions.
-		page, err := l.Get(ctx, &weirv1.GetLedgerRequest{Domain: p.Domain, Period: period, Key: "= ="})
+		page, err := l.Get(ctx, &weirv1.GetLedgerRequest{Domain: p.Domain, Period: period, Key: noKey})
 		if err != nil || page.GetLossy() {
 			return page.GetLossy(), err
 		}
@@ -251,8 +253,9 @@ func (l *Ledger) readPartition(q *query, partition int) (entries []bucket.Ledger
 	withUnnamed := q.LedgerQuery
 	withUnnamed.Match = func(name string) bool { return name == "" || q.Match(name) }
 	entries, losses, ok = l.cfg.Buckets.Ledger(l.cfg.Clock.Now(), partition, withUnnamed)
+	narrowed := q.customer != nil && q.customer.text != noKey || q.policy != ""
 	for _, e := range entries {
-		if e.Name == "" && (q.customer != nil || q.policy != "") {
+		if e.Name == "" && narrowed {
 			losses = append(losses, bucket.Loss{Day: bucket.DayOf(q.start(e.Period, time.UTC)), Strangers: true})
 		}
 	}

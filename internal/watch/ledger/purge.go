@@ -52,21 +52,29 @@ func (l *Ledger) purgeOwn(ctx context.Context, in *weirv1.PurgeLedgerRequest) (*
 	}
 	q.customer.findLabelled()
 	out := new(weirv1.PurgeLedgerResponse)
+	// The bounds apply to all that is deleted of a key, also under other names and units than those that were asked for.
+	all := *q
+	all.policy, all.customer, all.Match = "", nil, func(string) bool { return true }
+	mayHaveRecord := func(row *weirv1.LedgerRow) bool {
+		return len(row.GetKey()) == 0 || q.clients.find(row.GetKey()[q.clients.attribute]) != nil
+	}
 	selects := func(entries []bucket.LedgerEntry) bool {
-		rows, used := q.rowsOf(entries, nil), int64(0)
+		if len(q.rowsOf(entries, nil)) == 0 {
+			return false
+		}
+		rows, used := all.rowsOf(entries, nil), int64(0)
 		for _, row := range rows {
 			used += row.GetUsed()
 		}
-		hasRecord := func(row *weirv1.LedgerRow) bool { return q.clients.find(row.GetKey()[q.clients.attribute]) != nil }
-		spared := in.UsedAtMost != nil && used > in.GetUsedAtMost() || in.GetWithoutRecord() && slices.ContainsFunc(rows, hasRecord)
-		if len(rows) == 0 || spared {
+		usedMore := in.UsedAtMost != nil && used > in.GetUsedAtMost()
+		if usedMore || in.GetWithoutRecord() && slices.ContainsFunc(rows, mayHaveRecord) {
 			return false
 		}
 		out.Keys, out.Used = out.GetKeys()+1, out.GetUsed()+used
 		return !in.GetDryRun()
 	}
 	for p := range bucket.Partitions {
-		serves := l.cfg.Buckets.PurgeLedger(l.cfg.Clock.Now(), p, q.LedgerQuery, selects)
+		serves := l.cfg.Buckets.PurgeLedger(l.cfg.Clock.Now(), p, all.LedgerQuery, selects)
 		if !serves && l.cfg.Owner(p) == l.cfg.NodeID {
 			return nil, fmt.Errorf("partition %d is moving", p)
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 // rowsOf returns the rows that a query wants of the entries of one bucket, which are in the order of their periods. The
-// entries of one period and unit make one row, which has the name of the last. So a renamed policy has one row, and figures
-// of different units are never added.
+// entries of one period and unit make one row, so a renamed policy has one, under its present name. Figures of different
+// units are never added. If an entry has no name, all rows of its period say so, since any of them may lack its hits.
 func (q *query) rowsOf(entries []bucket.LedgerEntry, losses []bucket.Loss) (rows []*weirv1.LedgerRow) {
 	var wanted []bool // of each row
 	for i := range entries {
@@ -22,12 +22,18 @@ func (q *query) rowsOf(entries []bucket.LedgerEntry, losses []bucket.Loss) (rows
 		row := q.row(e, &n, losses)
 		p := q.policies.of(&n)
 		ofPolicy := q.policy == "" || n.Policy == q.policy || p != nil && p.Name == q.policy
+		if slices.ContainsFunc(entries, func(o bucket.LedgerEntry) bool { return o.Name == "" && o.Period == e.Period }) {
+			mark(row, Unnamed)
+		}
 		at := slices.IndexFunc(rows, func(r *weirv1.LedgerRow) bool {
 			return r.GetPeriod() == row.GetPeriod() && r.GetUnit() == row.GetUnit()
 		})
 		if at < 0 {
 			rows, wanted = append(rows, row), append(wanted, ofPolicy)
 			continue
+		}
+		if p != nil && rows[at].GetPolicy() == p.Name {
+			row, rows[at] = rows[at], row
 		}
 		addRow(row, rows[at])
 		rows[at], wanted[at] = row, wanted[at] || ofPolicy
@@ -58,7 +64,6 @@ func (q *query) row(e *bucket.LedgerEntry, n *name, losses []bucket.Loss) *weirv
 	}
 	if e.Name == "" {
 		row.Unit = ""
-		mark(row, Unnamed)
 	}
 	zone := q.zone(n.Zone)
 	if e.Lost || slices.ContainsFunc(losses, func(l bucket.Loss) bool { return q.lacks(l, e.Period, zone) }) {

@@ -58,7 +58,7 @@ func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []n
 // markWarnings say what to do about the rows that have a mark.
 var markWarnings = [][2]string{
 	{ledger.Pending, "a member is out of reach, or has hits that their owners lack: read the rows marked pending again later"},
-	{ledger.Unnamed, "the key of a row marked unnamed is not known: it gets its name when it is used again"},
+	{ledger.Unnamed, "some hits of a key marked unnamed are in a row without a name: it has the same id in the JSON and the CSV"},
 	{ledger.Partial, "the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy"},
 	{ledger.Regional, "a row marked regional is this region's part of a global policy: --all-regions adds up all parts"},
 }
