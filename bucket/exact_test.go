@@ -124,7 +124,7 @@ func TestReplicaPassesADeletionOnToItsCopy(t *testing.T) {
 	}
 }
 
-func TestHitsBeforeACopyGetItsName(t *testing.T) {
+func TestBookingsBeforeACopyGetItsName(t *testing.T) {
 	head := rowname.Head{Policy: "plan", Limit: "tokens"}
 	old, b := newBooks(t), newBooks(t)
 	old.rule.Series, b.rule.Series = head.Series(), head.Series()
@@ -132,10 +132,12 @@ func TestHitsBeforeACopyGetItsName(t *testing.T) {
 	old.do(Report, 0, &Extra{Name: string(head.Append(nil))})
 	b.now += int64(time.Minute)
 	b.SetHeader(0, Header{Time: b.now, ColdSince: b.now})
+	b.do(Ask, 101, nil)
 	b.do(Report, 5, nil)
 	if _, err := b.Replay(b.now, 0, old.Store); err != nil {
 		t.Fatal(err)
 	}
+	b.want("the copy", "30/0 5/1 | 30/0 5/1")
 	entries, _ := b.read(true)
 	if len(entries) == 0 || slices.ContainsFunc(entries, func(e LedgerEntry) bool { return e.Name == "" }) {
 		t.Errorf("got %+v, want a name in each entry", entries)

@@ -55,13 +55,13 @@ func (b *Books) accountOf(now int64, k *Booking) record.Account {
 }
 
 // admit reports whether an account may get counters of a measure. A stranger gets none for a denial, and competes with
-// other new keys for the memory of its hits.
+// other new keys for the memory of its hits. While a copy may come, it may be a known key, so its denials compete too.
 func (b *Books) admit(now int64, k *Booking, a record.Account, m record.Measure) bool {
 	used := record.CounterOf(b.table, a, record.Used, record.MonthOf(k.Day))
 	switch {
 	case b.Knows(k.Bucket, k.Rule, now) || used.Holds(now):
 		return true
-	case m != record.Used:
+	case m != record.Used && !b.copyMayCome(now):
 		return false
 	}
 	room := b.table.Has(k.Bucket) || b.table.Admit(k.Bucket, k.Rule, now)

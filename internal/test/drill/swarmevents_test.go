@@ -309,6 +309,7 @@ func (s *swarm) changeRecords() {
 	s.adjust("llm", key, tightLimit)
 	s.finishCalls()
 	limit := 20*tightLimit + s.random.IntN(1000)
+	s.book(s.monthly(key), func(b *booking) { limit = max(limit, 2*b.used) }) // it may have been raised before
 	s.putClient(key, limit, "--label=account="+label)
 	s.settle()
 	labelled := export{rows: map[account]row{}, lossy: map[string]bool{}}

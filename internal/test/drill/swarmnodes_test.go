@@ -210,7 +210,10 @@ func (s *swarm) settle() {
 func (s *swarm) play(e *event) {
 	s.t.Logf("%s: %s", s.today(), e.name)
 	s.touch(s.today(), e.damage)
-	time.Sleep(time.Second) // for traffic before the event, and so that the owners record that they live on this day
+	time.Sleep(time.Second) // for traffic before the event
+	if e.damage == lossy {
+		time.Sleep(3 * time.Second) // a loss reaches back to the last sign of life in a copy, which must be of this day
+	}
 	e.run(s)
 	s.settle()
 	time.Sleep(time.Second / 2) // for traffic after it
