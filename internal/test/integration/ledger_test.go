@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -120,7 +121,7 @@ func TestFindingAndPurgingCustomers(t *testing.T) {
 				rows = append(rows, fmt.Sprint(r.GetKey()["client"], r.GetKey()["user"], ":", r.GetUsed(), r.GetUnit(), r.GetMark()))
 			}
 			if slices.Sort(rows); err != nil || strings.Join(rows, " ") != want {
-				return fmt.Errorf("got %q, %v; want %s", rows, err, want)
+				return errors.Join(err, fmt.Errorf("got %q, want %s", rows, want))
 			}
 			return nil
 		})
