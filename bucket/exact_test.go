@@ -144,6 +144,21 @@ func TestBookingsBeforeACopyGetItsName(t *testing.T) {
 	}
 }
 
+func TestLossEndsWhenTheNextOwnerBegins(t *testing.T) {
+	old := newBooks(t)
+	old.do(Ask, 1, nil)
+	b := old.successor()
+	b.SetHeader(0, Header{Time: b.now, ColdSince: b.now}) // it waits an hour for a copy that closes the tenure
+	for range 2 {
+		b.TendLedger(b.now, true)
+		b.now += dayLength
+		_, losses := b.read(true)
+		if len(losses) < 2 || slices.ContainsFunc(losses, func(l Loss) bool { return l.To > old.now+int64(time.Hour) }) {
+			t.Errorf("got %+v, want losses that end soon after %d", losses, old.now)
+		}
+	}
+}
+
 func TestSettlementMayOvertakeTheHitsOfAShare(t *testing.T) {
 	b := newBooks(t)
 	b.Refund(b.now, b.chargeOf(Ask, 45, &Extra{Once: 1, OnShare: true, Issued: b.now}), 0)

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
@@ -74,13 +75,14 @@ func (b *Books) Tend(now int64) {
 		return
 	}
 	var open []record.Tenure
-	from := now
+	from, to := now, int64(0)
 	for r := range record.All(b.table, now) {
 		if tenure, ok := b.openTenure(r); ok {
-			open, from = append(open, tenure), min(from, tenure.LastBeat()-lossMargin)
+			loss := b.lossAfter(&tenure, now)
+			open, from, to = append(open, tenure), min(from, loss.From), max(to, loss.To)
 		}
 	}
-	b.examined = len(open) == 0 || b.recordLoss(from, now)
+	b.examined = len(open) == 0 || b.recordLoss(from, to)
 	if b.examined {
 		for _, tenure := range open {
 			tenure.Close()
@@ -105,10 +107,10 @@ func (b *Books) Suspect(since, now int64) {
 	}
 }
 
-// recordLoss reports whether memory has room for a loss that ends now.
-func (b *Books) recordLoss(from, now int64) bool {
-	loss := record.LossOf(b.table, now)
-	room := loss.Extend(from, now)
+// recordLoss reports whether memory has room for a loss between two times.
+func (b *Books) recordLoss(from, to int64) bool {
+	loss := record.LossOf(b.table, to)
+	room := loss.Extend(from, to)
 	b.unrecorded = b.unrecorded || !room
 	return room
 }
@@ -148,6 +150,12 @@ func (b *Books) openTenure(r record.Any) (record.Tenure, bool) {
 	return tenure, ok && !tenure.Closed() && tenure.Began() != b.tenure
 }
 
+// lossAfter returns what may be missing of another owner's open tenure: the time from its last beat until this owner began.
+func (b *Books) lossAfter(open *record.Tenure, now int64) Loss {
+	to := max(cmp.Or(b.tenure, now)+lossMargin, open.LastBeat()+tenureBeat)
+	return Loss{From: open.LastBeat() - lossMargin, To: min(to, now)}
+}
+
 // lossOf returns the loss of a domain that a record stands for: a recorded one, or the open tenure of another owner.
 func (b *Books) lossOf(r record.Any, domain uint64, now int64) (Loss, bool) {
 	if loss, ok := r.Loss(); ok {
@@ -156,7 +164,7 @@ func (b *Books) lossOf(r record.Any, domain uint64, now int64) (Loss, bool) {
 		return Loss{from, to + lossMargin, day, ofStrangers}, day == 0 || of == domain
 	}
 	if tenure, ok := b.openTenure(r); ok {
-		return Loss{From: tenure.LastBeat() - lossMargin, To: now}, true
+		return b.lossAfter(&tenure, now), true
 	}
 	return Loss{}, false
 }

@@ -35,7 +35,7 @@ func (t *Tenure) Beat(now, interval int64) bool {
 		return false
 	}
 	if now-t.LastBeat() >= interval {
-		t.edit(func(s *slots.Slot) { rewrite(s, now, limit.State{B: now / milli}) })
+		t.edit(func(s *slots.Slot) { rewrite(s, now, limit.State{B: max(s.State.B, now/milli)}) })
 	}
 	return true
 }
