@@ -163,7 +163,9 @@ func killANode(t *testing.T) {
 	s.skip(leader, time.Minute)
 	nodetest.Eventually(t, "the webhook hears", func() error { return s.hears(summary, "firing "+summary) })
 	for _, n := range s.Running() {
-		s.until(n, "all know that it was told", func(r *weirv1.ListAlertsResponse) bool { return r.GetReceivers()[0].GetWaiting() == 0 })
+		s.until(n, "all know that it was told", func(r *weirv1.ListAlertsResponse) bool {
+			return len(r.GetReceivers()) == 1 && r.GetReceivers()[0].GetWaiting() == 0 // it has none until the judge hands them on
+		})
 	}
 	s.page(leader, "/v1/alerts", `{"name":"WeirNodeDown","severity":"critical","state":"firing","labels":{"instance":"`+victim.ID())
 	s.page(leader, "/ui/alerts", `data-test="alert-row"`, summary, "runbooks.md#weirnodedown", `data-test="receiver-row"`, "</html>")
