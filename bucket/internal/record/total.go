@@ -1,6 +1,8 @@
 package record
 
 import (
+	"cmp"
+
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
@@ -88,8 +90,8 @@ func mergeOwn(r *record, other *slots.Slot, base *limit.State) {
 	}
 }
 
-// A Seen is what this region has received of another one's total. It has the hits in B, and in C those of them that had
-// drained when they arrived.
+// A Seen is what this region has received of another one's total. It has the hits that were charged for it in B, and
+// in C those of them that had drained when they arrived. After a merge, A has the total without what B counts twice.
 type Seen struct{ record }
 
 // SeenOf returns the record of a region's total, which began at a time.
@@ -107,20 +109,34 @@ func (s *Seen) Previous() (hits, drained int64, known bool) {
 	return counted(sl.State.B), sl.Until - s.kind.outlasts, sl.Until != 0
 }
 
-// Received returns when the total was last received.
-func (s *Seen) Received() int64 { return s.read().Last }
+// Known returns the hits of the total as this region last heard of it, from its sender or from a copy.
+func (s *Seen) Known() int64 {
+	sl := s.read()
+	return knownTotal(&sl.State)
+}
+
+func knownTotal(s *limit.State) int64 { return counted(cmp.Or(s.A, s.B)) }
 
 // Update records a total that was received. uncharged is how many of its new hits had drained already.
 func (s *Seen) Update(t Total, uncharged, now int64) {
 	s.edit(func(sl *slots.Slot) {
 		count(&sl.State.C, uncharged)
 		count(&sl.State.B, t.Hits-counted(sl.State.B))
+		sl.State.A = 0
 		sl.Last, sl.Until = max(sl.Last, now), limit.Clamp(t.Drained)+s.kind.outlasts
 	})
 }
 
 func mergeSeen(r *record, other *slots.Slot, base *limit.State) {
-	r.mergeNumbers(other, func(s *slots.Slot) { mergeTotal(&s.State, &other.State, base) })
+	r.mergeNumbers(other, func(s *slots.Slot) {
+		known := max(knownTotal(&s.State), knownTotal(&other.State))
+		if base != nil {
+			base = &limit.State{A: other.State.A, B: base.B} // the name of the record says that it is the same total
+		}
+		mergeTotal(&s.State, &other.State, base)
+		s.State.A = 0
+		count(&s.State.A, known)
+	})
 }
 
 // mergeTotal gives a total the hits between base and other, which its bucket gains too. If they had arrived from their

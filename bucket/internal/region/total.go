@@ -74,10 +74,10 @@ func (p *Links) takeTotal(l *link, st *foreignState, from RegionID, now int64, o
 	if has.Version < rule.AfreshSince || has.Version < rule.Version && has.Limit != rule.Limit {
 		t.Adopt(bucket, rule, now)
 	}
-	n, charged := total.Hits-hits, int64(0)
-	if n < 0 && total.Began < l.lost { // the region has not refunded these hits, but lost them
-		return true
+	if known && total.Began < l.lost { // if it has fallen, the region has not refunded those hits, but lost them
+		total.Hits = max(total.Hits, seen.Known())
 	}
+	n, charged := total.Hits-hits, int64(0)
 	t.Change(bucket, func(s *slots.Slot, has *rules.Rule) bool {
 		s.Last = max(s.Last, now)
 		before := has.Limit.Backlog(&s.State, s.Last)

@@ -298,6 +298,28 @@ func TestRegionGetsBackWhatItHasLost(t *testing.T) {
 	})
 }
 
+func TestRegionsRestartOneAfterTheOther(t *testing.T) {
+	eachAlgorithm(t, func(t *testing.T, m *mesh) {
+		for region := range 3 {
+			saved := m.copyOf(region)
+			m.pass(time.Second)
+			m.replace(region, 1<<26)
+			m.stores[region].SetHeader(0, bucket.Header{ColdSince: m.time.Now})
+			m.cut()
+			m.pass(bucket.RegionBeat)
+			m.tick() // the totals of the others come before the copy
+			if _, err := m.stores[region].Merge(m.time.Now, 0, bucket.Merge{From: saved}); err != nil {
+				t.Fatal(err)
+			}
+			m.settle()
+			m.hit(region, 1)
+			m.settle()
+			left := int64(39 - region)
+			m.wantRemaining("after a restart", left, left, left)
+		}
+	})
+}
+
 func TestRegionGoesOnFromAnOldCopy(t *testing.T) {
 	eachAlgorithm(t, func(t *testing.T, m *mesh) {
 		old := m.copyOf(0)
