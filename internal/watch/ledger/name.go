@@ -18,7 +18,7 @@ type name struct {
 	rowname.Head
 	suffix      string
 	key, client map[string]string
-	// id is that of the policy. Release v0.4.0 did not store it.
+	// id is that of the policy. It is empty if it equals the name, and in the names of release v0.4.0.
 	id string
 }
 
@@ -41,8 +41,13 @@ func (n *name) appendHead(b []byte) []byte {
 	return h.Append(b)
 }
 
-// appendID ends a name. An empty id stands for the policy's name.
-func (n *name) appendID(b []byte) []byte { return rowname.AppendText(append(b, 0), n.id) }
+// appendID ends a name.
+func (n *name) appendID(b []byte) []byte {
+	if n.id == "" {
+		return b
+	}
+	return rowname.AppendText(append(b, 0), n.id)
+}
 
 // Name is a [limiter.Namer]. It leaves out the pairs for which a name has no room.
 func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limiter.LimitStatus) string {
