@@ -166,8 +166,20 @@ func (d *Detector) hitOf(e *Event) *hit {
 		denied: e.Denied, withinLimit: e.WithinLimit, internal: r.probe || e.private(),
 	}
 	h.bot = a.class == useragent.Bot && !e.Impostor && !h.writes
-	h.login = r.login && (h.writes || e.Method == "" || h.refused() && h.user != 0) && (!r.token || h.refused())
+	attempt := r.login && (h.writes || e.Method == "" || h.refused() && h.user != 0)
+	h.login = attempt && (!r.token || h.refused() || h.status == 0 && d.triesAnotherUser(e, h))
 	return h
+}
+
+// triesAnotherUser reports whether the previous request of an address asked for the token of another user. Without
+// a status, only this tells a guess from a program that renews its own token.
+func (d *Detector) triesAnotherUser(e *Event, h *hit) bool {
+	s := d.sources[addressKey(e.Addr.Unmap().WithZone(""))]
+	if s == nil || len(s.hits) == 0 {
+		return false
+	}
+	previous := s.hits[len(s.hits)-1]
+	return previous.path.token && previous.user != 0 && h.user != 0 && previous.user != h.user
 }
 
 // Step judges the requests that were added up to now. It is called about every [Round]; rounds without requests
@@ -192,6 +204,9 @@ func (d *Detector) Step(now time.Time) []Incident {
 	for _, s := range d.active {
 		if !adjacent {
 			s.before = 0
+		}
+		if s.now > paceSlack*s.before {
+			s.steadySince = d.now - round
 		}
 		if len(s.hits) > 0 {
 			d.examine(s, d.now)

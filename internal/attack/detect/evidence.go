@@ -15,6 +15,7 @@ var evidenceNames = map[rules.Figure]string{
 	rules.ClientRate:  "requests a second of each client",
 	rules.PerClient:   "requests of each client",
 	rules.Stay:        "seconds that each client had stayed",
+	rules.Nonstop:     "seconds without a pause",
 	rules.TimesDomain: "times the usual rate of the whole domain",
 	rules.Pages:       "different pages",
 	rules.Logins:      "login attempts",

@@ -63,6 +63,11 @@ func TestEachRule(t *testing.T) {
 		{"", load{rate: 0.1, request: "POST /login", status: 401, users: 1}},
 		{"repeated-logins", load{rate: 1, request: "POST /login", users: 500}},
 		{"", load{rate: 1, request: "POST /oauth/token"}},
+		{"repeated-logins", load{rate: 1, request: "POST /oauth/token", users: 500}},
+		{"repeated-logins", load{rate: 2, request: "POST /oauth/token", users: 499, addresses: 40, minutes: 5}},
+		{"", load{rate: 1, request: "POST /oauth/token", users: 1}},
+		{"", load{rate: 2, request: "POST /oauth/token", users: 40, addresses: 40, minutes: 5}},
+		{"", load{rate: 1, request: "POST /oauth/token", status: 200, users: 500}},
 
 		{"flood", load{rate: 40, request: "GET /search"}},
 		{"flood", load{rate: 40, request: "GET /site.css"}},
@@ -85,17 +90,19 @@ func TestEachRule(t *testing.T) {
 		{"", load{rate: 3, request: "GET /", addresses: 4}},
 		{"surge", load{rate: 30, request: "POST /cart"}},
 		{"write-surge", load{rate: 30, request: "POST /cart", addresses: 6}},
-		{"busy-client", load{rate: 30, request: "POST /cart", users: 1}},
+		{"busy-client, runaway-writer", load{rate: 30, request: "POST /cart", users: 1, minutes: 3}},
+		{"busy-client", load{rate: 30, request: "POST /cart", users: 1, minutes: 1}},
+		{"busy-client", load{rate: 30, request: "POST /cart", users: 1, withinLimit: true, minutes: 3}},
 		{"wide-surge", load{rate: 40, request: "GET /", addresses: 9000, minutes: 1}},
 		{"", load{rate: 5, request: "GET /", addresses: 9000, minutes: 1}},
 
 		{"scanner", load{rate: 1, request: "GET /orders/#", status: 404}},
 		{"scanner", load{rate: 1, request: "GET /app#/.env"}},
 		{"", load{rate: 1, request: "GET /orders/7", status: 404}},
-		{"many-keys", load{rate: 1, request: "GET /quote", users: 30}},
-		{"", load{rate: 1, request: "POST /telemetry", users: 30}},
-		{"keys-in-turn", load{rate: 1, request: "GET /quote", users: 10, uses: 15}},
-		{"", load{rate: 1, request: "GET /quote", users: 10}},
+		{"many-keys", load{rate: 1, request: "GET /quote", users: 30, minutes: 3}},
+		{"", load{rate: 1, request: "POST /telemetry", users: 30, minutes: 3}},
+		{"keys-in-turn", load{rate: 1, request: "GET /quote", users: 10, uses: 15, minutes: 3}},
+		{"", load{rate: 1, request: "GET /quote", users: 10, minutes: 3}},
 		{"scraper", load{rate: 1, request: "GET /product/#"}},
 		{"scraper", load{rate: 1, request: "GET /product/#", users: 1}},
 		{"", load{rate: 1, request: "GET /product/video-#.ts"}},
@@ -109,7 +116,7 @@ func TestEachRule(t *testing.T) {
 		if got := s.send(c.load); got != c.want {
 			t.Errorf("%+v matches %q, want %q", c.load, got, c.want)
 		}
-		untested = slices.DeleteFunc(untested, func(r rules.Rule) bool { return r.Name == c.want })
+		untested = slices.DeleteFunc(untested, func(r rules.Rule) bool { return slices.Contains(strings.Split(c.want, ", "), r.Name) })
 	}
 	for _, r := range untested {
 		t.Errorf("rule %s has no test", r.Name)
@@ -200,6 +207,31 @@ func TestClientsThatGiveUpAreACrowd(t *testing.T) {
 	})
 	if len(s.seen) == 0 || slices.ContainsFunc(s.seen, func(in Incident) bool { return in.Severity != Info }) {
 		t.Errorf("got %+v, want only remarks", s.seen)
+	}
+}
+
+func TestKeysOfJobsWithPausesEvadeNoLimit(t *testing.T) {
+	for _, keysPerJob := range []int{1, 25} {
+		s := newSite(0)
+		s.run(10*time.Minute, 0, nil)
+		for job := range 30 {
+			s.run(Round, 3*keysPerJob+9, func(n int) Event {
+				return Event{Addr: home(0), Method: "GET", Path: "/artifact", User: fmt.Sprint(job, "-", n%keysPerJob)}
+			})
+			s.run(Round, 0, nil)
+		}
+		if slices.ContainsFunc(s.seen, func(in Incident) bool { return in.Severity != Info }) {
+			t.Errorf("%d keys for each job: got %+v, want no alarm", keysPerJob, s.seen)
+		}
+	}
+}
+
+func TestBacklogOfASteadyWriterIsARemark(t *testing.T) {
+	s := newSite(0)
+	s.run(10*time.Minute, 0, nil)
+	s.send(load{rate: 1, request: "POST /logs", users: 1, minutes: 5})
+	if got := s.send(load{rate: 60, request: "POST /logs", users: 1, minutes: 1}); got != "busy-client" {
+		t.Errorf("got %q, want busy-client", got)
 	}
 }
 

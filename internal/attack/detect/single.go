@@ -37,6 +37,7 @@ func (d *Detector) examine(s *source, now int64) {
 			f.rate = s.rate() * float64(len(hits)) / float64(len(since(s.hits, now-span)))
 		}
 		d.measure(f, hits)
+		f.figures[rules.Nonstop] = float64((now - s.steadySince) / second)
 		if len(hits) >= keptHits { // it has dropped older ones
 			f.figures[rules.Seconds] = float64((now - s.first) / second)
 		}

@@ -76,6 +76,9 @@ type source struct {
 	now, before float64 // requests in this round, and in the round before
 	counted     int64   // the round that now is of
 	pace        float64 // its usual requests a round
+	// steadySince is the start of the latest round that followed a pause, or had paceSlack times the requests of the
+	// round before.
+	steadySince int64
 
 	// Requests since first.
 	all, assets, signedIn, bots, logins float64

@@ -48,12 +48,13 @@ var Retired = map[string][]string{
 	},
 }
 
-// added has the bounds that release v0.4.0 does not know.
+// added has the rules and bounds that release v0.4.0 does not know.
 var added = []string{
 	"stolen-passwords.min_users_per_address", "flood.max_writes", "runaway-client.max_variety",
 	"repeated-logins.min_mean_rate", "repeated-logins.min_per_client", "surge.max_granted", "surge.max_go_on",
 	"write-surge.min_client_rate", "write-surge.max_identified", "write-surge.max_go_on", "botnet.min_seconds",
 	"botnet.max_writes", "botnet.max_go_on", "botnet.min_stay", "scraper.max_writes",
+	"many-keys.min_nonstop", "keys-in-turn.min_nonstop", "runaway-writer",
 }
 
 // With returns the rules after changes, in the order in which they are tried: the more severe ones first.
@@ -100,10 +101,11 @@ func Exempt(changes map[string]float64) iter.Seq2[string, string] {
 
 // Newer returns the field of a change if nodes of release v0.4.0 would refuse it, and otherwise "".
 func Newer(key string) string {
+	rule, _, _ := strings.Cut(key, ".")
 	switch {
 	case strings.HasPrefix(key, ExemptField+"."):
 		return ExemptField
-	case strings.HasSuffix(key, "."+SeverityField), slices.Contains(added, key):
+	case strings.HasSuffix(key, "."+SeverityField), slices.Contains(added, key), slices.Contains(added, rule):
 		return key
 	}
 	return ""

@@ -20,6 +20,8 @@ var (
 	reads       = atMost(Writes, 0.5, "Writes to one path may each carry different data.")
 	oneEndpoint = atLeast(OneEndpoint, 0.9, "Independent clients use several endpoints.")
 	newKeys     = atLeast(NewKeys, 0.8, "Known users who move behind a proxy are still the same users.")
+	noLimit     = atMost(WithinLimit, 0.5, "A client may use the limit that it was given.")
+	nonstop     = atLeast(Nonstop, 120, "Jobs and backlogs end sooner, and a limit refills during a pause.")
 )
 
 // alarms are the rules that need harm, the more severe ones first.
@@ -47,8 +49,7 @@ var alarms = []Rule{{
 	Finds: "A client sends the same read again and again, and no limit allows that rate.",
 	Bounds: []Bound{
 		atLeast(Rate, 40, "Polling is slower."), atMost(Variety, 0.5, "Paging changes the query."),
-		atMost(WithinLimit, 0.5, "A client may use the limit that it was given."),
-		fewSources, aboveDomain, aboveUsual, samePaths, reads, external,
+		noLimit, fewSources, aboveDomain, aboveUsual, samePaths, reads, external,
 	},
 }, {
 	Name: "overload", Kind: "flood", Severity: "warning", Scope: Source | Group,
@@ -83,6 +84,13 @@ var alarms = []Rule{{
 	Finds:  "Several anonymous clients write to a few paths quickly, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{floodRate, fewSources, aboveDomain, aboveUsual, anonymous, samePaths, nothingElse, external},
 }, {
+	Name: "runaway-writer", Kind: "flood", Severity: "warning", Scope: Source,
+	Finds: "A client keeps writing to a few paths at a multiple of the domain's usual rate, and no limit allows that rate.",
+	Bounds: []Bound{
+		floodRate, atLeast(Writes, 0.5, "Other rules evaluate reads."),
+		nonstop, fewSources, aboveDomain, aboveUsual, noLimit, samePaths, nothingElse, external,
+	},
+}, {
 	Name: "botnet", Kind: "flood", Severity: "warning", Scope: Group,
 	Finds: "New clients read a few paths for minutes and do nothing else, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{
@@ -92,10 +100,11 @@ var alarms = []Rule{{
 	},
 }, {
 	Name: "many-keys", Kind: "key_rotation", Severity: "warning", Scope: Source,
-	Finds: "One source reads one endpoint with many new keys.",
+	Finds: "One source reads one endpoint with many new keys, and does not pause.",
 	Bounds: []Bound{
 		atLeast(Keys, 20, "A team has fewer."), atLeast(UsersEach, 3, "Neighbours have a key each."),
-		atLeast(Requests, 60, "Users who have just started an app all make the same request."), newKeys, oneEndpoint, reads,
+		atLeast(Requests, 60, "Users who have just started an app all make the same request."),
+		nonstop, newKeys, oneEndpoint, reads,
 	},
 }, {
 	Name: "keys-in-turn", Kind: "key_rotation", Severity: "warning", Scope: Source | User,
@@ -104,7 +113,7 @@ var alarms = []Rule{{
 		atLeast(Keys, 5, "A phone changes its address a few times."),
 		atLeast(InTurn, 0.9, "Independent clients work side by side."),
 		atLeast(Requests, 60, "Fewer requests may be in turn by chance."),
-		atLeast(MeanRate, 0.3, "A slower client has no limit to evade."), newKeys, oneEndpoint, reads, external,
+		atLeast(MeanRate, 0.3, "A slower client has no limit to evade."), nonstop, newKeys, oneEndpoint, reads, external,
 	},
 }}
 

@@ -16,6 +16,7 @@ const (
 	ClientRate  Figure = "client_rate"  // Rate of a typical one of its clients
 	PerClient   Figure = "per_client"   // Requests of a typical one of its clients
 	Stay        Figure = "stay"         // Seconds of a typical one of its clients
+	Nonstop     Figure = "nonstop"      // seconds since a source last paused or sped up
 	TimesDomain Figure = "times_domain" // Rate divided by the usual rate of the whole domain
 	TimesUsual  Figure = "times_usual"  // Rate divided by the source's usual rate, or that of strangers at the target
 	Pages       Figure = "pages"        // different paths and queries, without assets
