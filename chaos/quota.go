@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/chaos/load"
 	"github.com/weir-io/weir/chaos/rig"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -84,7 +85,7 @@ func (r *run) countQuotas(ctx context.Context) error {
 			r.values.raise(QuotasBack, took.Seconds())
 			return nil
 		}
-		if err := wait(ctx, countEvery); err != nil {
+		if err := await.Sleep(ctx, countEvery); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/chaos/load"
 	"github.com/weir-io/weir/chaos/report"
 	"github.com/weir-io/weir/chaos/rig"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -139,14 +140,14 @@ func (r *run) happen(ctx context.Context) error {
 	if r.s.judges(ModestDenied) {
 		watching.Go(func() { r.askModestly(ctx) })
 	}
-	if err := wait(ctx, warm); err != nil {
+	if err := await.Sleep(ctx, warm); err != nil {
 		return err
 	}
 	for _, step := range r.s.Steps {
 		if r.o.short {
 			step.Wait = cmp.Or(step.Short, step.Wait)
 		}
-		if err := wait(ctx, step.Wait); err != nil {
+		if err := await.Sleep(ctx, step.Wait); err != nil {
 			return err
 		}
 		if err := r.do(ctx, step); err != nil {
@@ -155,7 +156,7 @@ func (r *run) happen(ctx context.Context) error {
 			break
 		}
 	}
-	if err := wait(ctx, tail); err != nil {
+	if err := await.Sleep(ctx, tail); err != nil {
 		return err
 	}
 	r.load.Stop()
@@ -172,17 +173,6 @@ func (r *run) idle(times int) {
 		for i := range times {
 			r.load.Ask(slices.Index(r.cluster.Nodes, nodes[(k+i)%len(nodes)]), &s, load.Key(k))
 		}
-	}
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

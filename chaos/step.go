@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/chaos/proc"
 	"github.com/weir-io/weir/chaos/report"
 	"github.com/weir-io/weir/chaos/rig"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -170,7 +171,7 @@ func (r *run) doTo(ctx context.Context, step Step, n *rig.Node) error {
 	case Drift:
 		var err error
 		for i := time.Duration(1); i <= driftSteps && err == nil; i++ {
-			err = errors.Join(n.SetClock(step.By*i/driftSteps), wait(ctx, driftEvery))
+			err = errors.Join(n.SetClock(step.By*i/driftSteps), await.Sleep(ctx, driftEvery))
 		}
 		return err
 	case Empty:

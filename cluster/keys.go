@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"context"
-	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/base/await"
 )
 
 // Reset resets buckets at their owners. It is an error if one of them does not
@@ -15,10 +15,7 @@ import (
 func (n *Node) Reset(ctx context.Context, charges []bucket.Charge) error {
 	_, err := n.forEach(ctx, wire.Reset, charges, nil)
 	if err == nil && len(n.Table().Members) > 1 {
-		select {
-		case <-time.After(charge.RepeatTime):
-		case <-ctx.Done():
-		}
+		_ = await.Sleep(ctx, charge.RepeatTime)
 	}
 	return err
 }

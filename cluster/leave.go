@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/timers"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -163,11 +164,7 @@ func (n *Node) askLeaders(ctx context.Context, in *weirv1.LeaveRequest) error {
 		case now.Sub(led) >= timers.Scale(leaderless):
 			return fmt.Errorf("no leader lets this node leave: %w", err)
 		}
-		retry := time.NewTimer(leaveRetry)
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
-			retry.Stop()
+		if await.Sleep(ctx, leaveRetry) != nil {
 			return fmt.Errorf("no leader lets this node leave: %w", errors.Join(ctx.Err(), err))
 		}
 	}

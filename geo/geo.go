@@ -19,6 +19,7 @@ import (
 
 	"github.com/oschwald/maxminddb-golang/v2"
 
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policy"
 )
@@ -70,7 +71,7 @@ func Open(paths []string, log *slog.Logger) (*Database, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	d.stop = stop
-	d.wg.Go(func() { filepoll.Run(ctx, time.After, checkEvery, d.refresh) })
+	d.wg.Go(func() { await.Loop(ctx, time.After, checkEvery, d.refresh) })
 	return d, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/chaos/oracle"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -125,13 +126,8 @@ func (l *Load) client(ctx context.Context, home int, r *rand.Rand) {
 		weights += l.cfg.Streams[i].Weight
 	}
 	mean := float64(time.Second) * float64(len(l.cfg.Homes)) / l.cfg.Rate
-	turn := time.NewTimer(0)
-	defer turn.Stop()
 	for due := time.Now(); ; due = due.Add(time.Duration(r.ExpFloat64() * mean)) {
-		turn.Reset(time.Until(due))
-		select {
-		case <-turn.C:
-		case <-ctx.Done():
+		if await.Sleep(ctx, time.Until(due)) != nil {
 			return
 		}
 		var s *Stream

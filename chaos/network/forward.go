@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/await"
 )
 
 const (
@@ -109,10 +111,7 @@ func (n *Network) pass(ctx context.Context, s *stream, l *link, dst net.Conn, sr
 	for {
 		size, err := src.Read(buf)
 		for held := resendTime; held <= 2*resendTime && n.loses(); held *= 2 {
-			select {
-			case <-time.After(held):
-			case <-ctx.Done():
-			}
+			_ = await.Sleep(ctx, held)
 		}
 		if l.wait(ctx) != nil {
 			return

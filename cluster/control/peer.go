@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/note"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -93,12 +94,7 @@ func (n *peer) run(ctx context.Context, p *Plane) {
 		for len(n.queue) > 0 { // notes arrive in order or not at all
 			<-n.queue
 		}
-		again := time.NewTimer(reopenTime)
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-		}
-		again.Stop()
+		_ = await.Sleep(ctx, reopenTime)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/await"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -36,10 +37,8 @@ func (r *nodeReach) err() error {
 func (r *nodeReach) run(ctx context.Context) {
 	for {
 		r.last.Store(new(r.probe(ctx)))
-		select {
-		case <-ctx.Done():
+		if await.Sleep(ctx, reachEvery) != nil {
 			return
-		case <-time.After(reachEvery):
 		}
 	}
 }

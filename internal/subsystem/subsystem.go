@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/await"
 )
 
 // An Env is what every subsystem gets from its node. No field is nil.
@@ -31,12 +32,5 @@ type Env struct {
 
 // Every calls f once in each period until ctx ends.
 func Every(ctx context.Context, period time.Duration, f func()) {
-	for {
-		select {
-		case <-clock.Beat(period):
-			f()
-		case <-ctx.Done():
-			return
-		}
-	}
+	await.Loop(ctx, clock.Beat, period, f)
 }

@@ -1,4 +1,5 @@
-// Package await waits for conditions that nothing announces, by asking again and again.
+// Package await waits for conditions that nothing announces, by asking again and again. It also has the pauses
+// and periodic loops that end with a context.
 //
 // If there is an event to wait for, wait for that instead. The time comes from the runtime. The package starts no
 // goroutine, and is safe for concurrent use.
@@ -30,6 +31,28 @@ func Until(ctx context.Context, what string, check func() error) error {
 // Every is [Until] with a given time between two checks.
 func Every(ctx context.Context, interval time.Duration, what string, check func() error) error {
 	return repeat(ctx, what, check, func() time.Duration { return interval })
+}
+
+// Sleep waits until d has passed or ctx ends, and returns the error of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// Loop waits and calls f in turn until ctx ends. With time.After as wait, a whole period lies between two calls. With
+// clock.Beat, the calls wake the process together with its other loops.
+func Loop(ctx context.Context, wait func(time.Duration) <-chan time.Time, period time.Duration, f func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-wait(period):
+			f()
+		}
+	}
 }
 
 // repeat is [Until]. pause returns the time from the start of one check to the start of the next.

@@ -5,26 +5,11 @@
 package filepoll
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"os"
-	"time"
 )
-
-// Run waits and polls in turn until ctx ends. With time.After as wait, a whole period lies between two polls. With
-// clock.Beat, the polls wake the process together with its other loops.
-func Run(ctx context.Context, wait func(time.Duration) <-chan time.Time, period time.Duration, poll func()) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-wait(period):
-			poll()
-		}
-	}
-}
 
 // Irregular reports whether a path exists and is not a regular file. Such a path must not be polled, because
 // opening a pipe may block for ever.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -61,10 +62,7 @@ func (k *link) reset(ctx context.Context, in *weirv1.ResetBucketsRequest) bool {
 		k.of.cfg.Log.WarnContext(ctx, "a region did not confirm a reset", "region", k.peer.Name, "err", err)
 		return false
 	}
-	select {
-	case <-time.After(3 * exchange.Tick):
-	case <-ctx.Done():
-	}
+	_ = await.Sleep(ctx, 3*exchange.Tick)
 	return true
 }
 

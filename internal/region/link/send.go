@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/internal/region/peering"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -69,10 +70,7 @@ func (k *link) run(ctx context.Context) {
 		if time.Since(began) > exchange.Patience {
 			pause = firstRetry
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = await.Sleep(ctx, pause)
 	}
 }
 

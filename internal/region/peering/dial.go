@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+
+	"github.com/weir-io/weir/internal/base/await"
 )
 
 const (
@@ -75,9 +77,7 @@ func (p *Peering) handshake(ctx context.Context, peer Peer, address string) erro
 			return nil
 		}
 		first = cmp.Or(first, err)
-		select {
-		case <-time.After(retryTime):
-		case <-ctx.Done():
+		if await.Sleep(ctx, retryTime) != nil {
 			return first
 		}
 	}

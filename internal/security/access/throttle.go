@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/await"
 )
 
 // An address may fail failureBurst logins at once, and then one every failureEvery. Further refusals wait for
@@ -54,10 +56,7 @@ func (t *throttle) fail(ctx context.Context, address string) {
 			continue
 		}
 		if delay := until - now - tolerance; delay > 0 {
-			select {
-			case <-time.After(delay):
-			case <-ctx.Done():
-			}
+			_ = await.Sleep(ctx, delay)
 		}
 		return
 	}

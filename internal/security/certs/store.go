@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/file/filepoll"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/file/pemfile"
 )
 
@@ -88,7 +88,7 @@ func (s *Store) now() time.Time { return time.Unix(0, s.cfg.Clock.Now()) }
 const lookEvery = 250 * time.Millisecond
 
 // Follow puts changes of the files in force until ctx ends. It must be called at most once.
-func (s *Store) Follow(ctx context.Context) { filepoll.Run(ctx, clock.Beat, lookEvery, s.look) }
+func (s *Store) Follow(ctx context.Context) { await.Loop(ctx, clock.Beat, lookEvery, s.look) }
 
 // look reads all files once.
 func (s *Store) look() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/security/keyring"
@@ -49,7 +50,7 @@ func (f *File) Keys() []keyring.Key { return *f.keys.Load() }
 // Watch follows the file until ctx ends. It returns at once for a pipe, which can be read only once.
 func (f *File) Watch(ctx context.Context) {
 	if !filepoll.Irregular(f.path) {
-		filepoll.Run(ctx, clock.Beat, watchEvery, f.reload)
+		await.Loop(ctx, clock.Beat, watchEvery, f.reload)
 	}
 }
 

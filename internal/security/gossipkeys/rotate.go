@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -46,10 +47,7 @@ func Rotate(ctx context.Context, gather Gather) (members []string, err error) {
 	o.Key = keyring.New()
 	for _, o.Step = range []step{install, use, drop} {
 		if o.Step == drop {
-			select {
-			case <-time.After(inFlight):
-			case <-ctx.Done():
-			}
+			_ = await.Sleep(ctx, inFlight)
 		}
 		if members, err = o.send(ctx, gather); err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
@@ -106,7 +107,7 @@ func (f *Follower) Run(ctx context.Context) {
 		round = f.follow
 	}
 	round(ctx)
-	filepoll.Run(ctx, time.After, roundTime, func() { round(ctx) })
+	await.Loop(ctx, time.After, roundTime, func() { round(ctx) })
 }
 
 // Awaited returns an error while a cluster that never had a document waits for those of the followed files.

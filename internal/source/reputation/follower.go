@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/retryafter"
 	"github.com/weir-io/weir/internal/source/listedit"
@@ -108,14 +109,7 @@ func (f *Follower) SetFeeds(feeds []Feed) {
 // Run follows the feeds until ctx ends. Each read has its own goroutine, so a slow server delays no other feed.
 func (f *Follower) Run(ctx context.Context, store Store) {
 	defer f.tries.Wait()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-clock.Beat(lookEvery):
-			f.round(ctx, store)
-		}
-	}
+	await.Loop(ctx, clock.Beat, lookEvery, func() { f.round(ctx, store) })
 }
 
 func (f *Follower) now() time.Time { return time.Unix(0, f.cfg.Clock.Now()) }

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -65,14 +66,7 @@ func New(cfg Config) *Meter {
 
 // Run holds rounds until ctx ends, while no member with a lower id does.
 func (m *Meter) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-clock.Beat(Round):
-			m.hold(ctx)
-		}
-	}
+	await.Loop(ctx, clock.Beat, Round, func() { m.hold(ctx) })
 }
 
 // Bytes returns the memory that is held.

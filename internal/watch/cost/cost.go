@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -118,16 +119,7 @@ func (m *Meter) tallyLocked(policies *policy.Snapshot, domain string) *tally {
 
 // Run settles until ctx ends.
 func (m *Meter) Run(ctx context.Context) {
-	tick := time.NewTicker(settleEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			m.settle()
-		}
-	}
+	await.Loop(ctx, time.After, settleEvery, m.settle)
 }
 
 // settle divides what the process has used since the last time.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/sketch"
@@ -76,14 +77,7 @@ func (l *looks) since(window int, start int64) (sum share) {
 
 // Run merges and drops old sketches until ctx ends.
 func (c *Counter) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-clock.Beat(time.Duration(finest)):
-			c.tidy()
-		}
-	}
+	await.Loop(ctx, clock.Beat, time.Duration(finest), c.tidy)
 }
 
 // all returns the groups. They stay in the Counter while the caller has the turn.

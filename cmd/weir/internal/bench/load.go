@@ -20,6 +20,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+
+	"github.com/weir-io/weir/internal/base/await"
 )
 
 const (
@@ -310,8 +312,6 @@ func (c *Config) work(ctx context.Context, caller *rotation, worker int, began t
 	if err := caller.connect(ctx, m); err != nil && !unanswered(ctx, err) {
 		return err
 	}
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for n := int64(worker); ; n += int64(c.Concurrency) {
 		due := time.Now()
 		if c.Rate > 0 {
@@ -322,11 +322,8 @@ func (c *Config) work(ctx context.Context, caller *rotation, worker int, began t
 		}
 		if c.Rate > 0 {
 			early := time.Until(due)
-			timer.Reset(early)
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := await.Sleep(ctx, early); err != nil {
+				return err
 			}
 			if now := time.Now(); early > 0 && now.Sub(due) < ringsLate {
 				due = now

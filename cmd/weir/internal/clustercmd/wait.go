@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/frontend/settle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -67,10 +68,7 @@ func (c *waitCmd) Run(ctx context.Context, s *console.Streams) error {
 			s.Note("waiting: %s", what)
 			said, saidAt = what, time.Now()
 		}
-		select {
-		case <-time.After(min(drainPoll, time.Until(end))):
-		case <-ctx.Done():
-		}
+		_ = await.Sleep(ctx, min(drainPoll, time.Until(end)))
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -235,14 +236,7 @@ func (p *pacer) wait(ctx context.Context, at time.Time) error {
 		p.began, p.logFrom = time.Now(), at
 	}
 	due := p.began.Add(time.Duration(float64(at.Sub(p.logFrom)) / p.speed))
-	timer := time.NewTimer(time.Until(due))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return ctx.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return await.Sleep(ctx, time.Until(due))
 }
 
 // A Summary is what came of a

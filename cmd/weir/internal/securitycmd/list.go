@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -83,10 +84,8 @@ func (c *listCmd) follow(ctx context.Context, s *console.Streams, r *weirv1.List
 			}
 		}
 		known = now
-		select {
-		case <-ctx.Done():
+		if await.Sleep(ctx, followPause) != nil {
 			return nil
-		case <-time.After(followPause):
 		}
 		next, err := c.list(ctx)
 		switch {

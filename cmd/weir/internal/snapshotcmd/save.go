@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/snapshot"
@@ -162,9 +163,7 @@ func exported(ctx context.Context, s nodes.Service, in *weirv1.ExportSnapshotReq
 		if parts, err = exportedOnce(ctx, s, in); status.Code(err) != codes.Unavailable || tries == 0 {
 			return parts, err
 		}
-		select {
-		case <-time.After(exportPause):
-		case <-ctx.Done():
+		if await.Sleep(ctx, exportPause) != nil {
 			return nil, err
 		}
 	}
