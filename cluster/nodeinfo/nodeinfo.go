@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -107,17 +108,17 @@ func Encode(n *Info) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(max(n.Expect, 0)))
 	b = binary.BigEndian.AppendUint64(b, n.Founders)
 	b = binary.AppendUvarint(b, uint64(n.Round))
-	b = appendText(b, n.ClusterID)
-	b = appendText(b, n.Zone)
-	b = appendText(b, peerHost)
-	b = appendText(b, peerPort)
-	b = appendText(b, grpcPort)
-	b = appendText(b, httpPort)
+	b = varint.AppendText(b, n.ClusterID)
+	b = varint.AppendText(b, n.Zone)
+	b = varint.AppendText(b, peerHost)
+	b = varint.AppendText(b, peerPort)
+	b = varint.AppendText(b, grpcPort)
+	b = varint.AppendText(b, httpPort)
 	if flags&flagGRPCHost != 0 {
-		b = appendText(b, grpcHost)
+		b = varint.AppendText(b, grpcHost)
 	}
 	if flags&flagHTTPHost != 0 {
-		b = appendText(b, httpHost)
+		b = varint.AppendText(b, httpHost)
 	}
 	if len(b) > MaxBytes {
 		return nil, fmt.Errorf("zone %q and addresses %q, %q, %q take %d bytes of gossip, at most %d fit: give shorter ones", n.Zone, n.PeerAddr, n.GRPCAddr, n.HTTPAddr, len(b), MaxBytes)
@@ -133,21 +134,24 @@ func Decode(b []byte) (Info, error) {
 	}
 	flags := b[1]
 	n.Durable, n.Fresh, n.Resigned = flags&flagDurable != 0, flags&flagFresh != 0, flags&flagResigned != 0
-	r := reader{rest: b[2:]}
-	expect := r.number()
-	n.Founders = r.fixed()
-	round := r.number()
-	n.ClusterID = r.text()
-	n.Zone = r.text()
-	peerHost, peerPort, grpcPort, httpPort := r.text(), r.text(), r.text(), r.text()
+	r := varint.Reader{Rest: b[2:]}
+	text := func() string { return string(r.Next(r.Number())) }
+	expect := r.Number()
+	if founders := r.Next(8); !r.Bad {
+		n.Founders = binary.BigEndian.Uint64(founders)
+	}
+	round := r.Number()
+	n.ClusterID = text()
+	n.Zone = text()
+	peerHost, peerPort, grpcPort, httpPort := text(), text(), text(), text()
 	grpcHost, httpHost := peerHost, peerHost
 	if flags&flagGRPCHost != 0 {
-		grpcHost = r.text()
+		grpcHost = text()
 	}
 	if flags&flagHTTPHost != 0 {
-		httpHost = r.text()
+		httpHost = text()
 	}
-	if r.bad || expect > 1<<20 || round > 1<<32-1 || len(n.ClusterID) > maxClusterID {
+	if r.Bad || expect > 1<<20 || round > 1<<32-1 || len(n.ClusterID) > maxClusterID {
 		return Info{}, errMalformed
 	}
 	n.Expect, n.Round = int(expect), uint32(round)
@@ -180,46 +184,4 @@ func joinAddr(host, port string) string {
 		return "[" + host + "]:" + port
 	}
 	return host + ":" + port
-}
-
-func appendText(b []byte, s string) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
-}
-
-// A reader reads fields in order. After the first that is missing, bad is true and all
-// others are zero.
-type reader struct {
-	rest []byte
-	bad  bool
-}
-
-func (r *reader) number() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 {
-		r.bad, r.rest = true, nil
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
-
-func (r *reader) fixed() uint64 {
-	if len(r.rest) < 8 {
-		r.bad, r.rest = true, nil
-		return 0
-	}
-	v := binary.BigEndian.Uint64(r.rest)
-	r.rest = r.rest[8:]
-	return v
-}
-
-func (r *reader) text() string {
-	n := r.number()
-	if n > uint64(len(r.rest)) {
-		r.bad, r.rest = true, nil
-		return ""
-	}
-	s := string(r.rest[:n])
-	r.rest = r.rest[n:]
-	return s
 }

@@ -153,9 +153,9 @@ func (s *Series) ask(ctx context.Context, q question) (*report, error) {
 
 // readAnswer adds an answer to sum. If that is nil, it only looks for faults.
 func readAnswer(answer []byte, points int, sum *report) error {
-	in := reader{b: answer}
+	in := readerOf(answer)
 	for p := range points {
-		entries := reader{b: in.field()}
+		entries := readerOf(in.field())
 		for id, c := range entries.entries() {
 			switch {
 			case id > totalID:
@@ -169,11 +169,11 @@ func readAnswer(answer []byte, points int, sum *report) error {
 				sum.points[p].took[id] += c[0]
 			}
 		}
-		if entries.err != nil {
-			return entries.err
+		if entries.Bad {
+			return errDamaged
 		}
 	}
-	for rows := 0; in.more(); rows++ {
+	for rows := 0; in.More(); rows++ {
 		if rows == maxAnswerRows {
 			return errDamaged
 		}
@@ -183,5 +183,5 @@ func readAnswer(answer []byte, points int, sum *report) error {
 			sum.rows[n] = c
 		}
 	}
-	return in.err
+	return in.err()
 }

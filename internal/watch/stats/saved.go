@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/varint"
 )
 
 // The file is a line with its version, a field of rows, the slots, and the CRC-32C of all that. A row is its id,
@@ -37,7 +38,7 @@ func (s *Series) unsavedHistory(again bool) *saved {
 		if r == nil {
 			continue
 		}
-		if out.rows = append(appendName(appendNumber(out.rows, uint64(r.id)), r.name), 0); r.chosen {
+		if out.rows = append(appendName(varint.Append(out.rows, uint64(r.id)), r.name), 0); r.chosen {
 			out.rows[len(out.rows)-1] = 1
 		}
 	}
@@ -62,7 +63,7 @@ func (sv *saved) write(to io.Writer) (err error) {
 	putField(fmt.Appendf(nil, firstLine, format.Stats), sv.rows)
 	for t, slots := range sv.slots {
 		for _, s := range slots {
-			putField(appendNumber(appendNumber(nil, uint64(tiers[t].step)), uint64(s.index)), s.entries)
+			putField(varint.Append(nil, uint64(tiers[t].step), uint64(s.index)), s.entries)
 		}
 	}
 	put(binary.BigEndian.AppendUint32(nil, sum))
@@ -83,17 +84,17 @@ func readSaved(b []byte) (*saved, error) {
 		return nil, errDamaged
 	}
 	_, body, _ := bytes.Cut(b[:end], []byte("\n"))
-	in := reader{b: body}
+	in := readerOf(body)
 	sv := &saved{rows: in.field()}
-	for in.more() {
-		step, index, entries := int64(in.number()), int64(in.number()), in.field()
+	for in.More() {
+		step, index, entries := int64(in.Number()), int64(in.Number()), in.field()
 		t := slices.IndexFunc(tiers[:], func(t tier) bool { return t.step == step })
 		if t < 0 || int64(len(sv.slots[t])) > 2*tiers[t].points {
 			return nil, errDamaged
 		}
 		sv.slots[t] = append(sv.slots[t], slot{index: index, entries: entries})
 	}
-	return sv, in.err
+	return sv, in.err()
 }
 
 // restore adds a saved history to what this process has counted. Slots of the future are left out.
@@ -123,13 +124,13 @@ func (s *Series) restore(sv *saved) error {
 
 // restoreRows returns the rows of this process by their ids in the file.
 func (s *Series) restoreRows(b []byte) (map[uint32]*row, error) {
-	rows, in := map[uint32]*row{}, reader{b: b}
-	for in.more() {
-		id, n, c := in.number(), in.name(), ownNames
-		if in.number() == 1 {
+	rows, in := map[uint32]*row{}, readerOf(b)
+	for in.More() {
+		id, n, c := in.Number(), in.name(), ownNames
+		if in.Number() == 1 {
 			c = inlineNames
 		}
-		if in.err != nil || id > firstFreeID+uint64(maxAnswerRows) {
+		if in.Bad || id > firstFreeID+uint64(maxAnswerRows) {
 			return nil, errDamaged
 		}
 		rows[uint32(id)] = s.rows.find(n, c)
@@ -147,7 +148,7 @@ func (s *Series) restoreRows(b []byte) (map[uint32]*row, error) {
 func (s *Series) renumber(entries []byte, rows map[uint32]*row, end int64) (b []byte, err error) {
 	s.rows.mu.Lock()
 	defer s.rows.mu.Unlock()
-	in := reader{b: entries}
+	in := readerOf(entries)
 	for id, c := range in.entries() {
 		if id >= firstFreeID {
 			r := rows[id]
@@ -158,5 +159,5 @@ func (s *Series) renumber(entries []byte, rows map[uint32]*row, end int64) (b []
 		}
 		b = appendEntry(b, id, c)
 	}
-	return b, in.err
+	return b, in.err()
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/watch"
 )
@@ -112,7 +113,7 @@ func (s *Series) turn(second int64) {
 // drainLocked moves the counters into the backlog. rows.mu is held.
 func (s *Series) drainLocked() {
 	second, before := s.second.Load(), len(s.backlog)
-	b, from := beginField(appendNumber(s.backlog, uint64(second)))
+	b, from := beginField(varint.Append(s.backlog, uint64(second)))
 	for bin := range s.took {
 		b = appendEntry(b, uint32(bin), counts{take(&s.took[bin])})
 	}
@@ -148,8 +149,8 @@ func (s *Series) settleLocked() {
 	backlog := s.backlog
 	s.backlog, s.history.rows = s.spare[:0], append(s.history.rows[:0], s.rows.byID...)
 	s.rows.mu.Unlock()
-	for in := (reader{b: backlog}); in.more(); {
-		second, entries := int64(in.number()), in.field()
+	for in := readerOf(backlog); in.More(); {
+		second, entries := int64(in.Number()), in.field()
 		for t := range tiers {
 			s.history.add(t, second/tiers[t].step, entries)
 		}

@@ -1,12 +1,12 @@
 package usage
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"unicode/utf8"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/sketch"
 )
@@ -70,40 +70,41 @@ type answer struct {
 }
 
 func (a *answer) encode() []byte {
-	var w writer
-	w.numbers(a.checks, a.looked, a.weight, a.rest, flag(a.partial))
-	w.text(string(a.distinct))
-	w.numbers(uint64(len(a.floors)))
+	b := varint.Append(nil, a.checks, a.looked, a.weight, a.rest, varint.Bit(a.partial))
+	b = varint.AppendText(b, string(a.distinct))
+	b = varint.Append(b, uint64(len(a.floors)))
 	for id, floor := range a.floors {
-		w.text(id.domain, id.name)
-		w.numbers(floor)
+		b = varint.AppendText(b, id.domain, id.name)
+		b = varint.Append(b, floor)
 	}
-	w.numbers(uint64(len(a.rows)))
+	b = varint.Append(b, uint64(len(a.rows)))
 	for _, r := range a.rows {
-		w.text(r.domain, r.name, string(r.text))
-		w.numbers(r.hash, r.seen[sketch.Checks], r.seen[sketch.Denied], r.slack, flag(r.shadow))
+		b = varint.AppendText(b, r.domain, r.name, string(r.text))
+		b = varint.Append(b, r.hash, r.seen[sketch.Checks], r.seen[sketch.Denied], r.slack, varint.Bit(r.shadow))
 	}
-	return w
+	return b
 }
 
 // decodeAnswer reads an answer to q, which then points into b.
 func (q *question) decodeAnswer(b []byte) (*answer, error) {
-	r := reader{rest: b}
-	a := &answer{share: share{r.count(), r.count(), r.count()}, rest: r.count(), partial: r.number(1) == 1}
-	a.distinct, a.floors = r.bytes(sketch.MaxRegisters), map[policyID]uint64{}
-	for range r.number(maxFloors) {
+	r := reader{varint.Reader{Rest: b}}
+	a := &answer{share: share{r.count(), r.count(), r.count()}, rest: r.count(), partial: r.UpTo(1) == 1}
+	a.distinct, a.floors = r.Text(sketch.MaxRegisters), map[policyID]uint64{}
+	for range r.UpTo(maxFloors) {
 		id := r.policy()
 		a.floors[id] = r.count()
 	}
-	a.rows = make([]row, r.number(uint64(q.Rows)))
+	a.rows = make([]row, r.UpTo(uint64(q.Rows)))
 	for i := range a.rows {
 		a.rows[i] = row{
-			policyID: r.policy(), text: r.bytes(1 << 16), hash: r.number(^uint64(0)),
-			seen: sketch.Counts{r.count(), r.count()}, slack: r.count(), shadow: r.number(1) == 1,
+			policyID: r.policy(), text: r.Text(1 << 16), hash: r.Number(),
+			seen: sketch.Counts{r.count(), r.count()}, slack: r.count(), shadow: r.UpTo(1) == 1,
 		}
-		r.bad = r.bad || !q.validText(a.rows[i].text)
+		if !q.validText(a.rows[i].text) {
+			r.Fail()
+		}
 	}
-	if r.bad || len(r.rest) > 0 || a.looked > a.checks || !a.distinct.Valid() {
+	if r.Bad || r.More() || a.looked > a.checks || !a.distinct.Valid() {
 		return nil, errMalformed
 	}
 	return a, nil
@@ -121,54 +122,14 @@ func (q *question) validText(text []byte) bool {
 	return true
 }
 
-func flag(b bool) uint64 {
-	if b {
-		return 1
-	}
-	return 0
-}
+type reader struct{ varint.Reader }
 
-type writer []byte
-
-func (w *writer) numbers(all ...uint64) {
-	for _, n := range all {
-		*w = binary.AppendUvarint(*w, n)
-	}
-}
-
-func (w *writer) text(all ...string) {
-	for _, s := range all {
-		*w = append(binary.AppendUvarint(*w, uint64(len(s))), s...)
-	}
-}
-
-// A reader returns zero values once it is bad.
-type reader struct {
-	rest []byte
-	bad  bool
-}
-
-func (r *reader) number(most uint64) uint64 {
-	n, size := binary.Uvarint(r.rest)
-	if r.bad = r.bad || size <= 0 || n > most; r.bad {
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
-
-func (r *reader) count() uint64 { return r.number(maxCount) }
-
-func (r *reader) bytes(most uint64) (b []byte) {
-	n := r.number(most)
-	if r.bad = r.bad || n > uint64(len(r.rest)); !r.bad {
-		b, r.rest = r.rest[:n], r.rest[n:]
-	}
-	return b
-}
+func (r *reader) count() uint64 { return r.UpTo(maxCount) }
 
 func (r *reader) policy() policyID {
-	domain, name := r.bytes(bounds.MaxName), r.bytes(maxPolicyName)
-	r.bad = r.bad || !utf8.Valid(domain) || !utf8.Valid(name)
+	domain, name := r.Text(bounds.MaxName), r.Text(maxPolicyName)
+	if !utf8.Valid(domain) || !utf8.Valid(name) {
+		r.Fail()
+	}
 	return policyID{string(domain), string(name)}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -261,8 +262,8 @@ func (t *Tracker) answerParts(_ context.Context, question []byte) ([]byte, error
 		return nil, err
 	}
 	var idents []ident
-	for d := (decoder{rest: q.Idents}); len(d.rest) > 0; {
-		if idents = append(idents, d.ident()); d.err != nil || len(idents) > maxIdents {
+	for d := (decoder{varint.Reader{Rest: q.Idents}}); d.More(); {
+		if idents = append(idents, d.ident()); d.Bad || len(idents) > maxIdents {
 			return nil, errUnreadable
 		}
 	}
@@ -272,7 +273,7 @@ func (t *Tracker) answerParts(_ context.Context, question []byte) ([]byte, error
 		keep := (len(idents) - i - 1) * (maxParts / maxIdents) // for the keys that follow
 		t.store.partsOf(id, func(p *part) {
 			if room > keep {
-				parts, room = p.append(parts, text{0}[:bit(q.Query.matches(p))]), room-1
+				parts, room = p.append(parts, text{0}[:varint.Bit(q.Query.matches(p))]), room-1
 			}
 		})
 	}

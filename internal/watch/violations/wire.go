@@ -1,12 +1,12 @@
 package violations
 
 import (
-	"encoding/binary"
 	"errors"
 	"time"
 	"unicode/utf8"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 )
@@ -37,79 +37,40 @@ type answer struct {
 	parts []part // their texts point into the message
 }
 
-func appendNumbers(b []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
-}
-
-func bit(set bool) uint64 {
-	if set {
-		return 1
-	}
-	return 0
-}
-
 func (id ident) append(b []byte) []byte {
-	return appendNumbers(b, id.hash.Hi, id.hash.Lo, bit(id.shadow))
+	return varint.Append(b, id.hash.Hi, id.hash.Lo, varint.Bit(id.shadow))
 }
 
 // append encodes a part with a text, which is its own or nil.
 func (p *part) append(b []byte, t text) []byte {
-	b = appendNumbers(p.ident.append(b), uint64(p.since), uint64(p.last), p.denied, p.hits, p.limit,
+	b = varint.Append(p.ident.append(b), uint64(p.since), uint64(p.last), p.denied, p.hits, p.limit,
 		uint64(p.retryAfter), p.version, uint64(p.reason), uint64(len(p.limitName)))
-	return append(appendNumbers(append(b, p.limitName...), uint64(len(t))), t...)
+	return append(varint.Append(append(b, p.limitName...), uint64(len(t))), t...)
 }
 
 // encode returns the answer with parts that are encoded already.
 func (a *answer) encode(parts []byte) []byte {
-	return append(appendNumbers(nil, uint64(a.now), bit(a.more), a.next.Process, a.next.From, a.next.Began, a.next.Shard), parts...)
+	return append(varint.Append(nil, uint64(a.now), varint.Bit(a.more), a.next.Process, a.next.From, a.next.Began, a.next.Shard), parts...)
 }
 
 // A decoder reads a message. After a fault it returns zeros.
-type decoder struct {
-	rest []byte
-	err  error
-}
-
-func (d *decoder) fail() { d.rest, d.err = nil, errUnreadable }
-
-func (d *decoder) number() uint64 {
-	n, size := binary.Uvarint(d.rest)
-	if size <= 0 {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return n
-}
-
-func (d *decoder) bytes(most int) (b []byte) {
-	n := d.number()
-	if n > uint64(min(most, len(d.rest))) {
-		d.fail()
-		return nil
-	}
-	b, d.rest = d.rest[:n], d.rest[n:]
-	return b
-}
+type decoder struct{ varint.Reader }
 
 func (d *decoder) ident() (id ident) {
-	id.hash.Hi, id.hash.Lo, id.shadow = d.number(), d.number(), d.number() != 0
+	id.hash.Hi, id.hash.Lo, id.shadow = d.Number(), d.Number(), d.Number() != 0
 	return id
 }
 
 func (d *decoder) part() part {
 	p := part{ident: d.ident()}
-	p.since, p.last, p.denied, p.hits, p.limit = int64(d.number()), int64(d.number()), d.number(), d.number(), d.number()
-	p.retryAfter, p.version, p.reason = time.Duration(d.number()), d.number(), limiter.Reason(d.number())
-	p.limitName, p.text = string(d.bytes(bounds.MaxName)), d.bytes(maxText)
+	p.since, p.last, p.denied, p.hits, p.limit = int64(d.Number()), int64(d.Number()), d.Number(), d.Number(), d.Number()
+	p.retryAfter, p.version, p.reason = time.Duration(d.Number()), d.Number(), limiter.Reason(d.Number())
+	p.limitName, p.text = string(d.Text(bounds.MaxName)), d.Text(maxText)
 	domain, policy, key, attributes := p.text.split()
 	denial := p.reason == limiter.Limited || p.reason == limiter.Blocked || p.reason == limiter.Unavailable
 	if !denial || p.since < 0 || p.last < p.since || p.denied == 0 ||
 		!utf8.ValidString(p.limitName) || !utf8.Valid(domain) || !utf8.Valid(policy) || !valid(key) || !valid(attributes) {
-		d.fail()
+		d.Fail()
 	}
 	return p
 }
@@ -124,13 +85,16 @@ func valid(s label.Set) bool {
 }
 
 func decodeAnswer(b []byte) (*answer, error) {
-	d := decoder{rest: b}
-	a := &answer{now: int64(d.number()), more: d.number() != 0, next: cursor{d.number(), d.number(), d.number(), d.number()}}
-	for len(d.rest) > 0 {
+	d := decoder{varint.Reader{Rest: b}}
+	a := &answer{now: int64(d.Number()), more: d.Number() != 0, next: cursor{d.Number(), d.Number(), d.Number(), d.Number()}}
+	for d.More() {
 		if len(a.parts) == maxParts {
 			return nil, errUnreadable
 		}
 		a.parts = append(a.parts, d.part())
 	}
-	return a, d.err
+	if d.Bad {
+		return nil, errUnreadable
+	}
+	return a, nil
 }
