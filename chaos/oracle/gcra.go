@@ -19,7 +19,6 @@ type gcra struct {
 	highest []level   // level after each change if all that may have come had come as late as it can
 	lowest  []float64 // of every event: level at the end of its call if only what certainly came before had, as early as it can
 	spill   float64   // most that certainly was above the brim
-	spillAt int64
 }
 
 // A level holds at t and drains from then on.
@@ -144,7 +143,7 @@ func (g *gcra) learn(known *maxTree, i int) {
 	sent := sort.Search(len(g.events), func(i int) bool { return g.events[i].Send > e.Recv })
 	v := known.max(sent) - g.rate*float64(e.Recv+int64(g.cfg.Skew)-g.origin)
 	if over := v - g.full; over > max(g.spill, tiny) {
-		g.spill, g.spillAt = over, e.Recv
+		g.spill = over
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -14,13 +15,13 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 
+	"github.com/weir-io/weir/grpccodec"
 	"github.com/weir-io/weir/internal/base/await"
 )
 
@@ -42,36 +43,19 @@ const (
 	leastChecks = 20_000
 )
 
-// rawCodec passes messages that are encoded already, and leaves answers encoded: the
-// generator must not need the processor that the server is measured on.
-type rawCodec struct{}
+// A raw message is encoded already, or is an answer that stays encoded: the generator must not need the processor
+// that the server is measured on.
+type raw []byte
 
-var _ encoding.CodecV2 = rawCodec{}
+var rawCodec = grpc.ForceCodecV2(grpccodec.New())
 
-// Name is that of the codec it stands in for.
-func (rawCodec) Name() string { return "proto" }
+// WriteMessage implements [grpccodec.Writer].
+func (r raw) WriteMessage() (mem.BufferSlice, error) { return mem.BufferSlice{mem.SliceBuffer(r)}, nil }
 
-// Marshal takes a []byte.
-func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
-	b, ok := v.([]byte)
-	if !ok {
-		return nil, fmt.Errorf("raw codec: %T", v)
-	}
-	return mem.BufferSlice{mem.SliceBuffer(b)}, nil
-}
-
-// Unmarshal fills a *[]byte, whose memory it uses again.
-func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	b, ok := v.(*[]byte)
-	if !ok {
-		return fmt.Errorf("raw codec: %T", v)
-	}
-	n := data.Len()
-	if cap(*b) < n {
-		*b = make([]byte, n)
-	}
-	*b = (*b)[:n]
-	data.CopyTo(*b)
+// ReadMessage implements [grpccodec.Reader]. It uses the memory of r again.
+func (r *raw) ReadMessage(data mem.BufferSlice) error {
+	*r = slices.Grow((*r)[:0], data.Len())[:data.Len()]
+	data.CopyTo(*r)
 	return nil
 }
 
@@ -126,25 +110,25 @@ type dialler func(ctx context.Context, conn *grpc.ClientConn, m *measured) (call
 
 // emptyCall makes a caller of empty calls.
 func emptyCall(ctx context.Context, conn *grpc.ClientConn, _ *measured) (caller, error) {
-	var answer []byte
+	var answer raw
 	return caller{close: func() {}, call: func() error {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		return conn.Invoke(ctx, emptyMethod, []byte(nil), &answer, grpc.ForceCodecV2(rawCodec{}))
+		return conn.Invoke(ctx, emptyMethod, raw(nil), &answer, rawCodec)
 	}}, nil
 }
 
 // check returns a dialler of callers that check.
 func (c *Config) check(messages [][]byte) dialler {
 	var sent atomic.Uint64 // by all workers in all turns
-	message := func() []byte {
+	message := func() raw {
 		if n := sent.Add(1); n <= uint64(len(messages)) { // first every key once
 			return messages[n-1]
 		}
 		return messages[rand.IntN(len(messages))]
 	}
 	return func(ctx context.Context, conn *grpc.ClientConn, m *measured) (caller, error) {
-		var answer []byte
+		var answer raw
 		if c.Mode != "stream" {
 			method := checkMethod
 			if c.Mode == "batch" {
@@ -153,14 +137,14 @@ func (c *Config) check(messages [][]byte) dialler {
 			return caller{close: func() {}, call: func() error {
 				ctx, cancel := context.WithTimeout(ctx, callTimeout)
 				defer cancel()
-				if err := conn.Invoke(ctx, method, message(), &answer, grpc.ForceCodecV2(rawCodec{})); err != nil {
+				if err := conn.Invoke(ctx, method, message(), &answer, rawCodec); err != nil {
 					return err
 				}
 				return m.read(c, answer)
 			}}, nil
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, streamMethod, grpc.ForceCodecV2(rawCodec{}))
+		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, streamMethod, rawCodec)
 		if err != nil {
 			cancel()
 			return caller{}, err
