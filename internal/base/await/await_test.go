@@ -35,3 +35,19 @@ func TestUntil(t *testing.T) {
 		}
 	})
 }
+
+func TestSleepAndLoopEndWithTheirContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 4500*time.Millisecond)
+		defer cancel()
+		began, calls := time.Now(), 0
+		if err := Sleep(ctx, time.Second); err != nil || time.Since(began) != time.Second {
+			t.Errorf("Sleep = %v after %v, want nil after 1s", err, time.Since(began))
+		}
+		Loop(ctx, time.After, time.Second, func() { calls++ })
+		err := Sleep(ctx, time.Hour)
+		if calls != 3 || err == nil || time.Since(began) != 4500*time.Millisecond {
+			t.Errorf("%d calls, and Sleep = %v after %v, want 3 and an error after 4.5s", calls, err, time.Since(began))
+		}
+	})
+}
