@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -272,7 +271,14 @@ func (n *network) pauseAfter(err error) bool {
 		return false
 	}
 	n.log.Debug("gossip socket", "err", err)
-	return await.Sleep(n.ctx, 50*time.Millisecond) == nil
+	again := time.NewTimer(50 * time.Millisecond)
+	defer again.Stop()
+	select {
+	case <-again.C:
+		return true
+	case <-n.ctx.Done():
+		return false
+	}
 }
 
 func (n *network) track(c net.Conn, inbound bool) (net.Conn, error) {
