@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/ring"
@@ -109,7 +110,7 @@ func (n *Node) bindClients(flag, addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, taken(flag, addr, err)
 	}
-	return listen.LimitFunc(l, maxConnections, func() { n.shed.Add(shed.Connections) }), nil
+	return listen.LimitFunc(socket.Listener(l), maxConnections, func() { n.shed.Add(shed.Connections) }), nil
 }
 
 // taken says which flag to change if an address cannot be bound.

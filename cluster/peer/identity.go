@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -90,6 +91,7 @@ func (i *Identity) connect(ctx context.Context, addr string, to event.Process, p
 	if err != nil {
 		return nil, 0, err
 	}
+	raw = socket.Direct(raw)
 	end, limited := ctx.Deadline()
 	if most := time.Now().Add(greetingTime); !limited || end.After(most) {
 		end = most

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/socket"
 )
 
 // How many connections may wait to be accepted at once: those of members, and all others. If
@@ -111,7 +112,7 @@ func (l *Listener) accept() {
 		c, err := l.listener.Accept()
 		if err == nil {
 			pause = 0
-			l.open(c)
+			l.open(socket.Direct(c))
 			continue
 		}
 		// Out of file descriptors, most likely: some will be closed again.

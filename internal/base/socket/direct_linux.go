@@ -1,0 +1,115 @@
+//go:build !386 && !race
+
+package socket
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// maxDirect is the most bytes of one system call. The garbage collector cannot stop a thread until the call has returned.
+const maxDirect = 64 << 10
+
+// Direct returns a connection that makes the system calls of c itself. It returns c unless that is a [net.TCPConn].
+func Direct(c net.Conn) net.Conn {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return c
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return c
+	}
+	d := &direct{TCPConn: tcp, raw: raw}
+	d.in.try, d.out.try = d.in.read, d.out.write
+	return d
+}
+
+type direct struct {
+	*net.TCPConn
+	raw     syscall.RawConn
+	in, out transfer
+}
+
+// A transfer has the arguments and results of the running Read or Write, which a closure would allocate each time.
+type transfer struct {
+	// try is read or write. It reports false if the socket is not ready.
+	try func(fd uintptr) bool
+
+	// mu guards the remaining fields.
+	mu    sync.Mutex
+	bytes []byte
+	done  int
+	errno syscall.Errno
+}
+
+// Read implements [net.Conn].
+func (d *direct) Read(p []byte) (int, error) {
+	if len(p) == 0 || len(p) > maxDirect {
+		return d.TCPConn.Read(p)
+	}
+	n, err := d.in.run(p, d.raw.Read)
+	if n == 0 && err == nil {
+		return 0, io.EOF
+	}
+	return n, d.describe("read", err)
+}
+
+// Write implements [net.Conn].
+func (d *direct) Write(p []byte) (int, error) {
+	if len(p) == 0 || len(p) > maxDirect {
+		return d.TCPConn.Write(p)
+	}
+	n, err := d.out.run(p, d.raw.Write)
+	return n, d.describe("write", err)
+}
+
+// describe returns an error as package net would. net/http tells errors apart by their operation.
+func (d *direct) describe(op string, err error) error {
+	switch e := err.(type) { //nolint:errorlint // run wraps nothing
+	case syscall.Errno:
+		return &net.OpError{Op: op, Net: "tcp", Source: d.LocalAddr(), Addr: d.RemoteAddr(), Err: os.NewSyscallError(op, e)}
+	case *net.OpError:
+		e.Op = op
+	}
+	return err
+}
+
+// run transfers p. poll calls t.try whenever the socket may be ready.
+func (t *transfer) run(p []byte, poll func(try func(uintptr) bool) error) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.bytes, t.done, t.errno = p, 0, 0
+	err := poll(t.try)
+	t.bytes = nil
+	if err == nil && t.errno != 0 {
+		err = t.errno
+	}
+	return t.done, err
+}
+
+func (t *transfer) read(fd uintptr) bool {
+	t.call(syscall.SYS_RECVFROM, fd)
+	return t.errno != syscall.EAGAIN
+}
+
+func (t *transfer) write(fd uintptr) bool {
+	for t.errno = 0; t.errno == 0 && t.done < len(t.bytes); {
+		t.call(syscall.SYS_SENDTO, fd)
+	}
+	return t.errno != syscall.EAGAIN
+}
+
+// call transfers some of the remaining bytes. Unlike read and write, recvfrom and sendto skip the kernel's layer of files.
+// No signal interrupts them, since they never sleep.
+func (t *transfer) call(trap, fd uintptr) {
+	rest := t.bytes[t.done:]
+	n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), syscall.MSG_NOSIGNAL, 0, 0)
+	if t.errno = errno; errno == 0 {
+		t.done += int(n)
+	}
+}

@@ -1,0 +1,25 @@
+// Package socket reads and writes TCP connections without telling Go's scheduler of the system calls.
+//
+// Package net announces every system call, in case it blocks. That wakes the runtime's monitor thread, which then polls
+// every 20 µs and passes the caller's processor to another thread if it finds a call under way. The sockets of package net
+// never block, so for small messages all of that is wasted.
+//
+// The connections keep the contract of [net.Conn], with its deadlines and errors. The package changes nothing on other
+// systems than Linux, or under the race detector, which must see that a write happens before its read.
+package socket
+
+import "net"
+
+// Listener returns l with [Direct] applied to its connections.
+func Listener(l net.Listener) net.Listener { return listener{l} }
+
+type listener struct{ net.Listener }
+
+// Accept returns the next connection.
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return Direct(c), nil
+}

@@ -1,0 +1,90 @@
+package socket
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/net/nettest"
+)
+
+// pair returns both ends of a TCP connection, each as wrap makes it.
+func pair(t *testing.T, wrap func(net.Conn) net.Conn) (a, b net.Conn) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if a, err = net.Dial("tcp", l.Addr().String()); err == nil {
+		b, err = l.Accept()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
+	return wrap(a), wrap(b)
+}
+
+func TestKeepsTheContractOfConn(t *testing.T) {
+	nettest.TestConn(t, func() (a, b net.Conn, stop func(), err error) {
+		a, b = pair(t, Direct)
+		return a, b, func() { _, _ = a.Close(), b.Close() }, nil
+	})
+}
+
+func TestWritesGoOnWhenThereIsRoom(t *testing.T) {
+	a, b := pair(t, Direct)
+	sent := make([]byte, 16<<20)
+	_, _ = rand.Read(sent)
+	go func() {
+		defer a.Close()
+		for rest := sent; len(rest) > 0; {
+			n, err := a.Write(rest[:min(len(rest), 50_000)])
+			if err != nil {
+				return
+			}
+			rest = rest[n:]
+		}
+	}()
+	time.Sleep(20 * time.Millisecond) // the buffers fill
+	if got, err := io.ReadAll(b); err != nil || !bytes.Equal(got, sent) {
+		t.Errorf("received %d bytes and %v, want the %d that were sent", len(got), err, len(sent))
+	}
+}
+
+func TestErrorsAreThoseOfPackageNet(t *testing.T) {
+	failures := func(wrap func(net.Conn) net.Conn) string {
+		a, b := pair(t, wrap)
+		p := make([]byte, 1)
+		both := func() error {
+			_, read := a.Read(p)
+			_, write := a.Write(p)
+			return errors.Join(read, write)
+		}
+		_ = a.SetDeadline(time.Unix(1, 0))
+		late := both()
+		_ = a.SetDeadline(time.Time{})
+		_ = b.(interface{ SetLinger(int) error }).SetLinger(0)
+		_ = b.Close()
+		reset := both()
+		_ = a.Close()
+		return strings.ReplaceAll(fmt.Sprintln(late, reset, both()), fmt.Sprintf("%v->%v", a.LocalAddr(), a.RemoteAddr()), "")
+	}
+	if got, want := failures(Direct), failures(func(c net.Conn) net.Conn { return c }); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestAllocatesNothing(t *testing.T) {
+	a, b := pair(t, Direct)
+	p := make([]byte, 1)
+	if n := testing.AllocsPerRun(100, func() { _, _ = a.Write(p); _, _ = b.Read(p) }); n > 0 {
+		t.Errorf("a write and a read allocate %v times", n)
+	}
+}
