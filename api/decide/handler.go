@@ -38,9 +38,10 @@ type Config struct {
 
 // A Handler answers the questions of proxies.
 type Handler struct {
-	cfg   Config
-	log   *slog.Logger
-	known atomic.Pointer[snapshotNeeds] // of the policies that were in force last
+	cfg    Config
+	log    *slog.Logger
+	known  atomic.Pointer[snapshotNeeds] // of the policies that were in force last
+	recent questions
 }
 
 // New returns a Handler.
@@ -74,7 +75,7 @@ func (x *exchange) release() {
 
 // ServeHTTP answers one question. The body is ignored.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	q, err := parse(r.URL.RawQuery, auth.CallerOf(r.Context()))
+	q, err := h.recent.parse(r.URL.RawQuery, auth.CallerOf(r.Context()))
 	if err != nil {
 		h.log.Warn("a request to /v1/decide was refused: its query is wrong",
 			"parameter", fmt.Sprintf("%.80s", err.Field), "error", err.Message)

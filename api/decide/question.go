@@ -2,12 +2,14 @@ package decide
 
 import (
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
@@ -15,8 +17,12 @@ import (
 	"github.com/weir-io/weir/limiter"
 )
 
-// A question is what the query says: it comes from the configuration of the proxy.
+// A question is what the query says: it comes from the configuration of the proxy. It is immutable.
 type question struct {
+	query string
+	// named is the domain in the query, which may be empty if the caller has only one.
+	named string
+
 	domain  string
 	hits    int64
 	free    bool // hits is given, and is 0
@@ -26,6 +32,28 @@ type question struct {
 }
 
 const parameters = "domain, hits, deny, legacy, header.NAME and attr.NAME"
+
+// questions keeps recent questions by the hashes of their queries, since a proxy repeats a few.
+type questions [64]atomic.Pointer[question]
+
+var seed = maphash.MakeSeed()
+
+// parse is like the function of that name.
+func (recent *questions) parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
+	slot := &recent[maphash.String(seed, query)%uint64(len(recent))]
+	if q := slot.Load(); q != nil && q.query == query {
+		domain, refused := limiter.Confine(caller, q.named)
+		if refused != nil {
+			return nil, refused
+		}
+		if domain == q.domain {
+			return q, nil
+		}
+	}
+	q, err := parse(query, caller)
+	slot.Store(q)
+	return q, err
+}
 
 // parse reads the query of a caller.
 func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
@@ -37,7 +65,7 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 	if refused != nil {
 		return nil, refused
 	}
-	q := &question{domain: domain}
+	q := &question{query: query, named: values.Get("domain"), domain: domain}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value := values[name][0]
 		if len(values[name]) > 1 {

@@ -21,8 +21,7 @@ type conn struct {
 	raw    net.Conn
 	// idle is true between requests. Shutdown closes the connection if it is the one that resets idle.
 	idle atomic.Bool
-	// base has the values of the contexts of all requests.
-	base context.Context
+	ctx  *connContext
 
 	// in holds the bytes that were received and not answered. It always begins at the start of its array.
 	in []byte
@@ -51,7 +50,9 @@ func (c *conn) serve() net.Conn {
 			standard.ErrorLog.Printf("http: panic serving %v: %v\n%s", c.raw.RemoteAddr(), cause, debug.Stack())
 		}
 	}()
-	c.base = standard.ConnContext(context.WithValue(context.Background(), http.LocalAddrContextKey, c.raw.LocalAddr()), c.raw)
+	base := context.WithValue(context.Background(), http.LocalAddrContextKey, c.raw.LocalAddr())
+	c.ctx = newConnContext(standard.ConnContext(base, c.raw), c)
+	defer c.ctx.cancel()
 	c.in, c.head = make([]byte, 0, maxRequest), newHead(c.raw.RemoteAddr().String())
 	c.answer = answer{out: bufio.NewWriter(c.raw), header: http.Header{}, stopping: &c.server.stopping}
 
@@ -121,11 +122,11 @@ func (c *conn) receive(began time.Time) (size int, plain bool) {
 
 // handle answers the request of size bytes that was received, and reports whether the connection may carry another.
 func (c *conn) handle(size int) bool {
-	ctx := newRequestContext(c)
+	c.ctx.begin()
 	defer c.discard(size)
-	defer ctx.end()
+	defer c.ctx.end()
 	r := &c.request
-	*r = *c.head.request.WithContext(ctx) // allocates nothing
+	*r = *c.head.request.WithContext(c.ctx) // allocates nothing
 	if r.ContentLength > 0 {
 		r.Body = &c.body
 	}

@@ -9,54 +9,66 @@ import (
 	"time"
 )
 
-// watchDelay is how long a handler waits before its connection is watched. Most forwarded checks are answered sooner.
+// watchDelay is how long a handler waits before its connection is watched. Most waits for a turn end sooner.
 const watchDelay = 5 * time.Millisecond
 
-// A requestContext ends when its request is answered or its client disconnects. To notice a disconnect takes a goroutine
-// and a read, so the connection is watched only if the handler waits for something.
-type requestContext struct {
+// A connContext is the context of all requests of a connection, and ends with that. To notice a disconnect takes a
+// goroutine and a read, so the connection is watched only while a handler waits for something.
+type connContext struct {
 	context.Context
 	cancel context.CancelFunc
 	conn   *conn
+	// watched gets a token when watch ends.
+	watched chan struct{}
 
-	// arming is used up by the first of Done and end.
-	arming sync.Once
-	// timer starts watch. It is nil unless Done was called before end.
+	// mu guards the remaining fields.
+	mu sync.Mutex
+	// handling is true between begin and end.
+	handling bool
+	// timer starts watch. It is nil unless Done was called since begin.
 	timer *time.Timer
-	// watching counts the pending or running watch.
-	watching sync.WaitGroup
 }
 
-func newRequestContext(c *conn) *requestContext {
-	ctx, cancel := context.WithCancel(c.base)
-	return &requestContext{Context: ctx, cancel: cancel, conn: c}
+func newConnContext(base context.Context, c *conn) *connContext {
+	ctx, cancel := context.WithCancel(base)
+	return &connContext{Context: ctx, cancel: cancel, conn: c, watched: make(chan struct{}, 1)}
 }
 
 // Done returns the channel that is closed when the context ends.
-func (x *requestContext) Done() <-chan struct{} {
-	x.arming.Do(func() {
-		x.watching.Add(1)
+func (x *connContext) Done() <-chan struct{} {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.handling && x.timer == nil {
 		x.timer = time.AfterFunc(watchDelay, x.watch)
-	})
+	}
 	return x.Context.Done()
 }
 
 // watch cancels the context if the connection ends before the client sends anything more.
-func (x *requestContext) watch() {
-	defer x.watching.Done()
+func (x *connContext) watch() {
 	err := x.conn.read()
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, io.ErrShortBuffer) {
 		x.cancel()
 	}
+	x.watched <- struct{}{}
 }
 
-// end cancels the context, and takes the connection back from watch.
-func (x *requestContext) end() {
-	x.cancel()
-	x.arming.Do(func() {})
-	if x.timer != nil && !x.timer.Stop() {
+// begin allows watch to read the connection.
+func (x *connContext) begin() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.handling = true
+}
+
+// end takes the connection back from watch.
+func (x *connContext) end() {
+	x.mu.Lock()
+	timer := x.timer
+	x.handling, x.timer = false, nil
+	x.mu.Unlock()
+	if timer != nil && !timer.Stop() {
 		x.conn.setReadDeadline(time.Unix(1, 0))
-		x.watching.Wait()
+		<-x.watched
 		x.conn.renewDeadlines(time.Now())
 	}
 }

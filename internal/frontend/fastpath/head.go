@@ -54,6 +54,8 @@ func (l *lines) routed(line []byte) bool {
 type head struct {
 	// request is the last one that was parsed, without its context and its body.
 	request http.Request
+	// text is the head of request.
+	text []byte
 	// names and values are those of the fields, in their order.
 	names, values []string
 
@@ -73,8 +75,12 @@ func newHead(remoteAddr string) head {
 }
 
 // parse sets h.request to what net/http would make of a head that has passed [lines.scan], and reports whether the head
-// is plain.
+// is plain. It is not called again after one that is not.
 func (h *head) parse(b []byte) bool {
+	if bytes.Equal(b, h.text) {
+		return true
+	}
+	h.text = append(h.text[:0], b...)
 	if h.buffered.Size() < len(b) {
 		h.buffered = bufio.NewReaderSize(nil, min(2*len(b), maxRequest))
 	}

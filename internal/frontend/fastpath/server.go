@@ -13,7 +13,8 @@
 //
 // A handler of a fast route must not change its request, or keep it, its URL or its header map after it has returned.
 // It may keep their strings. It must answer with a status that allows a body, set Content-Type if it writes a body, and
-// leave Connection, Content-Length, Date and Transfer-Encoding to the server. It can neither flush nor hijack.
+// leave Connection, Content-Length, Date and Transfer-Encoding to the server. It can neither flush nor hijack. The
+// request's context does not end with the answer, but with the connection.
 //
 // # Concurrency
 //
