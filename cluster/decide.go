@@ -139,7 +139,7 @@ func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) 
 	}
 	answered, missed := c.Score(&n.routing, ctx.Err() != nil)
 	// A peer that keeps answering has not failed. Its replica and the fail modes would give wrong verdicts.
-	c.Overloaded = n.cfg.Overloaded != nil && n.cfg.Overloaded() && p.Answering() && c.OnlyAsks()
+	c.Overloaded = n.overloadDelays(p) && p.Answering() && c.OnlyAsks()
 	if c.Overloaded {
 		missed = 0
 	}
@@ -148,6 +148,9 @@ func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) 
 	}
 	p.Note(answered, missed)
 }
+
+// overloadDelays reports whether overload, here or at a peer, explains why that peer's answers are late.
+func (n *Node) overloadDelays(p route.Peer) bool { return p.(*peer.Peer).Delayed(n.cfg.Overloaded()) }
 
 // stoodStill reports whether a call was answered after all although its time is over. If the
 // timer rang late, this process did not run for some time, and answers may have come that it only

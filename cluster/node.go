@@ -110,11 +110,14 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Overloaded == nil {
+		cfg.Overloaded = func() bool { return false }
+	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
 		peers: map[string]*peer.Peer{},
 	}
-	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout}
+	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: n.overloadDelays}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)
 	n.keeper = newKeeper(keeperConfig{

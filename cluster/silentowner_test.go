@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/peer"
@@ -20,15 +22,16 @@ import (
 // A silentOwner answers pings and decides nothing.
 type silentOwner struct {
 	weirv1.UnimplementedPeerServer
-	process *weirv1.NodeBoot
+	process    *weirv1.NodeBoot
+	overloaded bool
 }
 
 func (s *silentOwner) Ping(context.Context, *weirv1.PingRequest) (*weirv1.PingResponse, error) {
-	return &weirv1.PingResponse{Receiver: s.process}, nil
+	return &weirv1.PingResponse{Receiver: s.process, Overloaded: s.overloaded}, nil
 }
 
 // startSilentOwner returns a member that is a silentOwner.
-func startSilentOwner(t *testing.T, id string) ring.Member {
+func startSilentOwner(t *testing.T, id string, overloaded bool) ring.Member {
 	t.Helper()
 	self := &peer.Identity{Process: event.Process{ID: id, Boot: 1}, ClusterID: func() string { return "c1" }}
 	listener, err := peer.Listen("127.0.0.1:0", self)
@@ -36,7 +39,7 @@ func startSilentOwner(t *testing.T, id string) ring.Member {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer()
-	weirv1.RegisterPeerServer(server, &silentOwner{process: &weirv1.NodeBoot{NodeId: id, Boot: 1}})
+	weirv1.RegisterPeerServer(server, &silentOwner{process: &weirv1.NodeBoot{NodeId: id, Boot: 1}, overloaded: overloaded})
 	var served sync.WaitGroup
 	served.Go(func() { _ = server.Serve(listener.GRPC()) }) // until Stop
 	served.Go(func() {
@@ -63,7 +66,7 @@ func startSilentOwner(t *testing.T, id string) ring.Member {
 func withFullQueue(t *testing.T, members []*member, owner func(p int) int) {
 	t.Helper()
 	table := tableOf(1, members, owner)
-	last := startSilentOwner(t, "n9")
+	last := startSilentOwner(t, "n9", false)
 	table.Members = append(table.Members, last)
 	for _, m := range members {
 		m.TableApplied(table)
@@ -78,5 +81,23 @@ func withFullQueue(t *testing.T, members []*member, owner func(p int) int) {
 		}
 		c.Ready(members[0].sinceBegan(time.Now()), time.Minute)
 		members[0].peer(last.ID).Send(c)
+	}
+}
+
+// The asked node is not overloaded itself. It learns from the owner's pings why no answer comes.
+func TestOverloadedOwnerDeniesNoStrictKey(t *testing.T) {
+	t.Parallel()
+	for _, overloaded := range []bool{false, true} {
+		members := startMembers(t, 1)
+		table := tableOf(1, members, func(int) int { return 1 })
+		table.Members = append(table.Members, startSilentOwner(t, "n9", overloaded))
+		routeBy(t, members, table)
+		rule := window(10, 1, bucket.FailClosed)
+		rule.PartitionMode = bucket.PartitionStrict
+		members[0].peer("n9").Note(0, exchange.BreakerRow)
+		b := decide(members[0], time.Second, false, []bucket.Charge{hit(keyAt(1, 1), rule)})
+		if it := b.Items[0]; it.Allowed || errors.Is(it.Err, charge.ErrShed) != overloaded {
+			t.Errorf("the owner is overloaded = %t: got %+v, want an error only for overload, and else a denial", overloaded, it)
+		}
 	}
 }

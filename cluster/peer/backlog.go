@@ -27,6 +27,15 @@ func (o *outbox) timeAnswerLocked() {
 // Answering reports whether the peer has just answered a frame.
 func (p *Peer) Answering() bool { return p.out.sinceAnswer() < answeringTime }
 
+// Delayed reports whether the peer was alive a moment ago, and it or this node is overloaded. Even its pings may be late
+// then, although it has not failed.
+func (p *Peer) Delayed(overloadedHere bool) bool {
+	if !overloadedHere && !p.overloaded.Load() {
+		return false
+	}
+	return !p.refuses.Load() && p.State().Agrees && time.Since(p.lastHeard()) < redialTime
+}
+
 func (o *outbox) sinceAnswer() time.Duration { return o.now() - time.Duration(o.answeredAt.Load()) }
 
 // Backlogged reports whether the peer answers, but the full frames that wait for it will take more than half of a

@@ -26,6 +26,7 @@ type outbox struct {
 	box       *exchange.Outbox // guarded by mu
 	stream    *Stream          // guarded by mu; the open one, nil if there is none
 	gathering bool             // guarded by mu; a goroutine has yielded and will look for a frame to send
+	crowded   bool             // guarded by mu; calls have lately met in the queue, so it pays to gather them
 	sending   bool             // guarded by mu; a goroutine sends a frame
 	watched   bool             // guarded by mu; the sender looks again by itself, within lookEvery
 
@@ -61,7 +62,7 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 	if small && o.gathering {
 		return lookEvery, nil // the goroutine that gathers finds these items too
 	}
-	if !o.gathering && !o.box.Busy() && !o.box.Idle() {
+	if o.crowded && !o.gathering && !o.box.Busy() && !o.box.Idle() {
 		o.gatherLocked()
 	}
 	if o.stream == nil || o.sending || small && !o.box.Quiet() {
@@ -92,7 +93,7 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 // frame. One goroutine yields for each frame: every yield may wake another thread. o.mu is held,
 // and released meanwhile.
 func (o *outbox) gatherLocked() {
-	o.gathering = true
+	o.gathering, o.crowded = true, false
 	o.mu.Unlock()
 	runtime.Gosched()
 	o.mu.Lock()
@@ -140,6 +141,7 @@ func (o *outbox) put(c *exchange.Call) {
 		c.Waiter = newWaiter()
 	}
 	o.mu.Lock()
+	o.crowded = o.crowded || o.box.Busy() || !o.box.Idle()
 	wakeCallers(o.box.Put(c))
 	open := o.stream != nil
 	o.mu.Unlock()

@@ -75,6 +75,10 @@ type Peer struct {
 	begun   time.Time
 	clocks  atomic.Pointer[skew.Sample] // of the newest answer; nil before the first
 	outages int                         // used by pingAll alone; State shows it with the next answer
+	// overloaded is true if the peer has said so in its newest answer.
+	overloaded atomic.Bool
+	// refuses is true if the newest ping found no connection.
+	refuses atomic.Bool
 
 	mu      sync.Mutex
 	breaker exchange.Breaker // guarded by mu
@@ -129,7 +133,8 @@ func (p *Peer) Close() {
 func (p *Peer) Send(c *exchange.Call) { p.out.put(c) }
 
 // Wait waits until a call is finished, ctx ends or a time since the process began has come. It
-// reports whether the call is finished. The call goes on otherwise, until [Peer.Abandon].
+// reports whether the call is finished. The call goes on otherwise, until [Peer.Abandon]. It may notice the end of ctx
+// 20 ms late.
 func (p *Peer) Wait(ctx context.Context, c *exchange.Call, until time.Duration) bool {
 	w := c.Waiter.(*waiter)
 	select {
@@ -137,8 +142,17 @@ func (p *Peer) Wait(ctx context.Context, c *exchange.Call, until time.Duration) 
 		return true
 	default:
 	}
-	w.late.Reset(until - p.out.now())
 	defer w.late.Stop()
+	if until-p.out.now() > lookEvery && ctx.Err() == nil {
+		// Most answers come at once, and the first call of a context's Done may start further timers.
+		w.late.Reset(lookEvery)
+		select {
+		case <-w.done:
+			return true
+		case <-w.late.C:
+		}
+	}
+	w.late.Reset(until - p.out.now())
 	select {
 	case <-w.done:
 		return true
@@ -267,10 +281,12 @@ func (p *Peer) pingOnce(ctx context.Context) error {
 		sent = p.cfg.Now()
 		res, err = p.pingInTime(ctx)
 	}
+	p.refuses.Store(status.Code(err) == codes.Unavailable)
 	if err != nil {
 		return fmt.Errorf("ping %s at %s: %w", p.cfg.Process.ID, p.cfg.Addr, err)
 	}
 	p.heard.Store(int64(time.Since(p.begun)))
+	p.overloaded.Store(res.GetOverloaded())
 	p.clocks.Store(&skew.Sample{Of: p.cfg.Process, Sent: sent, Received: p.cfg.Now(), Wall: res.GetWallNanos(), Now: res.GetDecisionNanos()})
 	lag := int64(-1)
 	if res.SnapshotLagSeconds != nil {
@@ -305,8 +321,7 @@ func (p *Peer) pingInTime(ctx context.Context) (res *weirv1.PingResponse, err er
 // if no answer came for silentTime.
 func (p *Peer) lost(err error) {
 	was := p.State()
-	refused := status.Code(err) == codes.Unavailable
-	if !refused && was.Answers && time.Since(p.lastHeard()) < silentTime {
+	if !p.refuses.Load() && was.Answers && time.Since(p.lastHeard()) < silentTime {
 		return
 	}
 	now := was

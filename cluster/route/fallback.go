@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/ring"
 )
@@ -54,6 +55,10 @@ func (b *Batch) fallBack(i int) {
 			p = &b.portions[i]
 		}
 	case byReplica:
+		if checks && b.deniedByOverload(p) {
+			p.fail(charge.ErrShed)
+			return
+		}
 		if (checks || p.kind == wire.Release) && !slices.ContainsFunc(charges, strict) {
 			member, _ = b.divide(i, v.replicaOf) // gather comes to the rest later
 			p = &b.portions[i]
@@ -99,6 +104,20 @@ func (p *portion) nextStep() step {
 
 // strict reports whether a charge denies its item unless an owner with a lease decides it.
 func strict(c bucket.Charge) bool { return c.Rule.PartitionMode == bucket.PartitionStrict && !c.Shadow }
+
+// deniedByOverload reports whether a strict charge of a portion would be denied only because its owner is too busy to
+// answer. An error says that the check may be repeated, while a denial would be a wrong verdict.
+func (b *Batch) deniedByOverload(p *portion) bool {
+	v, charges := b.m.View, b.chargesOf(p)
+	adjusts := slices.ContainsFunc(charges, func(c bucket.Charge) bool { return c.Intent != bucket.Ask })
+	if b.cfg.Overloaded == nil || adjusts {
+		return false
+	}
+	return slices.ContainsFunc(charges, func(c bucket.Charge) bool {
+		owner := v.peerAt(v.ownerOf(&c))
+		return strict(c) && owner != nil && b.cfg.Overloaded(owner)
+	})
+}
 
 // appliesOnce reports whether a charge may be sent again without having its effect twice.
 func appliesOnce(c *bucket.Charge) bool {

@@ -21,6 +21,8 @@ type Config struct {
 	// Hop is the longest time that an item waits for one node's answer after it was sent, on a fast network.
 	// See queuedHops and hopTrips.
 	Hop time.Duration
+	// Overloaded reports whether overload explains why a peer does not answer in time; nil = it never does.
+	Overloaded func(Peer) bool
 
 	parked [bucket.Partitions]atomic.Int32 // items that receivers hold back for a hand-over
 }

@@ -32,6 +32,8 @@ import (
 //	cut ID…                        nodes that only the asked one cannot reach
 //	mute ID                        a node that is sent items, and answers none
 //	shaky ID                       a node that has lately missed an item
+//	overloaded ID                  a node whose silence overload explains
+//	unleased ID                    another node that may not decide for what it owns
 //	lend ID                        all that are reached lend their rights to a node
 //	stuck ID…                      nodes that decide takes, and answer nothing else
 //	lease on, lease off            whether the asked node may decide for what it owns
@@ -78,6 +80,10 @@ func TestTranscripts(t *testing.T) {
 				w.nodes[words[0]].mute = true
 			case "shaky":
 				w.nodes[words[0]].shaky = true
+			case "overloaded":
+				w.nodes[words[0]].overloaded = true
+			case "unleased":
+				w.nodes[words[0]].unleased = true
 			case "replica":
 				w.replica = words[0]
 			case "lend":
@@ -131,6 +137,8 @@ type member struct {
 	cfg    *Config
 	rights *rights.Machine
 	out    *exchange.Outbox // of the asked node to this one
+
+	overloaded, unleased bool
 }
 
 var _ Peer = (*member)(nil)
@@ -145,6 +153,7 @@ func (w *world) start(ids []string) {
 	for i, id := range ids {
 		store := bucket.NewStore(bucket.Config{Memory: 16 << 20, Seed: uint64(i)})
 		cfg := &Config{Stores: Stores{Own: store, Overlay: overlay.New(store, 4<<20)}, Hop: 250 * time.Millisecond}
+		cfg.Overloaded = func(p Peer) bool { return p.(*member).overloaded }
 		w.nodes[id] = &member{w: w, id: id, cfg: cfg, rights: rights.New(new(event.Defaults())), out: exchange.NewOutbox(0)}
 	}
 	w.apply(&ring.Table{}, nil)
@@ -212,7 +221,7 @@ func (w *world) charge(t *testing.T, word string) bucket.Charge {
 
 // situation returns what the node knows: it reaches all that are not silent.
 func (m *member) situation() *event.Situation {
-	s := &event.Situation{Self: m.Process(), Table: m.view.Table, Leased: m.w.leased || m.id != m.w.ids[0]}
+	s := &event.Situation{Self: m.Process(), Table: m.view.Table, Leased: !m.unleased && (m.w.leased || m.id != m.w.ids[0])}
 	for _, id := range m.w.ids {
 		if o := m.w.nodes[id]; o != m && !o.silent {
 			s.Alive = append(s.Alive, o.Process())

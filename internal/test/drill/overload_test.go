@@ -126,7 +126,8 @@ func TestOverload(t *testing.T) {
 
 func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 	f.Callers(endingIn(t, time.Second/2), callers)
-	peak := f.Callers(endingIn(t, *floodTime/2), callers).Verdicts
+	var peak float64
+	peakCores := coresOf(nodes, func() { peak = f.Callers(endingIn(t, *floodTime/2), callers).Verdicts })
 	t.Logf("peak: %.0f verdicts/s with %d callers", peak, callers)
 	for _, load := range []struct {
 		name string
@@ -142,12 +143,15 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 		ctx, began := endingIn(t, *floodTime), time.Now()
 		cpu := adapt.CPUTime()
 		wg.Go(func() { h.ask(ctx, nodes) })
-		r := load.run(ctx)
+		var r flood.Result
+		cores := coresOf(nodes, func() { r = load.run(ctx) })
 		wg.Wait()
 		share := float64(adapt.CPUTime()-cpu) / float64(time.Since(began)) / float64(runtime.NumCPU())
 		slices.Sort(h.took)
-		t.Logf("%-16s sent %.2f, verdicts %.2f, refused %.2f; generator %2.0f %% of the cores; other domain: median %v, %d of %d failed",
-			load.name, r.Sent/peak, r.Verdicts/peak, r.Refused/peak, 100*share, h.took[len(h.took)/2].Round(time.Millisecond), h.failed, len(h.took))
+		t.Logf("%-16s sent %.2f, verdicts %.2f (%.2f by processor time), refused %.2f; generator %2.0f %% of the cores; "+
+			"other domain: median %v, %d of %d failed",
+			load.name, r.Sent/peak, r.Verdicts/peak, r.Verdicts/cores/(peak/peakCores), r.Refused/peak, 100*share,
+			h.took[len(h.took)/2].Round(time.Millisecond), h.failed, len(h.took))
 		if h.wrong+h.degraded > 0 {
 			t.Errorf("the other domain got %d wrong verdicts, and %d more that were degraded", h.wrong, h.degraded)
 		}
@@ -157,6 +161,20 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 			}
 		}
 	}
+}
+
+// coresOf returns how many cores the nodes use while do runs.
+func coresOf(nodes []*node, do func()) float64 {
+	used := func() (seconds float64) {
+		for _, n := range nodes {
+			seconds += n.metric("process_cpu_seconds_total")
+		}
+		return seconds
+	}
+	before, began := used(), time.Now()
+	do()
+	took := time.Since(began)
+	return (used() - before) / took.Seconds()
 }
 
 // disturbances counts degraded verdicts, changes of the table, and the log lines of lost leases and silent nodes.

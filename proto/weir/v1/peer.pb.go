@@ -677,7 +677,9 @@ type PingResponse struct {
 	// The time by which it charges buckets, nanoseconds since the Unix epoch.
 	DecisionNanos int64 `protobuf:"varint,15,opt,name=decision_nanos,json=decisionNanos,proto3" json:"decision_nanos,omitempty"`
 	// Partitions that it owns and in which a limit supposes lost counts; unset by nodes of protocol 3.
-	Cold          *uint32 `protobuf:"varint,37,opt,name=cold,proto3,oneof" json:"cold,omitempty"`
+	Cold *uint32 `protobuf:"varint,37,opt,name=cold,proto3,oneof" json:"cold,omitempty"`
+	// Calls of its clients have to wait for their turn, so its answers may be late.
+	Overloaded    bool `protobuf:"varint,38,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -801,6 +803,13 @@ func (x *PingResponse) GetCold() uint32 {
 		return *x.Cold
 	}
 	return 0
+}
+
+func (x *PingResponse) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
 }
 
 // Items for one owner that travel together, on a connection for checks: each message stands behind
@@ -2213,7 +2222,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06sender\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\x06sender\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
 	"\n" +
-	"wall_nanos\x18\x03 \x01(\x03R\twallNanos\"\xfc\x03\n" +
+	"wall_nanos\x18\x03 \x01(\x03R\twallNanos\"\x9c\x04\n" +
 	"\fPingResponse\x12-\n" +
 	"\breceiver\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\breceiver\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
@@ -2229,7 +2238,10 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\rcommand_kinds\x18\x1e \x01(\x04R\fcommandKinds\x12 \n" +
 	"\vquarantined\x18\x1f \x01(\tR\vquarantined\x12%\n" +
 	"\x0edecision_nanos\x18\x0f \x01(\x03R\rdecisionNanos\x12\x17\n" +
-	"\x04cold\x18% \x01(\rH\x01R\x04cold\x88\x01\x01B\x17\n" +
+	"\x04cold\x18% \x01(\rH\x01R\x04cold\x88\x01\x01\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18& \x01(\bR\n" +
+	"overloadedB\x17\n" +
 	"\x15_snapshot_lag_secondsB\a\n" +
 	"\x05_cold\"\x91\x02\n" +
 	"\rFramesRequest\x12\x16\n" +
