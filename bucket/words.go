@@ -38,6 +38,8 @@ const (
 	Week   = limit.Week
 	Month  = limit.Month
 	Year   = limit.Year
+	// Prepaid is the unit of a balance, whose one window does not end.
+	Prepaid = limit.Prepaid
 )
 
 // The ways to carry usage over.

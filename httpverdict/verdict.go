@@ -164,7 +164,7 @@ func (l *Limit) next() (t int64, ok bool) {
 		return max(Seconds(l.RetryAfter), 1), true
 	case l.Remaining >= l.Most:
 		return 0, false // nothing is missing
-	case l.Algorithm == "fixed_window":
+	case l.Algorithm == "fixed_window" && l.Reset > 0: // a prepaid balance has no reset
 		return max(Seconds(l.Reset), 1), true
 	case (l.Algorithm == "token_bucket" || l.Algorithm == "leaky_bucket") && l.Window > 0:
 		// All but one of the missing hits come back after the next one.

@@ -313,7 +313,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error 
 			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
 			s.day = 0
 			if c.Rule.Meter.Days != 0 {
-				s.day = b.dayIn(w.Policy.Spec().Meter.Zone)
+				s.day = b.dayIn(s.Limit.Zone)
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			if extra != nil && r.Reserve && !settles(s.Limit) {

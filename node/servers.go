@@ -106,7 +106,7 @@ func (n *Node) makeAdmin() {
 		Members: m.Cluster, Table: m.Cluster.Table, Export: m.Cluster.Export, Encrypter: encrypter, Cold: m.Cluster.Cold,
 		RotateGossipKeys: n.security.RotateGossipKeys, Recorder: n.security.Recorder,
 		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed,
-		Clock: n.cfg.Clock, Shed: &n.shed,
+		Clock: n.cfg.Clock, Shed: &n.shed, Customers: n.watching.Customers,
 	})
 }
 

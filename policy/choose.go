@@ -71,7 +71,7 @@ func (s *Snapshot) ChooseNext(domain string, attributes []Attribute, c *Choice) 
 	c.OnlyGlobal = own == nil && c.Known && len(s.domains) > 0 && s.forks[domain] == nil
 	c.Known = c.Known || own != nil
 	if c.Access, c.By = NoAccess, ""; sc.facts.Records != nil {
-		c.Access, c.By = sc.access(own.clientAttribute())
+		c.Access, c.By = sc.access(s, own)
 	}
 	switch {
 	case c.Access != NoAccess:
@@ -267,6 +267,9 @@ func (d *domainPolicies) decide(c *Choice) {
 		enforced := !first.shadow
 		for i++; i < len(sc.matched) && sc.matched[i] < first.groupEnd; i++ {
 			if e := &entries[sc.matched[i]]; !enforced && !e.shadow {
+				if e.rank.policy.ID == first.rank.policy.ID { // the shadow would charge the same buckets once more
+					sc.order = sc.order[:len(sc.order)-1]
+				}
 				sc.order = append(sc.order, e.winner(sc.matched[i]))
 				enforced = true
 			}
@@ -293,7 +296,7 @@ func (d *domainPolicies) win(c *Choice, e *entry) {
 	// The fields are set in place: to copy a Winner that was just written stalls the processor.
 	c.Winners = append(c.Winners, Winner{})
 	won := &c.Winners[len(c.Winners)-1]
-	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client), e.keyer.hash(sc), e.shadow
+	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client, sc.facts.Now), e.keyer.hash(sc), e.shadow
 	if p.leaves {
 		won.Leave = sc.leaves(p.spec.LeaveFree)
 	}

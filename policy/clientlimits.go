@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sync/atomic"
+	"time"
 
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -40,6 +42,25 @@ func (f *LimitFields) UnmarshalJSON(b []byte) error {
 		(*f)[name] = text
 	}
 	return nil
+}
+
+// Put sets the fields of one limit. *l may be nil.
+func (l *ClientLimits) Put(policy, limit string, fields LimitFields) {
+	if *l == nil {
+		*l = ClientLimits{}
+	}
+	if (*l)[policy] == nil {
+		(*l)[policy] = map[string]LimitFields{}
+	}
+	(*l)[policy][limit] = fields
+}
+
+// CutUntil returns the fields of an override without until, and the time that until names.
+func (f LimitFields) CutUntil() (numbers LimitFields, until time.Time, err error) {
+	numbers = maps.Clone(f)
+	delete(numbers, "until")
+	until, err = filetext.Time(f["until"])
+	return numbers, until, err
 }
 
 // Check reports limits that can be those of no policy. Whether a domain has them says
@@ -79,7 +100,7 @@ func (s *Snapshot) CheckLimits(domain string, limits ClientLimits) error {
 			return fmt.Errorf("limits.%.64s: domain %s has no policy of that name", policy, domain)
 		}
 		if !d.countsClients(d.policies[at].spec) {
-			return fmt.Errorf("limits.%s: the policy's key lacks %q as it is sent, so its buckets are not of one client: add it to the key, or write a policy for this client", policy, d.clientAttribute())
+			return fmt.Errorf("limits.%s: %w", policy, d.notOfOneClient())
 		}
 		for limit, fields := range changed {
 			if err := checkOverride(d.policies[at].spec, limit, fields); err != nil {
@@ -88,6 +109,11 @@ func (s *Snapshot) CheckLimits(domain string, limits ClientLimits) error {
 		}
 	}
 	return nil
+}
+
+func (d *domainPolicies) notOfOneClient() error {
+	return fmt.Errorf("the policy's key lacks %q as it is sent, so its buckets are not of one client: "+
+		"add it to the key, or write a policy for this client", d.clientAttribute())
 }
 
 // countsClients reports whether each bucket of a policy is of one client.
@@ -107,81 +133,4 @@ func checkOverride(p *document.Policy, limit string, fields LimitFields) error {
 	}
 	_, err := p.Limits[i].Override(fields) // slow, but it says what is wrong
 	return err
-}
-
-// ownLimits are what a client's record changes of one policy. They are read when the record is applied.
-type ownLimits struct {
-	policy  string
-	changes []ownLimit
-	bound   [2]atomic.Pointer[boundLimits] // by arm
-}
-
-type ownLimit struct {
-	name      string
-	overrides document.Overrides
-}
-
-// boundLimits are what a client's limits come to under one compilation of a policy.
-type boundLimits struct {
-	of     *index
-	limits []CompiledLimit
-}
-
-// read reads the texts of the limits.
-func (l ClientLimits) read() []ownLimits {
-	all := make([]ownLimits, 0, len(l))
-	for policy, limits := range l {
-		var changes []ownLimit
-		for name, fields := range limits {
-			changes = append(changes, ownLimit{name, document.ReadOverrides(fields)})
-		}
-		all = append(all, ownLimits{policy: policy, changes: changes})
-	}
-	return all
-}
-
-// limitsFor returns the limits that a policy has for a client, nil for an unknown one.
-// Records are of a domain, so they change nothing in "*".
-func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client) []CompiledLimit {
-	if c == nil || len(c.limits) == 0 || d.name == document.Global {
-		return p.Limits
-	}
-	return c.limitsFor(d, p)
-}
-
-// limitsFor returns the limits of a policy for the client. The first request under a document
-// joins the record's numbers to the policy's, so that a change of policies walks no records.
-func (c *Client) limitsFor(d *domainPolicies, p *CompiledPolicy) []CompiledLimit {
-	for i := range c.own {
-		if own := &c.own[i]; own.policy == p.Name {
-			bound := own.bound[p.Arm].Load()
-			if bound == nil || bound.of != d.index {
-				bound = &boundLimits{d.index, own.bind(d, p)}
-				own.bound[p.Arm].Store(bound)
-			}
-			return bound.limits
-		}
-	}
-	return p.Limits
-}
-
-// bind returns the limits of p with the client's numbers. Fields that no longer fit the policy change nothing.
-func (o *ownLimits) bind(d *domainPolicies, p *CompiledPolicy) []CompiledLimit {
-	if !d.countsClients(p.spec) {
-		return p.Limits
-	}
-	limits := slices.Clone(p.Limits)
-	for i := range o.changes {
-		change := &o.changes[i]
-		j := slices.IndexFunc(limits, func(l CompiledLimit) bool { return l.Name == change.name })
-		if j < 0 {
-			continue
-		}
-		if numbers, ok := change.overrides.Apply(&p.spec.Limits[j]); ok {
-			// The version stays that of the policy's numbers: at a bucket the newest version wins, and
-			// among equals the last request, so a record that ends gives way at once.
-			limits[j].Rule = limits[j].Rule.With(numbers)
-		}
-	}
-	return limits
 }

@@ -3,6 +3,8 @@ package policy
 import (
 	"fmt"
 	"strconv"
+	"sync"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy/document"
@@ -21,6 +23,8 @@ type CompiledLimit struct {
 	Name string
 	Rule *bucket.Rule
 	Cost document.Cost
+	// Zone is that of the days on which the ledger books the limit. It is nil if the limit is not metered.
+	Zone *time.Location
 }
 
 // Hits returns what a request of some hits costs the limit. It is an error if an attribute
@@ -60,10 +64,15 @@ type CompiledPolicy struct {
 	spec      *document.Policy
 	scheduled bool // a policy of its group has a schedule
 	leaves    bool // spec has LeaveFree
+	// months has the limits for each month that a client has brought. It is nil unless each bucket is of one client.
+	months *sync.Map
 }
 
 // Spec returns the policy as it was written.
 func (p *CompiledPolicy) Spec() *document.Policy { return p.spec }
+
+// OfOneClient reports whether each bucket of the policy is of one client, so that its record can change the limits.
+func (p *CompiledPolicy) OfOneClient() bool { return p.months != nil }
 
 // A Winner is a policy that applies to a request.
 type Winner struct {

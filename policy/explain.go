@@ -47,7 +47,7 @@ func (s *Snapshot) Explain(f Facts, domain string, attributes []Attribute) []Con
 	var c Choice
 	s.Choose(f, domain, attributes, &c)
 	c.scratch.ask(f, domain, attributes)
-	c.scratch.access(s.domains[domain].clientAttribute())
+	c.scratch.access(s, s.domains[domain])
 	return s.explain(&c, domain)
 }
 

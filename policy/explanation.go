@@ -111,7 +111,7 @@ func (s *Snapshot) ExplainRequest(f Facts, domain string, attributes []Attribute
 	}
 	sc := &c.scratch
 	sc.ask(f, domain, attributes)
-	sc.access(s.domains[domain].clientAttribute())
+	sc.access(s, s.domains[domain])
 	e.client(sc, s.domains[domain].clientAttribute())
 	for _, contest := range s.explain(&c, domain) {
 		g := GroupFacts{Domain: contest.Domain, Group: contest.Group}

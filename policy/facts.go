@@ -2,8 +2,11 @@ package policy
 
 import (
 	"net/netip"
+	"unique"
+	"unsafe"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/terms"
 )
 
 // Facts are what a choice depends on besides the request and the policies. One value may
@@ -78,13 +81,17 @@ type Client struct {
 	access Access
 	until  int64 // end of access in nanoseconds since the Unix epoch, 0 = none
 	limits ClientLimits
-	own    []ownLimits // the same, read
+	// month is the zero handle if the client has no month of its own.
+	month unique.Handle[terms.Month]
+	// own is nil if the client has no limits, overrides or grants.
+	own *ownTerms
 }
 
 // NewClient returns a client. Access ends at until, in nanoseconds since the Unix epoch; 0 is
 // never. The maps must not be changed any more.
 func NewClient(tier string, labels map[string]string, access Access, until int64, limits ClientLimits) *Client {
-	c := &Client{tier: tier, access: access, until: until, limits: limits, own: limits.read()}
+	c := &Client{tier: tier, access: access, until: until, limits: limits}
+	c.addLimits(limits, false)
 	for name, value := range labels {
 		c.labels = append(c.labels, Attribute{name, value})
 	}
@@ -110,13 +117,11 @@ func (sc *choiceScratch) answered() {
 }
 
 // access finds the client's record, and says what records decide by themselves.
-func (sc *choiceScratch) access(client string) (access Access, by string) {
+func (sc *choiceScratch) access(s *Snapshot, d *domainPolicies) (access Access, by string) {
 	if sc.facts.Records == nil {
 		return NoAccess, ""
 	}
-	if id := sc.sent(client); id != "" {
-		sc.client = sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
-	}
+	sc.findClient(s, d.clientAttribute())
 	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Now < c.until) {
 		access, by = c.access, byClient
 	}
@@ -134,6 +139,27 @@ func (sc *choiceScratch) access(client string) (access Access, by string) {
 		by = ""
 	}
 	return access, by
+}
+
+// A hashedSource is [Records] that can tell whether the id of any record is a hash.
+type hashedSource interface {
+	HasHashedClients() bool
+}
+
+// findClient looks up the record of the request's client, by the value of an attribute or else by its hash.
+func (sc *choiceScratch) findClient(s *Snapshot, attribute string) {
+	id := sc.sent(attribute)
+	if id == "" {
+		return
+	}
+	sc.client = sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
+	if sc.client != nil {
+		return
+	}
+	if source, ok := sc.facts.Records.(hashedSource); ok && source.HasHashedClients() {
+		sc.key = s.AppendValueHash(append(sc.key[:0], id...), 0, 0)
+		sc.client = sc.facts.Records.Client(sc.domain, unsafe.String(&sc.key[0], len(sc.key)), sc.facts.Now)
+	}
 }
 
 // byClient is what verdicts say if a client's record decided.

@@ -2,6 +2,8 @@ package policy
 
 import (
 	"encoding/binary"
+	"encoding/hex"
+	"slices"
 
 	"github.com/dchest/siphash"
 
@@ -44,6 +46,17 @@ func (s *Snapshot) MAC(message []byte) (mac [16]byte) {
 	binary.BigEndian.PutUint64(mac[:], sum.Hi)
 	binary.BigEndian.PutUint64(mac[8:], sum.Lo)
 	return mac
+}
+
+// AppendValueHash replaces the value b[from:] by its first keep bytes, a #, and twelve digits of its hash. That is how
+// weir shows a secret. Among a million values, two are alike in 1 of 500 clusters.
+func (s *Snapshot) AppendValueHash(b []byte, from, keep int) []byte {
+	// Tokens are signed with the same key. None of their messages begins with this byte.
+	const purpose, shownBytes = 0xff, 6
+	b = slices.Insert(b, from, purpose)
+	sum := s.MAC(b[from:])
+	b = slices.Delete(b, from, from+1)
+	return hex.AppendEncode(append(b[:from+keep], '#'), sum[:shownBytes])
 }
 
 // WithMAC returns s with MACs by another secret. The hashes of keys stay as they are.

@@ -12,12 +12,13 @@ type Reader struct {
 	sc     choiceScratch
 	client string // the attribute that names the client; "" once its record was looked up
 	ip     pattern.Address
+	of     *Snapshot
 }
 
 // Load makes r read a request. It keeps the arguments until [Reader.Drop].
 func (r *Reader) Load(s *Snapshot, f Facts, domain string, attributes []Attribute) {
 	r.sc.ask(f, domain, attributes)
-	r.client = ""
+	r.client, r.of = "", s
 	if f.Records != nil {
 		r.client = s.domains[domain].clientAttribute()
 	}
@@ -26,15 +27,13 @@ func (r *Reader) Load(s *Snapshot, f Facts, domain string, attributes []Attribut
 // Drop lets go of the request.
 func (r *Reader) Drop() {
 	r.sc.answered()
-	r.sc.facts = Facts{}
+	r.sc.facts, r.of = Facts{}, nil
 }
 
 // Value returns the value of an attribute, "" if it is absent.
 func (r *Reader) Value(attribute string) string {
 	if r.client != "" && reserved.OfClient(attribute) {
-		if id := r.sc.sent(r.client); id != "" {
-			r.sc.client = r.sc.facts.Records.Client(r.sc.domain, id, r.sc.facts.Now)
-		}
+		r.sc.findClient(r.of, r.client)
 		r.client = ""
 	}
 	return r.sc.Value(attribute)

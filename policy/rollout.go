@@ -99,9 +99,14 @@ func (s *Snapshot) candidate(domain string) *domainPolicies {
 }
 
 // twins pairs the policies of two documents that have the same id and key, and are both global or both regional.
+// Those that share their id with others must have the same name too.
 func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPolicy {
 	if current == nil {
 		return nil
+	}
+	shared := map[string]bool{}
+	for _, p := range slices.Concat(current.policies, candidate.policies) {
+		shared[p.spec.ID] = shared[p.spec.ID] || p.spec.Shares
 	}
 	byKey, pairs := map[string]*CompiledPolicy{}, map[*CompiledPolicy]*CompiledPolicy{}
 	for _, d := range []*domainPolicies{current, candidate} {
@@ -113,6 +118,9 @@ func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPoli
 			}
 			for _, part := range e.keyer.parts {
 				key = append(key, part.name...)
+			}
+			if shared[p.spec.ID] {
+				key = appendText(key, p.Name)
 			}
 			if twin := byKey[string(key)]; twin != nil {
 				pairs[p], pairs[twin] = twin, p
@@ -126,12 +134,12 @@ func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPoli
 // byOwnRow gives a winner the limits of the arm of its own row, if both arms have its policy.
 // Another policy's row may have chosen the arm of the group, and a bucket must not meet both.
 // f may be nil.
-func (f *fork) byOwnRow(w Winner, client *Client) Winner {
+func (f *fork) byOwnRow(w Winner, sc *choiceScratch) Winner {
 	if f == nil || f.arm(w.Hash) == w.Policy.Arm {
 		return w
 	}
 	if twin := f.twins[w.Policy]; twin != nil {
-		w.Limits = f.arms[twin.Arm].limitsFor(twin, client)
+		w.Limits = f.arms[twin.Arm].limitsFor(twin, sc.client, sc.facts.Now)
 	}
 	return w
 }
@@ -218,7 +226,7 @@ func (f *fork) choose(c *Choice, m *memo) {
 		arm := t.groupArm(w.Policy.spec.Group)
 		t.candidate = t.candidate || arm == Candidate
 		if arm == w.Policy.Arm {
-			c.Winners = append(c.Winners, f.byOwnRow(w, c.scratch.client))
+			c.Winners = append(c.Winners, f.byOwnRow(w, &c.scratch))
 		}
 	}
 	kept := slices.DeleteFunc(c.Unlimited[unlimited:], func(p *CompiledPolicy) bool { return !t.Decides(p) })

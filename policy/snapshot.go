@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/rowname"
@@ -231,6 +232,9 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 		cp := &c.policies[i]
 		c.named[p.Name] = int32(i)
 		*cp = CompiledPolicy{Domain: d.Domain, Name: p.Name, Mode: p.Mode, Unlimited: p.Unlimited, Ordinal: i, spec: p, leaves: p.LeaveFree != nil}
+		if d.Domain != document.Global && c.countsClients(p) { // records are of a domain
+			cp.months = new(sync.Map)
+		}
 		cp.Limits = make([]CompiledLimit, len(p.Limits))
 		for j := range p.Limits {
 			l := &p.Limits[j]
@@ -242,8 +246,8 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 				Global:    p.Global,
 			}}
 			if p.Meter != nil && l.Numbers.Algorithm != bucket.Concurrency {
-				cp.Limits[j].Rule.Meter, c.metered = p.Meter.Meter, true
-				cp.Limits[j].Rule.Series = rowname.HeadOf(p.Name, l.Name, l.Cost.Attribute, p.Meter.Zone).Series()
+				cp.Limits[j].Rule.Meter, cp.Limits[j].Zone, c.metered = p.Meter.Meter, p.Meter.Zone, true
+				cp.Limits[j].Rule.Series = rowname.HeadOf(p.CountName(), l.Name, l.Cost.Attribute, p.Meter.Zone).Series()
 			}
 		}
 	}
@@ -290,7 +294,7 @@ func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute
 		}
 		sc := &c.scratch
 		sc.ask(f, domain, attributes)
-		sc.access(s.domains[domain].clientAttribute()) // finds the client's limits
+		sc.access(s, s.domains[domain]) // finds the client's limits
 		defer sc.answered()
 		sc.load(d.index, &sc.memo[0])
 		defer sc.forget()
@@ -300,8 +304,8 @@ func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute
 				return fmt.Errorf("policy %q of domain %q: %s", policy, p.Domain, sc.lacks(part, p.spec.Key[j].Attribute))
 			}
 		}
-		w := Winner{Policy: p, Limits: d.limitsFor(p, sc.client), Hash: keyer.hash(sc), Shadow: p.Mode == document.Shadow}
-		c.Winners = append(c.Winners, s.forks[d.name].byOwnRow(w, sc.client))
+		w := Winner{Policy: p, Limits: d.limitsFor(p, sc.client, f.Now), Hash: keyer.hash(sc), Shadow: p.Mode == document.Shadow}
+		c.Winners = append(c.Winners, s.forks[d.name].byOwnRow(w, sc))
 		return nil
 	}
 	return fmt.Errorf("domain %q, policy %q: %w", domain, policy, errUnknown)

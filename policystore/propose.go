@@ -85,6 +85,9 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if err != nil || refused.Err() != nil {
 		return refused, err
 	}
+	if len(asked.Records) > 0 && len(change.Records) == 0 { // the records are as they were asked to be
+		return refused, nil
+	}
 	if refused := s.checkFollowed(ctx, &change); refused.Err() != nil { // the dry run has named the domains
 		return refused, nil
 	}

@@ -5,10 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore/state"
@@ -172,17 +174,26 @@ func (s *summary) client(domain, id string, before, after *records.Client) {
 	} else {
 		id = s.label(domain, id)
 	}
-	s.add(domain+"/"+id, s.clientWords(before), s.clientWords(after))
+	s.add(domain+"/"+id, s.clientWords(before, after), s.clientWords(after, before))
 }
 
 // clientWords returns what a client's record enforces. Its labels and its note are left out: they are free text.
-func (s *summary) clientWords(c *records.Client) string {
+// So are the grants that the other record of the change has too, which may be nil.
+func (s *summary) clientWords(c, other *records.Client) string {
 	if c == nil {
 		return "none"
+	}
+	grants := maps.Clone(c.Grants)
+	if other != nil {
+		maps.DeleteFunc(grants, func(id string, g terms.Grant) bool { return other.Grants[id] == g })
+	}
+	if len(grants) == 0 {
+		grants = nil
 	}
 	text, err := json.Marshal(&records.Client{
 		Domain: c.Domain, ID: s.label(c.Domain, c.ID), Tier: c.Tier,
 		Access: c.Access, AccessUntil: c.AccessUntil, Limits: c.Limits, Expires: c.Expires,
+		Overrides: c.Overrides, Month: c.Month, Grants: grants,
 	})
 	if err != nil || s.terse {
 		return "a record"

@@ -28,6 +28,8 @@ import (
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -113,6 +115,8 @@ type Config struct {
 	Recorder *audit.Recorder
 	// Shed counts the exports that are refused as too many; nil = nothing does.
 	Shed *shed.Counts
+	// Customers finds the records of clients whose ids are secrets; nil = no id is one.
+	Customers *directory.Directory
 }
 
 // Admin answers the calls of weir.v1.Admin and the requests below /v1/policies.
@@ -125,7 +129,10 @@ type Admin struct {
 var _ weirv1.AdminServer = (*Admin)(nil)
 
 // New returns an Admin: register it with the gRPC server and mount it on the HTTP server.
-func New(cfg Config) *Admin { return &Admin{cfg: cfg} }
+func New(cfg Config) *Admin {
+	cfg.Customers = cmp.Or(cfg.Customers, directory.New(label.New(label.Config{})))
+	return &Admin{cfg: cfg}
+}
 
 // writeTimeout bounds a change. Without a leader the log itself gives up within 2 s; a
 // leader that is there is given time to compile a hundred thousand policies.

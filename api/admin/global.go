@@ -81,11 +81,15 @@ func allowsMore(table *records.Table, change *weirv1.RecordChange, searched map[
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
 		c, err := records.ParseClient(what.Client)
-		if err != nil || c.Access != allow {
-			return false
+		return err == nil && allowsLonger(c, table.GetClient(c.Domain, c.ID))
+	case *weirv1.RecordChange_ClientFields:
+		fields, of, _ := records.ParsePatch(what.ClientFields)
+		was := table.GetClient(of.Domain, of.Name)
+		c, err := fields.Apply(was, time.Time{})
+		if err != nil { // the leader may have another record, to which the fields fit
+			return slices.ContainsFunc([]string{"access", "access_until", "expires"}, fields.Has)
 		}
-		was := table.GetClient(c.Domain, c.ID)
-		return was == nil || was.Access != allow || endsLater(c.AccessUntil, was.AccessUntil) || endsLater(c.Expires, was.Expires)
+		return allowsLonger(c, was)
 	case *weirv1.RecordChange_List:
 		l, err := records.ParseList(what.List)
 		return err == nil && l.Action == allow
@@ -100,6 +104,12 @@ func allowsMore(table *records.Table, change *weirv1.RecordChange, searched map[
 		return len(what.Entries.GetAdd()) > 0 || first && slices.ContainsFunc(table.GetList(domain, name).Entries, exception)
 	}
 	return false
+}
+
+// allowsLonger reports whether a client's record allows it where the one before, which may be nil, did not.
+func allowsLonger(c, was *records.Client) bool {
+	allow := policy.Allow.String()
+	return c.Access == allow && (was == nil || was.Access != allow || endsLater(c.AccessUntil, was.AccessUntil) || endsLater(c.Expires, was.Expires))
 }
 
 // endsLater compares two ends, of which nil is never.

@@ -18,7 +18,7 @@ func (a *Admin) mountRecords(paths Paths) {
 	paths.Handle("/v1/clients", map[string]http.HandlerFunc{http.MethodPost: a.postClients})
 	paths.Handle("/v1/clients/{domain}", map[string]http.HandlerFunc{http.MethodGet: a.pageOf("clients", a.clients)})
 	paths.Handle("/v1/clients/{domain}/{name}", map[string]http.HandlerFunc{
-		http.MethodGet: a.oneOf(a.clients), http.MethodPut: a.putClient,
+		http.MethodGet: a.oneOf(a.clients), http.MethodPut: a.putClient, http.MethodPatch: a.patchClient,
 		http.MethodDelete: a.deleteOf(func(n *weirv1.RecordName) *weirv1.RecordChange {
 			return &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: n}}
 		}),
@@ -87,6 +87,13 @@ func (a *Admin) deleteOf(change func(*weirv1.RecordName) *weirv1.RecordChange) h
 func (a *Admin) putClient(w http.ResponseWriter, r *http.Request) {
 	if raw, ok := a.named(w, r, "id"); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}})
+	}
+}
+
+// patchClient changes the fields that the body names in the record of the client that the path names.
+func (a *Admin) patchClient(w http.ResponseWriter, r *http.Request) {
+	if raw, ok := a.named(w, r, "id"); ok {
+		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: raw}})
 	}
 }
 
@@ -197,6 +204,14 @@ func (a *Admin) postEntries(w http.ResponseWriter, r *http.Request) {
 	a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_Entries{Entries: change}})
 }
 
+// recordsChanged is [weirv1.ChangeRecordsResponse] in JSON.
+type recordsChanged struct {
+	PolicyVersion uint64   `json:"policy_version"`
+	Created       bool     `json:"created,omitempty"`
+	Changes       []string `json:"changes,omitempty"`
+	Warnings      []string `json:"warnings,omitempty"`
+}
+
 // answerRecords makes a change of records; the query says whose it is, and why.
 func (a *Admin) answerRecords(w http.ResponseWriter, r *http.Request, changes ...*weirv1.RecordChange) {
 	_, texts, bad := queryOf(r, nil, []string{"actor", "change_reason"})
@@ -205,7 +220,11 @@ func (a *Admin) answerRecords(w http.ResponseWriter, r *http.Request, changes ..
 		var got *weirv1.ChangeRecordsResponse
 		if got, bad = a.changeRecords(r.Context(), &weirv1.ChangeRecordsRequest{Changes: changes, Actor: texts["actor"], ChangeReason: texts["change_reason"]}); bad == nil {
 			w.Header().Set("ETag", etag(got.GetPolicyVersion()))
-			problem.WriteJSON(w, http.StatusOK, "application/json", map[string]uint64{"policy_version": got.GetPolicyVersion()})
+			answer := recordsChanged{PolicyVersion: got.GetPolicyVersion()}
+			if r.Method == http.MethodPatch { // programs may read the answers of the other methods as maps of numbers
+				answer.Created, answer.Changes, answer.Warnings = got.GetCreated(), got.GetChanges(), got.GetWarnings()
+			}
+			problem.WriteJSON(w, http.StatusOK, "application/json", answer)
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func (a *Admin) listsInParts(ctx context.Context, in *weirv1.GetRecordsRequest) 
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
 	out := &weirv1.GetRecordsResponse{PolicyVersion: uint64(a.cfg.Snapshot().Version)}
 	last, size, sees := "", 0, visible(ctx)
-	for l := range listsFrom(known, in, after) {
+	for l := range a.listsFrom(ctx, known, in, after) {
 		if !sees(l.Domain) { // a cursor may name any domain
 			continue
 		}
@@ -63,7 +63,9 @@ func (a *Admin) listsInParts(ctx context.Context, in *weirv1.GetRecordsRequest) 
 }
 
 // listsFrom yields the lists that a request means, without what lies before a position.
-func listsFrom(known *records.Table, in *weirv1.GetRecordsRequest, after records.Position) iter.Seq[*records.List] {
+func (a *Admin) listsFrom(
+	ctx context.Context, known *records.Table, in *weirv1.GetRecordsRequest, after records.Position,
+) iter.Seq[*records.List] {
 	return func(yield func(*records.List) bool) {
 		name, value, within := strings.Cut(after.Name, "/")
 		if in.GetName() != "" {
@@ -71,7 +73,7 @@ func listsFrom(known *records.Table, in *weirv1.GetRecordsRequest, after records
 		}
 		var l *records.List
 		if within {
-			l = known.GetList(after.Domain, name)
+			l = a.shownList(ctx, known.GetList(after.Domain, name))
 		}
 		if l != nil {
 			l.Entries = l.Entries[sort.Search(len(l.Entries), func(i int) bool { return l.Entries[i].Value > value }):]
@@ -83,7 +85,7 @@ func listsFrom(known *records.Table, in *weirv1.GetRecordsRequest, after records
 			return
 		}
 		for l := range known.ListsAfter(in.GetDomain(), records.Position{Domain: after.Domain, Name: name}) {
-			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(l) {
+			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(a.shownList(ctx, l)) {
 				return
 			}
 		}

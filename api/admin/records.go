@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -42,6 +43,13 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if refused := confineRecords(ctx, in.GetChanges(), true); refused != nil { // as the log will read them
 		return nil, refused
 	}
+	before := a.cfg.Policies.Records()
+	var clients []records.Position
+	for _, change := range in.GetChanges() {
+		if at := a.nameClient(before, change); at.Name != "" {
+			clients = append(clients, at)
+		}
+	}
 	if refused := a.confineExemptions(ctx, in.GetChanges()); refused != nil {
 		return nil, refused
 	}
@@ -49,11 +57,19 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	defer cancel()
 	change := policystore.Change{Origin: policystore.Origin{Actor: in.GetActor(), Reason: in.GetChangeReason()}, Records: in.GetChanges()}
 	result, err := a.cfg.Policies.Apply(bound, change)
+	if err != nil && oldLeader.MatchString(err.Error()) {
+		err = fmt.Errorf("%w: the leader is of release v0.4.0 or earlier, and does not know this: finish the upgrade first", err)
+	}
 	if err != nil {
 		return nil, changeError(ctx, err)
 	}
-	return &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}, nil
+	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
+	a.followUp(bound, before, clients, out)
+	return out, nil
 }
+
+// oldLeader matches what a leader of an earlier release says of a record that this one can read.
+var oldLeader = regexp.MustCompile(`unknown kind of record change|unknown field "(overrides|month|moves|grants)"`)
 
 // keepsEntries refuses a list that says nothing of entries if it would replace one that has some. It leaves
 // other faults of the text to normalize.
@@ -77,6 +93,8 @@ func normalize(change *weirv1.RecordChange) (err error) {
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
 		_, what.Client, err = records.NormalClient(what.Client)
+	case *weirv1.RecordChange_ClientFields:
+		_, _, err = records.ParsePatch(what.ClientFields)
 	case *weirv1.RecordChange_List:
 		_, what.List, err = records.NormalList(what.List)
 	case *weirv1.RecordChange_Entries:
@@ -114,9 +132,14 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 		return nil, refused
 	}
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
+	shown := func(c *records.Client) *records.Client {
+		own := *c
+		own.ID = a.shownID(ctx, c)
+		return &own
+	}
 	if in.GetName() != "" {
-		if c := known.GetClient(in.GetDomain(), in.GetName()); c != nil && !c.Expired(now) {
-			return a.one(c)
+		if c := a.customers(known, in.GetDomain()).Find(in.GetName()); c != nil {
+			return a.one(shown(c))
 		}
 		return nil, noRecord("client", in)
 	}
@@ -127,8 +150,16 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 	if bad != nil {
 		return nil, bad
 	}
+	if records.IsHash(after.Name) { // the caller may have been shown that in place of the id
+		last := a.customers(known, after.Domain).Stored(after.Name)
+		if last == nil {
+			return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "cursor", Message: "its client was removed: begin at the first page"}
+		}
+		after.Name = last.ID
+	}
 	return a.page(ctx, in, func(yield func(records.Position, any) bool) {
 		for c := range known.ClientsAfter(in.GetDomain(), after) {
+			c = shown(c)
 			if wanted(in, c, now) && !yield(records.Position{Domain: c.Domain, Name: c.ID}, c) {
 				return
 			}
@@ -154,7 +185,7 @@ func (a *Admin) lists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
 	if in.GetName() != "" && !in.GetInParts() {
 		if l := known.GetList(in.GetDomain(), in.GetName()); l != nil {
-			return a.one(l.At(now))
+			return a.one(a.shownList(ctx, l).At(now))
 		}
 		return nil, noRecord("list", in)
 	}
@@ -170,7 +201,7 @@ func (a *Admin) lists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv
 	}
 	return a.page(ctx, in, func(yield func(records.Position, any) bool) {
 		for l := range known.ListsAfter(in.GetDomain(), after) {
-			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(records.Position{Domain: l.Domain, Name: l.Name}, l.At(now)) {
+			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(records.Position{Domain: l.Domain, Name: l.Name}, a.shownList(ctx, l).At(now)) {
 				return
 			}
 		}

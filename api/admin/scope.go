@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -119,6 +120,9 @@ func domainOfRecord(change *weirv1.RecordChange) string {
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
 		text = what.Client
+	case *weirv1.RecordChange_ClientFields:
+		_, of, _ := records.ParsePatch(what.ClientFields)
+		return of.Domain
 	case *weirv1.RecordChange_List:
 		text = what.List
 	case *weirv1.RecordChange_RemoveClient:

@@ -205,7 +205,7 @@ var units = [...]struct {
 }{{365 * day, 6}, {30 * day, 5}, {7 * day, 7}, {day, 4}, {time.Hour, 3}, {time.Minute, 2}, {time.Second, 1}}
 
 // calendarUnits are the same by the calendar's.
-var calendarUnits = [...]uint64{bucket.Minute: 2, bucket.Hour: 3, bucket.Day: 4, bucket.Week: 7, bucket.Month: 5, bucket.Year: 6}
+var calendarUnits = [...]uint64{bucket.Minute: 2, bucket.Hour: 3, bucket.Day: 4, bucket.Week: 7, bucket.Month: 5, bucket.Year: 6, bucket.Prepaid: 0}
 
 // perUnit returns a limit as requests in a number of units, by the longest unit that divides its
 // period. Permits have no unit.

@@ -206,8 +206,8 @@ paths:
       summary: Read what the keys of metered policies have used
       parameters:
         - {name: domain, in: query, schema: {type: string}, description: Domain of the policies. A credential with one domain may leave it out.}
-        - {name: period, in: query, schema: {type: string}, description: "A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all."}
-        - {name: by, in: query, schema: {type: string}, description: "day or month; empty for the unit in which period is written, or month."}
+        - {name: period, in: query, schema: {type: string}, description: "A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all; closed or current for each customer's billing period. Empty is all."}
+        - {name: by, in: query, schema: {type: string}, description: "day, month, or total for the whole period; empty for the unit in which period is written, or month."}
         - {name: key, in: query, schema: {type: string}, description: "Only one customer: a value of a key or a label, such as acme or client=acme. A value that fits several customers is refused."}
         - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
         - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Approximate maximum number of rows per page: up to 5000, 0 for 1000."}
@@ -215,6 +215,23 @@ paths:
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: With csv the answer holds all pages.}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Ledger"}}, text/csv: {}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/billing:
+    get:
+      operationId: getBilling
+      tags: [watching]
+      summary: Export what each account has used in a period
+      parameters:
+        - {name: domain, in: query, schema: {type: string}, description: Domain of the policies. A credential with one domain may leave it out.}
+        - {name: period, in: query, schema: {type: string}, description: "closed (the default) or current for each customer's billing period, or months or days as for the ledger."}
+        - {name: key, in: query, schema: {type: string}, description: "Only one customer, as for the ledger."}
+        - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
+        - {name: account, in: query, schema: {type: string}, description: The label that names accounts; empty if each client is one.}
+        - {name: labels, in: query, schema: {type: string}, description: "The labels to show, separated by commas."}
+        - {name: format, in: query, schema: {type: string, enum: [json, csv]}}
+      responses:
+        "200": {description: "All rows. CSV has the header Weir-Lossy if keys may be missing.", content: {application/json: {schema: {$ref: "#/components/schemas/Billing"}}, text/csv: {}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/violations:
@@ -571,6 +588,16 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Client"}}}}
       responses:
         "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+    patch:
+      operationId: patchClient
+      tags: [records]
+      summary: Change some fields of a client, or create it
+      description: "The body is a JSON merge patch of the record: objects are merged, and null removes a field. It may be repeated."
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object}}}}
+      responses:
+        "200": {description: The policy version and what has changed., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteClient
@@ -1283,6 +1310,33 @@ components:
           type: [object, "null"]
           additionalProperties: false
           properties: {first: {type: string}, last: {type: string}}
+    Billing:
+      description: What accounts have used.
+      type: object
+      additionalProperties: false
+      required: [rows, lossy]
+      properties:
+        rows:
+          type: array
+          items:
+            description: What the keys of one account have used of one limit, from the first day of a period to its last.
+            type: object
+            additionalProperties: false
+            required: [account, policy, limit_name, from, to, used, unit, denied, unsettled, marks, labels]
+            properties:
+              account: {type: string}
+              policy: {type: string}
+              limit_name: {type: string}
+              from: {type: string}
+              to: {type: string}
+              used: {type: integer}
+              unit: {type: string}
+              denied: {type: integer, minimum: 0}
+              unsettled: {type: integer}
+              marks: {type: array, items: {type: string}, description: Empty if the row is exact.}
+              labels: {type: object, additionalProperties: {type: string}}
+        lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
+        lossy_periods: {$ref: "#/components/schemas/Ledger/properties/lossy_periods"}
     LedgerRow:
       description: What one key has used of one limit in one day or month.
       type: object
@@ -1297,12 +1351,13 @@ components:
         used: {type: integer, description: "The sum of admitted costs, after settlements and refunds."}
         unit: {type: string}
         denied: {type: integer, minimum: 0}
-        mark: {type: string, enum: ["", lost, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
+        mark: {type: string, enum: ["", lost, expired, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
         marks: {type: array, items: {type: string}, description: "All reasons why the row may not be exact, the gravest first."}
         unsettled: {type: integer, description: The part of used that is the estimate of reservations which are not settled.}
         id: {type: string, description: Identifies the key and limit in all periods.}
         global: {type: boolean, description: "It was counted by a global policy, so the key has this id in all regions."}
         superseded: {type: boolean, description: "The key has another id by now, because global was switched or a global limit began anew. Add up both rows."}
+        client_id: {type: string, description: The value in key of the attribute that names clients.}
     UsageRows:
       description: "Usage: the busiest value first, or the oldest hour."
       type: object
@@ -1655,6 +1710,20 @@ components:
       required: [policy_version]
       properties:
         policy_version: {type: integer, minimum: 0}
+        created: {type: boolean, description: "Only from PATCH, as are the next two: the client had no record."}
+        changes: {type: array, items: {type: string}, description: "A line for each field that was added (+), changed (~) or removed (-)."}
+        warnings: {type: array, items: {type: string}, description: "What is valid and probably not meant, such as a tier that no policy names."}
+    Grant:
+      description: Credit for one limit of a client.
+      type: object
+      additionalProperties: false
+      required: [limit, amount]
+      properties:
+        limit: {type: string, description: "POLICY/LIMIT, by the policy's name or id."}
+        amount: {type: integer, minimum: 1}
+        until: {type: string, format: date-time, description: By default the end of the client's period. A prepaid balance has none.}
+        of_period: {type: boolean, description: The grant ends with the period; set by the cluster.}
+        given: {type: string, format: date-time, description: Set by the cluster.}
     Client:
       description: The record of a client. A PUT may leave out domain and id.
       type: object
@@ -1666,6 +1735,14 @@ components:
         access: {$ref: "#/components/schemas/Access"}
         access_until: {type: string, format: date-time}
         limits: {$ref: "#/components/schemas/ClientLimits"}
+        overrides: {$ref: "#/components/schemas/ClientLimits", description: "They apply on top of limits. Each has the field until, which is when it ends."}
+        month:
+          description: When the client's monthly quotas begin.
+          type: object
+          additionalProperties: false
+          properties: {day: {type: integer, minimum: 1, maximum: 31}, zone: {type: string}}
+        moves: {type: object, additionalProperties: {type: integer}, description: "The dates on which the day was moved, with the day before; set by the cluster."}
+        grants: {type: object, additionalProperties: {$ref: "#/components/schemas/Grant"}, description: By their ids. A PUT without this field keeps them.}
         labels: {type: object, additionalProperties: {type: string}}
         expires: {type: string, format: date-time, description: From then on the record counts as absent.}
         note: {type: string}

@@ -14,9 +14,14 @@ const (
 	Week // from Monday
 	Month
 	Year
+	// Prepaid is the unit of a balance, whose one window does not end.
+	Prepaid
 )
 
-var calendarNames = [...]string{"", "minute", "hour", "day", "week", "month", "year"}
+// prepaidEnd stands for the end of that window. It is in the year 2100.
+const prepaidEnd = 4_110_000_000 * int64(time.Second)
+
+var calendarNames = [...]string{"", "minute", "hour", "day", "week", "month", "year", "prepaid"}
 
 // String returns the unit's word, as "month".
 func (c Calendar) String() string {
@@ -27,13 +32,16 @@ func (c Calendar) String() string {
 }
 
 // maxAnchor is the largest anchor of each unit.
-var maxAnchor = [...]int32{Day: 24*60 - 1, Week: 6, Month: 30, Year: 0}
+var maxAnchor = [...]int32{Day: 24*60 - 1, Week: 6, Month: 30, Prepaid: 0}
 
 // window returns start and end of the calendar window that holds now. Units from the
 // day up begin with the first moment of a local date, or as anchor says: see Limit.Anchor.
 // Hours and minutes are those of elapsed time, so an hour that the clock repeats is two
 // windows.
 func (c Calendar) window(zone *time.Location, anchor int32, now int64) (start, end int64) {
+	if c == Prepaid {
+		return 1, max(prepaidEnd, now+1) // a start of 0 would be no receipt
+	}
 	t := time.Unix(0, now).In(zone)
 	if c == Minute || c == Hour {
 		return c.clockWindow(t, now)

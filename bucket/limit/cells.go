@@ -57,7 +57,7 @@ func (l *Limit) Possible(st *State) bool {
 	case l.drains():
 		return st.B < l.Count && st.C == 0
 	case l.Algorithm == FixedWindow:
-		return st.C >= st.A && st.C-st.A <= 2*int64(MaxPeriod)
+		return st.C >= st.A && (st.C-st.A <= 2*int64(MaxPeriod) || l.Calendar == Prepaid)
 	default:
 		return true
 	}

@@ -12,7 +12,7 @@ func (l *Limit) over(st *State, now int64) bool { return now >= st.C || l.FirstH
 
 // holdsHitsOf reports whether hits of a window that began at start count in a fixed window's state.
 func (l *Limit) holdsHitsOf(st *State, start int64) bool {
-	return st.A == start || l.FirstHit && st.A < start && start < st.C
+	return st.A == start || l.Calendar == Prepaid || l.FirstHit && st.A < start && start < st.C
 }
 
 // join adds n hits of a window that began at start, unless that window has ended.

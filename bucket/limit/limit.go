@@ -74,7 +74,7 @@ func (l *Limit) Most() int64 {
 // length of the window; 0 for permits, which come back when they are released.
 func (l *Limit) Window(now int64) time.Duration {
 	switch {
-	case l.Count == 0 || l.Algorithm == Concurrency:
+	case l.Count == 0 || l.Algorithm == Concurrency || l.Calendar == Prepaid:
 		return 0
 	case l.drains():
 		return time.Duration(l.tolerance().divUp(uint64(l.Count)))
@@ -107,10 +107,10 @@ func (l *Limit) Validate() error {
 		if l.Calendar == 0 {
 			return l.validPeriod()
 		}
-		if l.Calendar <= Year && (l.Anchor < 0 || l.Anchor > maxAnchor[l.Calendar]) {
+		if l.Calendar <= Prepaid && (l.Anchor < 0 || l.Anchor > maxAnchor[l.Calendar]) {
 			return fmt.Errorf("anchor %d is not in 0 to %d for a %s", l.Anchor, maxAnchor[l.Calendar], l.Calendar)
 		}
-		if l.Calendar > Year || l.Zone == nil || l.Period != 0 {
+		if l.Calendar > Prepaid || l.Zone == nil || l.Period != 0 {
 			return errors.New("a calendar window needs a unit from minute to year and a zone, and has no period of its own")
 		}
 		return nil

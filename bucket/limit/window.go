@@ -36,13 +36,13 @@ func (l *Limit) stepFixed(s *Status, st *State, now, n int64, take bool) {
 		room -= n
 		*st = w
 		s.Receipt = Receipt(w.A)
-	case !s.Allowed && n > l.Count:
+	case !s.Allowed && (n > l.Count || l.Calendar == Prepaid):
 		s.RetryAfter = Never
 	case !s.Allowed:
 		s.RetryAfter = time.Duration(w.C - now)
 	}
 	s.Remaining = max(room, 0)
-	if w.B > 0 {
+	if w.B > 0 && l.Calendar != Prepaid {
 		s.Reset = time.Duration(w.C - now)
 	}
 }

@@ -38,9 +38,9 @@ func NextBirths(old, new *Document, carry bucket.Carry, now int64) (b []byte) {
 	for i := range new.Policies {
 		for _, l := range new.Policies[i].Limits {
 			born := now
-			was, there := before[limitID{new.Policies[i].ID, l.Name, l.Family()}]
+			was, there := before.find(&new.Policies[i], &l)
 			// Permits are held by clients, so no change resets them.
-			if there && (carry != bucket.Afresh || sameNumbers(*was.numbers, l.Numbers) || l.Numbers.Algorithm == bucket.Concurrency) {
+			if there && (carry != bucket.Afresh || was.same || l.Numbers.Algorithm == bucket.Concurrency) {
 				born = births[was.policy][was.limit]
 			}
 			b, last = binary.AppendVarint(b, born-last), born

@@ -87,6 +87,8 @@ type Policy struct {
 	Global        bool           // the hits of all regions count
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
+	// Shares is set if another policy of the document has the same ID. Their limits of one name then have one count.
+	Shares bool
 
 	Line, Column int // where it begins in its file, from 1
 }

@@ -73,13 +73,15 @@ func NextHistory(old, new *Document, carry bucket.Carry) []byte {
 	var b []byte
 	for i := range new.Policies {
 		for _, l := range new.Policies[i].Limits {
-			was, there := before[limitID{new.Policies[i].ID, l.Name, l.Family()}]
+			was, there := before.find(&new.Policies[i], &l)
 			if !there {
 				b = appendPast(b, thisChange, bucket.Additive, 0)
 				continue
 			}
 			switch past := &pasts[was.policy][was.limit]; {
-			case sameNumbers(*was.numbers, l.Numbers):
+			case was.same && was.shared: // a bucket follows a key from one policy to the other only if their versions are equal
+				b = appendPast(b, thisChange, bucket.Additive, written(past.AfreshSince))
+			case was.same:
 				b = appendPast(b, written(past.Version), past.Carry, written(past.AfreshSince))
 			case carry == bucket.Afresh:
 				b = appendPast(b, thisChange, carry, thisChange)
@@ -103,9 +105,12 @@ func AbortHistory(current, candidate *Document, carry bucket.Carry) []byte {
 	for i, pasts := range current.Past() {
 		p := &current.Policies[i]
 		for j, past := range pasts {
-			if t, there := tried[limitID{p.ID, p.Limits[j].Name, p.Limits[j].Family()}]; there && !sameNumbers(*t.numbers, p.Limits[j].Numbers) {
+			switch t, there := tried.find(p, &p.Limits[j]); {
+			case there && !t.same:
 				b = appendPast(b, thisChange, carry, written(past.AfreshSince))
-			} else {
+			case t.shared:
+				b = appendPast(b, thisChange, bucket.Additive, written(past.AfreshSince))
+			default:
 				b = appendPast(b, written(past.Version), past.Carry, written(past.AfreshSince))
 			}
 		}
@@ -129,31 +134,51 @@ func PinHistory(history []byte, version bucket.PolicyVersion) (pinned []byte) {
 	return pinned
 }
 
-// A limitID names a limit across versions of a document.
+// A limitID names a limit across versions of a document. The policy's name tells apart those that share an id.
 type limitID struct {
-	policy, limit string
-	family        Family
+	id, name, limit string
+	family          Family
 }
 
 // A placedLimit is a limit's place in its document and its numbers.
 type placedLimit struct {
 	policy, limit int
 	numbers       *bucket.Limit
+	// shared is set if the limit's policy shares its id, and same if the limit that was looked for is no edit of this one.
+	shared, same bool
 }
 
+// placedLimits are the limits of a document, each with and without its policy's name.
+type placedLimits map[limitID]placedLimit
+
 // limitsOf returns the limits of a document, which may be nil.
-func limitsOf(d *Document) map[limitID]placedLimit {
+func limitsOf(d *Document) placedLimits {
 	if d == nil {
 		return nil
 	}
-	all := map[limitID]placedLimit{}
+	all := placedLimits{}
 	for i := range d.Policies {
 		p := &d.Policies[i]
 		for j := range p.Limits {
-			all[limitID{p.ID, p.Limits[j].Name, p.Limits[j].Family()}] = placedLimit{i, j, &p.Limits[j].Numbers}
+			l := &p.Limits[j]
+			placed := placedLimit{policy: i, limit: j, numbers: &l.Numbers, shared: p.Shares}
+			all[limitID{p.ID, "", l.Name, l.Family()}], all[limitID{p.ID, p.Name, l.Name, l.Family()}] = placed, placed
 		}
 	}
 	return all
+}
+
+// find returns the limit that has the count of one in another version of the document.
+func (all placedLimits) find(p *Policy, l *Limit) (found placedLimit, there bool) {
+	found, there = all[limitID{p.ID, p.Name, l.Name, l.Family()}]
+	named := there
+	if !named {
+		found, there = all[limitID{p.ID, "", l.Name, l.Family()}]
+	}
+	found.shared = found.shared || p.Shares
+	ofOtherPolicy := found.shared && !named
+	found.same = there && (ofOtherPolicy || sameNumbers(*found.numbers, l.Numbers))
+	return found, there
 }
 
 // appendPast appends the entry of one limit to a LimitHistory.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/weir-io/weir/bucket"
 )
 
 // overridable are the fields of a limit that a client's record may change.
@@ -51,6 +53,9 @@ func (l *Limit) Override(fields map[string]string) (Limit, error) {
 		return Limit{}, err
 	}
 	changed := d.Policies[0].Limits[0]
+	if fields["rate"] != "" && (l.Numbers.Calendar == bucket.Prepaid || changed.Numbers.Calendar == bucket.Prepaid) {
+		return Limit{}, errors.New("rate: only a policy makes a limit prepaid, and only grants fill it: use weir clients grant")
+	}
 	changed.Name, changed.Global = l.Name, l.Global
 	if why := whyNotGlobal(&changed.Numbers); l.Global && why != "" {
 		return Limit{}, errors.New("rate: " + why)

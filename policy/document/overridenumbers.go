@@ -93,6 +93,9 @@ func (o *Overrides) Apply(l *Limit) (bucket.Limit, bool) {
 
 // applyRate gives n the rate, and reports whether its zone and anchor fit that.
 func (o *Overrides) applyRate(n *bucket.Limit) bool {
+	if n.Calendar == bucket.Prepaid || o.rate.Calendar == bucket.Prepaid {
+		return false
+	}
 	if slices.Contains(limitFields[n.Algorithm], "burst") && n.Burst == n.Count {
 		n.Burst = o.rate.Count
 	}

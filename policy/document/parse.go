@@ -33,7 +33,7 @@ var (
 			`with jq -r '.documents[] | "---", .text'`,
 	}
 	laterInPolicy = map[string]string{
-		"overrides":  "give the client a record with limits of its own: weir clients put DOMAIN ID --limit POLICY/LIMIT:FIELD=VALUE",
+		"overrides":  "give the client a record with limits of its own: weir clients set DOMAIN ID --limit POLICY/LIMIT:FIELD=VALUE",
 		"durability": "remove it, counts live in memory",
 	}
 )
@@ -255,28 +255,25 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	d.Policies = append(d.Policies, p)
 }
 
-// unique reports names and ids that two policies share.
+// unique reports names that two policies have, and ids that they cannot share.
 func (r *reader) unique(d *Document) {
-	names, ids := map[string]*Policy{}, map[string]*Policy{}
+	names, ids := map[string]*Policy{}, map[string][]*Policy{}
 	for i := range d.Policies {
 		p := &d.Policies[i]
 		if p.Name == "" {
 			continue
 		}
-		twin, message := names[p.Name], "repeated: policy %q begins on line %d already; names are unique in a domain"
-		if twin == nil {
-			twin, message = ids[p.ID], "repeated: the id %q is that of the policy on line %d; two policies with one id would share their buckets"
-			if twin != nil {
-				message = fmt.Sprintf(message, p.ID, twin.Line)
-			}
+		var message string
+		if twin := names[p.Name]; twin != nil {
+			message = fmt.Sprintf("repeated: policy %q begins on line %d already; names are unique in a domain", p.Name, twin.Line)
 		} else {
-			message = fmt.Sprintf(message, p.Name, twin.Line)
+			message = share(p, ids[p.ID])
 		}
-		if twin != nil {
+		if message != "" {
 			r.Problems = append(r.Problems, Problem{File: r.File, Line: p.Line, Column: p.Column, Path: "policies[" + p.Name + "]", Message: message})
 			continue
 		}
-		names[p.Name], ids[p.ID] = p, p
+		names[p.Name], ids[p.ID] = p, append(ids[p.ID], p)
 	}
 }
 

@@ -166,6 +166,10 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 	}
 	l.Rate = s
 	n := &l.Numbers
+	if rate.Calendar == bucket.Prepaid && (n.Algorithm != bucket.FixedWindow || fields["anchor"] != nil) {
+		r.Report(f.Value.GetToken(), f.Path, "a prepaid balance has no period: write algorithm fixed_window, and no anchor")
+		return
+	}
 	n.Count, n.Period = rate.Count, rate.Period
 	switch n.Algorithm {
 	case bucket.TokenBucket, bucket.LeakyBucket:

@@ -65,6 +65,9 @@ type Rate struct {
 
 // parseRate reads COUNT/PERIOD: "100/s", "1/10s", "10_000/day".
 func parseRate(s string) (Rate, error) {
+	if s == bucket.Prepaid.String() {
+		return Rate{Calendar: bucket.Prepaid}, nil
+	}
 	count, period, ok := strings.Cut(s, "/")
 	if !ok {
 		return Rate{}, fmt.Errorf("%q is not a rate: write COUNT/PERIOD, as 100/s", s)

@@ -24,6 +24,7 @@ type Edit struct {
 	domains edit[int]
 	lists   edit[*set]
 	acting  map[string][]policy.ActingList
+	hashed  int
 	copied  bool // whether acting is the edit's own
 }
 
@@ -32,7 +33,7 @@ func (t *Table) Edit() *Edit {
 	e := &Edit{}
 	if t != nil {
 		e.clients.sharded, e.limited.sharded, e.lists.sharded, e.acting = t.clients, t.limited, t.lists, t.acting
-		e.domains.sharded = t.domains
+		e.domains.sharded, e.hashed = t.domains, t.hashed
 	}
 	return e
 }
@@ -40,10 +41,10 @@ func (t *Table) Edit() *Edit {
 // PutClient adds a client's record, or replaces the one that it has.
 func (e *Edit) PutClient(c *Client) {
 	if e.clients.get(c.name()) == nil {
-		e.count(c.Domain, 1)
+		e.count(c.name(), 1)
 	}
 	e.clients.put(c.name(), c)
-	if len(c.Limits) > 0 {
+	if len(c.Limits)+len(c.Overrides)+len(c.Grants) > 0 {
 		e.limited.put(c.name(), c)
 	} else {
 		e.limited.remove(c.name())
@@ -56,13 +57,16 @@ func (e *Edit) RemoveClient(domain, id string) bool {
 	if !e.clients.remove(name{domain, id}) {
 		return false
 	}
-	e.count(domain, -1)
+	e.count(name{domain, id}, -1)
 	return true
 }
 
-// count changes the number of a domain's clients.
-func (e *Edit) count(domain string, by int) {
-	n := name{domain, ""}
+// count changes the number of a domain's clients, and that of all clients whose ids are hashes.
+func (e *Edit) count(client name, by int) {
+	if IsHash(client.name) {
+		e.hashed += by
+	}
+	n := name{client.domain, ""}
 	if clients := e.domains.get(n) + by; clients > 0 {
 		e.domains.put(n, clients)
 	} else {
@@ -233,5 +237,6 @@ func newEntry(e Entry) *entry {
 func (e *Edit) Table() *Table {
 	return &Table{
 		clients: e.clients.done(), limited: e.limited.done(), domains: e.domains.done(), lists: e.lists.done(), acting: e.acting,
+		hashed: e.hashed,
 	}
 }

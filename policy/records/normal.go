@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -53,10 +55,12 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 
 // lowerUnits brings the units of a client's limits to lower case, and reports whether one was not.
 func lowerUnits(c *Client) (changed bool) {
-	for _, limits := range c.Limits {
+	for _, limits := range slices.AppendSeq(slices.Collect(maps.Values(c.Limits)), maps.Values(c.Overrides)) {
 		for _, fields := range limits {
 			for name, text := range fields {
-				fields[name] = filetext.Units(text)
+				if name != "until" {
+					fields[name] = filetext.Units(text)
+				}
 				changed = changed || fields[name] != text
 			}
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -43,14 +44,21 @@ type Client struct {
 	Tier   string `json:"tier,omitempty"`
 	// Access is "allow" or "block" if policies are not to be asked; "" and "none" mean that
 	// they are.
-	Access      string               `json:"access,omitempty"`
-	AccessUntil *time.Time           `json:"access_until,omitempty"` // nil = for ever
-	Limits      policy.ClientLimits  `json:"limits,omitempty"`
-	Labels      map[string]string    `json:"labels,omitempty"`
-	Expires     *time.Time           `json:"expires,omitempty"` // nil = never; then the record counts as absent
-	Note        string               `json:"note,omitempty"`
-	Version     bucket.PolicyVersion `json:"version,omitempty"` // policy version that made it what it is; set by the log
-	Updated     time.Time            `json:"updated,omitzero"`  // when that was; set by the log
+	Access      string              `json:"access,omitempty"`
+	AccessUntil *time.Time          `json:"access_until,omitempty"` // nil = for ever
+	Limits      policy.ClientLimits `json:"limits,omitempty"`
+	// Overrides apply on top of Limits. Each limit has the field until, which is when it ends.
+	Overrides policy.ClientLimits `json:"overrides,omitempty"`
+	// Month says when the client's monthly quotas begin. Moves is set by the leader.
+	Month terms.Month `json:"month,omitzero"`
+	Moves terms.Moves `json:"moves,omitempty"`
+	// Grants are by their ids. A record that is put without the field keeps those of the one that it replaces.
+	Grants  map[string]terms.Grant `json:"grants,omitzero"`
+	Labels  map[string]string      `json:"labels,omitempty"`
+	Expires *time.Time             `json:"expires,omitempty"` // nil = never; then the record counts as absent
+	Note    string                 `json:"note,omitempty"`
+	Version bucket.PolicyVersion   `json:"version,omitempty"` // policy version that made it what it is; set by the log
+	Updated time.Time              `json:"updated,omitzero"`  // when that was; set by the log
 
 	compiled *policy.Client
 	expires  int64 // ns, 0 = never
@@ -166,7 +174,7 @@ func noRepeats(d *json.Decoder, fields bool) error {
 			}
 			seen[name] = true
 		}
-		if err := noRepeats(d, fields && name != "labels" && name != "limits"); err != nil {
+		if err := noRepeats(d, fields && !slices.Contains([]string{"labels", "limits", "overrides", "grants"}, name)); err != nil {
 			return err
 		}
 	}
@@ -212,7 +220,7 @@ func (c *Client) check() error {
 	// Many records name the same few domains and tiers: they share the memory of these.
 	c.Domain, c.Tier = unique.Make(c.Domain).Value(), unique.Make(c.Tier).Value()
 	c.compiled = policy.NewClient(c.Tier, c.Labels, access, until, c.Limits)
-	return nil
+	return c.checkTerms()
 }
 
 func (l *List) check() error {

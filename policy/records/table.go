@@ -20,6 +20,8 @@ type Table struct {
 	domains sharded[int]     // how many clients each domain has, under an empty name
 	lists   sharded[*set]
 	acting  map[string][]policy.ActingList // lists with an action by domain, blocking ones first
+	// hashed is the number of clients whose ids are hashes.
+	hashed int
 
 	sorted atomic.Pointer[[]*Client] // all clients by domain and id; nil until they are listed
 }
@@ -60,6 +62,9 @@ func (t *Table) Client(domain, id string, now int64) *policy.Client {
 func (t *Table) HasClients(domain string) bool {
 	return t != nil && t.domains.get(name{domain, ""}) > 0
 }
+
+// HasHashedClients reports whether the id of any record is a hash.
+func (t *Table) HasHashedClients() bool { return t != nil && t.hashed > 0 }
 
 // InList implements [policy.Records].
 func (t *Table) InList(domain, list, value string, now int64) bool {

@@ -140,16 +140,24 @@ func parseChange(file string, text []byte) (doc *document.Document, err error) {
 
 // checkOldNodes refuses a document that is to be stored while a member may read it in another way.
 func (cp *Compiler) checkOldNodes(doc *document.Document) error {
-	if err := doc.CheckNewFields(); err != nil && cp.cfg.Protocol != nil && cp.cfg.Protocol() < format.Quotas {
+	if err := doc.CheckNewFields(); err != nil && !cp.speak(format.Quotas) {
 		return err
 	}
-	if err := checkDetect(doc); err != nil && cp.cfg.Protocol != nil && cp.cfg.Protocol() < format.Severities {
+	if err := checkDetect(doc); err != nil && !cp.speak(format.Severities) {
 		return err
 	}
-	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= max(format.ColonsInNames, format.AnyCase, format.FreshStarts) {
+	if err := checkPlans(doc); err != nil && !cp.speak(format.Plans) {
+		return err
+	}
+	if cp.speak(max(format.ColonsInNames, format.AnyCase, format.FreshStarts)) {
 		return nil
 	}
 	return CheckOldNodes(doc)
+}
+
+// speak reports whether all members speak a peer protocol.
+func (cp *Compiler) speak(protocol uint32) bool {
+	return cp.cfg.Protocol == nil || cp.cfg.Protocol() >= protocol
 }
 
 // recovered turns a panic into an error.

@@ -201,7 +201,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		if err := cp.checkOldLists(change.Records); err != nil {
 			return st.Refuse(state.ErrInvalid, "%v", err)
 		}
-		return dryRunRecords(was, st, change)
+		return cp.dryRunRecords(was, st, change)
 	}
 	// If the newest version does not compile here, an older one is in force: a change must
 	// stay possible, it may be the remedy.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/base/format"
@@ -17,20 +18,20 @@ import (
 
 // dryRunRecords checks a change of records at the leader, and fills in what only the leader
 // knows.
-func dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
+func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
+	w := clientWriter{policies: was.Snapshot, known: st.Records, now: time.Unix(0, change.Time).UTC(), upgraded: cp.speak(format.Plans)}
+	var err error
+	if change.Records, err = w.resolve(change.Records); err != nil {
+		return st.Refuse(state.ErrInvalid, "%v", err)
+	}
+	if len(change.Records) == 0 {
+		return st.Check(change)
+	}
 	after, err := st.EditRecords(change.Records, st.Version+1, change.Time)
 	if err != nil {
 		return st.Refuse(state.ErrInvalid, "%v", err)
 	}
-	snapshot := was.Snapshot
 	for _, r := range change.Records {
-		if raw := r.GetClient(); raw != nil {
-			if c, err := records.ParseClient(raw); err == nil && len(c.Limits) > 0 {
-				if err := snapshot.CheckLimits(c.Domain, c.Limits); err != nil {
-					return st.Refuse(state.ErrInvalid, "client %s: %v", c.ID, err)
-				}
-			}
-		}
 		if gone := r.GetRemoveList(); gone != nil {
 			if user := was.userOf(gone.GetDomain(), gone.GetName(), after); user != "" {
 				return st.Refuse(state.ErrInvalid, "list %s of domain %s is in use by the policies of domain %s: change these first", gone.GetName(), gone.GetDomain(), user)
@@ -43,7 +44,7 @@ func dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result
 
 // checkOldLists refuses a list of an attribute that only some members derive: the others would not apply its action.
 func (cp *Compiler) checkOldLists(changes []*weirv1.RecordChange) error {
-	if cp.cfg.Protocol == nil || cp.cfg.Protocol() >= format.Agents {
+	if cp.speak(format.Agents) {
 		return nil
 	}
 	for _, c := range changes {
@@ -114,7 +115,13 @@ func orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []s
 		if looked++; looked > maxOrphans {
 			break
 		}
-		if err := snapshot.CheckLimits(domain, c.Limits); err != nil {
+		err := snapshot.CheckLimits(domain, c.Limits)
+		for _, g := range c.Grants {
+			if err == nil && (g.OfPeriod || g.Until.IsZero()) {
+				_, _, err = snapshot.Quota(domain, g.Limit, nil, 0)
+			}
+		}
+		if err != nil {
 			if found++; found == 1 {
 				first = fmt.Sprintf("%s: %v", c.ID, err)
 			}
@@ -123,7 +130,7 @@ func orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []s
 	if found == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("limits of %d clients of domain %s will have no effect then, for example %s", found, domain, first)}
+	return []string{fmt.Sprintf("limits or grants of %d clients of domain %s will have no effect then, for example %s", found, domain, first)}
 }
 
 // recordPlan returns a change of records in a few lines.

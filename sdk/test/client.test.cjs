@@ -63,6 +63,19 @@ test("costs and usage", async () => {
   assert.equal((await weir.usage(budget.user)).rows.reduce((sum, row) => sum + row.used, 0), 45);
 });
 
+test("records and grants", async () => {
+  const [weir, client] = [connect(node, { domain: "plans" }), `é/${randomUUID()}?`];
+  const made = await weir.setClient(client, { tier: "gold", labels: { name: "Ünal" }, month: { day: 17 } });
+  assert(made.created && made.changes.includes("+ labels.name: Ünal") && made.warnings[0].includes("gold"));
+  assert.deepEqual((await weir.setClient(client, { tier: null })).changes, ["- tier: gold"]);
+  for (const lines of [1, 0]) {
+    assert.equal((await weir.grant(client, "plan/budget", 20, { id: "pay" })).changes.length, lines);
+  }
+  await weir.grant(client, "plan/budget", 3, { id: "gift", until: new Date(Date.now() + 3600_000) });
+  assert.equal((await weir.check({ client })).limit, 123);
+  await assert.rejects(weir.grant(client, "plan/none", 1, { id: "typo" }), BadRequest);
+});
+
 test("batches", async () => {
   const [weir, subject] = [connect(node), newBudget()];
   await weir.batch([{ subject }, { subject: { path: "/closed/a" } }], { together: true });

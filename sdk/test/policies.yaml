@@ -42,3 +42,7 @@ policies:
   - {name: users, match: {path: /users/*, method: GET}, key: [], limits: [{algorithm: token_bucket, rate: 1000/s}]}
   - {name: login, match: {path: /login/, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
   - {name: reset, match: {path: /app/reset, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
+---
+domain: plans
+policies:
+  - {name: plan, key: [client], limits: [{name: budget, algorithm: fixed_window, rate: 100/month}]}

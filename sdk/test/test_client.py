@@ -7,6 +7,7 @@ import ssl
 import subprocess
 import time
 import uuid
+from datetime import datetime, timedelta, timezone
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -74,6 +75,18 @@ def test_costs_and_usage(connect, node, budget):
     assert weir.refund(budget, 5).remaining == 55
     rows = weir.usage(budget["user"]).rows
     assert (sum(row.used for row in rows), sum(row.denied for row in rows)) == (45, 1)
+
+
+def test_records_and_grants(connect, node):
+    weir, client = connect(node, domain="plans"), f"é/{uuid.uuid4().hex}?"
+    made = weir.set_client(client, tier="gold", labels={"name": "Ünal"}, month={"day": 17})
+    assert made.created and "+ labels.name: Ünal" in made.changes and "gold" in made.warnings[0]
+    assert weir.set_client(client, tier=None).changes == ["- tier: gold"]
+    assert [len(weir.grant(client, "plan/budget", 20, id="pay").changes) for _ in range(2)] == [1, 0]
+    weir.grant(client, "plan/budget", 3, id="gift", until=datetime.now(timezone.utc) + timedelta(hours=1))
+    assert weir.check({"client": client}).limit == 123
+    with pytest.raises(BadRequest, match="no limit"):
+        weir.grant(client, "plan/none", 1, id="typo")
 
 
 def test_batch(connect, node, budget):

@@ -203,7 +203,7 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 	case fieldTTL:
 		l.TTL = time.Duration(n)
 	case fieldCalendar:
-		l.Calendar, most = limit.Calendar(n), uint64(limit.Year)
+		l.Calendar, most = limit.Calendar(n), uint64(limit.Prepaid)
 	case fieldHashHi:
 		r.Hash.Hi, most = n, math.MaxUint64
 	case fieldHashLo:

@@ -56,6 +56,7 @@ const (
 	Quotas        = 5 // they keep the ledger, and apply a settlement only once
 	Reservations  = 6 // they close the record of a reservation when they settle it
 	Severities    = 6 // they read severities and exemptions in the field detect
+	Plans         = 6 // they know overrides, months, grants, ids that are hashes or shared, and prepaid balances
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

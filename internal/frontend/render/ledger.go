@@ -39,3 +39,24 @@ func LedgerCSV(w io.Writer, page *weirv1.GetLedgerResponse, next func(cursor str
 		}
 	}
 }
+
+// BillingCSV writes the sums of accounts, with a last column for each of some labels.
+func BillingCSV(w io.Writer, all *weirv1.Billing, labels []string) error {
+	out := csv.NewWriter(w)
+	row := []string{"account", "policy", "limit", "from", "to", "used", "unit", "denied", "unsettled", "marks"}
+	for _, name := range labels {
+		row = append(row, Cell(name))
+	}
+	_ = out.Write(row) // Error returns what has failed
+	for _, r := range all.GetRows() {
+		row = append(row[:0], Cell(r.GetAccount()), Cell(r.GetPolicy()), Cell(r.GetLimitName()), r.GetFrom(), r.GetTo(),
+			strconv.FormatInt(r.GetUsed(), 10), Cell(r.GetUnit()), strconv.FormatUint(r.GetDenied(), 10),
+			strconv.FormatInt(r.GetUnsettled(), 10), strings.Join(r.GetMarks(), " "))
+		for _, name := range labels {
+			row = append(row, Cell(r.GetLabels()[name]))
+		}
+		_ = out.Write(row)
+	}
+	out.Flush()
+	return out.Error()
+}

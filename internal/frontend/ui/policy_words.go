@@ -52,6 +52,8 @@ func limitWords(l document.Limit) string {
 	switch {
 	case n.Algorithm == bucket.Concurrency:
 		words += " at a time"
+	case n.Calendar == bucket.Prepaid:
+		words = strings.TrimSpace("prepaid " + l.Cost.Attribute)
 	case n.Zone != nil:
 		words += " a calendar " + n.Calendar.String()
 	case periodWords[n.Period] != "":

@@ -31,6 +31,7 @@ func (s *Service) Mount(paths Paths) {
 	get("/v1/keys/top", asked(s, s.GetTopKeys))
 	get("/v1/usage", s.usageHTTP)
 	get("/v1/ledger", s.ledgerHTTP)
+	get("/v1/billing", s.billingHTTP)
 	get("/v1/violations", asked(s, s.ListViolations))
 	get("/v1/violations/stream", s.streamHTTP)
 	get("/v1/cost", asked(s, s.GetCost))

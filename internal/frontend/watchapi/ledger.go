@@ -76,6 +76,53 @@ func (s *Service) ledgerHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// billingHTTP answers GET /v1/billing, in JSON or in CSV.
+func (s *Service) billingHTTP(w http.ResponseWriter, r *http.Request) {
+	in := &weirv1.GetBillingRequest{}
+	query, err := s.readQuery(r, in, "format")
+	format := strings.ToLower(query.Get("format"))
+	if err == nil && format != "" && format != "json" && format != "csv" {
+		err = watch.Invalid("format", "%.32q is not json or csv", format)
+	}
+	if err == nil {
+		err = s.WriteBilling(r.Context(), w, in, format == "csv")
+	}
+	if err != nil {
+		write(w, nil, err)
+	}
+}
+
+// WriteBilling answers with the sums of all accounts. It returns an error only if it has written nothing.
+func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *weirv1.GetBillingRequest, asCSV bool) error {
+	bill, err := ledger.NewBill(in)
+	if err != nil {
+		return err
+	}
+	for more := true; more; more = bill.Totals.GetCursor() != "" {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageTime)) // if it fails, so does the write
+		page, err := s.GetLedger(ctx, bill.Totals)
+		if err == nil {
+			err = bill.Add(page)
+		}
+		if err != nil {
+			return err
+		}
+		bill.Totals.Cursor = page.GetNextCursor()
+	}
+	all := bill.Rows()
+	if !asCSV {
+		write(w, all, nil)
+		return nil
+	}
+	if lossy := all.GetLossyPeriods(); all.GetLossy() { // a remark in the file would be read as a row
+		w.Header().Set("Weir-Lossy", lossy.GetFirst()+".."+lossy.GetLast())
+	}
+	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
+	w.Header().Set("Content-Disposition", `attachment; filename="billing.csv"`)
+	_ = render.BillingCSV(w, all, bill.Labels) // only the connection can fail
+	return nil
+}
+
 // pageTime is how long one page of an export may take to be read and sent.
 const pageTime = time.Minute
 

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/internal/watch/notify"
@@ -61,8 +62,10 @@ type Config struct {
 
 // A Watching observes one node.
 type Watching struct {
-	Tracer *tracing.Tracer   // nil if tracing is off
-	API    *watchapi.Service // answers the questions of clients; Attach sets it
+	// Customers finds the records of clients by what watching shows of them.
+	Customers *directory.Directory
+	Tracer    *tracing.Tracer   // nil if tracing is off
+	API       *watchapi.Service // answers the questions of clients; Attach sets it
 
 	cfg       Config
 	member    *member.Member
@@ -78,6 +81,7 @@ type Watching struct {
 // Open reads the receivers of alerts, and opens the decision log and the exporter of traces.
 func Open(ctx context.Context, cfg Config) (w *Watching, err error) {
 	w = &Watching{cfg: cfg, names: newNamer(cfg.Names)}
+	w.Customers = directory.New(w.names)
 	if cfg.Notify != "" {
 		if w.receivers, err = notify.ReadReceivers(cfg.Notify); err != nil {
 			return nil, fmt.Errorf("--notify: %w", err)
@@ -106,7 +110,8 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
 	w.ledger = ledger.New(ledger.Config{
-		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
+		Customers: w.Customers,
+		Config:    w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
 		UnsentSince: func() int64 { since, _ := m.Cluster.Copies().Unsent(); return since },
 		Joined:      func() bool { return len(m.Store.State().Regions.GetPeers()) > 0 },
 		Owner:       func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
@@ -206,8 +211,8 @@ func (w *Watching) transport() http.RoundTripper {
 
 // ClientLabel returns a client's id, or the hash that top keys show if the domain names its clients by a secret.
 func (w *Watching) ClientLabel(s *policy.Snapshot, domain, id string) string {
-	if attribute := s.ClientAttribute(domain); w.names.Hidden(attribute) {
-		return w.names.Value(s, attribute, id)
+	if clients := w.Customers.Of(s, nil, domain, 0); clients.Secret(clients.Attribute) {
+		return clients.ShowID(id)
 	}
 	return id
 }

@@ -35,7 +35,7 @@ func ruleOf(r *bucket.Rule) rule {
 func supported(r *bucket.Rule) bool {
 	l := &r.Limit
 	tooShort := l.Period != 0 && l.Period < minPeriod && l.Algorithm != bucket.TokenBucket && l.Algorithm != bucket.LeakyBucket
-	return r.Signal == 0 && l.Anchor == 0 && !l.FirstHit && !l.Drain && !tooShort
+	return r.Signal == 0 && l.Anchor == 0 && !l.FirstHit && l.Calendar != bucket.Prepaid && !l.Drain && !tooShort
 }
 
 // limit returns the rule as the oracle takes it.

@@ -6,7 +6,6 @@ package label
 
 import (
 	"bytes"
-	"encoding/hex"
 	"iter"
 	"slices"
 	"strings"
@@ -18,7 +17,7 @@ import (
 // MaxValue is the most bytes of a value's label. A longer value is cut, and ends in its hash.
 const MaxValue = 200
 
-// hashBytes is how much of a hash is shown. Among a million values, two are alike in 1 of 500 clusters.
+// hashBytes is how much of a hash is shown.
 const hashBytes = 6
 
 // Config says what a Namer keeps.
@@ -98,12 +97,7 @@ func (n *Namer) Finish(s *policy.Snapshot, attribute string, b []byte, from int)
 		}
 		keep = validPrefix(value, MaxValue-1-2*hashBytes)
 	}
-	// Tokens are signed with the same key. None of their messages begins with this byte.
-	const purpose = 0xff
-	b = slices.Insert(b, from, purpose)
-	sum := s.MAC(b[from:])
-	b = slices.Delete(b, from, from+1)
-	return hex.AppendEncode(append(b[:from+keep], '#'), sum[:hashBytes])
+	return s.AppendValueHash(b, from, keep)
 }
 
 // Hashed reports whether a label has the form of a hash, or of a value that was cut. The value is not known then.

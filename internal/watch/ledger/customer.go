@@ -8,25 +8,26 @@ import (
 
 	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // tier is the name under which a row shows its client's tier. Many customers share one, so only tier=NAME finds it.
-const tier = "tier"
+const tier = directory.Tier
 
 // A customer selects rows by a value of their key or of their client's record, alone or as attribute=value. The nil
 // customer selects all.
 type customer struct {
 	text     string
 	policies policies
-	clients  *clients
+	clients  *directory.Clients
 	// shown has the ways in which a policy and an attribute would show the value.
 	shown map[[2]string][]string
 	// labelled has the labels of the ids of the clients whose records have the value.
 	labelled map[string]bool
 }
 
-func newCustomer(text string, all policies, known *clients) *customer {
+func newCustomer(text string, all policies, known *directory.Clients) *customer {
 	if text == "" {
 		return nil
 	}
@@ -41,11 +42,11 @@ func (c *customer) inKey(policy, attribute, label string) bool {
 	at := [2]string{policy, attribute}
 	if c.shown[at] == nil {
 		value := c.value(attribute)
-		c.shown[at] = []string{value, c.clients.show(attribute, value)}
+		c.shown[at] = []string{value, c.clients.Show(attribute, value)}
 		if p := c.policies.of(&name{Head: rowname.Head{Policy: policy}}); p != nil {
 			for _, part := range p.Spec().Key {
 				if part.Attribute == attribute {
-					c.shown[at] = append(c.shown[at], c.clients.show(attribute, part.Spell(value)))
+					c.shown[at] = append(c.shown[at], c.clients.Show(attribute, part.Spell(value)))
 				}
 			}
 		}
@@ -67,7 +68,7 @@ func (c *customer) mayHave(stored string) bool {
 	for tagged, label := range pairsOf(stored) {
 		attribute, ofKey := strings.CutPrefix(tagged, keyTag)
 		switch {
-		case ofKey && (c.inKey(head.Policy, attribute, label) || attribute == c.clients.attribute && c.labelled[label]):
+		case ofKey && (c.inKey(head.Policy, attribute, label) || attribute == c.clients.Attribute && c.labelled[label]):
 			return true
 		case !ofKey && tagged != "" && c.inLabel(tagged[len(clientTag):], label):
 			return true
@@ -82,13 +83,13 @@ func (c *customer) findLabelled() {
 		return
 	}
 	c.labelled = map[string]bool{}
-	for record := range c.clients.table.Clients(c.clients.domain) {
-		has := record.Tier != "" && c.inLabel(tier, c.clients.show(tier, record.Tier))
+	for record := range c.clients.Table.Clients(c.clients.Domain) {
+		has := record.Tier != "" && c.inLabel(tier, c.clients.Show(tier, record.Tier))
 		for attribute, value := range record.Labels {
-			has = has || c.inLabel(attribute, c.clients.show(attribute, value))
+			has = has || c.inLabel(attribute, c.clients.Show(attribute, value))
 		}
 		if has {
-			c.labelled[c.clients.show(c.clients.attribute, record.ID)] = true
+			c.labelled[c.clients.ShowID(record.ID)] = true
 		}
 	}
 }
@@ -126,8 +127,8 @@ func (l *Ledger) attributeOf(ctx context.Context, domain, value string) (string,
 		if err != nil {
 			return "", err
 		}
-		if q.clients.find(value) != nil {
-			keys[q.clients.attribute] = true
+		if q.clients.Find(value) != nil {
+			keys[q.clients.Attribute] = true
 		}
 		page, err := l.gather(ctx, q, in)
 		if err != nil {

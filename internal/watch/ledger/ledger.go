@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
@@ -34,6 +35,8 @@ type Config struct {
 	InSync func() bool
 	// Records returns the clients' records in force.
 	Records func() *records.Table
+	// Customers finds those records by the hashes of their ids.
+	Customers *directory.Directory
 	// UnsentSince returns from when on this node may have hits that their owners lack, or 0. AbsentSince returns the same
 	// of a member that does not answer.
 	UnsentSince func() int64
@@ -47,10 +50,9 @@ const maxReaders = 4
 
 // A Ledger answers for the whole cluster.
 type Ledger struct {
-	cfg       Config
-	asker     *ask.Asker
-	readers   chan struct{}
-	hashedIDs hashedIDs
+	cfg     Config
+	asker   *ask.Asker
+	readers chan struct{}
 }
 
 var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledger.read")
@@ -251,6 +253,7 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 // so it counts as a key that may be missing.
 func (l *Ledger) readPartition(q *query, partition int) (entries []bucket.LedgerEntry, losses []bucket.Loss, ok bool) {
 	withUnnamed := q.LedgerQuery
+	withUnnamed.From = q.firstRead()
 	withUnnamed.Match = func(name string) bool { return name == "" || q.Match(name) }
 	entries, losses, ok = l.cfg.Buckets.Ledger(l.cfg.Clock.Now(), partition, withUnnamed)
 	narrowed := q.customer != nil && q.customer.text != noKey || q.policy != ""

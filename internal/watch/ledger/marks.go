@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/rowname"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -13,6 +14,8 @@ import (
 const (
 	// Lost is the mark of a row that may lack hits.
 	Lost = "lost"
+	// Expired is the mark of a total whose period begins before the oldest one that the ledger keeps.
+	Expired = "expired"
 	// Pending is the mark of a row for which a member may still have hits.
 	Pending = "pending"
 	// Unnamed is the mark of a row whose name never reached the key's owner.
@@ -27,7 +30,7 @@ const (
 )
 
 // byGravity has all marks, the gravest first.
-var byGravity = []string{Lost, Pending, Unnamed, Partial, Regional, Degraded}
+var byGravity = []string{Lost, Expired, Pending, Unnamed, Partial, Regional, Degraded}
 
 // Marks returns the marks of a row, which a node of release v0.4.0 may have written.
 func Marks(row *weirv1.LedgerRow) []string {
@@ -56,12 +59,12 @@ const (
 	furthestZone = 14 * time.Hour
 )
 
-// lacks reports whether a loss may have taken hits from the row that a period has in a zone.
-func (q *query) lacks(l bucket.Loss, period int32, zone *time.Location) bool {
+// lacks reports whether a loss may have taken hits from the periods first to last in a zone.
+func (q *query) lacks(l bucket.Loss, first, last int32, zone *time.Location) bool {
 	if l.Day != 0 {
-		return !l.Strangers && q.periodOf(l.Day) == period
+		return !l.Strangers && q.periodOf(l.Day) >= first && q.periodOf(l.Day) <= last
 	}
-	return l.From < q.start(period+1, zone).Add(settleTime).UnixNano() && l.To >= q.start(period, zone).UnixNano()
+	return l.From < q.start(last+1, zone).Add(settleTime).UnixNano() && l.To >= q.start(first, zone).UnixNano()
 }
 
 // lossyPeriods returns the periods of the query of which keys may be missing, in some zone. It returns nil for none.
@@ -96,6 +99,13 @@ func widen(a, b *weirv1.PeriodRange) *weirv1.PeriodRange {
 // allPeriods stands for the lossy periods of a node of release v0.4.0, which does not name them.
 func allPeriods() *weirv1.PeriodRange { return &weirv1.PeriodRange{First: "0", Last: "9"} }
 
+// mayLack reports whether a page says that keys may be missing in some part of a period.
+func mayLack(page *weirv1.GetLedgerResponse, period string) bool {
+	first, last := ends(period)
+	lossy := cmp.Or(page.GetLossyPeriods(), allPeriods())
+	return page.GetLossy() && last >= lossy.GetFirst() && first <= lossy.GetLast()
+}
+
 // AddLosses makes a page say that keys may be missing wherever another one says so.
 func AddLosses(page *weirv1.GetLedgerResponse, lossy bool, periods *weirv1.PeriodRange) {
 	if lossy {
@@ -109,10 +119,13 @@ func (q *query) markPending(page *weirv1.GetLedgerResponse, since, now int64) {
 	AddLosses(page, periods != nil, periods)
 	for _, row := range page.GetRows() {
 		zone := time.UTC
-		if p := q.policies.byName[row.GetPolicy()]; p != nil && p.Spec().Meter != nil {
-			zone = p.Spec().Meter.Zone
+		if l := q.policies.limit(&name{Head: rowname.Head{Policy: row.GetPolicy(), Limit: row.GetLimitName()}}); l != nil {
+			zone = cmp.Or(l.Zone, zone)
 		}
-		if row.GetPeriod() >= q.text(q.periodOf(bucket.DayOf(time.Unix(0, since).Add(-settleTime).In(zone)))) {
+		if c := q.clients.Find(row.GetClientId()); c != nil {
+			zone = c.Month.In(zone)
+		}
+		if _, last := ends(row.GetPeriod()); last >= q.text(q.periodOf(bucket.DayOf(time.Unix(0, since).Add(-settleTime).In(zone)))) {
 			mark(row, Pending)
 		}
 	}

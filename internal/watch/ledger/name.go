@@ -52,8 +52,8 @@ func (n *name) appendID(b []byte) []byte {
 // Name is a [limiter.Namer]. It leaves out the pairs for which a name has no room.
 func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limiter.LimitStatus) string {
 	spec := s.Policy.Spec()
-	n := name{Head: rowname.HeadOf(spec.Name, s.Limit.Name, s.Limit.Cost.Attribute, spec.Meter.Zone), suffix: globalSuffix(s.Limit.Rule)}
-	if spec.ID != spec.Name {
+	n := name{Head: rowname.HeadOf(spec.CountName(), s.Limit.Name, s.Limit.Cost.Attribute, s.Limit.Zone), suffix: globalSuffix(s.Limit.Rule)}
+	if spec.ID != n.Policy {
 		n.id = spec.ID
 	}
 	b, room := n.appendHead(make([]byte, 0, 128)), bucket.MaxName-len(n.appendID(nil))
@@ -113,13 +113,18 @@ func parseName(stored string) name {
 // policies finds the policies of one domain that rows name.
 type policies struct {
 	byName, byID map[string]*policy.CompiledPolicy
+	// limits are by their policy's id and their name.
+	limits map[[2]string]*policy.CompiledLimit
 }
 
 func policiesOf(s *policy.Snapshot, domain string) policies {
-	all := policies{map[string]*policy.CompiledPolicy{}, map[string]*policy.CompiledPolicy{}}
+	all := policies{map[string]*policy.CompiledPolicy{}, map[string]*policy.CompiledPolicy{}, map[[2]string]*policy.CompiledLimit{}}
 	for _, p := range s.Policies {
 		if p.Domain == domain && p.Arm == policy.Current {
 			all.byName[p.Name], all.byID[p.Spec().ID] = p, p
+			for i := range p.Limits {
+				all.limits[[2]string{p.Spec().ID, p.Limits[i].Name}] = &p.Limits[i]
+			}
 		}
 	}
 	return all
@@ -133,14 +138,24 @@ func (all policies) of(n *name) *policy.CompiledPolicy {
 	return cmp.Or(all.byID[n.Policy], all.byName[n.Policy])
 }
 
+// sameCount reports whether a policy has a name or an id, or shares its counts with the policy of that name.
+func (all policies) sameCount(p *policy.CompiledPolicy, name string) bool {
+	named := all.byName[name]
+	return p.Spec().CountName() == name || named != nil && named.Spec().ID == p.Spec().ID
+}
+
 // suffix returns the present suffix of a name's limit.
 func (all policies) suffix(n *name) string {
-	if p := all.of(n); p != nil {
-		for _, l := range p.Limits {
-			if l.Name == n.Limit {
-				return globalSuffix(l.Rule)
-			}
-		}
+	if l := all.limit(n); l != nil {
+		return globalSuffix(l.Rule)
 	}
 	return ""
+}
+
+// limit returns the limit in force that a name stands for, or nil.
+func (all policies) limit(n *name) *policy.CompiledLimit {
+	if p := all.of(n); p != nil {
+		return all.limits[[2]string{p.Spec().ID, n.Limit}]
+	}
+	return nil
 }

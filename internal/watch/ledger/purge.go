@@ -56,7 +56,7 @@ func (l *Ledger) purgeOwn(ctx context.Context, in *weirv1.PurgeLedgerRequest) (*
 	all := *q
 	all.policy, all.customer, all.Match = "", nil, func(string) bool { return true }
 	mayHaveRecord := func(row *weirv1.LedgerRow) bool {
-		return len(row.GetKey()) == 0 || q.clients.find(row.GetKey()[q.clients.attribute]) != nil
+		return len(row.GetKey()) == 0 || q.clients.Find(row.GetClientId()) != nil
 	}
 	selects := func(entries []bucket.LedgerEntry) bool {
 		if len(q.rowsOf(entries, nil)) == 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -22,8 +23,12 @@ type query struct {
 	policy    string
 	customer  *customer
 	policies  policies
-	clients   *clients
+	clients   *directory.Clients
 	zones     map[string]*time.Location
+	now       time.Time
+	// total is set if each key has one row for the whole period, and own is closed or current if that is its billing period.
+	total bool
+	own   string
 }
 
 // cursorAttribute precedes the attribute that a bare value of the first page was found under, at the end of a cursor.
@@ -34,7 +39,8 @@ func cursor(partition int, after string) string { return strconv.Itoa(partition)
 func (l *Ledger) parse(in *weirv1.GetLedgerRequest) (q *query, err error) {
 	snapshot := l.cfg.Policies()
 	q = &query{zones: map[string]*time.Location{}, policy: in.GetPolicy(), policies: policiesOf(snapshot, in.GetDomain())}
-	q.clients = &clients{l, l.cfg.Records(), in.GetDomain(), snapshot.ClientAttribute(in.GetDomain()), l.cfg.Clock.Now()}
+	q.clients = l.cfg.Customers.Of(snapshot, l.cfg.Records(), in.GetDomain(), l.cfg.Clock.Now())
+	q.now = time.Unix(0, l.cfg.Clock.Now())
 	q.customer = newCustomer(in.GetKey(), q.policies, q.clients)
 	if d := in.GetDomain(); d != "*" && !bounds.IsName(d) {
 		return nil, watch.Invalid("domain", "%.80q is not a domain: name the one whose policies are metered", d)
@@ -63,8 +69,15 @@ const (
 )
 
 func (q *query) setPeriod(period, by string) error {
-	if by != "" && by != "day" && by != "month" {
-		return watch.Invalid("by", "%.32q is not day or month", by)
+	if by != "" && by != "day" && by != "month" && by != Total {
+		return watch.Invalid("by", "%.32q is not day, month or total", by)
+	}
+	if period == Closed || period == current {
+		return q.setOwnPeriod(period, by)
+	}
+	q.total = by == Total
+	if q.total && (period == "" || period == "all") {
+		return watch.Invalid("period", "a total needs a period: write closed, current, 2027-01, or a range such as 2027-01-17..2027-02-16")
 	}
 	q.From, q.To, q.Monthly = 1, bucket.MaxDay, by != "day"
 	if period != "" && period != "all" {
@@ -80,7 +93,8 @@ func (q *query) setPeriod(period, by string) error {
 		to, errTo := time.Parse(layout, last)
 		switch {
 		case errFrom != nil || errTo != nil || to.Before(from):
-			return watch.Invalid("period", "%.48q is not a period: write 2027-01, 2027-01-31, a range such as 2027-01..2027-03, or all", period)
+			return watch.Invalid("period", "%.48q is not a period: write 2027-01, 2027-01-31, a range such as 2027-01..2027-03, "+
+				"closed, current or all", period)
 		case layout == monthLayout:
 			to = to.AddDate(0, 1, -1)
 		case by == "month":
@@ -91,7 +105,7 @@ func (q *query) setPeriod(period, by string) error {
 	if q.Monthly {
 		q.From, q.To = bucket.MonthOf(q.From), bucket.MonthOf(q.To)
 	}
-	return nil
+	return q.checkKept()
 }
 
 // start returns when a day or month begins in a zone.

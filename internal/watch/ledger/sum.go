@@ -71,9 +71,7 @@ func (c *cell) markMissing(regions []*weirv1.GetLedgerResponse) {
 	}
 	setMarks(c.sum, slices.DeleteFunc(Marks(c.sum), func(m string) bool { return m == Regional }))
 	for region, page := range regions {
-		periods, period := cmp.Or(page.GetLossyPeriods(), allPeriods()), c.sum.GetPeriod()
-		lossy := page.GetLossy() && period >= periods.GetFirst() && period <= periods.GetLast()
-		if lossy && !slices.Contains(c.regions, region) {
+		if mayLack(page, c.sum.GetPeriod()) && !slices.Contains(c.regions, region) {
 			mark(c.sum, Lost)
 		}
 	}

@@ -1433,6 +1433,7 @@ type RecordChange struct {
 	//	*RecordChange_RemoveClient
 	//	*RecordChange_RemoveList
 	//	*RecordChange_Entries
+	//	*RecordChange_ClientFields
 	What          isRecordChange_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1520,6 +1521,15 @@ func (x *RecordChange) GetEntries() *EntriesChange {
 	return nil
 }
 
+func (x *RecordChange) GetClientFields() []byte {
+	if x != nil {
+		if x, ok := x.What.(*RecordChange_ClientFields); ok {
+			return x.ClientFields
+		}
+	}
+	return nil
+}
+
 type isRecordChange_What interface {
 	isRecordChange_What()
 }
@@ -1549,6 +1559,11 @@ type RecordChange_Entries struct {
 	Entries *EntriesChange `protobuf:"bytes,5,opt,name=entries,proto3,oneof"`
 }
 
+type RecordChange_ClientFields struct {
+	// Changes fields of a client's record, or creates it: a JSON merge patch (RFC 7386) with the fields domain and id.
+	ClientFields []byte `protobuf:"bytes,6,opt,name=client_fields,json=clientFields,proto3,oneof"`
+}
+
 func (*RecordChange_Client) isRecordChange_What() {}
 
 func (*RecordChange_List) isRecordChange_What() {}
@@ -1558,6 +1573,8 @@ func (*RecordChange_RemoveClient) isRecordChange_What() {}
 func (*RecordChange_RemoveList) isRecordChange_What() {}
 
 func (*RecordChange_Entries) isRecordChange_What() {}
+
+func (*RecordChange_ClientFields) isRecordChange_What() {}
 
 // Names a record.
 type RecordName struct {
@@ -1747,6 +1764,12 @@ type ChangeRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The policy version after the change.
 	PolicyVersion uint64 `protobuf:"varint,1,opt,name=policy_version,json=policyVersion,proto3" json:"policy_version,omitempty"`
+	// Of a change of one client: it had no record before.
+	Created bool `protobuf:"varint,2,opt,name=created,proto3" json:"created,omitempty"`
+	// Of a change of one client: a line for each field that was added (+), changed (~) or removed (-).
+	Changes []string `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	// What is valid and probably not meant, such as a tier that no policy names. At most 20.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1786,6 +1809,27 @@ func (x *ChangeRecordsResponse) GetPolicyVersion() uint64 {
 		return x.PolicyVersion
 	}
 	return 0
+}
+
+func (x *ChangeRecordsResponse) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
+func (x *ChangeRecordsResponse) GetChanges() []string {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *ChangeRecordsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Which records to return.
@@ -4890,14 +4934,15 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x06bypass\x18\x04 \x03(\tR\x06bypass\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05actor\x18\x06 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\a \x01(\tR\fchangeReason\"\xee\x01\n" +
+	"\rchange_reason\x18\a \x01(\tR\fchangeReason\"\x95\x02\n" +
 	"\fRecordChange\x12\x18\n" +
 	"\x06client\x18\x01 \x01(\fH\x00R\x06client\x12\x14\n" +
 	"\x04list\x18\x02 \x01(\fH\x00R\x04list\x12:\n" +
 	"\rremove_client\x18\x03 \x01(\v2\x13.weir.v1.RecordNameH\x00R\fremoveClient\x126\n" +
 	"\vremove_list\x18\x04 \x01(\v2\x13.weir.v1.RecordNameH\x00R\n" +
 	"removeList\x122\n" +
-	"\aentries\x18\x05 \x01(\v2\x16.weir.v1.EntriesChangeH\x00R\aentriesB\x06\n" +
+	"\aentries\x18\x05 \x01(\v2\x16.weir.v1.EntriesChangeH\x00R\aentries\x12%\n" +
+	"\rclient_fields\x18\x06 \x01(\fH\x00R\fclientFieldsB\x06\n" +
 	"\x04what\"8\n" +
 	"\n" +
 	"RecordName\x12\x16\n" +
@@ -4910,9 +4955,12 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x14ChangeRecordsRequest\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\">\n" +
+	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"\x8e\x01\n" +
 	"\x15ChangeRecordsResponse\x12%\n" +
-	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\"\xcc\x01\n" +
+	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x18\n" +
+	"\acreated\x18\x02 \x01(\bR\acreated\x12\x18\n" +
+	"\achanges\x18\x03 \x03(\tR\achanges\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xcc\x01\n" +
 	"\x11GetRecordsRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -5423,6 +5471,7 @@ func file_weir_v1_admin_proto_init() {
 		(*RecordChange_RemoveClient)(nil),
 		(*RecordChange_RemoveList)(nil),
 		(*RecordChange_Entries)(nil),
+		(*RecordChange_ClientFields)(nil),
 	}
 	file_weir_v1_admin_proto_msgTypes[25].OneofWrappers = []any{}
 	file_weir_v1_admin_proto_msgTypes[33].OneofWrappers = []any{}

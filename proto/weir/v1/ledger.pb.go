@@ -26,9 +26,10 @@ type GetLedgerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Domain of the policies. A credential with one domain may leave it out.
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
-	// A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all.
+	// A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all. The words closed
+	// and current mean each customer's last closed billing period, and its present one.
 	Period string `protobuf:"bytes,2,opt,name=period,proto3" json:"period,omitempty"`
-	// day or month; empty for the unit in which period is written, or month.
+	// day or month; total for one row for the whole period; empty for the unit in which period is written, or month.
 	By string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
 	// Only one customer: a value of a key or of a label, as acme, or with its name, as client=acme. A value that fits several
 	// customers is refused. A secret value may be given plain or as its hash.
@@ -253,9 +254,10 @@ func (x *PeriodRange) GetLast() string {
 // What one key has used of one limit in one day or month.
 type LedgerRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The day (2027-01-31) or the month (2027-01), in the policy's zone.
+	// The day (2027-01-31) or the month (2027-01), in the zone of the client or the policy. A total has its first and
+	// last one (2027-01-17..2027-02-16).
 	Period string `protobuf:"bytes,1,opt,name=period,proto3" json:"period,omitempty"`
-	// Name of the policy; empty if the name never reached the key's owner.
+	// Name of the policy, or the id that several share; empty if the name never reached the key's owner.
 	Policy string `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
 	// Name of the limit.
 	LimitName string `protobuf:"bytes,3,opt,name=limit_name,json=limitName,proto3" json:"limit_name,omitempty"`
@@ -277,10 +279,12 @@ type LedgerRow struct {
 	Global bool `protobuf:"varint,11,opt,name=global,proto3" json:"global,omitempty"`
 	// The key has another id by now, because global was switched or a global limit began anew. Add up both rows.
 	Superseded bool `protobuf:"varint,12,opt,name=superseded,proto3" json:"superseded,omitempty"`
-	// All reasons why the row may not be exact, the gravest first: lost, pending, unnamed, partial, regional, degraded.
+	// All reasons why the row may not be exact, the gravest first: lost, expired, pending, unnamed, partial, regional, degraded.
 	Marks []string `protobuf:"bytes,13,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The part of used that is the estimate of reservations which are not settled.
-	Unsettled     int64 `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
+	Unsettled int64 `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
+	// The value in key of the attribute that names clients; empty if the key lacks it.
+	ClientId      string `protobuf:"bytes,15,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -411,6 +415,13 @@ func (x *LedgerRow) GetUnsettled() int64 {
 		return x.Unsettled
 	}
 	return 0
+}
+
+func (x *LedgerRow) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
 }
 
 // A member's rows for a GetLedgerRequest.
@@ -805,6 +816,297 @@ func (x *PurgeLedgerResponse) GetMissing() []string {
 	return nil
 }
 
+// What accounts have used, for a billing system.
+type Billing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of account, policy, limit and period.
+	Rows []*BillingRow `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	// As in GetLedgerResponse.
+	Lossy bool `protobuf:"varint,2,opt,name=lossy,proto3" json:"lossy,omitempty"`
+	// As in GetLedgerResponse.
+	LossyPeriods  *PeriodRange `protobuf:"bytes,3,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Billing) Reset() {
+	*x = Billing{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Billing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Billing) ProtoMessage() {}
+
+func (x *Billing) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Billing.ProtoReflect.Descriptor instead.
+func (*Billing) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Billing) GetRows() []*BillingRow {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *Billing) GetLossy() bool {
+	if x != nil {
+		return x.Lossy
+	}
+	return false
+}
+
+func (x *Billing) GetLossyPeriods() *PeriodRange {
+	if x != nil {
+		return x.LossyPeriods
+	}
+	return nil
+}
+
+// What the keys of one account have used of one limit in one period.
+type BillingRow struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value of the label that names accounts, or the client's id. A key that has neither is an account of its own.
+	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// As in LedgerRow.
+	Policy string `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Name of the limit.
+	LimitName string `protobuf:"bytes,3,opt,name=limit_name,json=limitName,proto3" json:"limit_name,omitempty"`
+	// The first day of the period.
+	From string `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	// Its last day.
+	To string `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
+	// As in LedgerRow, summed over the keys.
+	Used int64 `protobuf:"varint,6,opt,name=used,proto3" json:"used,omitempty"`
+	// As in LedgerRow.
+	Unit string `protobuf:"bytes,7,opt,name=unit,proto3" json:"unit,omitempty"`
+	// As in LedgerRow, summed over the keys.
+	Denied uint64 `protobuf:"varint,8,opt,name=denied,proto3" json:"denied,omitempty"`
+	// As in LedgerRow, summed over the keys.
+	Unsettled int64 `protobuf:"varint,9,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
+	// Those of all its keys; empty if the row is exact.
+	Marks []string `protobuf:"bytes,10,rep,name=marks,proto3" json:"marks,omitempty"`
+	// The labels that were asked for. If the keys have different values, these are joined by commas.
+	Labels        map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BillingRow) Reset() {
+	*x = BillingRow{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BillingRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BillingRow) ProtoMessage() {}
+
+func (x *BillingRow) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BillingRow.ProtoReflect.Descriptor instead.
+func (*BillingRow) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BillingRow) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *BillingRow) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *BillingRow) GetLimitName() string {
+	if x != nil {
+		return x.LimitName
+	}
+	return ""
+}
+
+func (x *BillingRow) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *BillingRow) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *BillingRow) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *BillingRow) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *BillingRow) GetDenied() uint64 {
+	if x != nil {
+		return x.Denied
+	}
+	return 0
+}
+
+func (x *BillingRow) GetUnsettled() int64 {
+	if x != nil {
+		return x.Unsettled
+	}
+	return 0
+}
+
+func (x *BillingRow) GetMarks() []string {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+func (x *BillingRow) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+// Asks for Billing.
+type GetBillingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in GetLedgerRequest.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// As in GetLedgerRequest; empty for closed.
+	Period string `protobuf:"bytes,2,opt,name=period,proto3" json:"period,omitempty"`
+	// As in GetLedgerRequest.
+	Key string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	// As in GetLedgerRequest.
+	Policy string `protobuf:"bytes,4,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The label of records that names accounts; empty if each client is one.
+	Account string `protobuf:"bytes,5,opt,name=account,proto3" json:"account,omitempty"`
+	// The labels to show, separated by commas. tier is one of them.
+	Labels        string `protobuf:"bytes,6,opt,name=labels,proto3" json:"labels,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetBillingRequest) Reset() {
+	*x = GetBillingRequest{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetBillingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetBillingRequest) ProtoMessage() {}
+
+func (x *GetBillingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetBillingRequest.ProtoReflect.Descriptor instead.
+func (*GetBillingRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetBillingRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *GetBillingRequest) GetPeriod() string {
+	if x != nil {
+		return x.Period
+	}
+	return ""
+}
+
+func (x *GetBillingRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *GetBillingRequest) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *GetBillingRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *GetBillingRequest) GetLabels() string {
+	if x != nil {
+		return x.Labels
+	}
+	return ""
+}
+
 var File_weir_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_weir_v1_ledger_proto_rawDesc = "" +
@@ -826,7 +1128,7 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"7\n" +
 	"\vPeriodRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\tR\x04last\"\x84\x04\n" +
+	"\x04last\x18\x02 \x01(\tR\x04last\"\xa1\x04\n" +
 	"\tLedgerRow\x12\x16\n" +
 	"\x06period\x18\x01 \x01(\tR\x06period\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
@@ -845,7 +1147,8 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"superseded\x18\f \x01(\bR\n" +
 	"superseded\x12\x14\n" +
 	"\x05marks\x18\r \x03(\tR\x05marks\x12\x1c\n" +
-	"\tunsettled\x18\x0e \x01(\x03R\tunsettled\x1a6\n" +
+	"\tunsettled\x18\x0e \x01(\x03R\tunsettled\x12\x1b\n" +
+	"\tclient_id\x18\x0f \x01(\tR\bclientId\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
@@ -886,7 +1189,36 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x13PurgeLedgerResponse\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x18\n" +
-	"\amissing\x18\x03 \x03(\tR\amissingB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\amissing\x18\x03 \x03(\tR\amissing\"\x83\x01\n" +
+	"\aBilling\x12'\n" +
+	"\x04rows\x18\x01 \x03(\v2\x13.weir.v1.BillingRowR\x04rows\x12\x14\n" +
+	"\x05lossy\x18\x02 \x01(\bR\x05lossy\x129\n" +
+	"\rlossy_periods\x18\x03 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"\xe9\x02\n" +
+	"\n" +
+	"BillingRow\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
+	"\n" +
+	"limit_name\x18\x03 \x01(\tR\tlimitName\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x05 \x01(\tR\x02to\x12\x12\n" +
+	"\x04used\x18\x06 \x01(\x03R\x04used\x12\x12\n" +
+	"\x04unit\x18\a \x01(\tR\x04unit\x12\x16\n" +
+	"\x06denied\x18\b \x01(\x04R\x06denied\x12\x1c\n" +
+	"\tunsettled\x18\t \x01(\x03R\tunsettled\x12\x14\n" +
+	"\x05marks\x18\n" +
+	" \x03(\tR\x05marks\x127\n" +
+	"\x06labels\x18\v \x03(\v2\x1f.weir.v1.BillingRow.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x01\n" +
+	"\x11GetBillingRequest\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
+	"\x06period\x18\x02 \x01(\tR\x06period\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12\x16\n" +
+	"\x06policy\x18\x04 \x01(\tR\x06policy\x12\x18\n" +
+	"\aaccount\x18\x05 \x01(\tR\aaccount\x12\x16\n" +
+	"\x06labels\x18\x06 \x01(\tR\x06labelsB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_ledger_proto_rawDescOnce sync.Once
@@ -900,7 +1232,7 @@ func file_weir_v1_ledger_proto_rawDescGZIP() []byte {
 	return file_weir_v1_ledger_proto_rawDescData
 }
 
-var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_weir_v1_ledger_proto_goTypes = []any{
 	(*GetLedgerRequest)(nil),    // 0: weir.v1.GetLedgerRequest
 	(*GetLedgerResponse)(nil),   // 1: weir.v1.GetLedgerResponse
@@ -911,22 +1243,29 @@ var file_weir_v1_ledger_proto_goTypes = []any{
 	(*NoticeSent)(nil),          // 6: weir.v1.NoticeSent
 	(*PurgeLedgerRequest)(nil),  // 7: weir.v1.PurgeLedgerRequest
 	(*PurgeLedgerResponse)(nil), // 8: weir.v1.PurgeLedgerResponse
-	nil,                         // 9: weir.v1.LedgerRow.KeyEntry
-	nil,                         // 10: weir.v1.LedgerRow.ClientEntry
+	(*Billing)(nil),             // 9: weir.v1.Billing
+	(*BillingRow)(nil),          // 10: weir.v1.BillingRow
+	(*GetBillingRequest)(nil),   // 11: weir.v1.GetBillingRequest
+	nil,                         // 12: weir.v1.LedgerRow.KeyEntry
+	nil,                         // 13: weir.v1.LedgerRow.ClientEntry
+	nil,                         // 14: weir.v1.BillingRow.LabelsEntry
 }
 var file_weir_v1_ledger_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.GetLedgerResponse.rows:type_name -> weir.v1.LedgerRow
 	2,  // 1: weir.v1.GetLedgerResponse.lossy_periods:type_name -> weir.v1.PeriodRange
-	9,  // 2: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
-	10, // 3: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
+	12, // 2: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
+	13, // 3: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
 	5,  // 4: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
 	3,  // 5: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
 	2,  // 6: weir.v1.LedgerPartition.lossy_periods:type_name -> weir.v1.PeriodRange
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	10, // 7: weir.v1.Billing.rows:type_name -> weir.v1.BillingRow
+	2,  // 8: weir.v1.Billing.lossy_periods:type_name -> weir.v1.PeriodRange
+	14, // 9: weir.v1.BillingRow.labels:type_name -> weir.v1.BillingRow.LabelsEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_ledger_proto_init() }
@@ -941,7 +1280,7 @@ func file_weir_v1_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_ledger_proto_rawDesc), len(file_weir_v1_ledger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

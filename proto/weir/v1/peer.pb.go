@@ -1004,7 +1004,7 @@ type LimitNumbers struct {
 	MaxWaitNanosPlusOne uint64 `protobuf:"varint,5,opt,name=max_wait_nanos_plus_one,json=maxWaitNanosPlusOne,proto3" json:"max_wait_nanos_plus_one,omitempty"`
 	// ttl of permits in nanoseconds.
 	TtlNanos uint64 `protobuf:"varint,6,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
-	// Calendar unit: 0 none, 1 minute, 2 hour, 3 day, 4 week, 5 month, 6 year.
+	// Calendar unit: 0 none, 1 minute, 2 hour, 3 day, 4 week, 5 month, 6 year, 7 a prepaid balance.
 	Calendar uint32 `protobuf:"varint,7,opt,name=calendar,proto3" json:"calendar,omitempty"`
 	// IANA name of the calendar's zone.
 	Zone string `protobuf:"bytes,8,opt,name=zone,proto3" json:"zone,omitempty"`

@@ -4,7 +4,9 @@ import { Call, Cluster } from "./cluster.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, WeirError } from "./errors.js";
 import { Credentials, Node, sleep } from "./node.js";
 import { Cost, encode, Limit, namedCosts, Subject, Value } from "./request.js";
-import { Json, limitsOf, LimitStatus, malformed, readRow, readStatus, readVerdict, Usage, Verdict } from "./verdict.js";
+import {
+  Json, limitsOf, LimitStatus, malformed, readRow, readStatus, readVerdict, RecordChange, Usage, Verdict,
+} from "./verdict.js";
 
 const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reported
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
@@ -196,6 +198,23 @@ export class BaseClient {
       query.cursor = page.next_cursor;
     } while (query.cursor);
     return usage;
+  }
+
+  /** Changes some fields of a client's record, or creates it. Objects are merged, and null removes a field. */
+  async setClient(client: string, fields: Record<string, unknown>, options: Abortable = {}): Promise<RecordChange> {
+    if (!client) throw new BadRequest("give the id of a client");
+    const route = `PATCH /v1/clients/${encodeURIComponent(this.domain)}/${encodeURIComponent(client)}`;
+    const [body, deadline] = [JSON.stringify(fields), performance.now() + 30_000];
+    const answer = await abortable(options.signal, () => this.cluster.call({ route, body, again: body }, deadline));
+    return { created: answer.created ?? false, changes: answer.changes ?? [], warnings: answer.warnings ?? [] };
+  }
+
+  /** Adds credit to a limit such as "plan/budget", by default until the period ends. An id counts only once. */
+  async grant(
+    client: string, limit: string, amount: number, options: Abortable & { id: string; until?: Date },
+  ): Promise<RecordChange> {
+    if (!options?.id) throw new BadRequest("give the grant an id, such as that of the payment");
+    return this.setClient(client, { grants: { [options.id]: { limit, amount, until: options.until } } }, options);
   }
 
   /** Waits for settlements in the background, and closes the connections. */

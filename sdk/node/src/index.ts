@@ -11,4 +11,4 @@ export type { Algorithm, Attributes, Cost, Subject } from "./request.js";
 export { Client } from "./sockets.js";
 export type { ClientOptions } from "./sockets.js";
 export { RateLimitStore } from "./store.js";
-export type { LimitStatus, Usage, UsageRow, Verdict } from "./verdict.js";
+export type { LimitStatus, RecordChange, Usage, UsageRow, Verdict } from "./verdict.js";

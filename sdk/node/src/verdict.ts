@@ -53,6 +53,13 @@ export interface Usage {
   lossy: boolean;
 }
 
+/** What a call has done to a client's record. changes has a line for each field, and is empty after a repetition. */
+export interface RecordChange {
+  created: boolean;
+  changes: string[];
+  warnings: string[];
+}
+
 export const readStatus = (j: Json): LimitStatus => ({
   allowed: j.allowed ?? true, policy: j.policy ?? "", limitName: j.limit_name ?? "", algorithm: j.algorithm ?? "",
   limit: j.limit ?? 0, remaining: j.remaining ?? 0, reset: j.reset ?? 0, retryAfter: j.retry_after ?? 0,

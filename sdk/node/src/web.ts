@@ -11,7 +11,7 @@ export type { FetchOptions } from "./fetch.js";
 export type { LimitOptions } from "./gate.js";
 export { Limit } from "./request.js";
 export type { Algorithm, Attributes, Cost, Subject } from "./request.js";
-export type { LimitStatus, Usage, UsageRow, Verdict } from "./verdict.js";
+export type { LimitStatus, RecordChange, Usage, UsageRow, Verdict } from "./verdict.js";
 
 export type ClientOptions = BaseOptions;
 

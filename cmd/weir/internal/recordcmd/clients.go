@@ -25,7 +25,9 @@ import (
 
 // Clients is the command weir clients.
 type Clients struct {
-	Put    clientPutCmd    `cmd:"" set:"timeout=60s" help:"Write the record of a client."`
+	Set    clientSetCmd    `cmd:"" set:"timeout=60s" help:"Change some fields of a client's record, or create it."`
+	Grant  clientGrantCmd  `cmd:"" set:"timeout=60s" help:"Add credit to a quota of a client."`
+	Put    clientPutCmd    `cmd:"" set:"timeout=60s" help:"Write the whole record of a client."`
 	Get    clientGetCmd    `cmd:"" help:"Print the record of a client."`
 	List   clientListCmd   `cmd:"" help:"List clients that have a record."`
 	Remove clientRemoveCmd `cmd:"" set:"timeout=60s" help:"Remove the record of a client."`
@@ -59,19 +61,36 @@ func (n *recordName) alone() (domain, name string, err error) {
 	return domain, name, err
 }
 
-// changeRecords makes the changes of one record and prints the version that they made.
+// changeRecords makes the changes of one record and prints the version that they made, and what has changed.
 func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, reason string, changes ...*weirv1.RecordChange) error {
-	version, err := inTurn(ctx, flags, reason, changes)
+	r, err := inTurn(ctx, flags, reason, changes)
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(changes, allows) {
 		s.Note("requests with access allow pass all policies, so a metered policy does not bill them")
 	}
-	if s.JSON {
-		return s.PrintJSON(map[string]any{"policy_version": version, "records": 1})
+	for _, warning := range r.GetWarnings() {
+		s.Warn("%s", warning)
 	}
-	s.Printf("applied: policy version %d\n", version)
+	if s.JSON {
+		answer := map[string]any{"policy_version": r.GetPolicyVersion(), "records": 1}
+		if r.GetCreated() || len(r.GetChanges()) > 0 {
+			answer["created"], answer["changes"] = r.GetCreated(), append([]string{}, r.GetChanges()...)
+		}
+		return s.PrintJSON(answer)
+	}
+	outcome := "applied"
+	if changes[0].GetClientFields() != nil && !r.GetCreated() && len(r.GetChanges()) == 0 {
+		outcome = "unchanged"
+	}
+	s.Printf("%s: policy version %d\n", outcome, r.GetPolicyVersion())
+	if r.GetCreated() {
+		s.Printf("created: the client had no record\n")
+	}
+	for _, line := range r.GetChanges() {
+		s.Printf("%s\n", line)
+	}
 	return nil
 }
 
@@ -86,11 +105,12 @@ type clientPutCmd struct {
 	Expires string            `placeholder:"MOMENT" help:"When the record expires, such as 2027-01-31T00:00:00Z."`
 	Note    string            `placeholder:"TEXT" help:"A free-text note."`
 	Reason  string            `placeholder:"TEXT" help:"Reason to record in the history."`
+	monthFlags
 }
 
 // Help is shown by --help.
 func (clientPutCmd) Help() string {
-	return `Replaces the whole record, so fields that you omit are cleared. The id is the value of the attribute that identifies clients in the domain's document; by default that attribute is client.
+	return `Replaces the whole record, so fields that you omit are cleared, and prints what it drops. Grants stay. weir clients set changes single fields. The id is the value of the attribute that identifies clients in the domain's document; by default that attribute is client.
 
 Examples:
 
@@ -105,9 +125,10 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: c.Access, Labels: c.Label, Note: c.Note}
+	record.Month.Day, record.Month.Zone = c.MonthDay, c.Zone
 	if c.For != 0 {
 		if c.Access == "none" {
-			return console.Usage("--for says how long --access holds: give it allow or block")
+			return console.Usage("--for says how long --access holds: give it allow or block, or let a limit end with weir clients set")
 		}
 		record.AccessUntil = new(time.Now().Add(c.For).UTC().Truncate(time.Second))
 	}
@@ -141,14 +162,8 @@ func override(record *records.Client, text string) error {
 	if !ok || !named || !given {
 		return console.Usage("--limit %q cannot be read: write it as gold-reads/pace:rate=500/s", text)
 	}
-	if record.Limits == nil {
-		record.Limits = policy.ClientLimits{}
-	}
-	if record.Limits[name] == nil {
-		record.Limits[name] = map[string]policy.LimitFields{}
-	}
 	if record.Limits[name][limit] == nil {
-		record.Limits[name][limit] = policy.LimitFields{}
+		record.Limits.Put(name, limit, policy.LimitFields{})
 	}
 	record.Limits[name][limit][field] = value
 	return nil
@@ -367,6 +382,9 @@ func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes 
 		if err != nil {
 			return fmt.Errorf("%d of %d records were written: %w", begin, len(changes), err)
 		}
+		for _, warning := range r.GetWarnings() {
+			s.Warn("%s", warning)
+		}
 		version, begin, size = r.GetPolicyVersion(), i+1, 0
 	}
 	if s.JSON {
@@ -382,6 +400,6 @@ func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes 
 // allows reports whether a change puts a client or a list whose requests pass all policies.
 func allows(change *weirv1.RecordChange) bool {
 	var record struct{ Access, Action string }
-	_ = json.Unmarshal(slices.Concat(change.GetClient(), change.GetList()), &record) // other changes have no text
+	_ = json.Unmarshal(slices.Concat(change.GetClient(), change.GetClientFields(), change.GetList()), &record) // other changes have no text
 	return record.Access == "allow" || record.Action == "allow"
 }

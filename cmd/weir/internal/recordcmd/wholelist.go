@@ -45,9 +45,9 @@ func getList(ctx context.Context, flags *nodes.Flags, domain, name string) (list
 	return list, err
 }
 
-// inTurn makes changes one after the other, and returns the last policy version.
-func inTurn(ctx context.Context, flags *nodes.Flags, reason string, changes []*weirv1.RecordChange) (uint64, error) {
-	var version uint64
+// inTurn makes changes one after the other, and returns the last answer.
+func inTurn(ctx context.Context, flags *nodes.Flags, reason string, changes []*weirv1.RecordChange) (*weirv1.ChangeRecordsResponse, error) {
+	var last *weirv1.ChangeRecordsResponse
 	for i := range changes {
 		in := &weirv1.ChangeRecordsRequest{Changes: changes[i : i+1], Actor: input.Actor(), ChangeReason: reason}
 		r, err := nodes.Call(ctx, flags, nodes.Service.ChangeRecords, in)
@@ -55,9 +55,9 @@ func inTurn(ctx context.Context, flags *nodes.Flags, reason string, changes []*w
 			err = fmt.Errorf("%d of %d parts were written; run the command again: %w", i, len(changes), err)
 		}
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		version = r.GetPolicyVersion()
+		last = r
 	}
-	return version, nil
+	return last, nil
 }

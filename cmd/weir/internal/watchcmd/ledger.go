@@ -28,17 +28,11 @@ func (c *Usage) byPeriod() bool {
 }
 
 // printLedger prints all rows of the ledger that the flags ask for.
-func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []nodes.Region) (err error) {
+func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []nodes.Region) error {
 	if c.Window != "" || c.Limit != 0 {
 		return console.Usage("--window and --limit are for recent checks: metered usage is printed whole, for a --period")
 	}
-	var all *weirv1.GetLedgerResponse
-	if regions == nil {
-		all, err = c.readLedger(ctx, &c.Flags)
-		all.Rows = ledger.Sum(all)
-	} else {
-		all, err = c.sumRegions(ctx, s, regions)
-	}
+	all, err := c.sum(ctx, s, regions)
 	switch {
 	case c.Format == "csv" && (err == nil || all.GetNextCursor() != ""): // the last row says if it has broken off
 		err = render.LedgerCSV(s.Out, all, func(string) (*weirv1.GetLedgerResponse, error) { return nil, err })
@@ -55,8 +49,19 @@ func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []n
 	return err
 }
 
+// sum returns the rows of one cluster, or of all regions if there are some.
+func (c *Usage) sum(ctx context.Context, s *console.Streams, regions []nodes.Region) (*weirv1.GetLedgerResponse, error) {
+	if regions != nil {
+		return c.sumRegions(ctx, s, regions)
+	}
+	all, err := c.readLedger(ctx, &c.Flags)
+	all.Rows = ledger.Sum(all)
+	return all, err
+}
+
 // markWarnings say what to do about the rows that have a mark.
 var markWarnings = [][2]string{
+	{ledger.Expired, "a row marked expired lacks days that the ledger has dropped: raise days of the meter"},
 	{ledger.Pending, "a member is out of reach, or has hits that their owners lack: read the rows marked pending again later"},
 	{ledger.Unnamed, "some hits of a key marked unnamed are in a row without a name: it has the same id in the JSON and the CSV"},
 	{ledger.Partial, "the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy"},

@@ -22,7 +22,7 @@ type Usage struct {
 	Window   string `placeholder:"SPAN" help:"1m, 10m, 1h or 24h, and by domain, policy or hour also 7d (default 10m, by hour 24h)."`
 	Domain   string `placeholder:"NAME" help:"Only checks of this domain."`
 	Limit    uint32 `placeholder:"N" help:"Maximum number of rows, up to 1000 (default 20, by hour all)."`
-	Period   string `placeholder:"PERIOD" help:"Metered usage of a month (2027-01), a day (2027-01-31), a range (2027-01..2027-03), or all."`
+	Period   string `placeholder:"PERIOD" help:"Metered usage of a month (2027-01), a day (2027-01-31), a range (2027-01..2027-03), all, or the customer's closed or current period."`
 	Customer string `placeholder:"VALUE" help:"Metered usage of the keys with this value, such as acme or client=acme."`
 	Policy   string `placeholder:"NAME" help:"Metered usage of this policy."`
 	Format   string `enum:"text,json,csv" default:"text" placeholder:"FORMAT" help:"text, json or csv (default ${default})."`

@@ -4,10 +4,10 @@ from ._admission import Admission
 from ._client import AsyncClient, AsyncReservation, Client, Reservation
 from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
 from ._request import Attributes, Limit, Request
-from ._verdict import LimitStatus, Usage, UsageRow, Verdict
+from ._verdict import LimitStatus, RecordChange, Usage, UsageRow, Verdict
 
 __all__ = [
     "Admission", "AsyncClient", "AsyncReservation", "Attributes", "BadRequest", "Client", "Denied", "Limit",
-    "LimitStatus", "Refused", "Request", "Reservation", "Unavailable", "UnknownOutcome", "Usage", "UsageRow",
-    "Verdict", "WeirError",
+    "LimitStatus", "RecordChange", "Refused", "Request", "Reservation", "Unavailable", "UnknownOutcome", "Usage",
+    "UsageRow", "Verdict", "WeirError",
 ]

@@ -4,6 +4,7 @@ import contextlib
 import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from datetime import datetime
 from os import PathLike
 from typing import Self
 
@@ -15,7 +16,7 @@ from ._http import Node
 from ._io import run
 from ._key import KeyFile, KeyFunction, checked
 from ._request import Limit, Request, Subject, Value
-from ._verdict import LimitStatus, Usage, Verdict
+from ._verdict import LimitStatus, RecordChange, Usage, Verdict
 
 
 class AsyncReservation:
@@ -134,6 +135,14 @@ class Client(BaseClient):
         """Reads a customer's use of metered policies, in a period such as "2027-01", by "day" or "month"."""
         return run(self._core.usage(customer, period, by))
 
+    def set_client(self, client: str, **fields: object) -> RecordChange:
+        """Changes some fields of a client's record, or creates it. Dicts are merged, and None removes a field."""
+        return run(self._core.set_client(client, fields))
+
+    def grant(self, client: str, limit: str, amount: int, *, id: str, until: datetime | None = None) -> RecordChange:
+        """Adds credit to a limit such as "plan/budget", by default until the period ends. An id counts only once."""
+        return run(self._core.grant(client, limit, amount, id, until))
+
     def close(self) -> None:
         """Waits for settlements in the background, and closes the connections."""
         run(self._core.close())
@@ -182,6 +191,14 @@ class AsyncClient(BaseClient):
 
     async def usage(self, customer: str, *, period: str = "", by: str = "") -> Usage:
         return await self._core.usage(customer, period, by)
+
+    async def set_client(self, client: str, **fields: object) -> RecordChange:
+        return await self._core.set_client(client, fields)
+
+    async def grant(
+        self, client: str, limit: str, amount: int, *, id: str, until: datetime | None = None
+    ) -> RecordChange:
+        return await self._core.grant(client, limit, amount, id, until)
 
     async def close(self) -> None:
         await self._core.close()

@@ -1,20 +1,22 @@
 """The calls of both clients."""
 
 import asyncio
+import json
 import math
 import os
 import re
 import time
 from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime
 from decimal import Decimal
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from ._batch import Batcher, Result, decide
 from ._cluster import Call, Cluster
 from ._errors import BadRequest, Denied, Refused, Unavailable, WeirError
 from ._io import IO, Blocking, Job, Looping
 from ._request import Request, Subject, encode, to_json
-from ._verdict import Json, LimitStatus, Usage, UsageRow, Verdict, read_verdict
+from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
 
 FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
 MAX_JOBS = 10_000  # in the background; further ones are not retried
@@ -201,8 +203,28 @@ class Core:
             if not query["cursor"]:
                 return usage
 
+    async def set_client(self, client: str, fields: Mapping[str, object]) -> RecordChange:
+        if not client:
+            raise BadRequest("give the id of a client")
+        route = f"PATCH /v1/clients/{quote(self.domain, safe='')}/{quote(client, safe='')}"
+        body = json.dumps(fields, default=moment)
+        answer = await self.cluster.call(self.io, Call(route, body, body, "policy_version"), time.monotonic() + 30)
+        return RecordChange.from_json(answer)
+
+    async def grant(self, client: str, limit: str, amount: int, id: str, until: datetime | None) -> RecordChange:
+        if not id:
+            raise BadRequest("give the grant an id, such as that of the payment")
+        return await self.set_client(client, {"grants": {id: {"limit": limit, "amount": amount, "until": until}}})
+
     async def close(self) -> None:
         while self.io.jobs:
             await self.io.sleep(0.01)
         for node in self.cluster.nodes:
             self.io.disconnect(node)
+
+
+def moment(value: object) -> str:
+    """Returns a time as records have it."""
+    if not isinstance(value, datetime) or value.tzinfo is None:
+        raise TypeError(f"{value!r} cannot be a field of a record: give JSON values, or a datetime with a zone")
+    return value.isoformat()

@@ -80,6 +80,15 @@ class UsageRow(Record):
 
 
 @dataclass
+class RecordChange(Record):
+    """What a call has done to a client's record. changes has a line for each field, and is empty after a repetition."""
+
+    created: bool = False
+    changes: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+@dataclass
 class Usage:
     """A customer's rows of the ledger. If lossy is set, counts were lost and rows may be missing."""
 

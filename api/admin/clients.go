@@ -1,0 +1,231 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// maxWarnings is how many warnings the answer to a change of records has.
+const maxWarnings = 20
+
+// customers returns the clients that a domain has in a table of records.
+func (a *Admin) customers(table *records.Table, domain string) *directory.Clients {
+	return a.cfg.Customers.Of(a.cfg.Snapshot(), table, domain, a.cfg.Clock.Now())
+}
+
+// shownID returns the id of a client as the caller may see it. Only one that may change the record sees a secret.
+func (a *Admin) shownID(ctx context.Context, c *records.Client) string {
+	if all := a.customers(nil, c.Domain); all.Secret(all.Attribute) && !mayChange(ctx, c.Domain) {
+		return all.ShowID(c.ID)
+	}
+	return c.ID
+}
+
+// shownList is shownID for the values of a list, which it replaces. l may be nil.
+func (a *Admin) shownList(ctx context.Context, l *records.List) *records.List {
+	if l == nil || mayChange(ctx, l.Domain) {
+		return l
+	}
+	if all := a.customers(nil, l.Domain); all.Secret(l.Attribute) {
+		for i := range l.Entries {
+			l.Entries[i].Value = all.Show(l.Attribute, l.Entries[i].Value)
+		}
+		slices.SortFunc(l.Entries, func(a, b records.Entry) int { return strings.Compare(a.Value, b.Value) })
+	}
+	return l
+}
+
+func mayChange(ctx context.Context, domain string) bool {
+	caller := auth.CallerOf(ctx)
+	return caller == nil || access.PermitsIn(caller, weirv1.Admin_ChangeRecords_FullMethodName, domain)
+}
+
+// nameClient makes a change of a client name the record that the client has, whether that is stored under its id or under
+// the hash of that. It returns the name, which is empty for a change of a list. The change is normalized.
+func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position) {
+	stored := func(domain, id string) string {
+		if c := a.customers(known, domain).Stored(id); c != nil {
+			id = c.ID
+		}
+		at = records.Position{Domain: domain, Name: id}
+		return id
+	}
+	rename := func(text []byte) []byte {
+		fields, of, err := records.ParsePatch(text)
+		if err != nil || stored(of.Domain, of.Name) == of.Name {
+			return text
+		}
+		fields["id"] = at.Name
+		renamed, _ := json.Marshal(fields) // it was JSON before
+		return renamed
+	}
+	switch what := change.GetWhat().(type) {
+	case *weirv1.RecordChange_Client:
+		what.Client = rename(what.Client)
+	case *weirv1.RecordChange_ClientFields:
+		what.ClientFields = rename(what.ClientFields)
+	case *weirv1.RecordChange_RemoveClient:
+		if name := what.RemoveClient; name != nil {
+			name.Name = stored(name.GetDomain(), name.GetName())
+		}
+	}
+	return at
+}
+
+// followUp describes what a change has done to some clients since a table of records, and moves their quotas to a new day.
+func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []records.Position, out *weirv1.ChangeRecordsResponse) {
+	after, tiers := a.cfg.Policies.Records(), map[[2]string]bool{}
+	for _, at := range clients {
+		was, c := a.customers(before, at.Domain).Find(at.Name), after.GetClient(at.Domain, at.Name)
+		if c == nil {
+			continue
+		}
+		if len(clients) == 1 {
+			out.Created, out.Changes = was == nil, changedFields(was, c)
+		}
+		if was == nil {
+			was = new(records.Client)
+		}
+		var warnings []string
+		if tier := [2]string{c.Domain, c.Tier}; c.Tier != was.Tier && c.Tier != "" && !tiers[tier] {
+			tiers[tier], warnings = true, a.unknownTier(c)
+		}
+		if c.Month != was.Month {
+			warnings = append(warnings, a.moveMonth(ctx, c)...)
+		}
+		for _, w := range append(warnings, a.lastingGrants(after, was, c)...) {
+			if len(out.Warnings) < maxWarnings && !slices.Contains(out.Warnings, w) {
+				out.Warnings = append(out.Warnings, w)
+			}
+		}
+	}
+}
+
+// unknownTier warns if no policy that a client can meet names its tier.
+func (a *Admin) unknownTier(c *records.Client) []string {
+	named := map[string]bool{}
+	for _, p := range a.cfg.Snapshot().Policies {
+		if p.Domain != c.Domain && p.Domain != auth.AllDomains {
+			continue
+		}
+		if when := p.Spec().When; when != nil && strings.Contains(when.String(), c.Tier) {
+			return nil
+		}
+		for _, m := range p.Spec().Match {
+			if m.Attribute == reserved.Tier && m.Matches(c.Tier, new(pattern.Address)) {
+				return nil
+			}
+			if m.Attribute == reserved.Tier && p.Domain == c.Domain {
+				named[strings.Join(m.Values, ", ")] = true
+			}
+		}
+	}
+	warning := fmt.Sprintf("no policy of domain %s names the tier %.64q, so the client gets those that name no tier", c.Domain, c.Tier)
+	if len(named) > 0 {
+		warning += fmt.Sprintf("; the policies name %.200s", strings.Join(slices.Sorted(maps.Keys(named)), ", "))
+	}
+	return []string{warning}
+}
+
+// moveMonth shows a client's monthly buckets their new day at once. Otherwise its next request would, and might carry
+// the usage into a later period. It warns if the month changes no limit.
+func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
+	snapshot, seen := a.cfg.Snapshot(), map[string]bool{}
+	attribute := snapshot.ClientAttribute(c.Domain)
+	for _, p := range snapshot.Policies {
+		monthly := slices.ContainsFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Rule.Limit.Calendar == bucket.Month })
+		if p.Domain != c.Domain || !p.OfOneClient() || !monthly && p.Spec().Meter == nil || seen[p.Spec().ID] {
+			continue
+		}
+		seen[p.Spec().ID] = true
+		if monthly && ctx.Err() == nil && a.cfg.Limiter != nil {
+			request := limiter.Request{Domain: c.Domain, Attributes: []policy.Attribute{{Key: attribute, Value: c.ID}}}
+			_, _ = a.cfg.Limiter.Inspect(ctx, request, p.Name) // if it fails, the next request moves the bucket
+		}
+	}
+	if len(seen) > 0 || c.Month == (terms.Month{}) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the month has no effect: no policy of domain %s has %s in its key, and a meter or a rate for each month",
+		c.Domain, attribute)}
+}
+
+// lastingGrants warns of the new grants of a client that outlast the period of their limit.
+func (a *Admin) lastingGrants(table *records.Table, was, c *records.Client) (warnings []string) {
+	for id, g := range c.Grants {
+		if _, old := was.Grants[id]; old || g.OfPeriod {
+			continue
+		}
+		now := a.cfg.Clock.Now()
+		_, ends, err := a.cfg.Snapshot().Quota(c.Domain, g.Limit, table.Client(c.Domain, c.ID, now), now)
+		if err == nil && g.Until.After(ends) {
+			warnings = append(warnings, fmt.Sprintf("grant %.64q outlasts the period, which ends at %s: each period until then has the amount",
+				id, ends.Format(time.RFC3339)))
+		}
+	}
+	return warnings
+}
+
+// changedFields returns a line for each field in which two records differ. was is nil for a new client.
+func changedFields(was, c *records.Client) (lines []string) {
+	before, after := fieldsOf(was), fieldsOf(c)
+	all := maps.Clone(before)
+	maps.Copy(all, after)
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		switch old, now := before[path], after[path]; {
+		case old == "":
+			lines = append(lines, fmt.Sprintf("+ %s: %s", path, now))
+		case now == "":
+			lines = append(lines, fmt.Sprintf("- %s: %s", path, old))
+		case old != now:
+			lines = append(lines, fmt.Sprintf("~ %s: %s -> %s", path, old, now))
+		}
+	}
+	return lines
+}
+
+// fieldsOf returns the values that people set in a record, by their paths. c may be nil.
+func fieldsOf(c *records.Client) map[string]string {
+	fields := map[string]string{}
+	if c == nil {
+		return fields
+	}
+	var add func(path string, value any)
+	add = func(path string, value any) {
+		object, isObject := value.(map[string]any)
+		for name, inner := range object {
+			add(strings.TrimPrefix(path+"."+name, "."), inner)
+		}
+		if !isObject {
+			fields[path] = fmt.Sprint(value)
+		}
+	}
+	text, _ := json.Marshal(c) // it was read from JSON
+	all, _, _ := records.ParsePatch(text)
+	for _, name := range []string{"domain", "id", "version", "updated", "moves", "grants"} {
+		delete(all, name)
+	}
+	add("", map[string]any(all))
+	for id, g := range c.Grants {
+		fields["grants."+id] = g.String()
+	}
+	maps.DeleteFunc(fields, func(path, value string) bool { return path == "access" && value == "none" })
+	return fields
+}

@@ -1,0 +1,213 @@
+package recordcmd
+
+import (
+	"context"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// ending has the flags that say when something ends.
+type ending struct {
+	For   time.Duration `xor:"end" placeholder:"TIME" help:"End it after this time, such as 12h or 3d."`
+	Until string        `xor:"end" placeholder:"MOMENT" help:"End it then, such as 2027-01-31T18:00:00+01:00; a date alone is its first moment in UTC."`
+}
+
+// end returns the time that the flags name, or "" if there is none.
+func (e *ending) end() (string, error) {
+	if e.For == 0 && e.Until == "" {
+		return "", nil
+	}
+	at, err := time.Parse(time.DateOnly, e.Until)
+	if e.Until == "" {
+		at, err = time.Now().Add(e.For).Truncate(time.Second), nil
+	} else if err != nil {
+		at, err = filetext.Time(e.Until)
+	}
+	switch {
+	case err != nil:
+		return "", console.Usage("--until %v", err)
+	case !at.After(time.Now()):
+		return "", console.Usage("%s has passed: give --for or --until a time in the future", at.Format(time.RFC3339))
+	}
+	return at.UTC().Format(time.RFC3339), nil
+}
+
+// monthFlags say when a client's month begins.
+type monthFlags struct {
+	MonthDay int    `placeholder:"DAY" help:"Day from 1 to 31 on which this client's month begins."`
+	Zone     string `placeholder:"NAME" help:"Time zone of this client's month, such as Europe/Berlin."`
+}
+
+type clientSetCmd struct {
+	nodes.EachRegion
+	recordName
+	Tier   string            `placeholder:"NAME" help:"Value of client.tier for this client."`
+	Label  map[string]string `placeholder:"NAME=VALUE" help:"Value of client.label.NAME for this client; repeat it for more."`
+	Limit  []string          `sep:"none" placeholder:"POLICY/LIMIT:FIELD=VALUE" help:"Change a field of a limit for this client; repeat it for more."`
+	Access string            `enum:"none,allow,block," default:"" placeholder:"WORD" help:"allow: no policy limits or meters it; block: all its requests are denied; none: policies decide."`
+	ending
+	monthFlags
+	Expires string   `placeholder:"MOMENT" help:"When the whole record expires, such as 2027-01-31T00:00:00Z."`
+	Note    string   `placeholder:"TEXT" help:"A free-text note."`
+	Unset   []string `sep:"none" placeholder:"FIELD" help:"Remove a field, such as tier, labels.account, limits.plan/budget, overrides or grants.ID."`
+	Reason  string   `placeholder:"TEXT" help:"Reason to record in the history."`
+}
+
+// Help is shown by --help.
+func (clientSetCmd) Help() string {
+	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again.
+
+Examples:
+
+  weir clients set llm acme --tier pro --label stripe=cus_Q1x9 --month-day 17
+  weir clients set llm acme --limit pro/budget:rate=40_000_000/month --for 1d
+  weir clients set llm acme --unset overrides`
+}
+
+// Run changes the record.
+func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
+	domain, id, err := c.alone()
+	if err != nil {
+		return err
+	}
+	until, err := c.end()
+	if err != nil {
+		return err
+	}
+	fields := patch{}
+	for _, path := range c.Unset {
+		fields.put(nil, splitPath(path)...)
+	}
+	for name, value := range map[string]string{"tier": c.Tier, "access": c.Access, "expires": c.Expires, "note": c.Note, "month.zone": c.Zone} {
+		if value != "" {
+			fields.put(value, splitPath(name)...)
+		}
+	}
+	if c.MonthDay != 0 {
+		fields.put(c.MonthDay, "month", "day")
+	}
+	for name, value := range c.Label {
+		fields.put(value, "labels", name)
+	}
+	if err := c.putEnding(fields, until); err != nil {
+		return err
+	}
+	if len(fields) == 0 {
+		return console.Usage("nothing would change: give a field, such as --tier gold")
+	}
+	return fields.send(ctx, s, &c.Flags, domain, id, c.Reason)
+}
+
+// putEnding adds the limits, and gives them and the access their end, which is empty if they have none.
+func (c *clientSetCmd) putEnding(fields patch, until string) error {
+	hasAccess := c.Access != "" && c.Access != "none"
+	switch {
+	case until != "" && hasAccess:
+		fields["access_until"] = until
+	case until != "" && len(c.Limit) == 0:
+		return console.Usage("--for and --until end --limit, or --access allow or block: give one of them")
+	}
+	var record records.Client
+	for _, text := range c.Limit {
+		if err := override(&record, text); err != nil {
+			return err
+		}
+	}
+	for name, limits := range record.Limits {
+		for limit, numbers := range limits {
+			kind := "limits"
+			if until != "" {
+				kind, numbers["until"] = "overrides", until
+			}
+			fields.put(numbers, kind, name, limit)
+		}
+	}
+	return nil
+}
+
+// splitPath returns the names in the path of a field. Those of labels and grants may have dots, and so may those that a
+// slash separates.
+func splitPath(path string) []string {
+	field, rest, nested := strings.Cut(path, ".")
+	switch {
+	case !nested:
+		return []string{field}
+	case field == "labels" || field == "grants":
+		return []string{field, rest}
+	case strings.Contains(rest, "/"):
+		return append([]string{field}, strings.Split(rest, "/")...)
+	}
+	return strings.Split(path, ".")
+}
+
+// A patch has the fields of a record that are to change.
+type patch map[string]any
+
+// put sets the value at a path; nil removes it.
+func (p patch) put(value any, path ...string) {
+	for _, name := range path[:len(path)-1] {
+		inner, there := p[name].(patch)
+		if !there {
+			inner = patch{}
+		}
+		p[name], p = inner, inner
+	}
+	p[path[len(path)-1]] = value
+}
+
+func (p patch) send(ctx context.Context, s *console.Streams, flags *nodes.Flags, domain, id, reason string) error {
+	p["domain"], p["id"] = domain, id
+	text, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	return changeRecords(ctx, s, flags, reason, &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: text}})
+}
+
+type clientGrantCmd struct {
+	nodes.EachRegion
+	recordName
+	Limit  string `required:"" placeholder:"POLICY/LIMIT" help:"The quota or the prepaid balance to add to."`
+	Amount string `required:"" placeholder:"N" help:"What to add, in the unit of the limit."`
+	ID     string `required:"" placeholder:"TEXT" help:"Identifies the grant, such as the id of a payment. Repeating it changes nothing."`
+	ending
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
+}
+
+// Help is shown by --help.
+func (clientGrantCmd) Help() string {
+	return `Adds credit to one limit of a client, until the end of its period unless you give another time. Credit in a prepaid balance does not end. What the ledger says was used stays as it is.
+
+Example:
+
+  weir clients grant llm acme --limit plan/budget --amount 5_000_000 --id pi_3Nx7`
+}
+
+// Run adds the grant.
+func (c *clientGrantCmd) Run(ctx context.Context, s *console.Streams) error {
+	domain, id, err := c.alone()
+	if err != nil {
+		return err
+	}
+	amount, err := strconv.ParseInt(strings.ReplaceAll(c.Amount, "_", ""), 10, 64)
+	if err != nil {
+		return console.Usage("--amount %q is not a whole number: give it in the unit of the limit, as 5_000_000", c.Amount)
+	}
+	grant := patch{"limit": c.Limit, "amount": amount}
+	until, err := c.end()
+	if err != nil {
+		return err
+	}
+	if until != "" {
+		grant["until"] = until
+	}
+	return patch{"grants": patch{c.ID: grant}}.send(ctx, s, &c.Flags, domain, id, c.Reason)
+}

@@ -1,0 +1,115 @@
+// Package directory finds the records of clients by what weir shows of them, which is a hash if their ids are secrets.
+package directory
+
+import (
+	"sync"
+
+	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
+)
+
+// Tier is the name under which a client's tier is shown among its labels.
+const Tier = "tier"
+
+// A Directory remembers the ids of clients by their hashes. It is safe for concurrent use.
+type Directory struct {
+	names *label.Namer
+
+	mu sync.Mutex
+	// table is that of the records in ids.
+	table *records.Table
+	// ids has, for a domain and the attribute that names its clients, the ids by their labels.
+	ids map[[2]string]map[string]string
+}
+
+// New returns a Directory that shows values as names does.
+func New(names *label.Namer) *Directory { return &Directory{names: names} }
+
+// Clients are the records of one domain at one moment.
+type Clients struct {
+	Table  *records.Table
+	Domain string
+	// Attribute names the clients of the domain.
+	Attribute string
+
+	directory *Directory
+	policies  *policy.Snapshot
+	now       int64
+}
+
+// Of returns the clients of a domain at now, in nanoseconds since the Unix epoch.
+func (d *Directory) Of(s *policy.Snapshot, table *records.Table, domain string, now int64) *Clients {
+	return &Clients{Table: table, Domain: domain, Attribute: s.ClientAttribute(domain), directory: d, policies: s, now: now}
+}
+
+// Find returns the record that has not expired of the client with an id, or with an id that is shown so. It returns nil
+// if there is none.
+func (c *Clients) Find(id string) *records.Client {
+	record := c.Stored(id)
+	if record == nil || record.Expired(c.now) {
+		return nil
+	}
+	return record
+}
+
+// Stored is Find that also returns a record that has expired.
+func (c *Clients) Stored(id string) *records.Client {
+	record := c.Table.GetClient(c.Domain, id)
+	switch {
+	case record != nil || id == "":
+		return record
+	case label.Hashed(id):
+		return c.Table.GetClient(c.Domain, c.byLabel()[id])
+	case c.Table.HasHashedClients():
+		return c.Table.GetClient(c.Domain, string(c.policies.AppendValueHash([]byte(id), 0, 0)))
+	}
+	return nil
+}
+
+// byLabel returns the ids of the clients whose labels are hashes. The caller must not change the map.
+func (c *Clients) byLabel() map[string]string {
+	d, at := c.directory, [2]string{c.Domain, c.Attribute}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.table != c.Table || d.ids == nil {
+		d.table, d.ids = c.Table, map[[2]string]map[string]string{}
+	}
+	if d.ids[at] == nil && c.Table.HasClients(c.Domain) {
+		d.ids[at] = map[string]string{}
+		for record := range c.Table.Clients(c.Domain) {
+			if shown := c.ShowID(record.ID); shown != record.ID {
+				d.ids[at][shown] = record.ID
+			}
+		}
+	}
+	return d.ids[at]
+}
+
+// Secret reports whether the values of an attribute are shown as hashes.
+func (c *Clients) Secret(attribute string) bool { return c.directory.names.Hidden(attribute) }
+
+// Show returns the label of an attribute's value.
+func (c *Clients) Show(attribute, value string) string {
+	return c.directory.names.Value(c.policies, attribute, value)
+}
+
+// ShowID returns the label of a client's id. One that is a hash already stays as it is.
+func (c *Clients) ShowID(id string) string {
+	if records.IsHash(id) {
+		return id
+	}
+	return c.Show(c.Attribute, id)
+}
+
+// Labels returns the tier and the labels of a record as they are shown.
+func (c *Clients) Labels(record *records.Client) map[string]string {
+	shown := make(map[string]string, len(record.Labels)+1)
+	if record.Tier != "" {
+		shown[Tier] = c.Show(Tier, record.Tier)
+	}
+	for name, value := range record.Labels {
+		shown[name] = c.Show(name, value)
+	}
+	return shown
+}

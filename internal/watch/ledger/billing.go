@@ -1,0 +1,127 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/printable"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Bounds of an export for billing.
+const (
+	maxBillingLabels = 17 // a record's labels and its tier
+	maxBillingRows   = 2_000_000
+)
+
+// A Bill adds up totals of keys to one row for each account, limit, unit and period.
+type Bill struct {
+	// Labels are the names of the labels that rows show.
+	Labels []string
+	// Totals asks the ledger for the rows to add.
+	Totals *weirv1.GetLedgerRequest
+
+	account string
+	rows    map[billed]*billedRow
+	losses  weirv1.GetLedgerResponse
+}
+
+// billed names a row of a bill.
+type billed struct{ account, policy, limit, unit, period string }
+
+type billedRow struct {
+	sum *weirv1.LedgerRow
+	// labels has the values of each label.
+	labels [][]string
+	// oneKey is set if the account can have no other key.
+	oneKey bool
+}
+
+// NewBill returns an empty Bill for a request.
+func NewBill(in *weirv1.GetBillingRequest) (*Bill, error) {
+	b := &Bill{account: in.GetAccount(), rows: map[billed]*billedRow{}, Totals: &weirv1.GetLedgerRequest{
+		Domain: in.GetDomain(), Period: cmp.Or(in.GetPeriod(), Closed), By: Total, Key: in.GetKey(), Policy: in.GetPolicy(), Limit: MaxRows,
+	}}
+	if b.account != "" && !bounds.IsName(b.account) {
+		return nil, watch.Invalid("account", "%.64q is not the name of a label: %s", b.account, bounds.NameRule)
+	}
+	for name := range strings.FieldsFuncSeq(in.GetLabels(), func(r rune) bool { return r == ',' || r == ' ' }) {
+		if !bounds.IsName(name) || len(b.Labels) == maxBillingLabels {
+			return nil, watch.Invalid("labels", "%.64q: name up to %d labels, separated by commas", name, maxBillingLabels)
+		}
+		b.Labels = append(b.Labels, name)
+	}
+	return b, nil
+}
+
+// labelOf returns a label of a row's client, or the attribute of that name in its key.
+func labelOf(row *weirv1.LedgerRow, name string) string {
+	return cmp.Or(row.GetClient()[name], row.GetKey()[reserved.LabelPrefix+name], row.GetKey()[name])
+}
+
+// Add adds a page of totals. It reuses the rows.
+func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
+	AddLosses(&b.losses, page.GetLossy(), page.GetLossyPeriods())
+	for _, row := range page.GetRows() {
+		account, oneKey := row.GetClientId(), len(row.GetKey()) == 1
+		if b.account != "" {
+			account, oneKey = labelOf(row, b.account), false
+		}
+		if account == "" { // the pairs tell it apart from an account that has the key's value as its name
+			account, oneKey = cmp.Or(printable.Pairs(row.GetKey()), "id="+row.GetId()), true
+		}
+		at := billed{account, row.GetPolicy(), row.GetLimitName(), row.GetUnit(), row.GetPeriod()}
+		sum := b.rows[at]
+		switch {
+		case sum != nil:
+			addRow(sum.sum, row)
+		case len(b.rows) == maxBillingRows:
+			return watch.Invalid("policy", "the export has more than %d rows: export one policy at a time", maxBillingRows)
+		default:
+			sum = &billedRow{sum: row, labels: make([][]string, len(b.Labels)), oneKey: oneKey}
+			b.rows[at] = sum
+		}
+		for i, name := range b.Labels {
+			if value := labelOf(row, name); value != "" && !slices.Contains(sum.labels[i], value) {
+				sum.labels[i] = append(sum.labels[i], value)
+			}
+		}
+		row.Key, row.Client = nil, nil
+	}
+	return nil
+}
+
+// Rows returns the sums. An account of several keys is marked as lost if the ledger may lack a whole key in its period.
+func (b *Bill) Rows() *weirv1.Billing {
+	out := &weirv1.Billing{Lossy: b.losses.GetLossy(), LossyPeriods: b.losses.GetLossyPeriods()}
+	for _, at := range slices.SortedFunc(maps.Keys(b.rows), compareBilled) {
+		sum := b.rows[at].sum
+		if !b.rows[at].oneKey && mayLack(&b.losses, at.period) {
+			mark(sum, Lost)
+		}
+		row := &weirv1.BillingRow{
+			Account: at.account, Policy: at.policy, LimitName: at.limit, Unit: at.unit, Labels: map[string]string{},
+			Used: sum.GetUsed(), Denied: sum.GetDenied(), Unsettled: sum.GetUnsettled(), Marks: Marks(sum),
+		}
+		row.From, row.To = ends(at.period)
+		if month, err := time.Parse(monthLayout, row.GetTo()); err == nil {
+			row.From, row.To = row.GetFrom()+"-01", month.AddDate(0, 1, -1).Format(dayLayout)
+		}
+		for i, values := range b.rows[at].labels {
+			row.Labels[b.Labels[i]] = strings.Join(slices.Sorted(slices.Values(values)), ",")
+		}
+		out.Rows = append(out.Rows, row)
+	}
+	return out
+}
+
+func compareBilled(a, b billed) int {
+	return cmp.Or(cmp.Compare(a.account, b.account), cmp.Compare(a.policy, b.policy), cmp.Compare(a.limit, b.limit),
+		cmp.Compare(a.period, b.period), cmp.Compare(a.unit, b.unit))
+}

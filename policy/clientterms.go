@@ -1,0 +1,239 @@
+package policy
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unique"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/policy/document"
+)
+
+// ownTerms are what a client's record changes of the numbers of limits. They are read when the record is applied.
+type ownTerms struct {
+	// changes are in the order in which they apply: the client's limits, its overrides, and its grants.
+	changes []change
+	// bound has, for each arm, the limits of the policies that the client has met.
+	bound [2]atomic.Pointer[boundLimits]
+}
+
+// A change is what a record says of one limit.
+type change struct {
+	// policy is the name of a policy, or its id if the change is a grant.
+	policy, limit string
+	fields        document.Overrides
+	// amount is that of a grant, and 0 otherwise.
+	amount int64
+	// until is when the change ends, in nanoseconds since the Unix epoch.
+	until int64
+}
+
+const never = math.MaxInt64
+
+// boundLimits are what a client's terms make of one policy during a span of time.
+type boundLimits struct {
+	of          *index
+	policy      *document.Policy
+	from, until int64
+	limits      []CompiledLimit
+	next        *boundLimits
+}
+
+// SetTerms gives a new client its overrides, the beginning of its month, and its grants. They must be valid.
+func (c *Client) SetTerms(overrides ClientLimits, month terms.Month, grants map[string]terms.Grant) {
+	if month != (terms.Month{}) {
+		c.month = unique.Make(month)
+	}
+	c.addLimits(overrides, true)
+	for _, g := range grants {
+		credit := change{amount: g.Amount, until: never}
+		credit.policy, credit.limit, _ = strings.Cut(g.Limit, "/")
+		if !g.Until.IsZero() {
+			credit.until = g.Until.UnixNano()
+		}
+		c.add(credit)
+	}
+}
+
+// addLimits adds limits to a client's terms. If ending is set, each has the field until.
+func (c *Client) addLimits(all ClientLimits, ending bool) {
+	for policy, limits := range all {
+		for name, fields := range limits {
+			until := int64(never)
+			if ending {
+				numbers, end, _ := fields.CutUntil()
+				fields, until = numbers, end.UnixNano()
+			}
+			c.add(change{policy: policy, limit: name, fields: document.ReadOverrides(fields), until: until})
+		}
+	}
+}
+
+func (c *Client) add(one change) {
+	if c.own == nil {
+		c.own = new(ownTerms)
+	}
+	c.own.changes = append(c.own.changes, one)
+}
+
+// limitsFor returns the limits that a policy has at now for a client, which is nil if it is unknown. The first request
+// under a document joins the record's numbers to the policy's, so that a change of policies walks no records.
+func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client, now int64) []CompiledLimit {
+	switch {
+	case c == nil || !p.OfOneClient():
+		return p.Limits
+	case c.own == nil:
+		return p.limitsIn(c.month)
+	}
+	first := c.own.bound[p.Arm].Load()
+	if first != nil && first.of != d.index {
+		first = nil
+	}
+	for b := first; b != nil; b = b.next {
+		if b.policy != p.spec {
+			continue
+		}
+		if now >= b.from && now < b.until {
+			return b.limits
+		}
+		first = nil
+		break
+	}
+	b := c.bind(p, now)
+	b.of, b.next = d.index, first
+	c.own.bound[p.Arm].Store(b)
+	return b.limits
+}
+
+// limitsIn returns the limits of a policy for a month, which may be none. All clients with that month share them.
+func (p *CompiledPolicy) limitsIn(month unique.Handle[terms.Month]) []CompiledLimit {
+	if month == (unique.Handle[terms.Month]{}) {
+		return p.Limits
+	}
+	limits, known := p.months.Load(month)
+	if !known {
+		limits, _ = p.months.LoadOrStore(month, p.limitsWith(month, nil))
+	}
+	return limits.([]CompiledLimit)
+}
+
+// bind returns the limits of p with the client's numbers. Fields that do not fit the policy change nothing.
+func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
+	b := &boundLimits{policy: p.spec, until: never}
+	changed := map[string]bucket.Limit{}
+	for i := range c.own.changes {
+		one := &c.own.changes[i]
+		at := one.place(p.spec)
+		switch {
+		case at < 0:
+			continue
+		case now >= one.until:
+			b.from = max(b.from, one.until)
+			continue
+		}
+		b.until = min(b.until, one.until)
+		l := p.spec.Limits[at]
+		if numbers, before := changed[l.Name]; before {
+			l.Numbers = numbers
+		}
+		if numbers, fits := one.apply(&l); fits {
+			changed[l.Name] = numbers
+		}
+	}
+	b.limits = p.limitsIn(c.month)
+	if len(changed) > 0 {
+		b.limits = p.limitsWith(c.month, changed)
+	}
+	return b
+}
+
+// place returns the index of the limit that a change is for, or -1 if the policy has none.
+func (c *change) place(p *document.Policy) int {
+	if c.amount == 0 && c.policy != p.Name || c.amount != 0 && c.policy != p.ID {
+		return -1
+	}
+	return slices.IndexFunc(p.Limits, func(l document.Limit) bool { return l.Name == c.limit })
+}
+
+func (c *change) apply(l *document.Limit) (numbers bucket.Limit, fits bool) {
+	if c.amount == 0 {
+		return c.fields.Apply(l)
+	}
+	numbers = l.Numbers
+	numbers.Count = min(numbers.Count+c.amount, bucket.MaxCount)
+	return numbers, bucket.IsQuota(&numbers)
+}
+
+// limitsWith returns the limits of a policy in a month, with other numbers for some of them. The version stays that of
+// the policy's numbers: at a bucket the newest version wins, and among equals the last request, so a change of a record
+// applies at once.
+func (p *CompiledPolicy) limitsWith(own unique.Handle[terms.Month], changed map[string]bucket.Limit) []CompiledLimit {
+	var month terms.Month
+	if own != (unique.Handle[terms.Month]{}) {
+		month = own.Value()
+	}
+	limits := slices.Clone(p.Limits)
+	for i := range limits {
+		l := &limits[i]
+		numbers, differs := changed[l.Name]
+		if !differs {
+			numbers = l.Rule.Limit
+		}
+		if numbers.Calendar == bucket.Month {
+			numbers.Zone = month.In(numbers.Zone)
+			if month.Day != 0 {
+				numbers.Anchor = int32(month.Day - 1)
+			}
+		}
+		rebooked := l.Zone != nil && month.Zone != ""
+		if rebooked || numbers != l.Rule.Limit {
+			l.Rule = l.Rule.With(numbers)
+		}
+		if rebooked {
+			l.Zone = month.In(l.Zone)
+			l.Rule.Series = rowname.HeadOf(p.spec.CountName(), l.Name, l.Cost.Attribute, l.Zone).Series()
+		}
+	}
+	return limits
+}
+
+// Quota finds the limit that a grant names as POLICY/LIMIT, by the policy's name or id. It returns the same with the id,
+// and when the limit's period ends for a client, which may be nil. That is the zero time for a prepaid balance.
+func (s *Snapshot) Quota(domain, name string, c *Client, now int64) (limit string, ends time.Time, err error) {
+	policy, limit, _ := strings.Cut(name, "/")
+	d := s.domains[domain]
+	if d == nil {
+		return "", ends, fmt.Errorf("domain %s has no policies", domain)
+	}
+	if at, named := d.named[policy]; named && !slices.ContainsFunc(d.policies, hasID(policy)) {
+		policy = d.policies[at].spec.ID
+	}
+	for i := range d.policies {
+		p := &d.policies[i]
+		at := slices.IndexFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == limit })
+		if p.spec.ID != policy || at < 0 {
+			continue
+		}
+		numbers := &d.limitsFor(p, c, now)[at].Rule.Limit
+		switch {
+		case !p.OfOneClient():
+			return "", ends, d.notOfOneClient()
+		case !bucket.IsQuota(numbers):
+			return "", ends, fmt.Errorf("%s is no quota, which is a fixed_window of an hour or more: override its rate instead", name)
+		case numbers.Calendar != bucket.Prepaid:
+			ends = time.Unix(0, numbers.Forgets(now)).UTC()
+		}
+		return policy + "/" + limit, ends, nil
+	}
+	return "", ends, fmt.Errorf("domain %s has no limit %s: weir policy get shows the names", domain, name)
+}
+
+func hasID(id string) func(CompiledPolicy) bool {
+	return func(p CompiledPolicy) bool { return p.spec.ID == id }
+}

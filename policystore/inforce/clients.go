@@ -1,0 +1,244 @@
+package inforce
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// movesKept is for how long a record remembers that its day was moved: longer than two billing periods can last.
+const movesKept = 130 * 24 * time.Hour
+
+// errOldMember refuses a record that nodes of earlier releases cannot read, or would not apply.
+var errOldMember = errors.New("a member is of release v0.4.0 or earlier, or has not answered since the leader started, " +
+	"and such a node does not know overrides, months, grants or ids that are hashes: finish the upgrade first")
+
+// A clientWriter turns the changes of clients that were asked for into whole records, which are all that the log holds.
+// The leader does it, so that two changes of one client never undo each other.
+type clientWriter struct {
+	policies *policy.Snapshot
+	known    *records.Table
+	now      time.Time
+	// upgraded reports whether all members know the terms of records.
+	upgraded bool
+	// written has the records of the changes so far; nil for one that was removed.
+	written map[records.Position]*records.Client
+}
+
+// resolve returns the changes for the log. It leaves out a patch that changes nothing.
+func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.RecordChange, err error) {
+	w.written = map[records.Position]*records.Client{}
+	for i, change := range asked {
+		text := change.GetClient()
+		switch what := change.GetWhat().(type) {
+		case *weirv1.RecordChange_Client:
+			text, err = w.put(text)
+		case *weirv1.RecordChange_ClientFields:
+			text, err = w.patch(what.ClientFields)
+		case *weirv1.RecordChange_RemoveClient:
+			w.written[records.Position{Domain: what.RemoveClient.GetDomain(), Name: what.RemoveClient.GetName()}] = nil
+		}
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("record %d: %w", i+1, err)
+		case text != nil:
+			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: text}})
+		case change.GetClientFields() == nil:
+			changes = append(changes, change)
+		}
+	}
+	return changes, nil
+}
+
+// present returns the record that a client has, or nil.
+func (w *clientWriter) present(at records.Position) *records.Client {
+	c, changed := w.written[at]
+	if !changed {
+		c = w.known.GetClient(at.Domain, at.Name)
+	}
+	if c == nil || c.Expired(w.now.UnixNano()) {
+		return nil
+	}
+	return c
+}
+
+func (w *clientWriter) put(text []byte) ([]byte, error) {
+	c, err := records.ParseClient(text)
+	if err != nil {
+		return nil, err
+	}
+	was := w.present(records.Position{Domain: c.Domain, Name: c.ID})
+	if err := w.checkLimits(c, new(records.Client)); err != nil {
+		return nil, err
+	}
+	if !hasTerms(c) && !hasTerms(was) {
+		w.written[records.Position{Domain: c.Domain, Name: c.ID}] = c
+		return text, nil
+	}
+	return w.complete(c, was)
+}
+
+// patch returns nil if the record stays as it is.
+func (w *clientWriter) patch(text []byte) ([]byte, error) {
+	p, at, err := records.ParsePatch(text)
+	if err != nil {
+		return nil, err
+	}
+	was := w.present(at)
+	c, err := p.Apply(was, w.now)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.checkLimits(c, cmp.Or(was, new(records.Client))); err != nil {
+		return nil, err
+	}
+	text, err = w.complete(c, was)
+	if err != nil || was == nil {
+		return text, err
+	}
+	c.Version, c.Updated = was.Version, was.Updated
+	if before, after := encode(was), encode(c); bytes.Equal(before, after) {
+		return nil, nil
+	}
+	return text, nil
+}
+
+// checkLimits refuses the limits and overrides of a record that fit no policy, unless it had them before: those must not
+// hold up a payment.
+func (w *clientWriter) checkLimits(c, was *records.Client) error {
+	for name, limits := range c.Limits {
+		if !reflect.DeepEqual(limits, was.Limits[name]) {
+			if err := w.policies.CheckLimits(c.Domain, policy.ClientLimits{name: limits}); err != nil {
+				return err
+			}
+		}
+	}
+	var changed policy.ClientLimits
+	for name, limits := range c.OverridesAt(w.now) {
+		for limit, fields := range limits {
+			if numbers, _, _ := fields.CutUntil(); !maps.Equal(fields, was.Overrides[name][limit]) {
+				changed.Put(name, limit, numbers)
+			}
+		}
+	}
+	if err := w.policies.CheckLimits(c.Domain, changed); err != nil {
+		return fmt.Errorf("overrides: %w", err)
+	}
+	return nil
+}
+
+// hasTerms reports whether a record, which may be nil, has something that release v0.4.0 does not know.
+func hasTerms(c *records.Client) bool {
+	return c != nil && (len(c.Overrides)+len(c.Moves) > 0 || c.Grants != nil || c.Month != terms.Month{} || records.IsHash(c.ID))
+}
+
+// complete fills in the fields of a record that the leader sets, and returns its text. was is nil for a new client.
+func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
+	c.Overrides = c.OverridesAt(w.now)
+	var before map[string]terms.Grant
+	if was != nil {
+		before, c.Moves = was.Grants, w.moves(c, was)
+	}
+	if c.Grants == nil {
+		c.Grants = maps.Clone(before)
+	}
+	if err := w.completeGrants(c, before); err != nil {
+		return nil, err
+	}
+	if hasTerms(c) && !hasTerms(was) && !w.upgraded {
+		return nil, errOldMember
+	}
+	text := encode(c)
+	c, err := records.ParseClient(text)
+	if err == nil {
+		w.written[records.Position{Domain: c.Domain, Name: c.ID}] = c
+	}
+	return text, err
+}
+
+// moves returns the recent moves of a client's day, with the one that its new record makes.
+func (w *clientWriter) moves(c, was *records.Client) terms.Moves {
+	all := terms.Moves{}
+	if c.Month.Day != was.Month.Day {
+		zone := time.UTC
+		isMetered := func(p *policy.CompiledPolicy) bool { return p.Domain == c.Domain && p.Spec().Meter != nil }
+		if at := slices.IndexFunc(w.policies.Policies, isMetered); at >= 0 {
+			zone = w.policies.Policies[at].Spec().Meter.Zone
+		}
+		all[w.now.In(was.Month.In(zone)).Format(time.DateOnly)] = was.Month.Day
+	}
+	maps.Copy(all, was.Moves) // an earlier move of today has the day that was in force at midnight
+	maps.DeleteFunc(all, func(date string, _ int) bool { return date < w.now.Add(-movesKept).Format(time.DateOnly) })
+	return all
+}
+
+// completeGrants gives the new grants of a record their times, and leaves those that it had before as they were.
+func (w *clientWriter) completeGrants(c *records.Client, before map[string]terms.Grant) error {
+	e := (*records.Table)(nil).Edit()
+	e.PutClient(c)
+	compiled := e.Table().Client(c.Domain, c.ID, 0)
+	for id, g := range c.Grants {
+		limit, ends, err := w.policies.Quota(c.Domain, g.Limit, compiled, w.now.UnixNano())
+		old, repeated := before[id]
+		switch {
+		case repeated && (g.Amount != old.Amount || g.Limit != old.Limit && limit != old.Limit):
+			return fmt.Errorf("grants.%.64s: that id was used for %d of %s: give another grant another id", id, old.Amount, old.Limit)
+		case repeated:
+			g = old
+		case !g.Given.IsZero(): // it comes from a file of records
+		case err != nil:
+			return fmt.Errorf("grants.%.64s.limit: %w", id, err)
+		case ends.IsZero() && !g.Until.IsZero():
+			return fmt.Errorf("grants.%.64s.until: a prepaid balance does not expire: leave it out", id)
+		case g.Ended(w.now):
+			return fmt.Errorf("grants.%.64s.until: that time has passed: give a later one, or none for the end of the period", id)
+		default:
+			g.Limit, g.Given, g.OfPeriod = limit, w.now.Truncate(time.Second), g.Until.IsZero() && !ends.IsZero()
+		}
+		if g.OfPeriod && !g.Ended(w.now) && !ends.IsZero() {
+			g.Until = ends
+		}
+		c.Grants[id] = g
+	}
+	c.Grants = recentGrants(c.Grants, w.now)
+	return nil
+}
+
+// recentGrants drops the old grants that have ended, and adds up the old ones of each prepaid balance. It returns nil
+// if none is left.
+func recentGrants(all map[string]terms.Grant, now time.Time) map[string]terms.Grant {
+	kept := map[string]terms.Grant{}
+	for id, g := range all {
+		if old := now.Sub(g.Given) > terms.Remembered; old && g.Ended(now) {
+			continue
+		} else if old && g.Until.IsZero() {
+			id = "earlier:" + g.Limit
+			g.Amount, g.Given = g.Amount+kept[id].Amount, time.Unix(max(g.Given.Unix(), kept[id].Given.Unix()), 0).UTC()
+		}
+		kept[id] = g
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	return kept
+}
+
+// encode returns a record as JSON, without escapes for HTML.
+func encode(c *records.Client) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(c) // its times were checked, and nothing else can fail
+	return bytes.TrimSpace(b.Bytes())
+}
