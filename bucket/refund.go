@@ -48,6 +48,9 @@ func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt 
 func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt Receipt) (back bool) {
 	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 		valid := l.Algorithm == Concurrency || stampedBy(receipt, sl.Gen)
+		if movedSince(c, l, sl.State.A) {
+			receipt = Receipt(sl.State.A)
+		}
 		back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, c.Hits, receipt)
 		if back && c.once() {
 			sl.Until = min(sl.Until, at)
@@ -55,6 +58,13 @@ func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt R
 		return back
 	})
 	return back
+}
+
+// movedSince reports whether a settlement's hits were taken in the month of l that began at start, before that got its day.
+func movedSince(c *Charge, l *Limit, start int64) bool {
+	was := &c.Rule.Limit
+	moved := was.Calendar == Month && l.Calendar == Month && (was.Anchor != l.Anchor || was.ZoneName() != l.ZoneName())
+	return moved && c.Extra != nil && c.Extra.Issued >= start
 }
 
 // Release frees the permits a Take took and returns how many: 0 if they had expired or

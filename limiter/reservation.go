@@ -250,7 +250,7 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 	if len(cost) == 0 {
 		return false
 	}
-	rule.Yields = rule.Version == 0 // an inline limit has no version to tell that a later request changed it
+	rule.Yields = true // a later request may have changed the numbers, inline or by a client's record, under the same version
 	c.Rule, c.flags, c.attribute = rule, cost[0], string(cost[1:])
 	for len(b) > 0 {
 		field, _, size := protowire.ConsumeField(b) // ReadRule has checked them

@@ -36,7 +36,7 @@ func (l *Limiter) settled(rule *bucket.Rule, status bucket.Status) Settled {
 	}
 	if p := names.policies[rule.Hash]; p != nil {
 		i := slices.IndexFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Rule.Hash == rule.Hash })
-		return Settled{status, p.Name, p.Limits[i].Name}
+		return Settled{status, p.Spec().CountName(), p.Limits[i].Name}
 	}
 	return Settled{Status: status}
 }

@@ -22,8 +22,12 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// maxWarnings is how many warnings the answer to a change of records has.
-const maxWarnings = 20
+const (
+	// maxWarnings is how many warnings the answer to a change of records has.
+	maxWarnings = 20
+	// touchTime is how long a change of records waits for the owners of its clients' buckets.
+	touchTime = 5 * time.Second
+)
 
 // customers returns the clients that a domain has in a table of records.
 func (a *Admin) customers(table *records.Table, domain string) *directory.Clients {
@@ -89,8 +93,10 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 	return at
 }
 
-// followUp describes what a change has done to some clients since a table of records, and moves their quotas to a new day.
+// followUp describes what a change has done to some clients since a table of records, and shows their buckets the new terms.
 func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []records.Position, out *weirv1.ChangeRecordsResponse) {
+	ctx, cancel := context.WithTimeout(ctx, touchTime)
+	defer cancel()
 	after, tiers := a.cfg.Policies.Records(), map[[2]string]bool{}
 	for _, at := range clients {
 		was, c := a.customers(before, at.Domain).Find(at.Name), after.GetClient(at.Domain, at.Name)
@@ -109,6 +115,9 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 		}
 		if c.Month != was.Month {
 			warnings = append(warnings, a.moveMonth(ctx, c)...)
+		}
+		if len(clients) == 1 || c.Month != was.Month { // a settlement may come before the next request
+			a.touch(ctx, c, "")
 		}
 		for _, w := range append(warnings, a.lastingGrants(after, was, c)...) {
 			if len(out.Warnings) < maxWarnings && !slices.Contains(out.Warnings, w) {
@@ -148,23 +157,31 @@ func (a *Admin) unknownTier(c *records.Client) []string {
 // the usage into a later period. It warns if the month changes no limit.
 func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
 	snapshot, seen := a.cfg.Snapshot(), map[string]bool{}
-	attribute := snapshot.ClientAttribute(c.Domain)
 	for _, p := range snapshot.Policies {
 		monthly := slices.ContainsFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Rule.Limit.Calendar == bucket.Month })
 		if p.Domain != c.Domain || !p.OfOneClient() || !monthly && p.Spec().Meter == nil || seen[p.Spec().ID] {
 			continue
 		}
 		seen[p.Spec().ID] = true
-		if monthly && ctx.Err() == nil && a.cfg.Limiter != nil {
-			request := limiter.Request{Domain: c.Domain, Attributes: []policy.Attribute{{Key: attribute, Value: c.ID}}}
-			_, _ = a.cfg.Limiter.Inspect(ctx, request, p.Name) // if it fails, the next request moves the bucket
+		if monthly {
+			a.touch(ctx, c, p.Name)
 		}
 	}
 	if len(seen) > 0 || c.Month == (terms.Month{}) {
 		return nil
 	}
 	return []string{fmt.Sprintf("the month has no effect: no policy of domain %s has %s in its key, and a meter or a rate for each month",
-		c.Domain, attribute)}
+		c.Domain, snapshot.ClientAttribute(c.Domain))}
+}
+
+// touch gives a client's buckets the numbers of its record: those of one policy, or of all that need no other attribute.
+func (a *Admin) touch(ctx context.Context, c *records.Client, policyName string) {
+	if a.cfg.Limiter == nil || ctx.Err() != nil {
+		return
+	}
+	id := policy.Attribute{Key: a.cfg.Snapshot().ClientAttribute(c.Domain), Value: c.ID}
+	request := limiter.Request{Domain: c.Domain, Attributes: []policy.Attribute{id}}
+	_, _ = a.cfg.Limiter.Inspect(ctx, request, policyName) // if it fails, the client's next request does it
 }
 
 // lastingGrants warns of the new grants of a client that outlast the period of their limit.

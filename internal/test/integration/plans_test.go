@@ -230,6 +230,34 @@ func TestAnUpgradeKeepsTheCount(t *testing.T) {
 	s.has("sk-1", 1, 99, 100, "")
 }
 
+// The token of a reservation has the limit of its time, which must not undo a later change of the record.
+func TestASettlementAfterAChangeOfTerms(t *testing.T) {
+	s := newSeller(t, "2031-01-20")
+	reserve := apitest.Request("api", "api_key", "sk-1")
+	reserve.Reserve, reserve.Hits = true, 40
+	s.set("sk-1", `{"month":{"day":25}}`)
+	for _, step := range []struct {
+		fields     string
+		cost       uint32
+		left, most uint64
+	}{
+		{`{"month":{"day":10}}`, 10, 90, 100},
+		{`{"month":{"day":15},"tier":"pro"}`, 200, 790, 1000},
+	} {
+		v, err := s.cluster.Nodes[0].Limiter.Check(t.Context(), reserve)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.set("sk-1", step.fields)
+		r, err := s.cluster.Nodes[1].Limiter.Settle(t.Context(), &weirv1.SettleRequest{Reservation: v.GetReservation(), Hits: step.cost})
+		if err != nil || r.GetLimits()[0].GetRemaining() != step.left || r.GetLimits()[0].GetLimit() != step.most {
+			t.Errorf("%+v: got %v, %v", step, r, err)
+		}
+	}
+	s.skipTo("2031-02-11")
+	s.has("sk-1", 0, 790, 1000, "02-15 00:00")
+}
+
 func TestAPrepaidBalance(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	c, err := client.New([]string{s.cluster.Nodes[1].Addresses().GRPC})
@@ -262,6 +290,7 @@ func TestAPrepaidBalance(t *testing.T) {
 		s.cluster.Restart(n)
 		s.cluster.WaitReady()
 	}
+	s.cluster.Nodes = s.cluster.Running()
 	if v := s.ask(0, "sk-1", 11); v.GetAllowed() || v.GetRetryAfter() >= 0 || v.GetReset_() != 0 {
 		t.Fatalf("more than the balance: got %v, want a denial that no time ends", v)
 	}

@@ -1,0 +1,220 @@
+//go:build slow
+
+package drill
+
+import (
+	"encoding/csv"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const plansDomain = `domain: plans
+policies:
+  - {name: basic, id: plan, group: plan, key: [client], meter: true, limits: [{name: budget, algorithm: fixed_window, rate: 1000000/month, cost: {attribute: tokens}}]}
+  - {name: pro, id: plan, group: plan, match: {client.tier: pro}, key: [client], meter: true, limits: [{name: budget, algorithm: fixed_window, rate: 2000000/month, cost: {attribute: tokens}}]}
+  - {name: wallet, group: plan, match: {client.tier: wallet}, key: [client], meter: true, limits: [{name: credit, algorithm: fixed_window, rate: prepaid, cost: {attribute: tokens}}]}
+`
+
+const (
+	subscribers = 8
+	planLimit   = 1_000_000
+	extraLimit  = 3_000_000
+	// walletKey has a prepaid balance, of which it spends some after each top-up.
+	walletKey = "wallet"
+)
+
+// A subscription is what the seller knows of a customer in domain plans.
+type subscription struct {
+	day int
+	pro bool
+	// began is the first day of the present period, and before is that of the last one, or "" if it had no use.
+	began, before string
+	// granted is the credit of the present period, and extraOn is the day of an override.
+	granted int
+	extraOn string
+}
+
+func subscriber(number int) string { return fmt.Sprint("s", number) }
+
+func (s *swarm) date() time.Time { return time.Unix(0, s.Now()).UTC() }
+
+// patch changes fields of a record, at any member and until one has answered.
+func (s *swarm) patch(id, fields string, args ...any) {
+	s.t.Helper()
+	text := fmt.Sprintf(`{"domain":"plans","id":%q,%s}`, id, fmt.Sprintf(fields, args...))
+	in := &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: []byte(text)}}}}
+	admin := weirv1.NewAdminClient(nodetest.Dial(s.t, s.configs[s.shuffled()[0]].GRPCAddr))
+	poll.Eventually(s.t, "a change of a record", func() error {
+		_, err := admin.ChangeRecords(s.t.Context(), in)
+		return err
+	})
+}
+
+// signUp gives each customer a month that begins on one of the next days. Half of them are in a zone that has the date of
+// UTC at noon, which is when most swarms run.
+func (s *swarm) signUp() {
+	s.run("policy", "apply", "--yes", s.file(plansDomain))
+	for i := range s.subscriptions {
+		ends := s.date().AddDate(0, 0, 1+i)
+		s.subscriptions[i] = subscription{day: ends.Day(), began: s.today()}
+		zone := "UTC"
+		if i%2 == 1 && s.date().Hour() == 12 {
+			zone = "Asia/Kolkata"
+		}
+		s.patch(subscriber(i), `"month":{"day":%d,"zone":%q},"labels":{"account":"a%d"}`, ends.Day(), zone, i)
+	}
+	s.patch(walletKey, `"tier":"wallet"`)
+	s.settle()
+	s.subscribed.Store(true)
+}
+
+// renew begins the periods that begin today.
+func (s *swarm) renew() {
+	today := s.date()
+	for i := range s.subscriptions {
+		c := &s.subscriptions[i]
+		if lastOfMonth := today.AddDate(0, 0, 1).Day() == 1; c.day == today.Day() || c.day > today.Day() && lastOfMonth {
+			c.began, c.before, c.granted = s.today(), c.began, 0
+		}
+	}
+}
+
+// spend makes one random call of a subscriber.
+func (s *swarm) spend(random *rand.Rand) {
+	place, key, cost := random.IntN(len(usualNodes)), subscriber(random.IntN(subscribers)), 1+random.IntN(150)
+	if random.IntN(3) == 0 {
+		s.check(place, "plans", key, cost)
+	} else {
+		s.reserve(place, "plans", key, 100).settle(cost)
+	}
+}
+
+// some calls change for half of the subscribers.
+func (s *swarm) some(change func(key string, c *subscription)) {
+	for _, i := range s.random.Perm(subscribers)[:subscribers/2] {
+		change(subscriber(i), &s.subscriptions[i])
+	}
+}
+
+func (s *swarm) moveDay() {
+	s.some(func(key string, c *subscription) {
+		c.day = s.date().AddDate(0, 0, s.random.IntN(5)-1).Day()
+		s.patch(key, `"month":{"day":%d}`, c.day)
+	})
+}
+
+// topUp sends each payment twice.
+func (s *swarm) topUp() {
+	grant := func(key, limit string) int {
+		amount := 1000 + s.random.IntN(1000)
+		for range 2 {
+			s.run("clients", "grant", "plans", key, "--limit", limit, "--amount", fmt.Sprint(amount), "--id", "paid-"+s.today())
+		}
+		return amount
+	}
+	s.some(func(key string, c *subscription) { c.granted += grant(key, "basic/budget") })
+	s.balance += grant(walletKey, "wallet/credit")
+	s.settle()
+	s.reserve(0, "plans", walletKey, 900).settle(700)
+}
+
+func (s *swarm) changePlan() {
+	s.some(func(key string, c *subscription) {
+		c.pro = !c.pro
+		s.run("clients", "set", "plans", key, map[bool]string{true: "--tier=pro", false: "--unset=tier"}[c.pro])
+	})
+}
+
+func (s *swarm) extraDay() {
+	s.some(func(key string, c *subscription) {
+		c.extraOn = s.today()
+		s.patch(key, `"overrides":{%q:{"budget":{"rate":"%d/month","until":%q}}}`, map[bool]string{true: "pro", false: "basic"}[c.pro],
+			extraLimit, s.date().Add(time.Hour).Format(time.RFC3339))
+	})
+}
+
+// sum returns what a key's rows have from one day until before another, and whether one of those days may lack hits.
+func (s *swarm) sum(e export, key, from, until string) (used int, doubtful bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for day, h := range s.damages {
+		if len(day) == len(time.DateOnly) && day >= from && day < until {
+			used, doubtful = used+e.rows[account{"plans", day, key, "tokens"}].used, doubtful || h == lossy
+		}
+	}
+	return used, doubtful
+}
+
+// bill returns the rows of an export for billing by their accounts, each with its cells by their columns.
+func (s *swarm) bill(period string) (map[string]map[string]string, error) {
+	text, err := weir(s.t, "billing", "--addr", s.configs[s.anyNode()].GRPCAddr, "--domain", "plans", "--period", period, "--account", "account")
+	_, text, _ = strings.Cut(text, "account,") // warnings may precede it
+	if err != nil {
+		return nil, err
+	}
+	lines, err := csv.NewReader(strings.NewReader("account," + text)).ReadAll()
+	rows := map[string]map[string]string{}
+	for _, line := range lines[min(1, len(lines)):] {
+		rows[line[0]] = map[string]string{}
+		for i, column := range lines[0] {
+			rows[line[0]][column] = line[i]
+		}
+	}
+	return rows, err
+}
+
+// wrongPlans compares each subscriber's limit with its terms, and what it has used and is billed with its rows.
+func (s *swarm) wrongPlans(e export) (wrong []error) {
+	if !s.subscribed.Load() {
+		return nil
+	}
+	hasQuota := func(key, since string, limit int) {
+		in := request("plans", key, 0)
+		in.Peek = true
+		v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
+		used, doubtful := s.sum(e, key, since, "9")
+		if err != nil || int(v.GetLimit()) != limit || int(v.GetRemaining()) != limit-used && !doubtful {
+			wrong = append(wrong, fmt.Errorf("%s has %v, %v; want %d less the %d of its rows since %s", key, v, err, limit, used, since))
+		}
+	}
+	hasQuota(walletKey, "", s.balance)
+	closed, err := s.bill("closed")
+	if err != nil {
+		return []error{err}
+	}
+	current, err := s.bill("current")
+	if err != nil {
+		return []error{err}
+	}
+	for i, c := range s.subscriptions {
+		limit := map[bool]int{true: 2 * planLimit, false: planLimit}[c.pro]
+		if c.extraOn == s.today() {
+			limit = extraLimit
+		}
+		hasQuota(subscriber(i), c.began, limit+c.granted)
+		isBilled := func(rows map[string]map[string]string, from, until string) {
+			used, _ := s.sum(e, subscriber(i), from, until)
+			row := rows[fmt.Sprint("a", i)]
+			billed, _ := strconv.Atoi(row["used"])
+			if billed != used || row != nil && row["to"] >= until {
+				wrong = append(wrong, fmt.Errorf("%s is billed %v, but its rows from %s until %s have %d", subscriber(i), row, from, until, used))
+			}
+			for a, r := range e.rows {
+				within := a.domain == "plans" && a.key == subscriber(i) && len(a.period) == len(time.DateOnly) && a.period >= from && a.period < until
+				if within && r.marks != "" && row["marks"] == "" {
+					wrong = append(wrong, fmt.Errorf("%s is billed %v without a mark, but has %+v on %s", subscriber(i), row, r, a.period))
+				}
+			}
+		}
+		isBilled(current, c.began, "9")
+		isBilled(closed, c.before, c.began)
+	}
+	return firstFew(wrong)
+}
