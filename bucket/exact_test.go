@@ -194,3 +194,28 @@ func TestShareThatIsReachedAnewIsToldAnew(t *testing.T) {
 	told("800 of 1000", 719, 1)
 	told("801 of 1000", 1, 0)
 }
+
+func TestOpenNoticeDoesNotHideTheNextOne(t *testing.T) {
+	b := newBooks(t)
+	b.do(Ask, 80, nil)
+	underWay := b.Notices(b.now, 0, 0)
+	b.rule = b.rule.With(Limit{Algorithm: FixedWindow, Count: 1000, Calendar: Month, Zone: time.UTC})
+	b.rule.Version++
+	b.do(Ask, 720, nil)
+	b.NoticeSent(0, &underWay[0], ToldAll)
+	if due := b.Notices(b.now, 0, 0); len(due) != 1 || due[0].Limit != 1000 {
+		t.Errorf("got %+v, want a notice of the raised limit", due)
+	}
+}
+
+func TestKeyStaysKnownInAnotherUnit(t *testing.T) {
+	b := newBooks(t)
+	b.rule.Series = 1
+	b.SetHeader(0, Header{Time: b.now, ColdSince: b.now}) // while a copy may come, the first account gets no name
+	b.named()
+	b.now += dayLength
+	b.rule = b.rule.With(b.rule.Limit)
+	b.rule.Series = 2
+	b.do(Ask, 101, nil)
+	b.want("a denial in a new unit", "1/0 0/1 | 1/0 0/1")
+}

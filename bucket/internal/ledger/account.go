@@ -8,12 +8,7 @@ import (
 
 // Knows reports whether a bucket has a name in the ledger. Its key is then a known one, and any other is a stranger.
 func (b *Books) Knows(bucket rules.Hash, rule *rules.Rule, now int64) bool {
-	if rule.Meter.Days == 0 {
-		return false
-	}
-	first := record.NameOf(b.table, record.Account{Bucket: bucket})
-	own := record.NameOf(b.table, record.Account{Bucket: bucket, Series: rule.Series})
-	return first.Holds(now) || own.Holds(now)
+	return rule.Meter.Days != 0 && record.HasName(b.table, bucket, now)
 }
 
 // addIfNamed is the quick way to find the account of a booking: it adds to a daily counter that was named for the

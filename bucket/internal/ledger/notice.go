@@ -64,12 +64,13 @@ func (b *Books) notice(status *limit.Status, now int64, k *Booking) {
 	}
 }
 
-// reachedAnew reports whether a key has been below the share of a closed notice since that was due: it was reset, or its
-// limit was raised by enough. A limit that a signal scales rises all the time, which does not count.
+// reachedAnew reports whether a key has been below the share of a notice since that was due: it was reset, or its
+// limit was raised by enough. A limit that a signal scales rises all the time, which does not count. The new notice
+// also replaces one that is still open, since no further charge may come.
 func reachedAnew(n *record.Notice, rule *rules.Rule, most int64) bool {
 	_, used, was := n.Reached()
 	raised := rule.Signal == 0 && most > was && 100*used < most*int64(n.Percent())
-	return n.Receivers()&ToldAll != 0 && (raised || n.Spent())
+	return raised || n.Spent()
 }
 
 // Reset records that a bucket is about to be reset, so that its notices come anew.

@@ -30,6 +30,18 @@ func (a Any) Name() (Name, bool) { return Name(a), a.kind == &kinds[nameKind] &&
 
 func (n *Name) part(i int) *record { return &record{n.table, n.kind, n.of, n.index + uint64(i)} }
 
+// laterName returns the record that stands for the names of a bucket's later accounts, whose series cannot be listed. It
+// follows the last part of the first account's name, and has no numbers.
+func laterName(t *slots.Table, bucket rules.Hash) record {
+	return Account{Bucket: bucket}.record(t, &kinds[nameKind], nameParts)
+}
+
+// HasName reports whether any account of a bucket has a name at now.
+func HasName(t *slots.Table, bucket rules.Hash, now int64) bool {
+	first, later := NameOf(t, Account{Bucket: bucket}), laterName(t, bucket)
+	return first.Holds(now) || later.Holds(now)
+}
+
 // Text returns the name, or "" if a part of it is missing.
 func (n *Name) Text() string {
 	var text nameBytes
@@ -52,6 +64,12 @@ func (n *Name) Text() string {
 // room.
 func (n *Name) Write(text string, rule *rules.Rule, day int32, now int64) bool {
 	needed := max(DayOf(day).Needed(rule.Meter), MonthOf(day+perRecord).Needed(rule.Meter))
+	if later := laterName(n.table, n.of); n.Account().Series != 0 {
+		if room := later.open(rule.Domain, now, needed); !room {
+			return false
+		}
+		later.edit(func(s *slots.Slot) { s.Until = max(s.Until, later.expiry(needed)) })
+	}
 	return n.write(text, rule.Domain, now, needed)
 }
 
