@@ -137,9 +137,9 @@ drills: ## Faults: total stops, frozen and full disks (as root), failing compile
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
 .PHONY: swarm
-swarm: build ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose
+swarm: build ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestSwarm -parallel=4 -timeout=0 -args -weir='$(CURDIR)/bin/weir' \
-		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)'
+		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))'
 
 .PHONY: drill-doctor
 drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root

@@ -13,6 +13,7 @@ type Extra struct {
 	// OnShare is set if the hits that a settlement gives back were taken on rights, and so have no receipt of the owner.
 	OnShare bool
 	// Reservation, unless it is 0, is the id of the reservation that a charge opens, or that a charge with Once settles.
+	// If the charge's intent is Return, it cancels that reservation.
 	Reservation uint64
 	// Issued is when the reservation of a settlement was made, in nanoseconds since the Unix epoch, or 0.
 	Issued int64
@@ -64,25 +65,35 @@ func (p *partition) bookApplied(status *Status, now int64, c *Charge) {
 // that the bucket has forgotten or never had. A stranger's hits in the reserve were not booked.
 func (p *partition) bookGivenBack(now int64, c *Charge, receipt Receipt) {
 	k := c.booking()
-	if id := c.opens(); id != 0 {
-		p.books.Withdraw(&k, id)
-	}
 	booked := receipt&ofReserve == 0 || p.books.Knows(k.Bucket, k.Rule, now)
 	if c.Day != 0 && booked && (receipt != 0 || c.once()) {
 		p.books.Refunded(now, &k, c.Hits)
 	}
 }
 
-// applies acts on the Extra of a charge at a time of its partition, and reports false if the charge is a repetition.
+// applies acts on the Extra of a charge at a time of its partition, and reports false if nothing more is to be done:
+// the charge is a repetition, or it cancels a reservation.
 func (p *partition) applies(now int64, c *Charge) bool {
 	if c.Extra == nil {
 		return true
 	}
 	k, x := c.booking(), c.Extra
+	if c.Intent == Return && x.Reservation != 0 {
+		p.cancel(now, &k, x.Reservation)
+		return false
+	}
 	if x.Name != "" && c.Day != 0 {
 		p.books.Name(now, &k, x.Name)
 	}
 	return x.Once == 0 || p.books.Once(now, &k, ledger.Claim{Number: x.Once, Reservation: x.Reservation, Issued: x.Issued})
+}
+
+// cancel gives back the estimate of a reservation without its receipt, as far as the bucket still counts it.
+func (p *partition) cancel(now int64, k *ledger.Booking, id uint64) {
+	e := p.books.Cancel(now, k, id)
+	if sl, _ := p.Get(k.Bucket); Generation(e.Generation) == generation(&sl) {
+		p.giveBackHeld(now, k.Bucket, stillCounted(&k.Rule.Limit, e.Hits, e.At, now))
+	}
 }
 
 // A Deferred is what a node leaves to a bucket's owner, which it could not reach.

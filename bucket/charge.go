@@ -29,6 +29,10 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 		return
 	}
 	at := p.Time(now)
+	if id := c.opens(); id != 0 && p.books.Cancelled(at, new(c.booking()), id) {
+		*status = Status{Limit: c.Rule.Limit.Most()} // its caller has given up, so this is no denial of the limit
+		return
+	}
 	if c.Leave != 0 && s.yields(status, p, at, c, n, take) {
 		return
 	}

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -218,4 +219,62 @@ func TestKeyStaysKnownInAnotherUnit(t *testing.T) {
 	b.rule.Series = 2
 	b.do(Ask, 101, nil)
 	b.want("a denial in a new unit", "1/0 0/1 | 1/0 0/1")
+}
+
+func TestCancelActsOnceInAnyOrder(t *testing.T) {
+	for _, tt := range []struct {
+		steps      string
+		used, left int64
+	}{
+		{"reserve cancel cancel", 1, 99},
+		{"cancel reserve cancel", 1, 99},
+		{"reserve cancel settle", 1, 99},
+		{"reserve settle cancel", 16, 84},
+		{"reserve cancel undo", 1, 99},
+		{"reserve undo cancel", 1, 99},
+		{"reserve move cancel move settle", 1, 99},
+		{"reserve unit cancel", 1, 99},
+		{"reserve reset take cancel", 6, 95},
+	} {
+		b := newBooks(t).named()
+		var taken Status
+		for step := range strings.FieldsSeq(tt.steps) {
+			switch step {
+			case "reserve":
+				taken = b.do(Ask, 60, &Extra{Reservation: 5})
+			case "cancel":
+				b.do(Return, 0, &Extra{Once: 5, Reservation: 5})
+			case "settle":
+				b.Refund(b.now, b.chargeOf(Ask, 45, &Extra{Once: 1, Reservation: 5, Issued: b.now}), taken.Receipt)
+			case "undo": // by the node that was asked
+				b.Refund(b.now, b.chargeOf(Ask, 60, &Extra{Reservation: 5}), taken.Receipt)
+			case "move":
+				b = b.successor()
+			case "unit":
+				b.rule = b.rule.With(b.rule.Limit)
+				b.rule.Series = 7
+			case "reset":
+				b.Reset(b.now, b.chargeOf(Ask, 0, nil))
+			case "take":
+				b.do(Ask, 5, nil)
+			}
+		}
+		entries, _ := b.read(true)
+		if e := entries[0]; len(entries) > 1 || e.Used != tt.used || e.Unsettled != 0 || e.Denied != 0 || e.Degraded {
+			t.Errorf("%s: got %+v, want one exact entry with %d used", tt.steps, entries, tt.used)
+		}
+		if left := b.do(Ask, 0, nil).Remaining; left != tt.left {
+			t.Errorf("%s: %d are left, want %d", tt.steps, left, tt.left)
+		}
+	}
+}
+
+func TestReusedReservationIDMarksItsRow(t *testing.T) {
+	b := newBooks(t)
+	for _, want := range []bool{false, true} {
+		b.do(Ask, 10, &Extra{Reservation: 5})
+		if entries, _ := b.read(true); entries[0].Degraded != want {
+			t.Errorf("got %+v, want degraded = %v", entries[0], want)
+		}
+	}
 }

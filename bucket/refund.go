@@ -27,6 +27,11 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 // giveBack is Refund with the partition locked. by is the limit of the charge, nil for
 // what was taken under the lock that is still held.
 func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt Receipt) bool {
+	if id := c.opens(); id != 0 {
+		if due := p.books.Withdraw(p.Time(now), new(c.booking()), id); !due {
+			return false
+		}
+	}
 	p.bookGivenBack(p.Time(now), c, receipt)
 	if c.once() && c.Extra.OnShare {
 		return p.refundShare(p.Time(now), c)

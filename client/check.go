@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
@@ -21,7 +22,13 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if err := r.malformed(); err != nil {
 		return Verdict{}, fmt.Errorf("check: %w", err)
 	}
+	if r.intent == reserve && !r.Peek {
+		r.reservationID = rand.Text()
+	}
 	resp, err := c.ask(ctx, "check", r.proto())
+	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
+		c.cancelSoon(r)
+	}
 	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
 		v, err := c.unanswered(unreserved{err, c})
 		v.from = c

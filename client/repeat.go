@@ -30,7 +30,7 @@ func (c *Client) persist(ctx context.Context, try func(context.Context) error) e
 	}
 }
 
-// adjustOnce sends a report or a refund with an idempotency key.
+// adjustOnce sends a report or a refund with an idempotency key, or cancels a reservation by its id.
 func (c *Client) adjustOnce(ctx context.Context, op string, r *Request) (v Verdict, _ error) {
 	if err := r.malformed(); err != nil {
 		return v, fmt.Errorf("%s: %w", op, err)

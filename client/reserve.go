@@ -67,7 +67,7 @@ type Reservation struct {
 
 // Reserve takes the hits of a request, as many as it may cost. The error wraps [ErrDenied] if
 // there is no room. It is never made twice: if the node breaks off, the error wraps
-// [ErrUnknownOutcome] and the hits may stay taken. If its answer comes late, they are given back.
+// [ErrUnknownOutcome], and the client cancels the reservation in the background.
 // Places in concurrency limits are held until the reservation is settled.
 //
 //	r, err := c.Reserve(ctx, client.Request{Domain: "llm", Attributes: …, Hits: 4000})
@@ -118,7 +118,7 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	}
 	cancels := in.GetCosts() == nil && in.GetHits() == 0
 	if r.owed != nil && !cancels {
-		r.client.settleSoon(*r.owed, in)
+		r.client.soon(func(ctx context.Context) error { return r.client.settleUnreserved(ctx, *r.owed, in) })
 	}
 	if len(r.token) == 0 { // nothing was taken: no policy, or no node answered
 		return nil

@@ -1,11 +1,13 @@
 package client
 
-// This file handles reservations that got no answer in time. The node may still take the estimate, so its late answer
-// is awaited and cancelled. The real cost is settled apart from that.
+// This file handles reservations that got no answer in time. The node may have taken the estimate, so the reservation is
+// cancelled by its id. A late answer is cancelled too, since it has permits, and the hits that no owner tracks. The real
+// cost is settled apart from that.
 
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -63,8 +65,17 @@ func (c *Client) reserveUnary(ctx context.Context, n *node, r *weirv1.CheckReque
 	}
 }
 
-// settleSoon is settleUnreserved in the background. It logs a failure.
-func (c *Client) settleSoon(r Request, in *weirv1.SettleRequest) {
+// cancelSoon cancels a reservation by its id, in the background.
+func (c *Client) cancelSoon(r Request) {
+	r.intent, r.Attributes = withdraw, slices.Clone(r.Attributes)
+	c.soon(func(ctx context.Context) error {
+		_, err := c.adjustOnce(ctx, "cancel", &r)
+		return err
+	})
+}
+
+// soon makes a call that settles a cost in the background. It logs a failure.
+func (c *Client) soon(call func(context.Context) error) {
 	if c.owed.Add(1) > maxSettling {
 		c.owed.Add(-1)
 		c.hidden.undecided(errors.New("client: a cost was not settled: too many others wait for a node"))
@@ -72,7 +83,7 @@ func (c *Client) settleSoon(r Request, in *weirv1.SettleRequest) {
 	}
 	c.life.run(func(ctx context.Context) {
 		defer c.owed.Add(-1)
-		if err := c.settleUnreserved(ctx, r, in); err != nil {
+		if err := call(ctx); err != nil {
 			c.hidden.undecided(err)
 		}
 	})

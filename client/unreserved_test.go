@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
@@ -69,4 +71,35 @@ func TestLateReservationCostsWhatIsSettled(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+// The node takes the estimate, and the connection breaks before its answer.
+func TestUnansweredReservationIsCancelled(t *testing.T) {
+	t.Parallel()
+	n := apitest.Open(t, "domain: d\npolicies: [{name: p, key: [user], limits: [{algorithm: fixed_window, rate: 100/1h}]}]\n")
+	breaks := client.WithGRPC(grpc.WithUnaryInterceptor(func(
+		ctx context.Context, method string, in, out any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		err := invoke(ctx, method, in, out, conn, opts...)
+		if check, ok := in.(*weirv1.CheckRequest); ok && check.GetReserve() && !check.GetPeek() && !check.GetRefund() {
+			return status.Error(codes.Unavailable, "the connection broke")
+		}
+		return err
+	}))
+	c := dialWith(t, []string{n.Addr}, breaks, client.WithNoAnswer(client.FailOpen))
+	r := client.Request{Domain: "d", Attributes: []client.Attribute{client.Attr("user", "ann")}, Hits: 60}
+	reserved, err := c.Reserve(t.Context(), r)
+	if err == nil {
+		err = reserved.Commit(t.Context(), 7)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Hits, r.Peek = 1, true
+	poll.Eventually(t, "the real cost", func() error {
+		if v, err := c.Check(t.Context(), r); err != nil || v.Remaining != 93 {
+			return fmt.Errorf("%d are left, want 93; the error is %w", v.Remaining, err)
+		}
+		return nil
+	})
 }

@@ -40,6 +40,8 @@ type Request struct {
 	IdempotencyKey string
 
 	intent intent
+	// reservationID names a reservation, so that it can be cancelled without its answer.
+	reservationID string
 	// followedUp asks for a verdict that names its Client.
 	followedUp bool
 	local      decided
@@ -49,10 +51,11 @@ type Request struct {
 type intent uint8
 
 const (
-	take    intent = iota
-	report         // count them whether or not there is room
-	refund         // give them back
-	reserve        // take them, and settle the cost later
+	take     intent = iota
+	report          // count them whether or not there is room
+	refund          // give them back
+	reserve         // take them, and settle the cost later
+	withdraw        // cancel the reservation that has the request's id
 )
 
 // A Limit is one that a request brings along. Its count belongs to the domain, the name and the
@@ -116,7 +119,8 @@ func malformed(s string, most int) string {
 func (r *Request) proto() *weirv1.CheckRequest {
 	p := &weirv1.CheckRequest{
 		Domain: r.Domain, Hits: r.Hits, Peek: r.Peek, Limit: r.Limit.proto(), IdempotencyKey: r.IdempotencyKey,
-		Report: r.intent == report, Refund: r.intent == refund, Reserve: r.intent == reserve,
+		Report: r.intent == report, Refund: r.intent == refund || r.intent == withdraw,
+		Reserve: r.intent == reserve || r.intent == withdraw, ReservationId: r.reservationID,
 		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
 	}
 	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))

@@ -211,3 +211,54 @@ func FuzzSettle(f *testing.F) {
 		}
 	})
 }
+
+func TestCancelByID(t *testing.T) {
+	w := newWorld(t, costs)
+	named := func(id string, change func(*limiter.Request)) *limiter.Verdict {
+		r := request("costs", "user", "a")
+		r.Hits, r.Reserve, r.ReservationID = 30, true, id
+		change(&r)
+		return w.check(t, r)
+	}
+	reserve, cancel := func(*limiter.Request) {}, func(r *limiter.Request) { r.Intent = bucket.Return }
+	for i, step := range []struct {
+		id     string
+		change func(*limiter.Request)
+		left   int64
+	}{
+		{"x", reserve, 70}, {"y", reserve, 40}, {"x", cancel, 70}, {"x", cancel, 70}, {"z", cancel, 70}, {"z", reserve, 70},
+	} {
+		if v := named(step.id, step.change); v.Err != nil || left(t, w, "a") != step.left {
+			t.Errorf("step %d: %d are left, want %d; the error is %v", i, left(t, w, "a"), step.left, v.Err)
+		}
+	}
+	for i, change := range []func(*limiter.Request){
+		func(r *limiter.Request) { r.Reserve = false },
+		func(r *limiter.Request) { r.Peek = true },
+		func(r *limiter.Request) { r.IdempotencyKey = "k" },
+		func(r *limiter.Request) { r.ReservationID = strings.Repeat("x", 256) },
+	} {
+		if v := named("w", change); v.Err == nil || v.Err.Field != "reservation_id" {
+			t.Errorf("bad request %d: got the error %v, want one of reservation_id", i, v.Err)
+		}
+	}
+}
+
+func TestCorrectionBringsTheFirstBillAlong(t *testing.T) {
+	w := newWorld(t, costs)
+	first := limiter.Bill{Costs: map[string]float64{"": 40}}
+	second := limiter.Bill{Costs: map[string]float64{"": 10}, Revision: 1, Previous: first.Costs}
+	for user, bills := range map[string][]limiter.Bill{"in order": {first, second}, "alone": {second}, "early": {second, first, second}} {
+		r := request("costs", "user", user)
+		r.Hits, r.Reserve = 70, true
+		reservation := w.check(t, r).AppendReservation(nil)
+		for _, bill := range bills {
+			if _, err := w.SettleBill(t.Context(), reservation, bill); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := left(t, w, user); got != 90 {
+			t.Errorf("%s: %d are left, want 90", user, got)
+		}
+	}
+}

@@ -53,6 +53,8 @@ type Request struct {
 	Elsewhere Elsewhere
 	// IdempotencyKey, if not empty, keeps further reports or refunds with the same key from having an effect.
 	IdempotencyKey string
+	// ReservationID, if not empty, names a reservation. The same request with the intent Return cancels it.
+	ReservationID string
 	// Inline is the only limit that is asked, instead of those of policies; nil for none.
 	// Attributes must be empty then. See [Inline.Overrides] for the exception.
 	Inline *Inline

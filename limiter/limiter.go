@@ -262,6 +262,8 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	var extra *bucket.Extra
 	if v.Err == nil && r.IdempotencyKey != "" {
 		extra, v.Err = l.once(snapshot, r)
+	} else if v.Err == nil && r.ReservationID != "" && r.Intent == bucket.Return {
+		extra, v.Err = l.cancel(&v.issuer, b.At)
 	} else if v.issuer.issued != 0 && !r.Peek && len(b.choice.Winners) > 0 {
 		extra = l.open(&v.issuer, b.At)
 	}

@@ -92,7 +92,7 @@ func (l *Limiter) open(by *issuer, now int64) *bucket.Extra {
 	if !l.greetedMembers.speak(format.Reservations, now) {
 		return nil
 	}
-	by.opens.Reservation = max(rand.Uint64(), 1)
+	by.opens.Reservation = by.reservationID()
 	return &by.opens
 }
 
@@ -225,6 +225,9 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 			c := &charges[i]
 			c.Extra = onceBy(mac)
 			c.Extra.Issued, c.Extra.OnShare = last.issued, c.flags&costOnShare != 0 && last.issued != 0
+			if last.issued == 0 { // its day still tells the owner whether it would recognise a repetition
+				c.Extra.Issued = int64(c.Day) * int64(24*time.Hour)
+			}
 			if c.flags&costTracked != 0 {
 				c.Extra.Reservation = last.nonce
 			}

@@ -64,17 +64,8 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 	if bill.Repeat && len(charges) > 0 && (charges[0].Extra == nil || !l.Repeatable()) {
 		return nil, ErrMayApplyTwice
 	}
-	if bad := l.prepare(charges, bill.Revision); bad != nil {
+	if bad := l.prepare(charges); bad != nil {
 		return nil, bad
-	}
-	if bill.Revision > 0 {
-		counted, bad := finalCosts(charges, bill.Previous)
-		if bad != nil {
-			return nil, bad
-		}
-		for i := range charges {
-			charges[i].Hits = counted[i]
-		}
 	}
 	final, bad := finalCosts(charges, bill.Costs)
 	if bad != nil {
@@ -82,6 +73,11 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 	}
 	ctx, cancel := l.withTimeout(ctx)
 	defer cancel()
+	if bill.Revision > 0 {
+		if err := l.revise(ctx, charges, &bill); err != nil {
+			return nil, err
+		}
+	}
 	left, err := l.settle(ctx, charges, final)
 	if err != nil {
 		return nil, unreached("settle", err)
@@ -93,8 +89,8 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 var errTooOld = &Error{Code: InvalidArgument, Field: "reservation", Message: "is older than 35 days, so weir no longer knows " +
 	"whether it was settled: if it was not, send the difference as a report or a refund"}
 
-// prepare makes charges those of one revision of their settlement, or says why they cannot be settled.
-func (l *Limiter) prepare(charges []taken, revision uint32) *Error {
+// prepare makes charges those of their first settlement, or says why they cannot be settled.
+func (l *Limiter) prepare(charges []taken) *Error {
 	for i := range charges {
 		x := charges[i].Extra
 		if x == nil {
@@ -103,10 +99,33 @@ func (l *Limiter) prepare(charges []taken, revision uint32) *Error {
 		if x.Reservation != 0 && time.Duration(l.clock.Now()-x.Issued) > bucket.ReservationTime {
 			return errTooOld
 		}
-		x.Unheeded, x.Once = !l.Repeatable(), max(x.Once+uint64(revision), 1)
-		if revision > 0 { // the first bill has closed the reservation
-			x.Reservation = 0
+		x.Unheeded = !l.Repeatable()
+	}
+	return nil
+}
+
+// revise makes charges those of a bill that corrects the previous one. The first bill may never have arrived, so the
+// first correction repeats it for the owners that track the reservation, and so recognise a repetition at any time.
+func (l *Limiter) revise(ctx context.Context, charges []taken, bill *Bill) error {
+	counted, bad := finalCosts(charges, bill.Previous)
+	if bad != nil {
+		return bad
+	}
+	var tracked []taken
+	var first []int64
+	for i := range charges {
+		c := &charges[i]
+		if bill.Revision == 1 && c.flags&costTracked != 0 {
+			tracked, first = append(tracked, *c), append(first, counted[i])
 		}
+		c.Hits = counted[i]
+		if c.Extra != nil {
+			c.Extra = new(*c.Extra)
+			c.Extra.Once, c.Extra.Reservation = max(c.Extra.Once+uint64(bill.Revision), 1), 0
+		}
+	}
+	if _, err := l.settle(ctx, tracked, first); err != nil {
+		return unreached("settle", err)
 	}
 	return nil
 }

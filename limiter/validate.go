@@ -30,6 +30,11 @@ func (c *checked) validate(r *Request) *Error {
 	if r.Inline != nil && !r.Inline.Overrides && len(r.Attributes) > 0 {
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request with an inline limit has no attributes: no policy is asked"}
 	}
+	if r.ReservationID != "" {
+		if bad := r.checkReservationID(); bad != nil {
+			return bad
+		}
+	}
 	if r.Intent != bucket.Ask && (r.Peek || r.Reserve) {
 		return errExclusive
 	}
@@ -52,7 +57,7 @@ func (b *Batch) adjustable(by *issuer) *Error {
 			}
 		}
 	}
-	if !r.Reserve && limits == 0 && len(b.choice.Winners) > 0 {
+	if !r.Reserve && r.ReservationID == "" && limits == 0 && len(b.choice.Winners) > 0 {
 		p := b.choice.Winners[0].Policy
 		return &Error{Code: InvalidArgument, Message: fmt.Sprintf(
 			"limit %q of policy %q counts permits: they are released, not reported or refunded", p.Limits[0].Name, p.Name)}

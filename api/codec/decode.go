@@ -31,6 +31,7 @@ const (
 	varint11 = 11<<3 | uint64(protowire.VarintType)
 	double5  = 5<<3 | uint64(protowire.Fixed64Type)
 	bytes9   = 9<<3 | uint64(protowire.BytesType)
+	bytes12  = 12<<3 | uint64(protowire.BytesType)
 	bytes8   = 8<<3 | uint64(protowire.BytesType)
 )
 
@@ -163,6 +164,12 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				return false
 			}
 			r.IdempotencyKey, b = view(raw), rest[n:]
+		case bytes12:
+			raw, n := protowire.ConsumeBytes(rest)
+			if n < 0 {
+				return false
+			}
+			r.ReservationID, b = view(raw), rest[n:]
 		case bytes8:
 			raw, n := protowire.ConsumeBytes(rest)
 			if n < 0 || !decodeInline(raw, r) {

@@ -42,7 +42,9 @@ func bad(field, format string, args ...any) *limiter.Error {
 }
 
 // fieldsOfCheck are the names of the fields of a check.
-var fieldsOfCheck = [...]string{"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free"}
+var fieldsOfCheck = [...]string{
+	"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free", "reservation_id",
+}
 
 // readCheck reads a body into r, whose attributes are appended to r.Attributes[:0]. Strings
 // without escapes are views of body.
@@ -97,6 +99,8 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			r.Reserve, err = in.bool(name)
 		case "idempotency_key":
 			r.IdempotencyKey, err = in.string(name)
+		case "reservation_id":
+			r.ReservationID, err = in.string(name)
 		case "limit":
 			r.Inline, err = in.inline()
 		}

@@ -912,6 +912,7 @@ components:
         refund: {type: boolean, description: Give the hits back.}
         reserve: {type: boolean, description: "Return a reservation for /v1/settle. With peek, it has taken nothing, and comes with a denial too."}
         idempotency_key: {type: string, maxLength: 255, description: A further report or refund with this key changes nothing.}
+        reservation_id: {type: string, maxLength: 255, description: "A new name for each reservation. The same request with refund cancels it."}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
       description: A limit that applies in place of policies. It needs the setting inline_limits.

@@ -103,14 +103,16 @@ for (const fault of ["breaks", "drips", "foreign", "overloaded", "cut off"]) {
 }
 
 test("only safe calls are repeated", async () => {
-  await setFaults("breaks", "breaks", "breaks", "", "", "breaks");
+  await setFaults("breaks", "breaks");
   const [weir, budget] = [connect(relay), newBudget()];
   await assert.rejects(connect([relay, node]).report(budget), UnknownOutcome);
   await assert.rejects(connect([relay, node], { failOpen: false }).reserve(budget, { hits: 2 }), Denied);
+  await eventually(async () => (await connect(node).peek(budget)).remaining === 99); // the other node cancels it
+  await setFaults("breaks", "", "", "breaks");
   await weir.report(budget, { hits: 4, idempotencyKey: "a" });
   await (await weir.reserve(budget, { hits: 50 })).settle(8);
   assert.deepEqual((await calls()).slice(-2).map((call) => call.repeat), [undefined, true]);
-  assert.equal((await weir.peek(budget)).remaining, 100 - 1 - 2 - 4 - 8);
+  assert.equal((await weir.peek(budget)).remaining, 100 - 1 - 4 - 8);
 });
 
 test("overload pauses, and the connection is kept", async () => {
@@ -142,9 +144,15 @@ test("permits are released after an error or an abort", async () => {
   await eventually(async () => (await calls()).some((sent) => sent.permits) && (await weir.peek(slot)).allowed);
 });
 
-test("a reservation that is answered late costs what is settled", async () => {
-  for (const Kind of [Client, require("weir-client/web").Client]) {
-    await setFaults("slow");
+test("an older node gets no reservation_id", async () => {
+  await setFaults("older");
+  assert.equal((await connect(relay).reserve(newBudget(), { hits: 10 })).verdict.remaining, 90);
+});
+
+test("a reservation that is not answered in time costs what is settled", async () => {
+  const kinds = [Client, require("weir-client/web").Client];
+  for (const [Kind, fault] of kinds.flatMap((Kind) => [[Kind, "slow"], [Kind, "breaks"]])) {
+    await setFaults(fault);
     const [weir, budget] = [new Kind({ nodes: relay, domain: "site", timeout: 100, onError() {} }), newBudget()];
     const reservation = await weir.reserve(budget, { hits: 60 });
     assert.equal(reservation.verdict.degradedReason, "no_answer");

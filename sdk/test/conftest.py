@@ -68,6 +68,8 @@ class Relay(BaseHTTPRequestHandler):
         fault = self.server.faults.pop(0) if self.server.faults else ""
         if fault == "overloaded":
             return self.answer(503, b'{"detail":"overloaded: too many calls wait"}')
+        if fault == "older":
+            return self.answer(400, b'{"field":"reservation_id","detail":"is not a field of a check"}')
         if fault == "drips":
             return self.answer(200, b" " * 7000, 0.02)
         if fault in ("foreign", "cut off"):

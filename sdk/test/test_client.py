@@ -111,16 +111,18 @@ def test_a_node_that_is_cut_off_is_left(connect, node, relay, budget):
 
 
 def test_only_safe_calls_are_repeated(connect, node, relay, budget):
-    relay.faults = ["breaks", "breaks", "breaks", "", "", "breaks"]
+    relay.faults = ["breaks", "breaks"]
     with pytest.raises(UnknownOutcome):
         connect(relay.url, node).report(budget, 1)
     with pytest.raises(Denied):
         connect(relay.url, node, fail_open=False).reserve(budget, 2)
+    eventually(lambda: connect(node).peek(budget).remaining, 99)  # the reservation is cancelled at the other node
+    relay.faults = ["breaks", "", "", "breaks"]
     weir = connect(relay.url)
     weir.report(budget, 4, idempotency_key="a")
     weir.reserve(budget, 50).settle(8)
     assert [call.get("repeat") for call in relay.calls[-2:]] == [None, True]
-    assert weir.peek(budget).remaining == 100 - 1 - 2 - 4 - 8
+    assert weir.peek(budget).remaining == 100 - 1 - 4 - 8
 
 
 def test_overload_pauses_and_the_connection_is_kept(connect, relay, budget):
@@ -140,8 +142,16 @@ def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
     eventually(lambda: weir.check(budget).reason, "ok")
 
 
-def test_a_reservation_that_is_answered_late_costs_what_is_settled(connect, node, relay, budget):
-    relay.faults = ["slow"]
+def test_an_older_node_gets_no_reservation_id(connect, relay, budget):
+    relay.faults = ["older"]
+    weir = connect(relay.url)
+    assert [weir.reserve(budget, 10).verdict.remaining for _ in range(2)] == [90, 80]
+    assert ["reservation_id" in call for call in relay.calls] == [True, False, False]
+
+
+@pytest.mark.parametrize("fault", ["slow", "breaks"])
+def test_a_reservation_that_is_not_answered_in_time_costs_what_is_settled(connect, node, relay, budget, fault):
+    relay.faults = [fault]
     weir = connect(relay.url, timeout=0.1)
     weir.reserve(budget, 60).settle(7)
     assert "pass without a limit" in str(weir.errors)

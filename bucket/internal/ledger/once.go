@@ -45,18 +45,67 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	} else if l := &k.Rule.Limit; l.Count == 0 || l.Forgets(now)-now <= shortestApplied {
 		return
 	}
+	if bucket, _ := b.table.Get(k.Bucket); status.Receipt != 0 {
+		e.Generation = bucket.Resets() + 1
+	}
 	bytes, memory := b.table.Share(domain)
 	r := record.ReservationOf(b.table, k.Bucket, id)
+	_, reused := r.Estimate(now)
 	status.Tracked = bytes < memory/share && r.Open(domain, e)
-	if !status.Tracked && k.Day != 0 {
+	if (reused || !status.Tracked) && k.Day != 0 {
 		b.doubt(now, k) // the row cannot say what is unsettled
 	}
 }
 
-// Withdraw forgets a reservation whose take is given back.
-func (b *Books) Withdraw(k *Booking, id uint64) {
+// Withdraw forgets a reservation whose take is to be given back. It reports false if Cancel has given that back.
+func (b *Books) Withdraw(now int64, k *Booking, id uint64) bool {
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	r.Close()
+	return !b.applied(now, k, givenBack(id))
+}
+
+// givenBack returns the number under which the store remembers that Cancel has closed a reservation.
+func givenBack(id uint64) uint64 { return ^id }
+
+// Cancel closes a reservation by its id, books its estimate as given back, and returns that. If the reservation is not
+// open, it returns the zero Estimate. The reservation may still be on its way then, so Cancelled remembers the id.
+func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
+	b.apply(now, k, id)
+	r := record.ReservationOf(b.table, k.Bucket, id)
+	e, open := r.Estimate(now)
+	if !open {
+		if k.Day != 0 && b.copyMayCome(now) { // the copy may have the estimate
+			b.doubt(now, k)
+		}
+		return record.Estimate{}
+	}
+	b.close(&r, now)
+	b.apply(now, k, givenBack(id))
+	if e.Day != 0 {
+		taken := Booking{k.Bucket, k.Rule.With(k.Rule.Limit), e.Day}
+		taken.Rule.Series = e.Account.Series
+		b.Refunded(now, &taken, e.Hits)
+	}
+	return e
+}
+
+// Cancelled reports whether Cancel was called with an id.
+func (b *Books) Cancelled(now int64, k *Booking, id uint64) bool { return b.applied(now, k, id) }
+
+// applied reports whether the store remembers a charge of a bucket by its number.
+func (b *Books) applied(now int64, k *Booking, number uint64) bool {
+	a := record.AppliedOf(b.table, k.Bucket, number)
+	return a.Holds(now) || b.recent.has(a.ID())
+}
+
+// apply remembers a charge of a bucket by its number, and reports whether memory has room for a record of it.
+func (b *Books) apply(now int64, k *Booking, number uint64) (room bool) {
+	a := record.AppliedOf(b.table, k.Bucket, number)
+	room = a.Keep(AppliedDomain, now, now+b.appliedTime(now))
+	if !room {
+		b.recent.add(a.ID())
+	}
+	return room
 }
 
 // CloseSettled closes the reservations of a copy that a newer one has settled. Their records are gone there, so a merge
@@ -87,18 +136,14 @@ type Claim struct {
 // Once records that a charge is applied, and reports false if it was before. If it cannot tell, it takes the charge for
 // the first one and marks its row.
 func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
-	applied := record.AppliedOf(b.table, k.Bucket, c.Number)
-	if applied.Holds(now) || b.recent.has(applied.ID()) {
+	if b.applied(now, k, c.Number) || c.Reservation != 0 && b.applied(now, k, givenBack(c.Reservation)) {
 		return false
 	}
 	first, sure := b.settle(now, k, c)
 	if !first {
 		return false
 	}
-	room := applied.Keep(AppliedDomain, now, now+b.appliedTime(now))
-	if !room {
-		b.recent.add(applied.ID())
-	}
+	room := b.apply(now, k, c.Number)
 	if k.Day != 0 && (!sure || !room && c.Reservation == 0) {
 		b.doubt(now, k)
 	}

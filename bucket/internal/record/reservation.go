@@ -7,7 +7,8 @@ import (
 )
 
 // A Reservation exists from the take of an estimate until its settlement. It has its id in A and the estimate in B. C
-// is 0 once it is closed, and otherwise has a bit, the day of its booking, and the series of that account.
+// is 0 once it is closed, and otherwise has a bit, the day of its booking, and the series of that account. Its
+// generation is that of the estimate.
 type Reservation struct {
 	record
 	id uint64
@@ -51,13 +52,16 @@ type Estimate struct {
 	Hits int64
 	// At is when it was taken.
 	At int64
+	// Generation is one more than the resets of the bucket at that time, or 0 if the bucket had no room for the hits.
+	Generation uint32
 }
 
 // Estimate returns what the reservation has taken, and reports whether it is open at now.
 func (r *Reservation) Estimate(now int64) (Estimate, bool) {
 	s := r.read()
 	account := Account{r.of.Xor(rules.Hash{Lo: r.id}), uint32(s.State.C >> (1 + dayBits))}
-	return Estimate{account, int32(s.State.C >> 1 % (1 << dayBits)), s.State.B, s.Last}, s.Until > now && s.State.C != 0
+	day := int32(s.State.C >> 1 % (1 << dayBits))
+	return Estimate{account, day, s.State.B, s.Last, s.Resets()}, s.Until > now && s.State.C != 0
 }
 
 // Open records an estimate in a domain's account, and reports whether memory has room.
@@ -65,6 +69,7 @@ func (r *Reservation) Open(domain uint64, e Estimate) bool {
 	return r.open(domain, e.At, e.At) && r.edit(func(s *slots.Slot) {
 		booked := (int64(e.Account.Series)<<dayBits|int64(e.Day))<<1 | 1
 		s.State, s.Last, s.Until = limit.State{A: int64(r.id), B: e.Hits, C: booked}, e.At, r.expiry(e.At)
+		s.Gen = e.Generation
 	})
 }
 

@@ -15,9 +15,13 @@ import (
 )
 
 var (
-	swarmSeeds  = flag.String("swarm", "", "the seeds of TestSwarm, as 7 or 1-200")
-	swarmEvents = flag.String("events", "", "the events that TestSwarm plays in place of those of a seed, with commas")
+	swarmSeeds   = flag.String("swarm", "", "the seeds of TestSwarm, as 7 or 1-200")
+	swarmEvents  = flag.String("events", "", "the events that TestSwarm plays in place of those of a seed, with commas")
+	swarmRelease = flag.String("old", "", "the binary of the last release, for the event "+releaseEvent)
 )
+
+// releaseEvent runs the binary of a release. That follows the machine's clock, so the event can only be a seed's first.
+const releaseEvent = "release"
 
 // eventsPerSeed is how many events a seed plays. Each has a day of its own.
 const eventsPerSeed = 6
@@ -41,7 +45,7 @@ func TestSwarm(t *testing.T) {
 				names = strings.Split(*swarmEvents, ",")
 			}
 			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s", seed, strings.Join(names, ","))
-			s := newSwarm(t, seed, len(names))
+			s := newSwarm(t, seed, names)
 			for _, name := range names {
 				i := slices.IndexFunc(events, func(e event) bool { return e.name == name })
 				if i < 0 {
@@ -61,6 +65,9 @@ func eventsOf(seed uint64) (names []string) {
 		names = append(names, events[kinds[i%len(kinds)]].name)
 	}
 	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	if slices.Contains(names, releaseEvent) {
+		return append([]string{releaseEvent}, slices.DeleteFunc(names, func(name string) bool { return name == releaseEvent })...)
+	}
 	return names
 }
 

@@ -34,8 +34,8 @@ type account struct{ domain, period, key, unit string }
 // A booking is what the clients know of an account.
 type booking struct {
 	used, denied, unsettled int
-	// unanswered is the most that calls without an answer may have added.
-	unanswered int
+	// unanswered and unheard are the most hits and denials that calls without an answer may have added.
+	unanswered, unheard int
 	// certain is set if no fault excuses a loss of these hits.
 	certain bool
 }
@@ -48,6 +48,10 @@ type books struct {
 	closed map[account]string
 	// uneven has the months, and the keys in a month, whose quota is meant to differ from the ledger.
 	uneven map[string]bool
+	// mixed is set while nodes of the last release may run. They know no records of reservations, so untracked has the
+	// periods whose unsettled estimates are not exact. Both change only while the gate is closed.
+	mixed     bool
+	untracked map[string]bool
 
 	mu       sync.Mutex // guards the rest
 	bookings map[account]*booking
@@ -64,7 +68,7 @@ type notice struct{ key, limit, month string }
 func newBooks() books {
 	return books{
 		unit: "tokens", closed: map[account]string{}, uneven: map[string]bool{}, bookings: map[account]*booking{},
-		damages: map[string]damage{}, notices: map[notice]int{}, resets: map[string]int{},
+		damages: map[string]damage{}, notices: map[notice]int{}, resets: map[string]int{}, untracked: map[string]bool{},
 	}
 }
 
@@ -224,7 +228,7 @@ func (b *books) wrongRows(e export, atRest bool) (wrong []error) {
 func (b *books) judge(a account, r row) string {
 	want, damage := cmp.Or(b.bookings[a], new(booking)), b.damages[a.period]
 	lost, degraded := strings.Contains(r.marks, "lost"), strings.Contains(r.marks, "degraded")
-	between := func(n, least int) bool { return n >= least && n <= least+want.unanswered }
+	between := func(n, least, more int) bool { return n >= least && n <= least+more }
 	switch policy, closed := b.closed[a]; {
 	case damage == lossy && a.key == "" && r.marks != "":
 		return "" // its name was lost
@@ -236,11 +240,11 @@ func (b *books) judge(a account, r row) string {
 		return "has a mark that no fault explains"
 	case r.used < want.used && (want.certain || !lost):
 		return "lacks hits"
-	case r.marks == "" && !between(r.used, want.used):
+	case r.marks == "" && !between(r.used, want.used, want.unanswered):
 		return "has too many hits"
-	case r.marks == "" && !between(r.denied, want.denied):
+	case r.marks == "" && !between(r.denied, want.denied, want.unheard):
 		return "has other denials"
-	case r.marks == "" && r.unsettled >= 0 && !between(r.unsettled, want.unsettled):
+	case r.marks == "" && r.unsettled >= 0 && !b.untracked[a.period] && !between(r.unsettled, want.unsettled, want.unanswered):
 		return "has another unsettled estimate"
 	}
 	return ""

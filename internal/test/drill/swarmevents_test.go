@@ -3,10 +3,13 @@
 package drill
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
@@ -48,6 +51,8 @@ var events = []event{
 	{"limited-flood", calm, nil, func(s *swarm) { s.flood(40_000, 1, "192.0.2.1") }},
 	{"admitted-flood", calm, []string{"Watch/PurgeLedger"}, (*swarm).admittedFlood},
 	{"late-settlements", calm, nil, (*swarm).settleLate},
+	{"cancel", unsteady, nil, (*swarm).cancel},
+	{releaseEvent, unsteady, nil, (*swarm).downgradeAndUpgrade},
 	{"region", calm, []string{"Peering/InviteRegion", "Peering/JoinRegion", "Peering/RemoveRegion"}, (*swarm).region},
 }
 
@@ -355,6 +360,63 @@ func (s *swarm) settleLate() {
 		send()
 	}
 	s.finishCalls()
+}
+
+// cancel sends reservations together with their cancellations, in any order. Their callers give up early, and cancel
+// a late answer too.
+func (s *swarm) cancel() {
+	for customer := rejectedCustomer + 1; customer < buyers; customer++ {
+		key, places := customerName(customer), s.shuffled()
+		in, headStart := s.estimate("llm", key, 5000), time.Duration(s.random.IntN(1000))*time.Microsecond
+		ctx, giveUp := context.WithTimeout(s.t.Context(), time.Duration(s.random.IntN(4000))*time.Microsecond)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			if v, err := s.clients[places[0]].Check(ctx, in); err == nil && v.GetAllowed() {
+				s.owe((&reservation{token: v.GetReservation()}).settlement(0))
+			}
+		})
+		time.Sleep(headStart)
+		s.attempt(s.cancellation(in), places[1], customer%2 == 0)
+		wg.Wait()
+		giveUp()
+	}
+}
+
+// downgradeAndUpgrade restarts the members with the binary of the last release, one at a time, and then with this one.
+func (s *swarm) downgradeAndUpgrade() {
+	if *swarmRelease == "" || s.shift.Load() != 0 {
+		s.t.Log("it is skipped: it needs the release's binary in OLD, and must be the first event, well before midnight")
+		return
+	}
+	s.mix(true)
+	places := s.shuffled()[:1+s.random.IntN(len(usualNodes))]
+	for _, i := range places {
+		s.stop(0, i)
+		s.startRelease(i)
+		s.settle()
+	}
+	s.last(4)
+	for _, i := range places {
+		must(s.t, s.releases[i].Signal(syscall.SIGTERM))
+		must(s.t, s.releases[i].Wait())
+		s.releases[i] = nil
+		s.start(i)
+		s.settle()
+	}
+	s.mix(false)
+}
+
+// mix tells the traffic whether nodes of the last release may run. Those leave a row without a name if its first
+// reservation takes nothing, so all customers get their rows first.
+func (s *swarm) mix(mixed bool) {
+	s.gate.Lock()
+	defer s.gate.Unlock()
+	s.finishCalls()
+	for customer := range buyers {
+		s.check(0, "llm", customerName(customer), 1)
+		s.check(0, "other", customerName(customer), 1)
+	}
+	s.mixed, s.untracked[s.today()], s.untracked[monthOf(s.today())] = mixed, true, true
 }
 
 const globalDomain = `domain: world

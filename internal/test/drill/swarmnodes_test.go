@@ -9,8 +9,10 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,8 +35,10 @@ type swarm struct {
 	shift   atomic.Int64
 	configs []weirnode.Config
 	nodes   []*weirnode.Node
-	clients []weirv1.LimiterClient
-	links   *network.Network
+	// releases has the usual members that run the binary of the last release.
+	releases [3]*process.Process
+	clients  []weirv1.LimiterClient
+	links    *network.Network
 	// snapshot is where the cluster keeps its cold copy.
 	snapshot string
 	plan     plan
@@ -56,14 +60,17 @@ var (
 
 func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 
-// newSwarm starts the cluster and its traffic at noon, so that a month ends within some days.
-func newSwarm(t *testing.T, seed uint64, days int) *swarm {
+// newSwarm starts the cluster and its traffic at noon, so that a month ends within the days of its events.
+// If a release's binary is to join, the swarm starts at the machine's time instead.
+func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 	s := &swarm{
 		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
 		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
 	}
 	now := time.Now().UTC()
-	s.shift.Store(int64(time.Until(time.Date(now.Year(), now.Month()-1, -s.random.IntN(days), 12, 0, 0, 0, time.UTC))))
+	if clearOfMidnight := now.Hour() > 0 && now.Hour() < 23; names[0] != releaseEvent || !clearOfMidnight {
+		s.shift.Store(int64(time.Until(time.Date(now.Year(), now.Month()-1, -s.random.IntN(len(names)), 12, 0, 0, 0, time.UTC))))
+	}
 	s.configure()
 	s.start(usualNodes...)
 	s.settle()
@@ -127,6 +134,21 @@ func (s *swarm) start(places ...int) {
 	}
 }
 
+// startRelease starts a usual member with the binary of the last release.
+func (s *swarm) startRelease(place int) {
+	c := &s.configs[place]
+	s.releases[place] = process.Launch(s.t, exec.Command(*swarmRelease, "serve", "--node-id", c.NodeID, "--data-dir", c.DataDir,
+		"--grpc-addr", c.GRPCAddr, "--http-addr", c.HTTPAddr, "--peer-addr", c.PeerAddr, "--gossip-addr", c.GossipAddr,
+		"--region-addr", c.RegionAddr, "--advertise", c.Advertise, "--join", strings.Join(c.Join, ","), "--notify", c.Notify,
+		"--bucket-memory", fmt.Sprint(c.BucketMemory>>20, "MiB"),
+		"--forward-timeout", c.ForwardTimeout.String(), "--check-timeout", c.CheckTimeout.String()))
+}
+
+// runs reports whether a place has a node of either release.
+func (s *swarm) runs(place int) bool {
+	return s.nodes[place] != nil || place < len(s.releases) && s.releases[place] != nil
+}
+
 // stop stops nodes in order, each some time after the one before, and waits for all.
 func (s *swarm) stop(apart time.Duration, places ...int) {
 	var wg sync.WaitGroup
@@ -172,7 +194,7 @@ func (s *swarm) shuffled() []int { return s.random.Perm(len(usualNodes)) }
 
 // anyNode returns the place of a member that runs.
 func (s *swarm) anyNode() int {
-	return slices.IndexFunc(s.nodes, func(n *weirnode.Node) bool { return n != nil })
+	return slices.IndexFunc([]int{0, 1, 2, spareNode, regionNode}, s.runs)
 }
 
 // run runs a command against a member, again if it fails: there may be no leader for a moment.
@@ -198,8 +220,8 @@ func (s *swarm) offline(args ...string) {
 func (s *swarm) settle() {
 	s.t.Helper()
 	members := 0
-	for _, n := range s.nodes[:regionNode] {
-		if n != nil {
+	for place := range regionNode {
+		if s.runs(place) {
 			members++
 		}
 	}

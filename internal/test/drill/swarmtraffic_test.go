@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -73,6 +74,8 @@ func (s *swarm) buy(random *rand.Rand) {
 		s.reserve(place, domain, key, 0).settle(cost)
 	case 5:
 		s.postpone(s.reserve(place, domain, key, 100), random.IntN(3))
+	case 6:
+		s.reserve(place, domain, key, 100).loseAnswer()
 	default:
 		s.reserve(place, domain, key, 100).settle(cost)
 	}
@@ -86,7 +89,8 @@ func request(domain, key string, cost int) *weirv1.CheckRequest {
 	return apitest.Request(domain, "client", key, "tokens", fmt.Sprint(cost), "cents", fmt.Sprint(cost))
 }
 
-// ask books a request by its verdict, and returns the verdict if it allows.
+// ask books a request by its verdict, and returns the verdict if it allows. A named reservation that gets no answer is
+// cancelled, so it may leave no hits.
 func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) *weirv1.CheckResponse {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
@@ -94,11 +98,16 @@ func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) *we
 	if err != nil || v.GetDegraded() {
 		s.touch(a.period, unsteady)
 	}
+	unsent := err != nil && strings.Contains(err.Error(), "connection refused")
+	if err != nil && !unsent && in.GetReservationId() != "" {
+		s.owe(s.cancellation(in))
+		cost = 0
+	}
 	s.book(a, func(b *booking) {
 		switch {
-		case err != nil && strings.Contains(err.Error(), "connection refused"): // it was never sent
+		case unsent:
 		case err != nil:
-			b.unanswered += cost + 1
+			b.unanswered, b.unheard = b.unanswered+cost, b.unheard+1
 		case v.GetAllowed():
 			b.used += cost
 		case v.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_CLOSED: // no node could ask the limit
@@ -129,19 +138,45 @@ func (s *swarm) check(place int, domain, key string, cost int) bool {
 type reservation struct {
 	swarm    *swarm
 	account  account
+	request  *weirv1.CheckRequest
 	token    []byte
 	estimate int
 }
 
 func (s *swarm) reserve(place int, domain, key string, estimate int) *reservation {
-	in, a := request(domain, key, estimate), s.account(domain, key)
-	in.Reserve = true
+	in, a := s.estimate(domain, key, estimate), s.account(domain, key)
 	v := s.ask(place, in, a, estimate)
 	if v == nil {
 		return nil
 	}
 	s.book(a, func(b *booking) { b.unsettled += estimate })
-	return &reservation{s, a, v.GetReservation(), estimate}
+	return &reservation{s, a, in, v.GetReservation(), estimate}
+}
+
+// estimate returns the request of a reservation. It has an id if all nodes can cancel by that.
+func (s *swarm) estimate(domain, key string, cost int) *weirv1.CheckRequest {
+	in := request(domain, key, cost)
+	in.Reserve = true
+	if !s.mixed {
+		in.ReservationId = fmt.Sprint(rand.Uint64())
+	}
+	return in
+}
+
+// loseAnswer cancels the reservation as a client does that has no token.
+func (r *reservation) loseAnswer() {
+	if r == nil || r.request.GetReservationId() == "" {
+		return
+	}
+	r.swarm.book(r.account, func(b *booking) { b.used, b.unsettled = b.used-r.estimate, b.unsettled-r.estimate })
+	r.swarm.owe(r.swarm.cancellation(r.request))
+}
+
+// cancellation returns the call that cancels a reservation by its id.
+func (s *swarm) cancellation(reserve *weirv1.CheckRequest) call {
+	in := proto.CloneOf(reserve)
+	in.Refund = true
+	return s.adjustment(in)
 }
 
 // settle books the real cost, and sends it until a node has answered.
@@ -162,7 +197,7 @@ func (r *reservation) settlement(cost int) call {
 
 // postpone leaves a reservation to a later event. By its fate it is settled then, settled now and again then, or never.
 func (s *swarm) postpone(r *reservation, fate int) {
-	if r == nil || fate == 2 {
+	if r == nil || fate == 2 || s.mixed {
 		return
 	}
 	late := func() { r.settle(10) }
@@ -180,13 +215,17 @@ func (s *swarm) adjust(domain, key string, cost int) {
 	in := request(domain, key, max(cost, -cost))
 	in.Report, in.Refund, in.IdempotencyKey = cost > 0, cost < 0, fmt.Sprint(rand.Uint64())
 	s.book(s.account(domain, key), func(b *booking) { b.used += cost })
-	s.owe(func(ctx context.Context, c weirv1.LimiterClient) error {
+	s.owe(s.adjustment(in))
+}
+
+func (s *swarm) adjustment(in *weirv1.CheckRequest) call {
+	return func(ctx context.Context, c weirv1.LimiterClient) error {
 		v, err := c.Check(ctx, in)
 		if v.GetDegraded() {
 			s.touch(s.today(), unsteady)
 		}
 		return err
-	})
+	}
 }
 
 // A call is one that may be repeated at any node.

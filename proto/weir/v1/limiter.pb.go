@@ -368,7 +368,7 @@ type CheckRequest struct {
 	Refund bool `protobuf:"varint,6,opt,name=refund,proto3" json:"refund,omitempty"`
 	// Have the verdict carry a reservation if it allows: see Settle. Permits are taken as usual.
 	// With peek, every verdict carries a reservation that has taken nothing. Neither goes with
-	// report or refund.
+	// report or refund, except to cancel by a reservation_id.
 	Reserve bool `protobuf:"varint,7,opt,name=reserve,proto3" json:"reserve,omitempty"`
 	// The limit to decide by, instead of policies: then there are no attributes. Nodes
 	// refuse it unless inline_limits is set.
@@ -380,6 +380,9 @@ type CheckRequest struct {
 	AllowedLocally uint32 `protobuf:"varint,10,opt,name=allowed_locally,json=allowedLocally,proto3" json:"allowed_locally,omitempty"`
 	// The same for the requests that it has denied.
 	DeniedLocally uint32 `protobuf:"varint,11,opt,name=denied_locally,json=deniedLocally,proto3" json:"denied_locally,omitempty"`
+	// With reserve: a name of at most 255 bytes that no other reservation has. The same request with refund as well
+	// cancels that reservation once, also if it arrives first. Nodes of v0.4.0 and earlier refuse that request.
+	ReservationId string `protobuf:"bytes,12,opt,name=reservation_id,json=reservationId,proto3" json:"reservation_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -489,6 +492,13 @@ func (x *CheckRequest) GetDeniedLocally() uint32 {
 		return x.DeniedLocally
 	}
 	return 0
+}
+
+func (x *CheckRequest) GetReservationId() string {
+	if x != nil {
+		return x.ReservationId
+	}
+	return ""
 }
 
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
@@ -2030,7 +2040,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xf1\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\x98\x03\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2045,7 +2055,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x12'\n" +
 	"\x0fallowed_locally\x18\n" +
 	" \x01(\rR\x0eallowedLocally\x12%\n" +
-	"\x0edenied_locally\x18\v \x01(\rR\rdeniedLocally\"\xa9\x01\n" +
+	"\x0edenied_locally\x18\v \x01(\rR\rdeniedLocally\x12%\n" +
+	"\x0ereservation_id\x18\f \x01(\tR\rreservationId\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +

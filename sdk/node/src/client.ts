@@ -1,7 +1,7 @@
 import { Account } from "./account.js";
 import { Batcher, verdictOf } from "./batch.js";
 import { Call, Cluster } from "./cluster.js";
-import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, WeirError } from "./errors.js";
+import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { Credentials, Node, sleep } from "./node.js";
 import { Cost, encode, Limit, namedCosts, Subject, Value } from "./request.js";
 import {
@@ -10,6 +10,7 @@ import {
 
 const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reported
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
+const UNNAMED_TIME = 60_000; // milliseconds for which reservations get no id after a node has refused one
 
 export interface BaseOptions extends Credentials {
   /** URLs of the nodes' HTTP ports, as a list or separated by commas. */
@@ -68,6 +69,9 @@ function abortable<T>(signal: AbortSignal | undefined, start: () => Promise<T>, 
   });
 }
 
+/** Returns about 100 random bits. Node.js 18 has no global crypto, and an id need not be secret. */
+const newId = () => Math.random().toString(36).slice(2) + Math.random().toString(36).slice(2);
+
 function costJson(cost: Cost): Json {
   const { "": hits, ...costs } = namedCosts(cost);
   return { hits, costs: Object.keys(costs).length > 0 ? costs : undefined };
@@ -83,6 +87,7 @@ export class BaseClient {
   private readonly unrepeatable: Batcher;
   private readonly jobs = new Set<Promise<unknown>>();
   private unmatched = 0;
+  private unnamedUntil = 0;
   /** @internal How many limiters were made at each place in the code. */
   readonly places = new Map<string, number>();
   /** @internal Whether one of them has had a request. */
@@ -238,11 +243,10 @@ export class BaseClient {
   /** @internal Takes hits of all subjects or of none. */
   async together(subjects: Subject[], options: CallOptions, flags: Json): Promise<Verdict[]> {
     if (subjects.length === 1) return [await this.acquire(subjects[0], options, flags)];
-    const checks = subjects.map((subject) => encode(this.domain, subject, options.hits, flags));
     try {
-      return (await (flags.reserve ? this.unrepeatable : this.repeatable).send(checks, true)).map(verdictOf);
+      return await this.ask(subjects, options.hits, flags);
     } catch (error) {
-      return Array<Verdict>(checks.length).fill(this.noAnswer(error));
+      return Array<Verdict>(subjects.length).fill(this.noAnswer(error));
     }
   }
 
@@ -264,7 +268,7 @@ export class BaseClient {
   }
 
   /** @internal Runs a job in the background. It waits for one attempt, unless nodes were failing at the verdict. */
-  detach(work: Promise<unknown>, failure: string, { degradedReason }: Verdict): Promise<void> {
+  detach(work: Promise<unknown>, failure: string, { degradedReason }: Pick<Verdict, "degradedReason">): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, ["", "cold", "region"].includes(degradedReason) ? this.cluster.timeout : 0);
       const job = work.catch((error) => this.onError(new WeirError(`${failure}: ${messageOf(error)}`))).finally(() => {
@@ -291,11 +295,32 @@ export class BaseClient {
     return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
   }
 
-  private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {
+  /** Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes. */
+  private async ask(subjects: Subject[], hits: number | undefined, flags: Json): Promise<Verdict[]> {
     const batcher = flags.reserve ? this.unrepeatable : this.repeatable;
+    const named = Boolean(flags.reserve) && performance.now() >= this.unnamedUntil;
+    const own = subjects.map(() => (named ? { ...flags, reservation_id: newId() } : flags));
+    const checks = subjects.map((subject, i) => encode(this.domain, subject, hits, own[i]));
+    try {
+      return checks.length === 1 ? [await batcher.check(checks[0])] : (await batcher.send(checks, true)).map(verdictOf);
+    } catch (error) {
+      if (named && error instanceof UnknownOutcome) checks.forEach((check) => this.cancel(check));
+      if (!named || !messageOf(error).includes("reservation_id: is not a field")) throw error;
+      this.unnamedUntil = performance.now() + UNNAMED_TIME; // the node runs v0.4.0 or earlier
+      return this.ask(subjects, hits, flags);
+    }
+  }
+
+  private cancel(check: string): void {
+    const body = JSON.stringify({ ...JSON.parse(check), refund: true });
+    const call = { route: "POST /v1/check", body, again: body, expect: "allowed" };
+    void this.detach(this.retry(call), "a reservation without an answer was not cancelled", { degradedReason: "no_answer" });
+  }
+
+  private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {
     return abortable(signal, async () => {
       try {
-        return this.watch(await batcher.check(encode(this.domain, subject, hits, flags)));
+        return this.watch((await this.ask([subject], hits, flags))[0]);
       } catch (error) {
         return this.noAnswer(error);
       }

@@ -13,13 +13,14 @@ from urllib.parse import quote, urlencode
 
 from ._batch import Batcher, Result, decide
 from ._cluster import Call, Cluster
-from ._errors import BadRequest, Denied, Refused, Unavailable, WeirError
+from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
 from ._request import Request, Subject, encode, to_json
 from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
 
 FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
 MAX_JOBS = 10_000  # in the background; further ones are not retried
+UNNAMED_TIME = 60  # seconds for which reservations get no id after a node has refused one
 COST = re.compile(r"([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?")
 
 Cost = float | Decimal | str
@@ -43,13 +44,19 @@ def settlement(hits: Cost | None, costs: Costs | None) -> Json:
     return body
 
 
+def verdict_of(result: Result) -> Verdict:
+    if isinstance(result, WeirError):
+        raise result
+    return result
+
+
 class Core:
     def __init__(self, cluster: Cluster, blocking: bool, domain: str, fail_open: bool,
                  report: Callable[[WeirError], None]) -> None:
         self.cluster, self.blocking, self.domain = cluster, blocking, domain
         self.fail_open, self.report = fail_open, report
         self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
-        self.unmatched = 0
+        self.unmatched, self.unnamed_until = 0, 0.0
         self.places: dict[str, int] = {}  # how many limiters were made at each place in the code
         self.serving = False  # whether one of them has had a request
 
@@ -67,9 +74,35 @@ class Core:
     def io(self) -> IO:
         return self.batcher().io
 
+    async def ask(self, subjects: Sequence[Subject], hits: int, flags: Json) -> list[Verdict]:
+        """Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes."""
+        repeatable = not flags.get("reserve")
+        named = not repeatable and time.monotonic() >= self.unnamed_until
+        parts = [(subject, flags | {"reservation_id": os.urandom(16).hex()} if named else flags) for subject in subjects]
+        checks = [encode(self.domain, subject, hits, own) for subject, own in parts]
+        try:
+            if len(checks) == 1:
+                return [await self.batcher().check(checks[0], repeatable)]
+            return list(map(verdict_of, await decide(self.cluster, self.io, checks, repeatable, 0, True, self.abandon)))
+        except (UnknownOutcome, asyncio.CancelledError):
+            for subject, own in parts if named and len(self.io.jobs) < MAX_JOBS else ():
+                self.io.start(self.cancel(encode(self.domain, subject, hits, own | {"refund": True})))
+            raise
+        except BadRequest as error:
+            if not named or "reservation_id: is not a field" not in str(error):
+                raise
+        self.unnamed_until = time.monotonic() + UNNAMED_TIME  # the node runs v0.4.0 or earlier
+        return await self.ask(subjects, hits, flags)
+
+    async def cancel(self, body: str) -> None:
+        try:
+            await self.cluster.persist(self.io, Call("POST /v1/check", body, body, "allowed"), time.monotonic())
+        except WeirError as error:
+            self.report(type(error)(f"a reservation without an answer was not cancelled: {error}"))
+
     async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
         try:
-            verdict = await self.batcher().check(encode(self.domain, subject, hits, flags), not flags.get("reserve"))
+            [verdict] = await self.ask([subject], hits, flags)
         except (Unavailable, Refused) as error:
             return self.no_answer(error)
         if self.unmatched < FIRST_CHECKS and verdict.policy != "_inline":
@@ -102,15 +135,10 @@ class Core:
         """Takes hits of all subjects or of none."""
         if len(subjects) == 1:
             return [await self.check(subjects[0], hits, **flags)]
-        checks = [encode(self.domain, subject, hits, flags) for subject in subjects]
         try:
-            results = await decide(self.cluster, self.io, checks, not flags.get("reserve"), 0, True, self.abandon)
-            for result in results:
-                if isinstance(result, WeirError):
-                    raise result
+            return await self.ask(subjects, hits, flags)
         except (Unavailable, Refused) as error:
-            return [self.no_answer(error)] * len(checks)
-        return [self.item(result) for result in results]
+            return [self.no_answer(error)] * len(subjects)
 
     def item(self, result: Result) -> Verdict:
         if isinstance(result, BadRequest):  # raising it would lose the verdicts and permits of the other requests
