@@ -52,12 +52,17 @@ func (p *partition) bookAsked(status *Status, now int64, c *Charge) {
 
 // bookApplied tells the ledger of hits that were reported or returned, if they are metered.
 func (p *partition) bookApplied(status *Status, now int64, c *Charge) {
-	switch k := c.booking(); {
+	k := c.booking()
+	switch {
 	case c.Day == 0:
+		return
 	case c.Intent == Return:
-		p.books.Returned(now, &k, c.Hits)
+		status.Unnamed = p.books.Returned(now, &k, c.Hits)
 	default:
 		p.books.Taken(status, now, &k, c.Hits)
+	}
+	if keyed := c.once() && c.Extra.Issued == 0; keyed && c.Hits != 0 {
+		p.books.Keyed(now, &k)
 	}
 }
 

@@ -278,3 +278,45 @@ func TestReusedReservationIDMarksItsRow(t *testing.T) {
 		}
 	}
 }
+
+func TestRefundOfAnotherRegionsHitsIsBooked(t *testing.T) {
+	b := newBooks(t)
+	b.rule.Global = true
+	b.SetRegions([]RegionID{2}, map[Hash]*Rule{b.rule.Hash: b.rule})
+	for i := range uint64(40) {
+		if !b.do(Return, 5, &Extra{Once: 1 + i}).Unnamed {
+			t.Fatal("the row was not asked for its name")
+		}
+	}
+	for _, monthly := range []bool{false, true} {
+		if got, _ := b.read(monthly); len(got) != 1 || got[0].Used != -200 || !got[0].Keyed || got[0].Lost || got[0].Degraded {
+			t.Errorf("got %+v, want -200 by calls with keys", got)
+		}
+	}
+}
+
+// A region of release v0.4.0 says that it has lost nothing by a 0, and cannot read what is sent back.
+func TestOlderRegionIsSentNothingBack(t *testing.T) {
+	const asked, loser = 2, 3
+	for lost, want := range map[int64]bool{0: false, 1: true} {
+		b := newBooks(t)
+		b.rule = &Rule{Limit: Limit{Algorithm: TokenBucket, Count: 1, Period: time.Hour, Burst: 100}, Version: 1, Global: true}
+		b.SetRegions([]RegionID{asked, loser}, map[Hash]*Rule{b.rule.Hash: b.rule})
+		b.do(Ask, 60, nil)
+		for _, from := range []struct {
+			id   RegionID
+			lost int64
+		}{{asked, lost}, {loser, b.now}} {
+			if refused, err := b.TakeUpdates(b.now, from.id, nil, []Update{{Series: 1, Time: b.now, Lost: from.lost}}); len(refused) > 0 || err != nil {
+				t.Fatalf("the update of region %d is refused: %v", from.id, err)
+			}
+		}
+		var own, back Update
+		b.SendToRegion(b.now, 0, asked, true)
+		b.ReadUpdate(b.now, asked, new(UpdateWriter), &own)
+		b.ReadUpdate(b.now+int64(3*time.Second), asked, new(UpdateWriter), &back)
+		if got := len(back.States) > 0; got != want || len(own.States) == 0 {
+			t.Errorf("a region that says %d is sent %d bytes of this region's hits, and %d back", lost, len(own.States), len(back.States))
+		}
+	}
+}

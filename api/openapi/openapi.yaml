@@ -1355,6 +1355,7 @@ components:
         mark: {type: string, enum: ["", lost, expired, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
         marks: {type: array, items: {type: string}, description: "All reasons why the row may not be exact, the gravest first."}
         unsettled: {type: integer, description: The part of used that is the estimate of reservations which are not settled.}
+        keyed: {type: boolean, description: "The cluster has other regions, and the row has a call with an idempotency key."}
         id: {type: string, description: Identifies the key and limit in all periods.}
         global: {type: boolean, description: "It was counted by a global policy, so the key has this id in all regions."}
         superseded: {type: boolean, description: "The key has another id by now, because global was switched or a global limit began anew. Add up both rows."}

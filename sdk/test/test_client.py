@@ -145,8 +145,10 @@ def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
 def test_an_older_node_gets_no_reservation_id(connect, relay, budget):
     relay.faults = ["older"]
     weir = connect(relay.url)
-    assert [weir.reserve(budget, 10).verdict.remaining for _ in range(2)] == [90, 80]
+    for _ in range(2):
+        weir.reserve(budget, 10)
     assert ["reservation_id" in call for call in relay.calls] == [True, False, False]
+    assert weir.peek(budget).remaining == 80
 
 
 @pytest.mark.parametrize("fault", ["slow", "breaks"])

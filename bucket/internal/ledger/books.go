@@ -57,6 +57,8 @@ func (c *calendar) additions(k *Booking, n int64) (day, month *record.Addition) 
 type Regions interface {
 	// WindowHits returns what the other regions count in the fixed window of a bucket that ends at a time.
 	WindowHits(bucket rules.Hash, ends int64) int64
+	// Joined reports whether there are other regions.
+	Joined() bool
 }
 
 // Init prepares zero Books for the partition of a table.
@@ -83,9 +85,39 @@ func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
 	}
 }
 
-// Returned books hits that were given back without a receipt, up to what this month and the last one have used.
-func (b *Books) Returned(now int64, k *Booking, hits int64) {
-	b.book(now, k, record.Used, -min(hits, b.refundable(now, k)))
+// Returned books hits that were given back without a receipt, up to what this month and the last one have used. The
+// hits of a global limit may be in another region's ledger, so all of them are booked, and the sum is right. It reports
+// whether they want the bucket's name.
+func (b *Books) Returned(now int64, k *Booking, hits int64) (unnamed bool) {
+	if !k.Rule.Global || !b.others.Joined() {
+		hits = min(hits, b.refundable(now, k))
+	}
+	return hits != 0 && b.book(now, k, record.Used, -hits)
+}
+
+// Keyed records that the row of a booking has a call with an idempotency key, if there are other regions.
+func (b *Books) Keyed(now int64, k *Booking) {
+	if !b.others.Joined() {
+		return
+	}
+	a := b.accountOf(now, k)
+	if !b.admit(now, k, a, record.Doubts) {
+		return
+	}
+	day, month := b.calendar.additions(k, record.KeyedMark)
+	for _, mark := range [...]*record.Addition{day, month} {
+		if doubts := record.CounterOf(b.table, a, record.Doubts, mark.Period); doubts.Count(mark.Period) < record.KeyedMark {
+			b.mark(now, k, a, mark)
+		}
+	}
+}
+
+// mark adds to the doubts of one period of an account.
+func (b *Books) mark(now int64, k *Booking, a record.Account, mark *record.Addition) {
+	doubts := record.CounterOf(b.table, a, record.Doubts, mark.Period)
+	if room := doubts.Add(k.Rule.Domain, now, mark); !room {
+		b.lose(now, k, knownKeys)
+	}
 }
 
 // Refunded books hits that were given back with the receipt of their take.

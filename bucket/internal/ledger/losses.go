@@ -130,15 +130,9 @@ func (b *Books) inheritLosses(now int64, k *Booking, a record.Account) {
 		if !loss.Exists() {
 			continue
 		}
-		marks := []*record.Addition{month}
+		b.mark(now, k, a, month)
 		if d == k.Day {
-			marks = append(marks, day)
-		}
-		for _, mark := range marks {
-			doubts := record.CounterOf(b.table, a, record.Doubts, mark.Period)
-			if room := doubts.Add(k.Rule.Domain, now, mark); !room {
-				b.lose(now, k, knownKeys)
-			}
+			b.mark(now, k, a, day)
 		}
 		return
 	}

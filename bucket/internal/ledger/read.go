@@ -30,6 +30,8 @@ type LedgerEntry struct { //nolint:revive // package bucket has released the typ
 	Degraded bool
 	// Lost is set if the key may have lost hits before it got its records.
 	Lost bool
+	// Keyed is set if it has a call with an idempotency key, which another region may have applied too.
+	Keyed bool
 	// Unsettled is the part of Used that open reservations have estimated.
 	Unsettled int64
 
@@ -99,7 +101,7 @@ func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQu
 		case record.Denied:
 			e.Denied = n
 		case record.Doubts:
-			e.Degraded, e.Lost = n%record.LostMark != 0, n >= record.LostMark
+			e.Degraded, e.Lost, e.Keyed = n%record.LostMark != 0, n%record.KeyedMark >= record.LostMark, n >= record.KeyedMark
 		}
 		if period >= q.From && period <= q.To {
 			parts = append(parts, e)
@@ -133,7 +135,7 @@ func Join(parts []LedgerEntry) []LedgerEntry {
 		}
 		e := &entries[last]
 		e.Used, e.Denied, e.Degraded = e.Used+part.Used, e.Denied+part.Denied, e.Degraded || part.Degraded
-		e.Lost, e.Unsettled = e.Lost || part.Lost, e.Unsettled+part.Unsettled
+		e.Lost, e.Keyed, e.Unsettled = e.Lost || part.Lost, e.Keyed || part.Keyed, e.Unsettled+part.Unsettled
 	}
 	return entries
 }

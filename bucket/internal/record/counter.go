@@ -20,8 +20,13 @@ const (
 	Doubts Measure = degradedKind
 )
 
-// LostMark is what a counter of Doubts gains if its period may lack hits. Release v0.4.0 reads that as degraded.
-const LostMark = 1 << 40
+// What a counter of Doubts gains for other reasons. Release v0.4.0 reads either as degraded.
+const (
+	// LostMark says that the period may lack hits.
+	LostMark = 1 << 40
+	// KeyedMark says that the period has a call with an idempotency key, which another region may have applied too.
+	KeyedMark = 1 << 50
+)
 
 // A Period is a day or a month, counted from January 1970.
 type Period struct {

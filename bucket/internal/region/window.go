@@ -57,6 +57,9 @@ func (p *Links) WindowHits(bucket rules.Hash, ends int64) (sum int64) {
 	return sum
 }
 
+// Joined reports whether there are other regions.
+func (p *Links) Joined() bool { return len(p.exchange.others.Load().ids) > 0 }
+
 // dropForeign empties the states of a region.
 func (p *Links) dropForeign(of RegionID) {
 	for foreign := range record.AllForeign(p.table, uint64(of)) {

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"time"
@@ -16,8 +17,22 @@ const silenceLag = 2 * time.Second
 // until it is back.
 type absences struct {
 	mu sync.Mutex
-	// since has the time at which each of them was last heard, or at which this process first missed it.
+	// since has the time at which each of them was last heard, or an earlier one. It is nil until this
+	// process knows the members.
 	since map[string]int64
+	// inherited is when the node's earlier process last heard all members, or 0.
+	inherited int64
+}
+
+// HeardAllAt tells a member that has not started when its earlier process last heard all members. Those that it misses
+// at its start may have been absent since then.
+func (m *Member) HeardAllAt(at int64) { m.absent.inherited = at }
+
+// HearsAll reports whether all members answer.
+func (m *Member) HearsAll() bool {
+	m.absent.mu.Lock()
+	defer m.absent.mu.Unlock()
+	return m.absent.since != nil && len(m.absent.since) == 0
 }
 
 // AbsentSince returns from when on a member that does not answer may have hits that their owners lack.
@@ -49,8 +64,9 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 	a, table := &m.absent, m.Cluster.Table()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.since == nil {
-		a.since = map[string]int64{}
+	heard := now
+	if a.since == nil && len(table.Members) > 0 {
+		a.since, heard = map[string]int64{}, cmp.Or(a.inherited, now)
 	}
 	maps.DeleteFunc(a.since, func(id string, since int64) bool {
 		_, answers := m.Cluster.Answers(id)
@@ -64,7 +80,7 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 	for _, member := range table.Members {
 		_, answers := m.Cluster.Answers(member.ID)
 		if _, known := a.since[member.ID]; !answers && !known && member.State != ring.Leaving {
-			a.since[member.ID] = now - int64(silenceLag)
+			a.since[member.ID] = heard - int64(silenceLag)
 		}
 	}
 	return lostSince

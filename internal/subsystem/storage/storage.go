@@ -96,7 +96,7 @@ func (s *Storage) Attach(m *member.Member) error {
 	copies := m.Cluster.Copies()
 	copies.Await()
 	state := statefile.Dir{Path: s.cfg.DataDir, Keys: s.Keys, Logger: s.cfg.Log}
-	s.unsent = &unsentFile{file: state.File("unsent", format.Unsent), copies: copies, metered: func() bool { return m.Store.Policies().Metered() }}
+	s.unsent = &unsentFile{file: state.File("unsent", format.Unsent), member: m, clock: s.cfg.Clock}
 	s.unsent.load()
 	s.localCopy = localcopy.New(localcopy.Config{
 		Path: s.Dir.CountsFile(), Keys: s.Keys, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Node: clockCheck{copies, m, s.cfg.Env},

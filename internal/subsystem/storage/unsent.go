@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,76 +9,105 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/cluster/control"
+	"github.com/zeebo/xxh3"
+
+	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/internal/subsystem/member"
 )
 
-// unsentEvery is how often the node looks whether it has hits that their owners lack.
-const unsentEvery = 100 * time.Millisecond
+const (
+	// unsentEvery is how often the node looks whether its file of unsent hits is up to date.
+	unsentEvery = 100 * time.Millisecond
+	// unsentBeat is how often the file records that no hits are unsent.
+	unsentBeat = int64(time.Minute)
+)
 
 // An unsentFile keeps the hits that the node has admitted without their owners, so that its next process delivers them.
-// They are written only at an orderly stop. Before that the file says that there are such hits, so that after a crash the
-// ledger says that it lacks them.
+// They are written only at an orderly stop. A node may admit such hits at any moment, and no check waits for the disk.
+// So while a policy is metered, the file says that it lacks some, and after a crash the ledger says so too. It also does
+// after the recovery of a quorum, which has left other members behind with their hits.
 //
-// The file is empty if there are none. Otherwise it has the time of the first in 8 bytes, a byte that is 1 if it lacks
-// some, and then the hits.
+// The file is empty, or has a head and then the hits.
 type unsentFile struct {
 	file   *statefile.File
-	copies control.Copies
-	// metered reports whether a policy is metered.
-	metered func() bool
+	member *member.Member
+	clock  clock.Clock
 
 	mu sync.Mutex // guards the rest, and orders the writes
 	// inherited are the hits that were read at the start. They stay in the file until they are delivered.
 	inherited []byte
-	// written is the time in the file, or 0 if that is empty.
-	written int64
+	// written is the head of the file, and is zero if that is empty.
+	written unsentHead
 	closed  bool
 }
 
-const unsentHead = 8 + 1
+// An unsentHead begins the file.
+type unsentHead struct {
+	// Since is a time until which the owners have got the hits of all members.
+	Since int64
+	// Cluster is the hash of the cluster's name, which a recovery changes. It is 0 if the file may lack metered hits.
+	Cluster uint64
+}
+
+func (u *unsentFile) cluster() uint64 { return xxh3.HashString(u.member.Store.ClusterName()) }
+
+func (u *unsentFile) metered() bool { return u.member.Store.Policies().Metered() }
 
 // load hands the file's content to the control plane, which has not started.
 func (u *unsentFile) load() {
 	u.file.Load(func(content []byte) error {
-		if len(content) < unsentHead {
+		size, empty := binary.Decode(content, binary.BigEndian, &u.written)
+		if empty != nil {
+			return nil //nolint:nilerr // the file has a checksum, so only an empty one is too short
+		}
+		u.member.HeardAllAt(u.written.Since)
+		lacking := u.written.Cluster != u.cluster()
+		u.inherited = content[size:]
+		if len(u.inherited) == 0 && !lacking {
 			return nil
 		}
-		u.written, u.inherited = int64(binary.BigEndian.Uint64(content)), content[unsentHead:]
-		return u.copies.Inherit(u.inherited, u.written, content[unsentHead-1] != 0)
+		return u.member.Cluster.Copies().Inherit(u.inherited, u.written.Since, lacking)
 	})
+	u.update()
 }
 
-// run keeps the file's warning up to date until ctx ends.
-func (u *unsentFile) run(ctx context.Context) {
-	warned := false
-	subsystem.Every(ctx, unsentEvery, func() {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		switch since, left := u.copies.Unsent(); {
-		case u.closed:
-		case left && !warned && u.metered():
-			warned = u.write(since, true, u.inherited)
-		case !left && u.written != 0:
-			u.inherited, warned = nil, false
-			u.write(0, false, nil)
-		}
-	})
+// run keeps the file up to date until ctx ends.
+func (u *unsentFile) run(ctx context.Context) { subsystem.Every(ctx, unsentEvery, u.update) }
+
+// update writes the file of a node that runs, if that has changed.
+func (u *unsentFile) update() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	_, left := u.member.Cluster.Copies().Unsent()
+	head, now, calm := u.written, u.clock.Now(), !left && u.member.HearsAll()
+	delivered := !left && len(u.inherited) > 0
+	if delivered {
+		u.inherited = nil
+	}
+	switch metered := u.metered(); {
+	case metered && (head.Since == 0 || calm && now-head.Since > unsentBeat):
+		head = unsentHead{Since: now}
+	case metered:
+		head.Cluster = 0
+	case calm:
+		head = unsentHead{}
+	}
+	if (head != u.written || delivered) && !u.closed {
+		u.write(head, u.inherited)
+	}
 }
 
 // write reports whether the content is on disk. mu is held.
-func (u *unsentFile) write(since int64, lacking bool, hits []byte) bool {
+func (u *unsentFile) write(head unsentHead, hits []byte) bool {
 	var content []byte
-	if since != 0 {
-		content = append(binary.BigEndian.AppendUint64(nil, uint64(since)), 0)
-		if lacking {
-			content[unsentHead-1] = 1
-		}
+	if head.Since != 0 {
+		content, _ = binary.Append(nil, binary.BigEndian, head) // its size is fixed
 	}
 	saved := u.file.Save(append(content, hits...))
 	if saved {
-		u.written = since
+		u.written = head
 	}
 	return saved
 }
@@ -90,18 +120,16 @@ func (u *unsentFile) finish(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil
 	}
-	since, _ := u.copies.Unsent()
-	hits, err := u.copies.Bequeath()
+	copies := u.member.Cluster.Copies()
+	since, _ := copies.Unsent()
+	hits, err := copies.Bequeath()
 	if err != nil {
 		return fmt.Errorf("save the hits that no owner has counted: %w", err)
 	}
-	if hits == nil && u.written == 0 {
+	if hits == nil && u.written.Since == 0 {
 		return nil
 	}
-	if hits == nil {
-		since = 0
-	}
-	if saved := u.write(since, false, hits); !saved {
+	if saved := u.write(unsentHead{cmp.Or(u.written.Since, since), u.cluster()}, hits); !saved {
 		return errors.New("the hits that no owner has counted are not saved: the log says why")
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
+	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -228,4 +231,56 @@ func TestWatchingSeesAsync(t *testing.T) {
 	_ = a.Close()
 	s.visit("/v1/usage?by=client", "", http.StatusOK, fmt.Sprintf(`"value":"acme","checks":%d,"denied":25`, checks))
 	s.visit("/v1/violations", "", http.StatusOK, `"client":"acme"`)
+}
+
+// A node may have admitted hits for any key, so the rows of the other owners are marked too.
+func TestHitsThatANodeMayHaveTakenAlongMarkAllRows(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		nodes int
+		after func(*testing.T, *nodetest.Cluster, *nodetest.Node) *nodetest.Node // returns a node that runs
+	}{
+		"it is back": {2, func(_ *testing.T, c *nodetest.Cluster, killed *nodetest.Node) *nodetest.Node { return c.Restart(killed) }},
+		"it is removed": {3, func(t *testing.T, c *nodetest.Cluster, killed *nodetest.Node) *nodetest.Node {
+			poll.Eventually(t, "the removal", func() error {
+				_, err := weirv1.NewAdminClient(c.Nodes[0].Conn).RemoveMember(t.Context(), &weirv1.RemoveMemberRequest{NodeId: killed.Config.NodeID})
+				return err
+			})
+			return c.Nodes[0]
+		}},
+		"the quorum is recovered": {2, func(t *testing.T, c *nodetest.Cluster, _ *nodetest.Node) *nodetest.Node {
+			survivor := c.Nodes[0]
+			c.Leave(survivor)
+			dir, err := policystore.OpenSurvivor(survivor.Config.DataDir)
+			if err == nil {
+				err = errors.Join(dir.Recover(), dir.Close())
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return c.Restart(survivor)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := nodetest.Start(t, tt.nodes, func(c *node.Config) { c.Watch = false })
+			c.Apply(c.Nodes[0], meteredShop)
+			allowedOf(t, c.Nodes[0].Limiter, 50, func(i int) *weirv1.CheckRequest { return apitest.Request("shop", "api_key", fmt.Sprint(i)) })
+			killed := c.Nodes[tt.nodes-1]
+			poll.Eventually(t, "the file of unsent hits", func() error {
+				_, err := os.Stat(filepath.Join(killed.Config.DataDir, "state", "unsent"))
+				return err
+			})
+			killed.Kill()
+			watch := weirv1.NewWatchClient(tt.after(t, c, killed).Conn)
+			poll.Eventually(t, "the marks", func() error {
+				page, err := watch.GetLedger(t.Context(), &weirv1.GetLedgerRequest{Domain: "shop"})
+				unmarked := slices.IndexFunc(page.GetRows(), func(r *weirv1.LedgerRow) bool { return r.GetMark() != "lost" })
+				if len(page.GetRows()) == 0 || unmarked >= 0 {
+					return errors.Join(err, fmt.Errorf("of %d rows, number %d is not marked lost", len(page.GetRows()), unmarked))
+				}
+				return nil
+			})
+		})
+	}
 }

@@ -27,10 +27,12 @@ const (
 	Regional = "regional"
 	// Degraded is the mark of a row in which a request may count twice.
 	Degraded = "degraded"
+	// Keyed is the mark of a sum to which several regions have added calls with idempotency keys. They may be the same calls.
+	Keyed = "keyed"
 )
 
 // byGravity has all marks, the gravest first.
-var byGravity = []string{Lost, Expired, Pending, Unnamed, Partial, Regional, Degraded}
+var byGravity = []string{Lost, Expired, Pending, Unnamed, Partial, Regional, Degraded, Keyed}
 
 // Marks returns the marks of a row, which a node of release v0.4.0 may have written.
 func Marks(row *weirv1.LedgerRow) []string {

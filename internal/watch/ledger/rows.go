@@ -49,6 +49,7 @@ func (q *query) rowsOf(entries []bucket.LedgerEntry, losses []bucket.Loss) (rows
 // addRow adds the figures and the marks of a row to another one.
 func addRow(sum, row *weirv1.LedgerRow) {
 	sum.Used, sum.Denied, sum.Unsettled = sum.GetUsed()+row.GetUsed(), sum.GetDenied()+row.GetDenied(), sum.GetUnsettled()+row.GetUnsettled()
+	sum.Keyed = sum.GetKeyed() || row.GetKeyed()
 	mark(sum, Marks(row)...)
 }
 
@@ -57,6 +58,7 @@ func (q *query) row(e *bucket.LedgerEntry, n *name, losses []bucket.Loss) *weirv
 		Period: q.text(e.Period), Policy: n.Policy, LimitName: n.Limit, Key: n.key, Client: n.client,
 		Used: e.Used, Unit: cmp.Or(n.Unit, "hits"), Denied: uint64(max(e.Denied, 0)), Unsettled: e.Unsettled, Id: idOf(e.Bucket),
 		Global: n.suffix != "", Superseded: n.suffix != q.policies.suffix(n), ClientId: n.key[q.clients.Attribute],
+		Keyed: e.Keyed,
 	}
 	if c := q.clients.Find(row.GetClientId()); c != nil {
 		row.Client = q.clients.Labels(c)

@@ -52,7 +52,7 @@ func Sum(regions ...*weirv1.GetLedgerResponse) (sums []*weirv1.LedgerRow) {
 				if cells[at] == nil {
 					cells[at], sums = &cell{sum: row}, append(sums, row)
 				} else {
-					addRow(cells[at].sum, row)
+					cells[at].add(row, region)
 				}
 				cells[at].regions = append(cells[at].regions, region)
 			}
@@ -62,6 +62,15 @@ func Sum(regions ...*weirv1.GetLedgerResponse) (sums []*weirv1.LedgerRow) {
 		c.markMissing(regions)
 	}
 	return sums
+}
+
+// add adds a region's row to a sum that has a part already.
+func (c *cell) add(row *weirv1.LedgerRow, region int) {
+	ofOthers := slices.ContainsFunc(c.regions, func(other int) bool { return other != region })
+	if ofOthers && c.sum.GetKeyed() && row.GetKeyed() {
+		mark(c.sum, Keyed)
+	}
+	addRow(c.sum, row)
 }
 
 // markMissing gives a sum over several regions the marks that fit all of them.

@@ -106,3 +106,18 @@ func TestSumKeepsMarksAndUnits(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestSumMarksKeysOfSeveralRegions(t *testing.T) {
+	for _, tt := range []struct {
+		keyed []bool // in each region
+		want  string
+	}{{[]bool{true}, ""}, {[]bool{true, false}, ""}, {[]bool{true, false, true}, Keyed}} {
+		var regions []*weirv1.GetLedgerResponse
+		for _, keyed := range tt.keyed {
+			regions = append(regions, &weirv1.GetLedgerResponse{Rows: []*weirv1.LedgerRow{{Id: "a", Global: true, Keyed: keyed}}})
+		}
+		if got := Sum(regions...)[0].GetMark(); got != tt.want {
+			t.Errorf("%v: got the mark %q, want %q", tt.keyed, got, tt.want)
+		}
+	}
+}

@@ -279,12 +279,14 @@ type LedgerRow struct {
 	Global bool `protobuf:"varint,11,opt,name=global,proto3" json:"global,omitempty"`
 	// The key has another id by now, because global was switched or a global limit began anew. Add up both rows.
 	Superseded bool `protobuf:"varint,12,opt,name=superseded,proto3" json:"superseded,omitempty"`
-	// All reasons why the row may not be exact, the gravest first: lost, expired, pending, unnamed, partial, regional, degraded.
+	// All reasons why the row may not be exact, the gravest first: lost, expired, pending, unnamed, partial, regional, degraded, keyed.
 	Marks []string `protobuf:"bytes,13,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The part of used that is the estimate of reservations which are not settled.
 	Unsettled int64 `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	// The value in key of the attribute that names clients; empty if the key lacks it.
-	ClientId      string `protobuf:"bytes,15,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	ClientId string `protobuf:"bytes,15,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// The cluster has other regions, and the row has a call with an idempotency key. A sum of two such rows is marked keyed.
+	Keyed         bool `protobuf:"varint,16,opt,name=keyed,proto3" json:"keyed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -422,6 +424,13 @@ func (x *LedgerRow) GetClientId() string {
 		return x.ClientId
 	}
 	return ""
+}
+
+func (x *LedgerRow) GetKeyed() bool {
+	if x != nil {
+		return x.Keyed
+	}
+	return false
 }
 
 // A member's rows for a GetLedgerRequest.
@@ -1128,7 +1137,7 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"7\n" +
 	"\vPeriodRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\tR\x04last\"\xa1\x04\n" +
+	"\x04last\x18\x02 \x01(\tR\x04last\"\xb7\x04\n" +
 	"\tLedgerRow\x12\x16\n" +
 	"\x06period\x18\x01 \x01(\tR\x06period\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
@@ -1148,7 +1157,8 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"superseded\x12\x14\n" +
 	"\x05marks\x18\r \x03(\tR\x05marks\x12\x1c\n" +
 	"\tunsettled\x18\x0e \x01(\x03R\tunsettled\x12\x1b\n" +
-	"\tclient_id\x18\x0f \x01(\tR\bclientId\x1a6\n" +
+	"\tclient_id\x18\x0f \x01(\tR\bclientId\x12\x14\n" +
+	"\x05keyed\x18\x10 \x01(\bR\x05keyed\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +

@@ -66,6 +66,7 @@ var markWarnings = [][2]string{
 	{ledger.Unnamed, "some hits of a key marked unnamed are in a row without a name: it has the same id in the JSON and the CSV"},
 	{ledger.Partial, "the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy"},
 	{ledger.Regional, "a row marked regional is this region's part of a global policy: --all-regions adds up all parts"},
+	{ledger.Keyed, "several regions have applied idempotency keys to a row marked keyed: a key that was sent to two of them counts twice"},
 }
 
 // explainMarks warns of what a ledger lacks.
