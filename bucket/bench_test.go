@@ -219,3 +219,33 @@ func heap() int64 {
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapInuse)
 }
+
+// BenchmarkMetered takes from 100,000 keys in random order, as a node decides a batch.
+func BenchmarkMetered(b *testing.B) {
+	const keys = 100_000
+	for _, day := range []int32{0, bucket.DayOf(time.Unix(0, at))} {
+		b.Run(fmt.Sprint("metered=", day != 0), func(b *testing.B) {
+			s := bucket.NewStore(bucket.Config{Memory: 1 << 30})
+			r := rule(1, bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1e9, Calendar: bucket.Month, Zone: time.UTC}, 1, bucket.FailLocal)
+			r.Meter = bucket.Meter{Days: 62, Months: 13}
+			charges, statuses := make([]bucket.Charge, bucket.Abreast), make([]bucket.Status, 1)
+			for i := range uint64(keys) {
+				for _, c := range []bucket.Charge{{Hits: 1}, {Intent: bucket.Report, Extra: &bucket.Extra{Name: "acme"}}} {
+					c.Hash, c.Rule, c.Day = nth(i), r, day
+					s.Take(at, []bucket.Charge{c}, statuses)
+				}
+			}
+			i := uint64(1)
+			for b.Loop() {
+				for j := range charges {
+					i = next(i)
+					charges[j] = bucket.Charge{Hash: nth((i >> 33) % keys), Rule: r, Hits: 1, Day: day}
+				}
+				s.Touch(charges)
+				for j := range charges {
+					s.Take(at, charges[j:j+1], statuses)
+				}
+			}
+		})
+	}
+}

@@ -219,3 +219,12 @@ func TestFullStoreAppliesOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestMonthOf(t *testing.T) {
+	for day := range int32(MaxDay + 1) {
+		year, month, _ := time.Unix(0, int64(day)*dayLength).UTC().Date()
+		if got, want := MonthOf(day), int32(12*(year-1970)+int(month)-1); got != want {
+			t.Fatalf("MonthOf(%d) = %d, want %d", day, got, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -50,7 +51,7 @@ func (s *Store) Touch(charges []Charge) {
 		p := s.of(c)
 		p.Touch(c.Bucket())
 		if c.Day != 0 {
-			p.books.Touch(new(c.booking()))
+			record.TouchUsed(&p.Table, c.Bucket(), c.Day)
 		}
 		if c.Rule.Global {
 			p.links.Touch(c.Bucket(), c.Rule)

@@ -15,14 +15,12 @@ func (b *Books) Knows(bucket rules.Hash, rule *rules.Rule, now int64) bool {
 // booking's series, and reports false if there is none.
 func (b *Books) addIfNamed(now int64, k *Booking, m record.Measure, day *record.Addition) (record.Account, bool) {
 	a := record.Account{Bucket: k.Bucket}
-	daily := record.CounterOf(b.table, a, m, day.Period)
-	named := daily.AddIfNamed(k.Rule.Series, now, day)
+	named := day.MakeIfNamed(b.table, a, m, k.Rule.Series, now)
 	if named || k.Rule.Series == 0 {
 		return a, named
 	}
 	a.Series = k.Rule.Series
-	daily = record.CounterOf(b.table, a, m, day.Period)
-	return a, daily.AddIfNamed(k.Rule.Series, now, day)
+	return a, day.MakeIfNamed(b.table, a, m, k.Rule.Series, now)
 }
 
 // accountOf returns the account of a booking. That is the bucket's first one unless its name is of another series, or a

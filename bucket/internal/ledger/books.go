@@ -45,9 +45,9 @@ type calendar struct {
 
 // additions returns what adds n to the day and to the month of a booking. They are valid until the next call.
 func (c *calendar) additions(k *Booking, n int64) (day, month *record.Addition) {
-	if m := k.Rule.Meter; c.day.Period.Number != k.Day || c.days != m.Days || c.months != m.Months {
+	if m := &k.Rule.Meter; c.day.Period.Number != k.Day || c.days != m.Days || c.months != m.Months {
 		c.days, c.months, c.day.Period, c.month.Period = m.Days, m.Months, record.DayOf(k.Day), record.MonthOf(k.Day)
-		c.day.Needed, c.month.Needed = c.day.Period.Needed(m), c.month.Period.Needed(m)
+		c.day.Needed, c.month.Needed = c.day.Period.Needed(*m), c.month.Period.Needed(*m)
 	}
 	c.day.N, c.month.N = n, n
 	return &c.day, &c.month
@@ -114,8 +114,7 @@ func (b *Books) Keyed(now int64, k *Booking) {
 
 // mark adds to the doubts of one period of an account.
 func (b *Books) mark(now int64, k *Booking, a record.Account, mark *record.Addition) {
-	doubts := record.CounterOf(b.table, a, record.Doubts, mark.Period)
-	if room := doubts.Add(k.Rule.Domain, now, mark); !room {
+	if room := mark.Make(b.table, a, record.Doubts, k.Rule.Domain, now); !room {
 		b.lose(now, k, knownKeys)
 	}
 }
@@ -175,21 +174,11 @@ func (b *Books) book(now int64, k *Booking, m record.Measure, n int64) (unnamed 
 		if admitted := b.admit(now, k, a, m); !admitted {
 			return false
 		}
-		daily := record.CounterOf(b.table, a, m, day.Period)
-		room = daily.Add(k.Rule.Domain, now, day)
+		room = day.Make(b.table, a, m, k.Rule.Domain, now)
 	}
-	monthly := record.CounterOf(b.table, a, m, month.Period)
-	room = monthly.Add(k.Rule.Domain, now, month) && room
+	room = month.Make(b.table, a, m, k.Rule.Domain, now) && room
 	if !room {
 		b.lose(now, k, knownKeys)
 	}
 	return !named
-}
-
-// Touch brings the usual counters of a booking into the cache. It needs no lock.
-func (b *Books) Touch(k *Booking) {
-	for _, period := range [...]record.Period{record.DayOf(k.Day), record.MonthOf(k.Day)} {
-		used := record.CounterOf(b.table, record.Account{Bucket: k.Bucket}, record.Used, period)
-		used.Touch()
-	}
 }

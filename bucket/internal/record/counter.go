@@ -37,10 +37,14 @@ type Period struct {
 // DayOf returns the period of a day.
 func DayOf(day int32) Period { return Period{Number: day} }
 
-// MonthOf returns the month of a day.
+// MonthOf returns the month of a day. Every metered charge needs that, so it is computed without package time. Its
+// years begin in March, so that a leap day is their last, and it counts in quarters of days from the year 0.
 func MonthOf(day int32) Period {
-	year, month, _ := time.Unix(0, int64(day)*Day).UTC().Date()
-	return Period{true, int32(12*(year-1970) + int(month) - 1)}
+	const daysTo1970, daysIn400Years, daysIn4Years, daysIn5Months = 719_468, 146_097, 1461, 153
+	quarters := 4*uint32(day+daysTo1970) + 3
+	inCentury := quarters%daysIn400Years | 3
+	year, dayOfYear := 100*(quarters/daysIn400Years)+inCentury/daysIn4Years, inCentury%daysIn4Years/4
+	return Period{true, int32(12*(year-1970) + 2 + (5*dayOfYear+2)/daysIn5Months)}
 }
 
 // Needed returns until when a meter keeps the last period of the counter that has p.
@@ -75,13 +79,22 @@ const named = 1
 
 func namedFor(series uint32) uint32 { return series<<1 | named }
 
+// kind returns the place of the kind of counter that has a measure for such a period.
+func (p Period) kind(m Measure) uint64 {
+	if p.Monthly {
+		return uint64(m) + monthlyUsedKind
+	}
+	return uint64(m)
+}
+
 // CounterOf returns the counter that has a period.
 func CounterOf(t *slots.Table, a Account, m Measure, p Period) Counter {
-	place := int(m)
-	if p.Monthly {
-		place += monthlyUsedKind
-	}
-	return Counter{a.record(t, &kinds[place], uint32(p.Number/perRecord))}
+	return Counter{a.record(t, &kinds[p.kind(m)], uint32(p.Number)/perRecord)}
+}
+
+// counter returns the name of that counter. Unlike a Counter, it fits into registers.
+func (a Account) counter(m Measure, p Period) rules.Hash {
+	return a.Bucket.Xor(rules.Hash{Hi: firstTag + p.kind(m), Lo: uint64(a.Series)<<32 | uint64(uint32(p.Number)/perRecord)})
 }
 
 // Counter returns the record as a counter.
@@ -126,35 +139,54 @@ type Addition struct {
 	Needed int64
 }
 
-// add frees a counter that is back at 0 and has no name, as that of a stranger whose hits were given back.
-func (c *Counter) add(s *slots.Slot, now int64, a *Addition) {
-	count(numbersOf(&s.State)[a.Period.Number%perRecord], a.N)
-	s.Last, s.Until = max(s.Last, now), max(s.Until, c.expiry(a.Needed))
+// apply frees a counter that is back at 0 and has no name, as that of a stranger whose hits were given back.
+func (a *Addition) apply(s *slots.Slot, now int64) {
+	count(numbersOf(&s.State)[uint32(a.Period.Number)%perRecord], a.N)
+	s.Last, s.Until = max(s.Last, now), max(s.Until, a.Needed+counterOutlasts)
 	if a.N < 0 && s.State == (limit.State{}) && s.Gen&named == 0 {
 		s.Discard()
 	}
 }
 
-// Add makes an addition, to a counter of a domain that may not exist yet. It reports whether memory has room.
-func (c *Counter) Add(domain uint64, now int64, a *Addition) (room bool) {
-	add := func(s *slots.Slot, _ *rules.Rule) bool {
-		c.add(s, now, a)
-		return true
+// Make makes the addition to a counter of a domain, which may not exist yet. It reports whether memory has room.
+func (a *Addition) Make(t *slots.Table, to Account, m Measure, domain uint64, now int64) (room bool) {
+	name := to.counter(m, a.Period)
+	s := t.Numbers(name)
+	if s == nil {
+		counter := CounterOf(t, to, m, a.Period)
+		if room := counter.open(domain, now, a.Needed); !room {
+			return false
+		}
+		s = t.Numbers(name)
 	}
-	return c.table.Change(c.name(), add) || c.open(domain, now, a.Needed) && c.table.Change(c.name(), add)
+	a.apply(s, now)
+	return true
 }
 
-// AddIfNamed makes an addition if the account's name was written for a series since the counter began, and reports
+// MakeIfNamed makes the addition if the account's name was written for a series since the counter began, and reports
 // whether it was. Series 0 stands for any.
-func (c *Counter) AddIfNamed(series uint32, now int64, a *Addition) (isNamed bool) {
-	c.table.Change(c.name(), func(s *slots.Slot, _ *rules.Rule) bool {
-		isNamed = s.Resets() == namedFor(series) || series == 0 && s.Gen&named != 0
-		if isNamed && a.N != 0 {
-			c.add(s, now, a)
-		}
-		return isNamed && a.N != 0
-	})
-	return isNamed
+func (a *Addition) MakeIfNamed(t *slots.Table, to Account, m Measure, series uint32, now int64) (isNamed bool) {
+	name := to.counter(m, a.Period)
+	if a.N == 0 { // copies need not hear of this
+		s, _ := t.Get(name)
+		return namedIn(&s, series)
+	}
+	s := t.Numbers(name)
+	if s == nil || !namedIn(s, series) {
+		return false
+	}
+	a.apply(s, now)
+	return true
+}
+
+func namedIn(s *slots.Slot, series uint32) bool {
+	return s.Resets() == namedFor(series) || series == 0 && s.Gen&named != 0
+}
+
+// TouchUsed brings into the cache what a bucket's first account has used on a day and in its month. It needs no lock.
+func TouchUsed(t *slots.Table, bucket rules.Hash, day int32) {
+	t.Touch(Account{Bucket: bucket}.counter(Used, DayOf(day)))
+	t.Touch(Account{Bucket: bucket}.counter(Used, MonthOf(day)))
 }
 
 // SetNamed records that the account's name was written for a series, if the counter exists.

@@ -54,6 +54,8 @@ const (
 	Day = int64(24 * time.Hour)
 	// ReservationTime is for how long a reservation can be settled. Its record outlasts that, whatever the clocks say.
 	ReservationTime = 35 * Day
+	// counterOutlasts allows for any zone.
+	counterOutlasts = Day
 	// anyPeriod is longer than a meter can keep a period.
 	anyPeriod = 3800 * Day
 	// closedTenure replaces anyPeriod once a tenure is closed. It is kept so that an older copy cannot open it again.
@@ -64,13 +66,13 @@ const (
 
 // kinds has a row for each kind. The comments say until when a record is needed.
 var kinds = [...]kind{
-	// A counter is needed until its meter has kept its last period. One more day allows for any zone.
-	usedKind:            {tag: firstTag + 0, merge: mergeCounter, outlasts: Day, adds: true},
-	deniedKind:          {tag: firstTag + 1, merge: mergeCounter, outlasts: Day, adds: true},
-	degradedKind:        {tag: firstTag + 2, merge: mergeCounter, outlasts: Day, adds: true},
-	monthlyUsedKind:     {tag: firstTag + 3, merge: mergeCounter, outlasts: Day, adds: true},
-	monthlyDeniedKind:   {tag: firstTag + 4, merge: mergeCounter, outlasts: Day, adds: true},
-	monthlyDegradedKind: {tag: firstTag + 5, merge: mergeCounter, outlasts: Day, adds: true},
+	// A counter is needed until its meter has kept its last period.
+	usedKind:            {tag: firstTag + 0, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
+	deniedKind:          {tag: firstTag + 1, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
+	degradedKind:        {tag: firstTag + 2, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
+	monthlyUsedKind:     {tag: firstTag + 3, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
+	monthlyDeniedKind:   {tag: firstTag + 4, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
+	monthlyDegradedKind: {tag: firstTag + 5, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
 	// A name is needed for as long as the counters of the day on which it was written.
 	nameKind: {tag: firstTag + 6, merge: takeNewer, outlasts: Day},
 	// The caller says how long a charge may be repeated.

@@ -128,7 +128,20 @@ func (t *Table) Change(name rules.Hash, edit Edit) (found bool) {
 	return i >= 0
 }
 
-// change is the one function through which a slot changes. After edit it charges the domains' accounts with what the
+// Numbers returns the slot of a record for a change of its numbers and times, and tells the copies of that change. It
+// returns nil if no slot has the name. It is much faster than Change, since such a slot has no entries and no watcher.
+func (t *Table) Numbers(name rules.Hash) *Slot {
+	i := t.find(name)
+	if i < 0 {
+		return nil
+	}
+	if t.catches {
+		t.capture.mark(i)
+	}
+	return &t.slots[i]
+}
+
+// change is the function through which a slot changes in any other way. After edit it charges the domains' accounts with what the
 // slot has gained or lost, releases a rule that the slot has left, and tells the copies and the watcher.
 func (t *Table) change(i int, edit Edit) {
 	s, layout := &t.slots[i], t.layout
