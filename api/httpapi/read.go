@@ -120,7 +120,10 @@ func (r *reader) attributes(all []policy.Attribute) ([]policy.Attribute, *limite
 				return bad("attributes."+name, "is there twice: send each attribute once")
 			}
 		}
-		value, err := r.string("attributes." + name)
+		value, err := r.string("attributes.")
+		if err != nil && err.Field != "" { // joining the name beforehand would allocate for every attribute
+			err.Field += name
+		}
 		if err != nil || len(all) > bounds.MaxAttributes { // one too many is enough to be refused
 			return err
 		}
@@ -313,14 +316,21 @@ func (r *reader) number(field string, whole bool) (float64, *limiter.Error) {
 	return n, nil
 }
 
+var fieldsOfLimit = [...]string{"limit.name", "limit.key", "limit.algorithm", "limit.count", "limit.period", "limit.burst"}
+
 // inline reads the limit that a request brings along.
 func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 	var in limiter.Inline
 	var algorithm string
 	var count, period, burst float64
-	seen := map[string]bool{}
+	var seen [len(fieldsOfLimit)]bool
 	err := r.object("limit", func(name string) (err *limiter.Error) {
-		field := "limit." + name
+		i := slices.IndexFunc(fieldsOfLimit[:], func(field string) bool { return field[len("limit."):] == name })
+		if i < 0 {
+			return bad(fmt.Sprintf("%.64s", "limit."+name),
+				"is not a field of a limit: the fields are name, key, algorithm, count, period and burst")
+		}
+		field := fieldsOfLimit[i]
 		switch name {
 		case "name":
 			in.Name, err = r.string(field)
@@ -334,13 +344,11 @@ func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 			period, err = r.number(field, false)
 		case "burst":
 			burst, err = r.number(field, true)
-		default:
-			return bad(fmt.Sprintf("%.64s", field), "is not a field of a limit: the fields are name, key, algorithm, count, period and burst")
 		}
-		if seen[name] {
+		if seen[i] {
 			return bad(field, "is there twice: send each field once")
 		}
-		seen[name] = true
+		seen[i] = true
 		return err
 	})
 	if err == nil {
