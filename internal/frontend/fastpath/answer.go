@@ -3,8 +3,10 @@ package fastpath
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,9 +15,13 @@ import (
 // in chunks while it is written, so it is never copied as a whole.
 const maxUnchunked = 2 << 10
 
+// writers have room for the answer to a small batch, which then takes one system call. Idle connections hold none.
+var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
+
 // An answer is the [http.ResponseWriter] of a connection's requests.
 type answer struct {
-	// out keeps the first error of a write, and returns it from all later ones.
+	conn io.Writer
+	// out is one of writers between begin and finish. It keeps the first error of a write, and returns it from all later ones.
 	out      *bufio.Writer
 	header   http.Header
 	stopping *atomic.Bool
@@ -36,6 +42,8 @@ type answer struct {
 
 // begin prepares for the answer to a request.
 func (a *answer) begin(method string) {
+	a.out = writers.Get().(*bufio.Writer)
+	a.out.Reset(a.conn)
 	clear(a.header)
 	a.bodiless, a.begun, a.chunked, a.held = method == http.MethodHead, false, false, a.held[:0]
 }
@@ -118,5 +126,6 @@ func (a *answer) finish() error {
 	default:
 		_, _ = a.out.Write(a.held)
 	}
+	defer writers.Put(a.out)
 	return a.out.Flush()
 }

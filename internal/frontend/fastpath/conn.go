@@ -1,7 +1,6 @@
 package fastpath
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"io"
@@ -54,7 +53,7 @@ func (c *conn) serve() net.Conn {
 	c.ctx = newConnContext(standard.ConnContext(base, c.raw), c)
 	defer c.ctx.cancel()
 	c.in, c.head = make([]byte, 0, maxRequest), newHead(c.raw.RemoteAddr().String())
-	c.answer = answer{out: bufio.NewWriter(c.raw), header: http.Header{}, stopping: &c.server.stopping}
+	c.answer = answer{conn: c.raw, header: http.Header{}, stopping: &c.server.stopping}
 
 	began := time.Now()
 	c.setReadDeadline(began.Add(standard.ReadHeaderTimeout))
@@ -131,7 +130,7 @@ func (c *conn) handle(size int) bool {
 		r.Body = &c.body
 	}
 	c.answer.begin(r.Method)
-	c.server.standard.Handler.ServeHTTP(&c.answer, r)
+	c.server.handler.ServeHTTP(&c.answer, r)
 	return c.answer.finish() == nil
 }
 

@@ -3,6 +3,8 @@ package fastpath
 import (
 	"errors"
 	"net"
+	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,6 +56,29 @@ type handedConn struct {
 	unread []byte
 	// waited is how long the fast path has waited for the first request, in nanoseconds. It is 0 once that is answered.
 	waited atomic.Int64
+	// plainRow counts the latest requests in a row that look plain. Only serveHanded uses it.
+	plainRow int
+}
+
+type handedKey struct{}
+
+// maxPlainRow is after how many plain requests in a row a handed connection is closed, so that its client comes back to the
+// fast path. By then net/http has cost several times as much as a new connection with TLS.
+const maxPlainRow = 1000
+
+// serveHanded is the handler of net/http.
+func (s *Server) serveHanded(w http.ResponseWriter, r *http.Request) {
+	if c, ok := r.Context().Value(handedKey{}).(*handedConn); ok && r.ProtoMajor == 1 {
+		c.plainRow++
+		small := r.ProtoMinor == 1 && r.ContentLength >= 0 && r.ContentLength < maxRequest
+		if !small || !slices.Contains(s.routes, r.Method+" "+r.URL.Path) {
+			c.plainRow = 0
+		}
+		if c.plainRow == maxPlainRow {
+			w.Header().Set("Connection", "close")
+		}
+	}
+	s.handler.ServeHTTP(w, r)
 }
 
 // Read returns the unread bytes first.

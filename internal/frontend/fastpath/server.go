@@ -4,7 +4,7 @@
 // A connection begins on the fast path. At the first request that is not plain, the connection goes to net/http for
 // good, with that request's bytes unread. A request is plain if it has one of the routes, fits into the connection's
 // buffer, and leaves no doubt about where it ends. The fast path refuses nothing itself, so the answer to a malformed
-// request always comes from net/http.
+// request always comes from net/http. A client that has gone back to plain requests is soon asked to connect anew.
 //
 // fasthttp parses the heads. Its server is not used, because that can neither hand a request over unread nor tell a
 // handler that its client has disconnected.
@@ -35,6 +35,8 @@ import (
 // A Server is an [http.Server] with a fast path in front of it.
 type Server struct {
 	standard *http.Server
+	// handler is the one that standard came with.
+	handler http.Handler
 	// routes are the beginnings of the request lines of the fast path, as "POST /v1/check".
 	routes []string
 
@@ -53,11 +55,13 @@ func New(standard *http.Server, routes ...string) *Server {
 	connContext := standard.ConnContext
 	standard.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		if handed, ok := c.(*handedConn); ok {
-			c = handed.Conn
+			ctx, c = context.WithValue(ctx, handedKey{}, handed), handed.Conn
 		}
 		return connContext(ctx, c)
 	}
-	return &Server{standard: standard, routes: routes, conns: map[*conn]struct{}{}}
+	s := &Server{standard: standard, handler: standard.Handler, routes: routes, conns: map[*conn]struct{}{}}
+	standard.Handler = http.HandlerFunc(s.serveHanded)
+	return s
 }
 
 // Serve is like [http.Server.Serve].

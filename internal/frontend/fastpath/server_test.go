@@ -188,3 +188,15 @@ func TestServeEndsWithItsListener(t *testing.T) {
 		t.Errorf("Serve: %v, want the listener's error", err)
 	}
 }
+
+// A pooled connection does not stay on the slow path because of one request for another route.
+func TestClientComesBackToTheFastPath(t *testing.T) {
+	const other = "GET /b HTTP/1.1\r\nHost: x\r\n\r\n"
+	synctest.Test(t, func(t *testing.T) {
+		sent := other + strings.Repeat(next, maxPlainRow-1) + other + strings.Repeat(next, maxPlainRow+5)
+		answers := strings.Split(play(New(standard(echo), routes...), sent, 1<<20), "HTTP/1.1 200 OK")[1:]
+		if want := 2*maxPlainRow + 1; len(answers) != want || !strings.Contains(answers[want-1], "Connection: close\r\n") {
+			t.Errorf("got %d answers, want %d, and Connection: close in the last", len(answers), want)
+		}
+	})
+}
