@@ -41,13 +41,19 @@ type Budget struct {
 	trial  *semaphore.Weighted // see [Hold.AwaitTrial]
 	intake *rate.Limiter       // bytes; see [conn.Read]
 
+	began time.Time
+
 	mu   sync.Mutex
 	used int64 // guarded by mu: what all clients hold
+	// refusedUntil is the time since began by which the refused bytes are paid for, at refusedRate. It is guarded by mu.
+	refusedUntil time.Duration
 }
 
 // NewBudget returns a Budget of limit bytes.
 func NewBudget(limit int64) *Budget {
-	return &Budget{limit: limit, trial: semaphore.NewWeighted(1), intake: rate.NewLimiter(intakeRate, intakeBurst)}
+	return &Budget{
+		limit: limit, trial: semaphore.NewWeighted(1), intake: rate.NewLimiter(intakeRate, intakeBurst), began: time.Now(),
+	}
 }
 
 // Used returns the bytes that are held now.
@@ -67,6 +73,8 @@ type Client struct {
 	unread  atomic.Int64        // bytes of answers that wait for the client
 	taken   atomic.Int64        // bytes of answers that have left
 	waiting atomic.Int32        // streams that wait for memory
+	// heldUntil is the time since budget.began until which refusals are held back.
+	heldUntil atomic.Int64
 
 	host        string            // the client's address without its port
 	encrypted   bool              // the connection has TLS
@@ -101,6 +109,7 @@ var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "overloaded: the n
 func (c *Client) Reserve(n int64) (Hold, *limiter.Error) {
 	h := c.Hold()
 	if !h.Require(n) {
+		c.countRefused(n)
 		return Hold{}, errNoMemory
 	}
 	return h, nil

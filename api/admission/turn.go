@@ -36,6 +36,7 @@ func (c *Client) Enter(ctx context.Context, size int, domain func() string) (fai
 	}
 	turn, ok := c.budget.Queue.Enter(ctx, size, func() fairqueue.Flow { return c.flow(auth.CallerOf(ctx), domain()) })
 	if !ok {
+		c.countRefused(int64(size))
 		return turn, ErrOverloaded
 	}
 	return turn, nil

@@ -45,6 +45,7 @@ func (q *Queued[M]) Receive(decode func(any) error) error {
 		return err
 	}
 	if q.Err != nil {
+		admission.Of(q.Context).HoldBack(q.Context)
 		return problem.Status(q.Err)
 	}
 	return nil

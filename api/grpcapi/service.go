@@ -57,6 +57,9 @@ func unary(kind codec.Kind) grpc.MethodHandler {
 		if err := s.decide(ctx, f); err != nil {
 			f.CountShed()
 			f.Release()
+			if err.Code == limiter.Shed {
+				admission.Of(ctx).HoldBack(ctx)
+			}
 			return nil, undecided(ctx, problem.Status(err))
 		}
 		answer, refused := f.Answer()

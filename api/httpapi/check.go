@@ -45,6 +45,7 @@ func budgeted(next http.HandlerFunc, most int64) http.HandlerFunc {
 			n = most
 		}
 		if n > smallBody {
+			defer admission.OfHTTP(r).HoldBack(r.Context()) // a refusal leaves when the handler has returned
 			hold, full := admission.OfHTTP(r).Reserve(bodyCost(n))
 			if full != nil {
 				problem.Write(w, full)

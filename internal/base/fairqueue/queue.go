@@ -82,8 +82,8 @@ func (q *Queue) Enter(ctx context.Context, size int, flow func() Flow) (Turn, bo
 	}
 	turn, ok := l.try(cost)
 	if !ok {
-		f := flow()
-		if turn, ok = l.wait(ctx, cost, f, q.patience(ctx)); !ok {
+		f, patience := flow(), min(q.TimeLeft(ctx)/patienceShare, maxPatience)
+		if turn, ok = l.wait(ctx, cost, f, patience); !ok {
 			q.cfg.Shed.Refuse(f.Group, f.Caller)
 			return Turn{}, false
 		}
@@ -92,13 +92,15 @@ func (q *Queue) Enter(ctx context.Context, size int, flow func() Flow) (Turn, bo
 	return turn, true
 }
 
-// patience returns how long a call may wait.
-func (q *Queue) patience(ctx context.Context) time.Duration {
-	left := q.cfg.Timeout
+// TimeLeft returns the time until a call's deadline, or the time that is assumed for a call without one.
+func (q *Queue) TimeLeft(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
-		left = time.Until(deadline)
+		return time.Until(deadline)
 	}
-	return min(left/patienceShare, maxPatience)
+	if q == nil {
+		return 0
+	}
+	return q.cfg.Timeout
 }
 
 // If a goroutine had to wait crowdedDelay for a processor, every call yields during the next crowdedTime.
