@@ -24,8 +24,8 @@ func (o *outbox) timeAnswerLocked() {
 	}
 }
 
-// Answering reports whether the peer has just answered a frame.
-func (p *Peer) Answering() bool { return p.out.sinceAnswer() < answeringTime }
+// Answering reports whether the peer has answered a frame more recently than a silent one would have.
+func (p *Peer) Answering() bool { return p.out.sinceAnswer() < silentTime }
 
 // Delayed reports whether the peer was alive a moment ago, and it or this node is overloaded. Even its pings may be late
 // then, although it has not failed.
@@ -33,7 +33,7 @@ func (p *Peer) Delayed(overloadedHere bool) bool {
 	if !overloadedHere && !p.overloaded.Load() {
 		return false
 	}
-	return !p.refuses.Load() && p.State().Agrees && time.Since(p.lastHeard()) < redialTime
+	return !p.refuses.Load() && p.State().Agrees && min(time.Since(p.lastHeard()), p.out.sinceAnswer()) < redialTime
 }
 
 func (o *outbox) sinceAnswer() time.Duration { return o.now() - time.Duration(o.answeredAt.Load()) }

@@ -318,10 +318,11 @@ func (p *Peer) pingInTime(ctx context.Context) (res *weirv1.PingResponse, err er
 }
 
 // lost notes that a ping was not answered. The peer is silent if the connection is refused, or
-// if no answer came for silentTime.
+// if no answer came for silentTime. An overloaded peer answers frames sooner than pings, so those count too.
 func (p *Peer) lost(err error) {
 	was := p.State()
-	if !p.refuses.Load() && was.Answers && time.Since(p.lastHeard()) < silentTime {
+	heard := time.Since(p.lastHeard()) < silentTime || p.overloaded.Load() && p.Answering()
+	if !p.refuses.Load() && was.Answers && heard {
 		return
 	}
 	now := was

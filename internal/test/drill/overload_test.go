@@ -69,6 +69,8 @@ type harm struct {
 	mu                      sync.Mutex
 	took                    []time.Duration
 	wrong, degraded, failed int
+	// strict counts the wrong verdicts that denied a strict key.
+	strict int
 }
 
 // ask has good and spent clients ask until ctx ends.
@@ -90,6 +92,9 @@ func (h *harm) ask(ctx context.Context, nodes []*node) {
 					h.failed++
 				case v.GetAllowed() == (kind == "spent"):
 					h.wrong++
+					if kind == "strict" {
+						h.strict++
+					}
 				case v.GetDegraded():
 					h.degraded++
 				}
@@ -153,7 +158,8 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 			load.name, r.Sent/peak, r.Verdicts/peak, r.Verdicts/cores/(peak/peakCores), r.Refused/peak, 100*share,
 			h.took[len(h.took)/2].Round(time.Millisecond), h.failed, len(h.took))
 		if h.wrong+h.degraded > 0 {
-			t.Errorf("the other domain got %d wrong verdicts, and %d more that were degraded", h.wrong, h.degraded)
+			t.Errorf("the other domain got %d wrong verdicts, %d of them for strict keys, and %d more that were degraded",
+				h.wrong, h.strict, h.degraded)
 		}
 		for what, count := range disturbances(nodes) {
 			if count != before[what] {
