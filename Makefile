@@ -239,8 +239,8 @@ bench-overload: build ## Measurements: verdicts a second under overload and a fl
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
 
 .PHONY: bench-ledger
-bench-ledger: build ## Measurements: what metering costs, with KEYS (100000) metered keys
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=MeteredCost -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
+bench-ledger: build ## Measurements: what metering, own months and grants cost, with KEYS (100000) metered keys
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='(Metered|OwnMonths|Grant)Cost' -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
 
 .PHONY: soak-domains
 soak-domains: build ## Faults: 200,000 invented domains, and 200 more a second for 20 minutes

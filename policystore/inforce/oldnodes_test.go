@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -54,6 +55,48 @@ func TestListsOfAgentsAtOldNodes(t *testing.T) {
 		err := cp.DryRun(&Set{}, state.New(), change).Err()
 		if got := err != nil && strings.Contains(err.Error(), "v0.2.0"); got != tt.refused {
 			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+}
+
+func TestPlansWaitForOldNodes(t *testing.T) {
+	const limits = "key: [client], limits: [{name: l, algorithm: fixed_window, rate: "
+	policies := func(text string) *document.Document {
+		doc, err := document.Parse("", []byte("domain: web\npolicies: ["+text+"]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return doc
+	}
+	snapshot, _, err := policy.Compile(nil, []*document.Document{policies("{name: p, " + limits + "1/month}]}")}, 1, policy.Secret{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, protocol := range []uint32{5, 6} {
+		cp := &Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}
+		waits := func(what string, err error, isNew bool) {
+			if got := err != nil && strings.Contains(err.Error(), "finish the upgrade first"); got != (isNew && protocol == 5) {
+				t.Errorf("%s at protocol %d: %v", what, protocol, err)
+			}
+		}
+		waits("a balance", cp.checkOldNodes(policies("{name: p, "+limits+"prepaid}]}")), true)
+		waits("a shared id", cp.checkOldNodes(policies("{name: p, "+limits+"1/day}]}, {name: q, id: p, group: p, "+limits+"2/day}]}")), true)
+		for fields, isNew := range map[string]bool{
+			`"id":"a","tier":"t"`: false, `"id":"#0123456789ab"`: true, `"id":"a","month":{"day":2}`: true,
+			`"id":"a","grants":{"g":{"limit":"p/l","amount":1}}`:                                 true,
+			`"id":"a","overrides":{"p":{"l":{"rate":"2/month","until":"2200-01-01T00:00:00Z"}}}`: true,
+		} {
+			text := []byte(`{"domain":"web",` + fields + "}")
+			for _, one := range []*weirv1.RecordChange{
+				{What: &weirv1.RecordChange_Client{Client: text}}, {What: &weirv1.RecordChange_ClientFields{ClientFields: text}},
+			} {
+				change := &state.Change{Records: []*weirv1.RecordChange{one}}
+				change.Time = 1.8e18
+				waits(fields, cp.DryRun(&Set{Snapshot: snapshot}, state.New(), change).Err(), isNew)
+				if !isNew && string(change.Records[0].GetClient()) != string(text) {
+					t.Errorf("the log gets %s, which an old node may not read, for %s", change.Records[0], text)
+				}
+			}
 		}
 	}
 }

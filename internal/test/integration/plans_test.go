@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -305,4 +306,46 @@ func TestAPrepaidBalance(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.has("sk-1", 0, 25, 100, "")
+}
+
+func TestWhoSeesSecretIDs(t *testing.T) {
+	t.Parallel()
+	s := startSecured(t)
+	admin, operator, reader := s.with("admin", "*"), s.with("operator", "api"), s.with("reader", "api")
+	for _, step := range [][2]string{
+		{"PUT /v1/policies/api?change_reason=test", fmt.Sprintf(plans, 1000)},
+		{"PUT /v1/policies/*?change_reason=test", "domain: \"*\"\npolicies: [{name: all, key: [], limits: [{algorithm: token_bucket, rate: 9/s}]}]"},
+		{"PATCH /v1/clients/api/sk-1", `{"grants":{"pay-7":{"limit":"plan/budget","amount":5}}}`},
+		{"PATCH /v1/clients/api/sk-2", `{"access":"allow","access_until":"2200-01-01T00:00:00Z"}`},
+		{"PUT /v1/lists/api/stolen", `{"attribute":"api_key","entries":[{"value":"sk-3"}]}`},
+	} {
+		if code, answer := admin.http(step[0], step[1]); code != http.StatusOK {
+			t.Fatalf("%s: %d %s", step[0], code, answer)
+		}
+	}
+	_, first := reader.http("GET /v1/clients/api?limit=1", "")
+	cursor := regexp.MustCompile(`"next_cursor":"(.*?)"`).FindStringSubmatch(first)[1]
+	if decoded, _ := base64.RawURLEncoding.DecodeString(cursor); strings.Contains(string(decoded), "sk-") {
+		t.Errorf("a reader's cursor is %s", decoded)
+	}
+	for path, want := range map[string]string{
+		"clients/api": "pay-7", "clients/api?cursor=" + cursor: "allow", "clients/api/sk-1": "#", "clients/api?prefix=sk": `"clients":[]`,
+		"lists/api": "#", "lists/api/stolen": "#",
+	} {
+		if _, answer := reader.http("GET /v1/"+path, ""); strings.Contains(answer, "sk-") || !strings.Contains(answer, want) {
+			t.Errorf("%s shows a reader %s", path, answer)
+		}
+		if _, answer := operator.http("GET /v1/"+path, ""); !strings.Contains(answer, "sk-") {
+			t.Errorf("%s shows an operator %s", path, answer)
+		}
+	}
+	for _, fields := range []string{`{"access_until":null}`, `{"access":"allow"}`} {
+		if code, answer := operator.http("PATCH /v1/clients/api/sk-2", fields); code != http.StatusForbidden {
+			t.Errorf("an operator of one domain gets past the policies of * with %s: %d %s", fields, code, answer)
+		}
+	}
+	poll.Eventually(t, "the grant in the audit log", poll.True(func() bool {
+		_, log := admin.http("GET /v1/audit", "")
+		return strings.Contains(log, "pay-7") && !strings.Contains(log, "sk-")
+	}))
 }
