@@ -47,7 +47,7 @@ func TestSubscription(t *testing.T) {
 					logged, _ := os.ReadFile(log.Name())
 					return bytes.Contains(logged, []byte("client=acme (name=Acme stripe=cus_Q1x9) has reached 80 %"))
 				}))
-				today := time.Now().Add(2 * time.Hour).UTC().AddDate(0, 0, -16)
+				today := time.Now().Add(2*time.Hour).UTC().AddDate(0, 0, -16)
 				clock.ahead.Store(int64(time.Until(time.Date(today.Year(), today.Month()+1, 18, 12, 0, 0, 0, time.UTC))))
 			}
 			script := exec.CommandContext(t.Context(), "sh", "-ec", text)

@@ -124,7 +124,7 @@ type row struct {
 	used, denied, unsettled int
 }
 
-// An export is the ledger of both domains, by day and by month.
+// An export is the ledger of all domains, by day and by month.
 type export struct {
 	rows map[account]row
 	// lossy has the domains whose exports say that keys may be missing.
@@ -133,7 +133,7 @@ type export struct {
 
 func (s *swarm) export() (export, error) {
 	e := export{map[account]row{}, map[string]bool{}}
-	for _, domain := range []string{"llm", "other"} {
+	for _, domain := range []string{"llm", "other", "plans"} {
 		for _, by := range []string{"day", "month"} {
 			if err := e.read(s.configs[s.anyNode()].GRPCAddr, domain, "--by", by); err != nil {
 				return e, err
@@ -191,7 +191,7 @@ func (s *swarm) verify(event string) {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(slices.Concat(s.wrongRows(e, true), s.wrongQuotas(e))...); err != nil {
+		if err := errors.Join(slices.Concat(s.wrongRows(e, true), s.wrongQuotas(e), s.wrongPlans(e))...); err != nil {
 			return err
 		}
 		for a, r := range e.rows {

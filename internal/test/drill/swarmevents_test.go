@@ -53,6 +53,10 @@ var events = []event{
 	{"late-settlements", calm, nil, (*swarm).settleLate},
 	{"cancel", unsteady, nil, (*swarm).cancel},
 	{releaseEvent, unsteady, nil, (*swarm).downgradeAndUpgrade},
+	{"move-day", calm, nil, (*swarm).moveDay},
+	{"top-up", calm, nil, (*swarm).topUp},
+	{"change-plan", calm, nil, (*swarm).changePlan},
+	{"extra-day", calm, nil, (*swarm).extraDay},
 	{"region", calm, []string{"Peering/InviteRegion", "Peering/JoinRegion", "Peering/RemoveRegion"}, (*swarm).region},
 }
 

@@ -42,6 +42,10 @@ type swarm struct {
 	// snapshot is where the cluster keeps its cold copy.
 	snapshot string
 	plan     plan
+	// subscribed is set once domain plans exists, which a release cannot read. balance is what its wallet was granted.
+	subscribed    atomic.Bool
+	subscriptions [subscribers]subscription
+	balance       int
 	// gate is held for writing while no request may be under way.
 	gate sync.RWMutex
 	books
@@ -232,6 +236,9 @@ func (s *swarm) settle() {
 func (s *swarm) play(e *event) {
 	s.t.Logf("%s: %s", s.today(), e.name)
 	s.touch(s.today(), e.damage)
+	if !s.subscribed.Load() && e.name != releaseEvent {
+		s.signUp()
+	}
 	time.Sleep(time.Second) // for traffic before the event
 	if e.damage == lossy {
 		time.Sleep(3 * time.Second) // a loss reaches back to the last sign of life in a copy, which must be of this day
@@ -246,6 +253,7 @@ func (s *swarm) play(e *event) {
 	month := monthOf(s.today())
 	s.check(0, "llm", "prepaid", 800)
 	s.shift.Add(int64(24 * time.Hour))
+	s.renew()
 	if monthOf(s.today()) != month { // a refund may come before the month has any use
 		s.adjust("llm", "prepaid", -200)
 	}

@@ -48,6 +48,9 @@ func (s *swarm) startTraffic(seed uint64) {
 		wg.Go(func() {
 			for ctx.Err() == nil {
 				s.gate.RLock()
+				if s.subscribed.Load() && random.IntN(5) == 0 {
+					s.spend(random)
+				}
 				s.buy(random)
 				s.gate.RUnlock()
 				time.Sleep(50 * time.Millisecond)
