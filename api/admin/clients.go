@@ -116,7 +116,7 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 		if c.Month != was.Month {
 			warnings = append(warnings, a.moveMonth(ctx, c)...)
 		}
-		if len(clients) == 1 || c.Month != was.Month { // a settlement may come before the next request
+		if len(clients) == 1 { // a settlement may come before the next request
 			a.touch(ctx, c, "")
 		}
 		for _, w := range append(warnings, a.lastingGrants(after, was, c)...) {

@@ -26,29 +26,30 @@ type limitFields [64]limitField
 type limitField struct {
 	limit  *policy.CompiledLimit
 	fields []byte
-	window uint64 // bits of its seconds, unless it is a calendar's
+	// window has the bits of the window's seconds at the time at.
+	window uint64
+	at     int64
 }
 
 // of returns the encoded fields of a status. They are valid until the next call.
 func (t *limitFields) of(s *limiter.LimitStatus) *limitField {
-	e := &t[s.Limit.Rule.Hash.Lo%uint64(len(t))]
+	rule := s.Limit.Rule
+	e := &t[(rule.Hash.Lo+uint64(rule.Limit.Anchor))%uint64(len(t))] // clients may have months of their own
 	if e.limit != s.Limit {
-		e.limit, e.fields, e.window = s.Limit, appendLimitFields(e.fields[:0], s), windowOf(s, 0)
+		e.limit, e.fields, e.at = s.Limit, appendLimitFields(e.fields[:0], s), unknownTime
 	}
 	return e
 }
 
 // windowAt returns the bits of the seconds in which limit hits come back.
 func (e *limitField) windowAt(s *limiter.LimitStatus, at int64) uint64 {
-	if s.Limit.Rule.Limit.Calendar != 0 {
-		return windowOf(s, at) // days and months differ in length
+	if e.at == unknownTime || e.at != at && s.Limit.Rule.Limit.Calendar != 0 { // days and months differ in length
+		e.window, e.at = math.Float64bits(s.Window(at).Seconds()), at
 	}
 	return e.window
 }
 
-func windowOf(s *limiter.LimitStatus, at int64) uint64 {
-	return math.Float64bits(s.Window(at).Seconds())
-}
+const unknownTime = math.MinInt64
 
 // appendLimitFields appends the fields of a status that depend on its limit alone.
 func appendLimitFields(b []byte, s *limiter.LimitStatus) []byte {

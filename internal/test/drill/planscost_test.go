@@ -78,7 +78,7 @@ func TestGrantCost(t *testing.T) {
 	if *meteredKeys == 0 {
 		t.Skip("run `make bench-ledger`")
 	}
-	nodes := newCluster(t, 3)
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3")
 	start(nodes...)
 	subscribe(t, nodes[0], 31)
 	var took []time.Duration
