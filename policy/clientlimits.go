@@ -92,23 +92,56 @@ func (l ClientLimits) Check() error {
 func (s *Snapshot) CheckLimits(domain string, limits ClientLimits) error {
 	d := s.domains[domain]
 	for policy, changed := range limits {
-		at, found := int32(0), false
-		if d != nil {
-			at, found = d.named[policy]
-		}
-		if !found {
-			return fmt.Errorf("limits.%.64s: domain %s has no policy of that name", policy, domain)
-		}
-		if !d.countsClients(d.policies[at].spec) {
-			return fmt.Errorf("limits.%s: %w", policy, d.notOfOneClient())
-		}
 		for limit, fields := range changed {
-			if err := checkOverride(d.policies[at].spec, limit, fields); err != nil {
-				return fmt.Errorf("limits.%s.%.64s.%w", policy, limit, err)
+			named := d.namedByRecord(policy, limit)
+			if len(named) == 0 {
+				return fmt.Errorf("limits.%.64s: domain %s has no policy of that name", policy, domain)
+			}
+			for _, p := range named {
+				if !p.OfOneClient() {
+					return fmt.Errorf("limits.%s: %w", policy, d.notOfOneClient())
+				}
+				if err := checkOverride(p.spec, limit, fields); err != nil {
+					return fmt.Errorf("limits.%s.%.64s.%w", policy, limit, err)
+				}
 			}
 		}
 	}
 	return nil
+}
+
+// nameSharedIDs sets the sharedID of the policies.
+func (d *domainPolicies) nameSharedIDs() {
+	for i := range d.policies {
+		p := &d.policies[i]
+		if _, isName := d.named[p.spec.ID]; p.spec.Shares && !isName {
+			p.sharedID = p.spec.ID
+		}
+	}
+}
+
+// namedByRecord returns the policy that has a name, or else those that share it as their id and have a limit. d may be nil.
+func (d *domainPolicies) namedByRecord(name, limit string) (named []*CompiledPolicy) {
+	if d == nil || name == "" {
+		return nil
+	}
+	if at, found := d.named[name]; found {
+		return []*CompiledPolicy{&d.policies[at]}
+	}
+	var lacking []*CompiledPolicy
+	for i := range d.policies {
+		switch p := &d.policies[i]; {
+		case p.sharedID != name:
+		case slices.ContainsFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == limit }):
+			named = append(named, p)
+		default:
+			lacking = append(lacking, p)
+		}
+	}
+	if named == nil {
+		return lacking // their error names the limit
+	}
+	return named
 }
 
 func (d *domainPolicies) notOfOneClient() error {

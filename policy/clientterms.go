@@ -17,7 +17,6 @@ import (
 
 // ownTerms are what a client's record changes of the numbers of limits. They are read when the record is applied.
 type ownTerms struct {
-	// changes are in the order in which they apply: the client's limits, its overrides, and its grants.
 	changes []change
 	// bound has, for each arm, the limits of the policies that the client has met.
 	bound [2]atomic.Pointer[boundLimits]
@@ -25,14 +24,24 @@ type ownTerms struct {
 
 // A change is what a record says of one limit.
 type change struct {
-	// policy is the name of a policy, or its id if the change is a grant.
+	kind changeKind
+	// policy is the name or the shared id of a policy. It is the id in a grant.
 	policy, limit string
 	fields        document.Overrides
-	// amount is that of a grant, and 0 otherwise.
+	// amount is that of a grant.
 	amount int64
 	// until is when the change ends, in nanoseconds since the Unix epoch.
 	until int64
 }
+
+// A changeKind says in which order changes apply.
+type changeKind int
+
+const (
+	ownLimit changeKind = iota
+	override
+	grant
+)
 
 const never = math.MaxInt64
 
@@ -50,9 +59,9 @@ func (c *Client) SetTerms(overrides ClientLimits, month terms.Month, grants map[
 	if month != (terms.Month{}) {
 		c.month = unique.Make(month)
 	}
-	c.addLimits(overrides, true)
+	c.addLimits(overrides, override)
 	for _, g := range grants {
-		credit := change{amount: g.Amount, until: never}
+		credit := change{kind: grant, amount: g.Amount, until: never}
 		credit.policy, credit.limit, _ = strings.Cut(g.Limit, "/")
 		if !g.Until.IsZero() {
 			credit.until = g.Until.UnixNano()
@@ -61,16 +70,16 @@ func (c *Client) SetTerms(overrides ClientLimits, month terms.Month, grants map[
 	}
 }
 
-// addLimits adds limits to a client's terms. If ending is set, each has the field until.
-func (c *Client) addLimits(all ClientLimits, ending bool) {
+// addLimits adds limits to a client's terms. Each override has the field until.
+func (c *Client) addLimits(all ClientLimits, kind changeKind) {
 	for policy, limits := range all {
 		for name, fields := range limits {
 			until := int64(never)
-			if ending {
+			if kind == override {
 				numbers, end, _ := fields.CutUntil()
 				fields, until = numbers, end.UnixNano()
 			}
-			c.add(change{policy: policy, limit: name, fields: document.ReadOverrides(fields), until: until})
+			c.add(change{kind: kind, policy: policy, limit: name, fields: document.ReadOverrides(fields), until: until})
 		}
 	}
 }
@@ -127,9 +136,8 @@ func (p *CompiledPolicy) limitsIn(month unique.Handle[terms.Month]) []CompiledLi
 func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 	b := &boundLimits{policy: p.spec, until: never}
 	changed := map[string]bucket.Limit{}
-	for i := range c.own.changes {
-		one := &c.own.changes[i]
-		at := one.place(p.spec)
+	for _, one := range c.own.changesOf(p) {
+		at := slices.IndexFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == one.limit })
 		switch {
 		case at < 0:
 			continue
@@ -153,16 +161,26 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 	return b
 }
 
-// place returns the index of the limit that a change is for, or -1 if the policy has none.
-func (c *change) place(p *document.Policy) int {
-	if c.amount == 0 && c.policy != p.Name || c.amount != 0 && c.policy != p.ID {
-		return -1
+// changesOf returns the changes of a policy in the order in which they apply. Within a kind, its name beats its id.
+func (t *ownTerms) changesOf(p *CompiledPolicy) (all []*change) {
+	for kind := ownLimit; kind <= grant; kind++ {
+		names := []string{p.sharedID, p.Name}
+		if kind == grant {
+			names = []string{p.spec.ID}
+		}
+		for _, name := range names {
+			for i := range t.changes {
+				if c := &t.changes[i]; c.kind == kind && c.policy == name && name != "" {
+					all = append(all, c)
+				}
+			}
+		}
 	}
-	return slices.IndexFunc(p.Limits, func(l document.Limit) bool { return l.Name == c.limit })
+	return all
 }
 
 func (c *change) apply(l *document.Limit) (numbers bucket.Limit, fits bool) {
-	if c.amount == 0 {
+	if c.kind != grant {
 		return c.fields.Apply(l)
 	}
 	numbers = l.Numbers

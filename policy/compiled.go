@@ -64,6 +64,8 @@ type CompiledPolicy struct {
 	spec      *document.Policy
 	scheduled bool // a policy of its group has a schedule
 	leaves    bool // spec has LeaveFree
+	// sharedID is the id by which a record changes all policies that share it. It is empty if a policy has it as its name.
+	sharedID string
 	// months has the limits for each month that a client has brought. It is nil unless each bucket is of one client.
 	months *sync.Map
 }

@@ -91,7 +91,7 @@ type Client struct {
 // never. The maps must not be changed any more.
 func NewClient(tier string, labels map[string]string, access Access, until int64, limits ClientLimits) *Client {
 	c := &Client{tier: tier, access: access, until: until, limits: limits}
-	c.addLimits(limits, false)
+	c.addLimits(limits, ownLimit)
 	for name, value := range labels {
 		c.labels = append(c.labels, Attribute{name, value})
 	}

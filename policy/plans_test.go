@@ -66,6 +66,8 @@ func TestTermsEndAndAllocateNothing(t *testing.T) {
 	s, c := compile(t, plans("100/month", "900/month", likeFree)), new(policy.Choice)
 	table := known(t, `{"domain":"shop","id":"day","month":{"day":17}}`,
 		fmt.Sprintf(`{"domain":"shop","id":%q,"tier":"pro"}`, s.AppendValueHash([]byte("secret"), 0, 0)),
+		`{"domain":"shop","id":"id","tier":"pro","limits":{"plan":{"budget":{"rate":"7/month"}},"free":{"budget":{"rate":"8/month"}}}}`,
+		`{"domain":"shop","id":"name","limits":{"plan":{"budget":{"rate":"7/month"}},"free":{"budget":{"rate":"8/month"}}}}`,
 		`{"domain":"shop","id":"all","month":{"day":17},"limits":{"free":{"budget":{"rate":"200/month"}}},
 		"overrides":{"free":{"budget":{"rate":"400/month","until":"2027-01-02T00:00:00Z"}}},
 		"grants":{"a":{"limit":"plan/budget","amount":1,"until":"2027-01-03T00:00:00Z"},"b":{"limit":"other/budget","amount":2}}}`)
@@ -74,7 +76,7 @@ func TestTermsEndAndAllocateNothing(t *testing.T) {
 		count, anchor int64
 	}{
 		{"all", "01", 401, 16}, {"all", "02", 201, 16}, {"all", "03", 200, 16}, {"all", "01", 401, 16},
-		{"day", "01", 100, 16}, {"secret", "01", 900, 0}, {"stranger", "01", 100, 0},
+		{"day", "01", 100, 16}, {"secret", "01", 900, 0}, {"stranger", "01", 100, 0}, {"id", "01", 7, 0}, {"name", "01", 8, 0},
 	} {
 		facts, request := at(t, "2027-01-"+tt.day+"T00:00:00Z"), attributes("client", tt.client)
 		facts.Records = table

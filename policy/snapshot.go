@@ -251,6 +251,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 			}
 		}
 	}
+	c.nameSharedIDs()
 	c.linkSignals(keys.regional)
 	c.digest = d.GlobalDigest()
 	c.markScheduled()

@@ -72,11 +72,14 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 		return id
 	}
 	rename := func(text []byte) []byte {
-		fields, of, err := records.ParsePatch(text)
-		if err != nil || stored(of.Domain, of.Name) == of.Name {
+		var of struct{ Domain, ID string }
+		if json.Unmarshal(text, &of) != nil || stored(of.Domain, of.ID) == of.ID {
 			return text
 		}
-		fields["id"] = at.Name
+		var fields map[string]json.RawMessage
+		_ = json.Unmarshal(text, &fields) // it is an object
+		maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "id") })
+		fields["id"], _ = json.Marshal(at.Name)
 		renamed, _ := json.Marshal(fields) // it was JSON before
 		return renamed
 	}

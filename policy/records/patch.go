@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 // A Patch changes some fields of a client's record, as a JSON merge patch (RFC 7386) does: objects are merged, null
 // removes a field, and any other value replaces it.
 type Patch map[string]any
+
+var clientFields = strings.Fields("domain id tier labels limits overrides month grants access access_until expires note moves version updated")
 
 // ParsePatch reads a patch, which has the fields domain and id too.
 func ParsePatch(text []byte) (p Patch, of Position, err error) {
@@ -26,8 +29,8 @@ func ParsePatch(text []byte) (p Patch, of Position, err error) {
 		return nil, of, err
 	}
 	for name := range p {
-		if name != strings.ToLower(name) { // it would stand beside the field that it means
-			return nil, of, fmt.Errorf("%.64s: write the name of the field in lower case", name)
+		if !slices.Contains(clientFields, name) {
+			return nil, of, fmt.Errorf("%.64q is not a field of a record: take one of %s", name, strings.Join(clientFields, ", "))
 		}
 	}
 	of.Domain, _ = p["domain"].(string)

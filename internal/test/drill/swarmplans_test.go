@@ -135,8 +135,7 @@ func (s *swarm) changePlan() {
 func (s *swarm) extraDay() {
 	s.some(func(key string, c *subscription) {
 		c.extraOn = s.today()
-		s.patch(key, `"overrides":{%q:{"budget":{"rate":"%d/month","until":%q}}}`, map[bool]string{true: "pro", false: "basic"}[c.pro],
-			extraLimit, s.date().Add(time.Hour).Format(time.RFC3339))
+		s.patch(key, `"overrides":{"plan":{"budget":{"rate":"%d/month","until":%q}}}`, extraLimit, s.date().Add(time.Hour).Format(time.RFC3339))
 	})
 }
 

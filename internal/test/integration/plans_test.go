@@ -165,7 +165,8 @@ func TestFieldsOfARecord(t *testing.T) {
 		`{"month":{"day":32}}`:        "month.day",
 		`{"month":{"zone":"Berlin"}}`: "month.zone",
 		`{"teir":"pro"}`:              "teir",
-		`{"Tier":"free"}`:             "lower case",
+		`{"Tier":"free"}`:             "not a field",
+		`{"teir":null}`:               "not a field",
 	} {
 		s.send(http.MethodPatch, "sk-1", fields, http.StatusBadRequest, want, "!sk-1")
 	}
