@@ -41,7 +41,7 @@ type Storage struct {
 	member    *member.Member    // set by Attach
 	snapshots *snapshot.Copier  // nil if none are written
 	localCopy *localcopy.Writer // nil if none is kept
-	unsent    *unsentFile       // likewise
+	unsent    *unsentFile       // nil without a data directory
 }
 
 // Open reads the data keys, and opens and locks the data directory.
@@ -90,14 +90,17 @@ func (s *Storage) Attach(m *member.Member) error {
 	if err := s.openSnapshots(m); err != nil {
 		return err
 	}
-	if !s.keepsLocalCopy() {
+	if s.Dir == nil {
+		return nil
+	}
+	state := statefile.Dir{Path: s.cfg.DataDir, Keys: s.Keys, Logger: s.cfg.Log}
+	s.unsent = &unsentFile{file: state.File("unsent", format.Unsent), member: m, clock: s.cfg.Clock, noHits: s.cfg.NoLocalCopy}
+	s.unsent.load()
+	if s.cfg.NoLocalCopy {
 		return nil
 	}
 	copies := m.Cluster.Copies()
 	copies.Await()
-	state := statefile.Dir{Path: s.cfg.DataDir, Keys: s.Keys, Logger: s.cfg.Log}
-	s.unsent = &unsentFile{file: state.File("unsent", format.Unsent), member: m, clock: s.cfg.Clock}
-	s.unsent.load()
 	s.localCopy = localcopy.New(localcopy.Config{
 		Path: s.Dir.CountsFile(), Keys: s.Keys, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Node: clockCheck{copies, m, s.cfg.Env},
 		MaxBytes: 4*s.cfg.BucketMemory + 64<<20, Interval: s.cfg.SnapshotInterval,
@@ -134,9 +137,7 @@ func (s *Storage) Run(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	if s.unsent != nil {
-		wg.Go(func() { s.unsent.run(ctx) })
-	}
+	wg.Go(func() { s.unsent.run(ctx) })
 	reserve := func() {
 		if err := s.Dir.Reserve(); err != nil {
 			s.cfg.Log.Warn("no disk space is reserved for raft's log: make room in the data directory", "err", err)
@@ -154,6 +155,8 @@ func (s *Storage) Finish(ctx context.Context) error {
 	var local, unsent, outside error
 	if s.localCopy != nil {
 		wg.Go(func() { local = s.localCopy.Close(ctx) })
+	}
+	if s.unsent != nil {
 		wg.Go(func() { unsent = s.unsent.finish(ctx) })
 	}
 	if s.snapshots != nil {

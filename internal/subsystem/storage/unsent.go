@@ -34,6 +34,8 @@ type unsentFile struct {
 	file   *statefile.File
 	member *member.Member
 	clock  clock.Clock
+	// noHits is set if the node keeps no counts on its disk. The file then says that it lacks those that are left.
+	noHits bool
 
 	mu sync.Mutex // guards the rest, and orders the writes
 	// inherited are the hits that were read at the start. They stay in the file until they are delivered.
@@ -126,7 +128,7 @@ func (u *unsentFile) finish(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("save the hits that no owner has counted: %w", err)
 	}
-	if hits == nil && u.written.Since == 0 {
+	if hits == nil && u.written.Since == 0 || hits != nil && u.noHits {
 		return nil
 	}
 	if saved := u.write(unsentHead{cmp.Or(u.written.Since, since), u.cluster()}, hits); !saved {

@@ -263,7 +263,7 @@ func TestHitsThatANodeMayHaveTakenAlongMarkAllRows(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := nodetest.Start(t, tt.nodes, func(c *node.Config) { c.Watch = false })
+			c := nodetest.Start(t, tt.nodes, func(c *node.Config) { c.Watch, c.NoLocalCopy = false, name == "it is back" })
 			c.Apply(c.Nodes[0], meteredShop)
 			allowedOf(t, c.Nodes[0].Limiter, 50, func(i int) *weirv1.CheckRequest { return apitest.Request("shop", "api_key", fmt.Sprint(i)) })
 			killed := c.Nodes[tt.nodes-1]
