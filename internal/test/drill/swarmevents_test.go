@@ -156,7 +156,13 @@ func (s *swarm) powerFailure() {
 func (s *swarm) replace() {
 	i := s.shuffled()[0]
 	s.kill(i)
-	s.run("cluster", "remove", s.configs[i].NodeID)
+	poll.Eventually(s.t, "the removal", func() error {
+		_, err := weir(s.t, "cluster", "remove", s.configs[i].NodeID, "--addr", s.configs[s.anyNode()].GRPCAddr)
+		if err != nil && strings.Contains(err.Error(), "no member has this id") { // an attempt without an answer has worked
+			return nil
+		}
+		return err
+	})
 	s.empty(i)
 	s.start(i)
 }
