@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -237,8 +238,7 @@ func fieldsOf(c *records.Client) map[string]string {
 			fields[path] = fmt.Sprint(value)
 		}
 	}
-	text, _ := json.Marshal(c) // it was read from JSON
-	all, _, _ := records.ParsePatch(text)
+	all, _, _ := patch.Parse(patch.Encode(c))
 	for _, name := range []string{"domain", "id", "version", "updated", "moves", "grants"} {
 		delete(all, name)
 	}

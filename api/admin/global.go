@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -83,7 +84,7 @@ func allowsMore(table *records.Table, change *weirv1.RecordChange, searched map[
 		c, err := records.ParseClient(what.Client)
 		return err == nil && allowsLonger(c, table.GetClient(c.Domain, c.ID))
 	case *weirv1.RecordChange_ClientFields:
-		fields, of, _ := records.ParsePatch(what.ClientFields)
+		fields, of, _ := patch.Parse(what.ClientFields)
 		was := table.GetClient(of.Domain, of.Name)
 		c, err := fields.Apply(was, time.Time{})
 		if err != nil { // the leader may have another record, to which the fields fit

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
@@ -94,7 +95,7 @@ func normalize(change *weirv1.RecordChange) (err error) {
 	case *weirv1.RecordChange_Client:
 		_, what.Client, err = records.NormalClient(what.Client)
 	case *weirv1.RecordChange_ClientFields:
-		_, _, err = records.ParsePatch(what.ClientFields)
+		_, _, err = patch.Parse(what.ClientFields)
 	case *weirv1.RecordChange_List:
 		_, what.List, err = records.NormalList(what.List)
 	case *weirv1.RecordChange_Entries:

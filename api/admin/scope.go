@@ -12,9 +12,9 @@ import (
 	"github.com/weir-io/weir/internal/attack/respond"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -121,7 +121,7 @@ func domainOfRecord(change *weirv1.RecordChange) string {
 	case *weirv1.RecordChange_Client:
 		text = what.Client
 	case *weirv1.RecordChange_ClientFields:
-		_, of, _ := records.ParsePatch(what.ClientFields)
+		_, of, _ := patch.Parse(what.ClientFields)
 		return of.Domain
 	case *weirv1.RecordChange_List:
 		text = what.List

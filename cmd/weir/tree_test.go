@@ -40,7 +40,7 @@ func commandTree(t *testing.T) map[string]*kong.Node {
 func TestCommandsAreConsistent(t *testing.T) {
 	types := map[string]reflect.Type{} // by flag name: of all commands that have it
 	for words, leaf := range commandTree(t) {
-		flags := map[string]*kong.Flag{}
+		flags, writesRecord := map[string]*kong.Flag{}, words == "clients put" || words == "clients set"
 		for _, f := range leaf.Flags {
 			flags[f.Name] = f
 			if of := f.Target.Type(); words == "serve" {
@@ -49,9 +49,9 @@ func TestCommandsAreConsistent(t *testing.T) {
 				// Of snapshots they are places, of policies versions.
 			} else if strings.HasPrefix(words, "auth ") && (f.Name == "domain" || f.Name == "expires") {
 				// A principal has several domains, and lasts for a time.
-			} else if f.Name == "expires" && words == "clients put" {
+			} else if f.Name == "expires" && writesRecord {
 				// A record ends at a moment; certificates last for a time.
-			} else if f.Name == "limit" && words == "clients put" || f.Name == "attribute" && words == "violations" {
+			} else if f.Name == "limit" && writesRecord || f.Name == "attribute" && words == "violations" {
 				// A client has limits of its own, and violations take the one filter of the HTTP API.
 			} else if types[f.Name] == nil {
 				types[f.Name] = of

@@ -3,7 +3,6 @@ package inforce
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -91,7 +91,7 @@ func (w *clientWriter) put(text []byte) ([]byte, error) {
 
 // patch returns nil if the record stays as it is.
 func (w *clientWriter) patch(text []byte) ([]byte, error) {
-	p, at, err := records.ParsePatch(text)
+	p, at, err := patch.Parse(text)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		return text, err
 	}
 	c.Version, c.Updated = was.Version, was.Updated
-	if before, after := encode(was), encode(c); bytes.Equal(before, after) {
+	if bytes.Equal(patch.Encode(was), patch.Encode(c)) {
 		return nil, nil
 	}
 	return text, nil
@@ -159,7 +159,7 @@ func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
 	if hasTerms(c) && !hasTerms(was) && !w.upgraded {
 		return nil, errOldMember
 	}
-	text := encode(c)
+	text := patch.Encode(c)
 	c, err := records.ParseClient(text)
 	if err == nil {
 		w.written[records.Position{Domain: c.Domain, Name: c.ID}] = c
@@ -220,9 +220,11 @@ func (w *clientWriter) completeGrants(c *records.Client, before map[string]terms
 func recentGrants(all map[string]terms.Grant, now time.Time) map[string]terms.Grant {
 	kept := map[string]terms.Grant{}
 	for id, g := range all {
-		if old := now.Sub(g.Given) > terms.Remembered; old && g.Ended(now) {
+		old := now.Sub(g.Given) > terms.Remembered
+		if old && g.Ended(now) {
 			continue
-		} else if old && g.Until.IsZero() {
+		}
+		if old && g.Until.IsZero() {
 			id = "earlier:" + g.Limit
 			g.Amount, g.Given = g.Amount+kept[id].Amount, time.Unix(max(g.Given.Unix(), kept[id].Given.Unix()), 0).UTC()
 		}
@@ -232,13 +234,4 @@ func recentGrants(all map[string]terms.Grant, now time.Time) map[string]terms.Gr
 		return nil
 	}
 	return kept
-}
-
-// encode returns a record as JSON, without escapes for HTML.
-func encode(c *records.Client) []byte {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(c) // its times were checked, and nothing else can fail
-	return bytes.TrimSpace(b.Bytes())
 }

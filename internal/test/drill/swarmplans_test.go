@@ -115,7 +115,7 @@ func (s *swarm) topUp() {
 	grant := func(key, limit string) int {
 		amount := 1000 + s.random.IntN(1000)
 		for range 2 {
-			s.run("clients", "grant", "plans", key, "--limit", limit, "--amount", fmt.Sprint(amount), "--id", "paid-"+s.today())
+			s.run("clients", "grant", "plans", key, limit, fmt.Sprint(amount), "--id", "paid-"+s.today())
 		}
 		return amount
 	}

@@ -175,33 +175,31 @@ func (p patch) send(ctx context.Context, s *console.Streams, flags *nodes.Flags,
 type clientGrantCmd struct {
 	nodes.EachRegion
 	recordName
-	Limit  string `required:"" placeholder:"POLICY/LIMIT" help:"The quota or the prepaid balance to add to."`
-	Amount string `required:"" placeholder:"N" help:"What to add, in the unit of the limit."`
-	ID     string `required:"" placeholder:"TEXT" help:"Identifies the grant, such as the id of a payment. Repeating it changes nothing."`
+	ID string `required:"" placeholder:"TEXT" help:"Identifies the grant, such as the id of a payment. Repeating it changes nothing."`
 	ending
 	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (clientGrantCmd) Help() string {
-	return `Adds credit to one limit of a client, until the end of its period unless you give another time. Credit in a prepaid balance does not end. What the ledger says was used stays as it is.
+	return `Takes DOMAIN, ID, POLICY/LIMIT and an amount in the unit of that limit. Adds credit to a quota of the client, until the end of its period unless you give another time. Credit in a prepaid balance does not end. What the ledger says was used stays as it is.
 
 Example:
 
-  weir clients grant llm acme --limit plan/budget --amount 5_000_000 --id pi_3Nx7`
+  weir clients grant llm acme plan/budget 5_000_000 --id pi_3Nx7`
 }
 
 // Run adds the grant.
 func (c *clientGrantCmd) Run(ctx context.Context, s *console.Streams) error {
-	domain, id, err := c.alone()
-	if err != nil {
-		return err
+	domain, id, rest, err := c.split()
+	if err != nil || len(rest) != 2 {
+		return console.Usage("name the domain, the client, the limit and the amount, as: llm acme plan/budget 5_000_000")
 	}
-	amount, err := strconv.ParseInt(strings.ReplaceAll(c.Amount, "_", ""), 10, 64)
+	amount, err := strconv.ParseInt(strings.ReplaceAll(rest[1], "_", ""), 10, 64)
 	if err != nil {
-		return console.Usage("--amount %q is not a whole number: give it in the unit of the limit, as 5_000_000", c.Amount)
+		return console.Usage("the amount %q is not a whole number: give it in the unit of the limit, as 5_000_000", rest[1])
 	}
-	grant := patch{"limit": c.Limit, "amount": amount}
+	grant := patch{"limit": rest[0], "amount": amount}
 	until, err := c.end()
 	if err != nil {
 		return err

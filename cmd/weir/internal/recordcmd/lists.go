@@ -133,7 +133,7 @@ func (c *listPutCmd) replace(
 	if err != nil {
 		return err
 	}
-	version, err := inTurn(ctx, &c.Flags, c.Reason, changes)
+	r, err := inTurn(ctx, &c.Flags, c.Reason, changes)
 	if err != nil {
 		return err
 	}
@@ -142,10 +142,10 @@ func (c *listPutCmd) replace(
 	}
 	if s.JSON {
 		return s.PrintJSON(map[string]any{
-			"policy_version": version, "records": 1, "entries": len(list.Entries), "removed": len(removed),
+			"policy_version": r.GetPolicyVersion(), "records": 1, "entries": len(list.Entries), "removed": len(removed),
 		})
 	}
-	s.Printf("applied: policy version %d\n", version)
+	s.Printf("applied: policy version %d\n", r.GetPolicyVersion())
 	s.Note("%s, %s kept, %d removed",
 		console.Counted(len(list.Entries)-kept, "value"), console.Counted(kept, "exception"), len(removed))
 	return nil

@@ -1,4 +1,5 @@
-package records
+// Package patch changes single fields of a client's record. It is pure.
+package patch
 
 import (
 	"bytes"
@@ -9,8 +10,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/file/strictjson"
+	"github.com/weir-io/weir/policy/records"
 )
 
 // A Patch changes some fields of a client's record, as a JSON merge patch (RFC 7386) does: objects are merged, null
@@ -19,10 +23,13 @@ type Patch map[string]any
 
 var clientFields = strings.Fields("domain id tier labels limits overrides month grants access access_until expires note moves version updated")
 
-// ParsePatch reads a patch, which has the fields domain and id too.
-func ParsePatch(text []byte) (p Patch, of Position, err error) {
+// Parse reads a patch, which has the fields domain and id too.
+func Parse(text []byte) (p Patch, of records.Position, err error) {
+	if !utf8.Valid(text) { // encoding/json would replace such bytes
+		return nil, of, errors.New("the fields are not UTF-8")
+	}
 	var fields map[string]json.RawMessage
-	if err := decodeWritten(text, &fields); err != nil {
+	if err := strictjson.Decode(text, &fields); err != nil {
 		return nil, of, err
 	}
 	if p, err = fieldsOf(text); err != nil {
@@ -55,10 +62,19 @@ func fieldsOf(text []byte) (fields map[string]any, err error) {
 	return fields, err
 }
 
+// Encode returns a valid record, or fields that were read from JSON, without escapes for HTML.
+func Encode(record any) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(record) // only a time could fail, and those were checked
+	return bytes.TrimSpace(b.Bytes())
+}
+
 // Apply returns a record with the fields of the patch. was is nil for a new client. A new access has no end unless the
 // patch gives one.
-func (p Patch) Apply(was *Client, now time.Time) (*Client, error) {
-	var base Client
+func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error) {
+	var base records.Client
 	if was != nil {
 		base = *was
 		base.Overrides = was.OverridesAt(now)
@@ -66,18 +82,11 @@ func (p Patch) Apply(was *Client, now time.Time) (*Client, error) {
 	if p.Has("access") {
 		base.AccessUntil = nil
 	}
-	text, err := encode(&base)
+	fields, err := fieldsOf(Encode(&base))
 	if err != nil {
 		return nil, err
 	}
-	fields, err := fieldsOf(text)
-	if err != nil {
-		return nil, err
-	}
-	if text, err = encode(merged(fields, p)); err != nil {
-		return nil, err
-	}
-	c, _, err := NormalClient(text)
+	c, _, err := records.NormalClient(Encode(merged(fields, p)))
 	if err == nil && c.Grants == nil {
 		c.Grants = map[string]terms.Grant{} // it has none, rather than those that it had
 	}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/node/nodetest"
+)
+
+func TestClientFields(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 1)
+	c.Apply(c.Nodes[0], "domain: api\npolicies: [{name: v1.plan, key: [client], limits: [{name: l, algorithm: fixed_window, rate: 9/month}]}]")
+	for _, step := range []struct {
+		command string
+		code    int
+		want    []string
+	}{
+		{"set api a --label a.b=c --limit v1.plan/l:rate=20/month --month-day 31", exitOK, []string{"created", "+ labels.a.b: c"}},
+		{"set api a --limit v1.plan/l:rate=40/month --until 2200-01-01", exitOK, []string{"+ overrides.v1.plan.l.until: 2200-01-01T00:00:00Z"}},
+		{"set api a --access block --for 1h", exitOK, []string{"+ access_until"}},
+		{"set api a --access allow", exitOK, []string{"~ access: block -> allow", "- access_until", "does not bill"}},
+		{"set api a --unset labels.a.b --unset overrides.v1.plan/l", exitOK, []string{"- labels.a.b: c", "- overrides.v1.plan.l.rate"}},
+		{"set api a --month-day 31", exitOK, []string{"unchanged"}},
+		{"set api a --tier Pro -o json", exitOK, []string{`names the tier "Pro"`, `"+ tier: Pro"`}},
+		{"grant api a v1.plan/l 1_000 --id x --for 100d", exitOK, []string{"+ grants.x: 1000 of v1.plan/l", "outlasts the period"}},
+		{"put api a", exitOK, []string{"- limits.v1.plan.l.rate: 20/month", "- month.day: 31", "- tier: Pro"}},
+		{"get api a", exitOK, []string{`"amount": 1000`}},
+		{"set other a --month-day 2", exitOK, []string{"the month has no effect"}},
+		{"set api a", exitUsage, []string{"nothing would change"}},
+		{"set api a --tier t --for 1h", exitUsage, []string{"--limit"}},
+		{"set api a --access block --until 2020-01-01", exitUsage, []string{"has passed"}},
+		{"set api a --unset teir", exitError, []string{"not a field"}},
+		{"grant api a v1.plan/l --id y", exitUsage, []string{"the amount"}},
+		{"grant api a v1.plan/l $5 --id y", exitUsage, []string{"not a whole number"}},
+	} {
+		weir(t, strings.Fields("clients "+step.command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, step.code, step.want...)
+	}
+}
