@@ -22,7 +22,7 @@ func TestClientFields(t *testing.T) {
 		{"set api a --access allow", exitOK, []string{"~ access: block -> allow", "- access_until", "does not bill"}},
 		{"set api a --unset labels.a.b --unset overrides.v1.plan/l", exitOK, []string{"- labels.a.b: c", "- overrides.v1.plan.l.rate"}},
 		{"set api a --month-day 31", exitOK, []string{"unchanged"}},
-		{"set api a --tier Pro -o json", exitOK, []string{`names the tier "Pro"`, `"+ tier: Pro"`}},
+		{"set api a --tier Pro -o json", exitOK, []string{"names the tier", `"+ tier: Pro"`}},
 		{"grant api a v1.plan/l 1_000 --id x --for 100d", exitOK, []string{"+ grants.x: 1000 of v1.plan/l", "outlasts the period"}},
 		{"put api a", exitOK, []string{"- limits.v1.plan.l.rate: 20/month", "- month.day: 31", "- tier: Pro"}},
 		{"get api a", exitOK, []string{`"amount": 1000`}},

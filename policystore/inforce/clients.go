@@ -29,7 +29,9 @@ var errOldMember = errors.New("a member is of release v0.4.0 or earlier, or has 
 type clientWriter struct {
 	policies *policy.Snapshot
 	known    *records.Table
-	now      time.Time
+	// now is the time of the change, and nanos is the same since the Unix epoch.
+	now   time.Time
+	nanos int64
 	// upgraded reports whether all members know the terms of records.
 	upgraded bool
 	// written has the records of the changes so far; nil for one that was removed.
@@ -67,7 +69,7 @@ func (w *clientWriter) present(at records.Position) *records.Client {
 	if !changed {
 		c = w.known.GetClient(at.Domain, at.Name)
 	}
-	if c == nil || c.Expired(w.now.UnixNano()) {
+	if c == nil || c.Expired(w.nanos) {
 		return nil
 	}
 	return c
@@ -189,7 +191,7 @@ func (w *clientWriter) completeGrants(c *records.Client, before map[string]terms
 	e.PutClient(c)
 	compiled := e.Table().Client(c.Domain, c.ID, 0)
 	for id, g := range c.Grants {
-		limit, ends, err := w.policies.Quota(c.Domain, g.Limit, compiled, w.now.UnixNano())
+		limit, ends, err := w.policies.Quota(c.Domain, g.Limit, compiled, w.nanos)
 		old, repeated := before[id]
 		switch {
 		case repeated && (g.Amount != old.Amount || g.Limit != old.Limit && limit != old.Limit):
@@ -226,7 +228,7 @@ func recentGrants(all map[string]terms.Grant, now time.Time) map[string]terms.Gr
 		}
 		if old && g.Until.IsZero() {
 			id = "earlier:" + g.Limit
-			g.Amount, g.Given = g.Amount+kept[id].Amount, time.Unix(max(g.Given.Unix(), kept[id].Given.Unix()), 0).UTC()
+			g.Amount, g.Given = g.Amount+kept[id].Amount, slices.MaxFunc([]time.Time{g.Given, kept[id].Given}, time.Time.Compare)
 		}
 		kept[id] = g
 	}

@@ -180,7 +180,7 @@ func (s *swarm) wrongPlans(e export) (wrong []error) {
 		v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
 		used, doubtful := s.sum(e, key, since, "9")
 		if err != nil || int(v.GetLimit()) != limit || int(v.GetRemaining()) != limit-used && !doubtful {
-			wrong = append(wrong, fmt.Errorf("%s has %v, %v; want %d less the %d of its rows since %s", key, v, err, limit, used, since))
+			wrong = append(wrong, fmt.Errorf("%s has %v, %w; want %d less the %d of its rows since %s", key, v, err, limit, used, since))
 		}
 	}
 	hasQuota(walletKey, "", s.balance)
