@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures nodes that run as processes of their own, on addresses of 127.77.0.0/23 (Linux).
+# Measures nodes that run as processes of their own, on addresses of 127.77.0.0/22 (Linux).
 #
 #   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
 #   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server

@@ -20,8 +20,8 @@ over_grpc() {
 		"http://$net.1:7070/$1" | grep -oE '[0-9]+ succeeded' | cut -d' ' -f1
 }
 
-# ticks PID prints the processor time of a process.
-ticks() { awk '{ print $14 + $15 }' "/proc/$1/stat"; }
+# ticks PIDS prints the processor time of some processes, whose ids are one argument.
+ticks() { for pid in $1; do cat "/proc/$pid/stat"; done | awk '{ n += $14 + $15 } END { print n }'; }
 
 # checks HOST prints how many checks a node has allowed.
 checks() {
@@ -29,7 +29,7 @@ checks() {
 		awk '/^weir_checks_total.*"allowed"/ { n += $2 } END { printf "%d", n }'
 }
 
-# cost NAME PID HOST GENERATOR... records the microseconds that a process spends on a call. Unless HOST is -, the node
+# cost NAME PIDS HOST GENERATOR... records the microseconds that processes spend on a call. Unless HOST is -, the node
 # there must have allowed as many checks as the generator counts.
 cost() {
 	local before=0 began answered spent
@@ -44,7 +44,7 @@ cost() {
 }
 
 single() {
-	local tool cores generator_core node guarded redis nginx='' admin key script name base cost row='%-36s %10s %22s\n'
+	local tool cores generator_core node guarded three redis nginx='' admin key script name base cost row='%-36s %10s %22s\n'
 	for tool in taskset curl wrk redis-server redis-cli redis-benchmark; do
 		if ! command -v $tool >/dev/null; then echo "$tool is missing: install it" >&2 && exit 1; fi
 	done
@@ -63,9 +63,11 @@ single() {
 	if ! command -v h2load >/dev/null; then echo "h2load is missing, so the rows of gRPC are left out" >&2; fi
 	start "$1" 1
 	node=${pids[-1]}
-	mkdir "$temp/guarded"
+	mkdir "$temp/guarded" "$temp/three"
 	WEIR_AUTH=on net=127.77.1 temp=$temp/guarded start "$1" 1
 	guarded=${pids[-1]}
+	net=127.77.2 temp=$temp/three start "$1" 3
+	three=${pids[*]: -3}
 	admin=$("$1" auth bootstrap --addr 127.77.1.1 2>/dev/null)
 	key=$(WEIR_KEY=$admin "$1" auth key create --addr 127.77.1.1 --name load --role limiter --domain bench 2>/dev/null)
 	script=$(redis-cli -h "$net.1" script load "$(cat "$files/gcra.lua")")
@@ -83,6 +85,9 @@ single() {
 			cost 'weir, Envoy' "$node" "$net.1" over_grpc envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit \
 				'\0\0\0\0\x13\n\x05bench\x12\n\n\x08\n\x03key\x12\x01k'
 		fi
+		cost 'three nodes, /v1/check' "$three" 127.77.2.1 over_http 127.77.2.1:7072/v1/check
+		net=127.77.2 cost 'three nodes, Redis protocol' "$three" 127.77.2.1 \
+			over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
 	done
 
 	printf "$row" server 'us a check' "rate / the script's"
