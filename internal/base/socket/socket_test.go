@@ -20,7 +20,7 @@ func pair(t *testing.T, wrap func(net.Conn) net.Conn) (a, b net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	defer func() { _ = l.Close() }()
 	if a, err = net.Dial("tcp", l.Addr().String()); err == nil {
 		b, err = l.Accept()
 	}
@@ -43,7 +43,7 @@ func TestWritesGoOnWhenThereIsRoom(t *testing.T) {
 	sent := make([]byte, 16<<20)
 	_, _ = rand.Read(sent)
 	go func() {
-		defer a.Close()
+		defer func() { _ = a.Close() }()
 		for rest := sent; len(rest) > 0; {
 			n, err := a.Write(rest[:min(len(rest), 50_000)])
 			if err != nil {
