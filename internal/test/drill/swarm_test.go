@@ -46,6 +46,7 @@ func TestSwarm(t *testing.T) {
 			}
 			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s", seed, strings.Join(names, ","))
 			s := newSwarm(t, seed, names)
+			defer s.kill(0, 1, 2, spareNode, regionNode) // before the data directories that events have made are removed
 			for _, name := range names {
 				i := slices.IndexFunc(events, func(e event) bool { return e.name == name })
 				if i < 0 {
