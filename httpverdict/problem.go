@@ -76,6 +76,8 @@ func (v *Verdict) Problem(status int) []byte {
 			Detail: "the request cannot be counted at the moment, and its policy admits nothing uncounted"}
 	case len(v.Limits) == 0 || v.Limits[0].Most == 0:
 		p.Detail = "requests like this one are not admitted: it will not help to repeat it"
+	case v.Limits[0].RetryAfter < 0 && v.Limits[0].Algorithm == "fixed_window" && v.Limits[0].Window == 0:
+		p.Detail = fmt.Sprintf("the prepaid balance has %d left, less than this request needs: add credit", v.Limits[0].Remaining)
 	case v.Limits[0].RetryAfter < 0:
 		p.Detail = fmt.Sprintf("the limit admits %d at once, less than this request needs: it will not help to repeat it",
 			v.Limits[0].Most)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy"
@@ -214,6 +215,15 @@ func (w *clientWriter) completeGrants(c *records.Client, before map[string]terms
 		c.Grants[id] = g
 	}
 	c.Grants = recentGrants(c.Grants, w.now)
+	sums := map[string]int64{}
+	for _, g := range c.Grants {
+		if !g.Ended(w.now) {
+			sums[g.Limit] += g.Amount
+		}
+		if sums[g.Limit] > bucket.MaxCount {
+			return fmt.Errorf("grants: those of %s add up to more than 10^12: count in a larger unit", g.Limit)
+		}
+	}
 	return nil
 }
 

@@ -141,8 +141,13 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 			domain, policy, _ := strings.Cut(target, "/")
 			found := false
 			docs = replaced(docs, domain, e, func(d *document.Document) {
+				id := policy
+				if at := slices.IndexFunc(d.Policies, func(p document.Policy) bool { return p.Name == policy }); at >= 0 {
+					id = d.Policies[at].ID
+				}
 				for i := range d.Policies {
-					if d.Policies[i].Name == policy {
+					// Another plan would deny by the same count.
+					if p := &d.Policies[i]; p.Name == policy || p.Shares && p.ID == id {
 						d.Policies[i].Mode, d.Policies[i].By, found = bypassed(&d.Policies[i]), "emergency:"+name, true
 					}
 				}

@@ -162,6 +162,7 @@ func TestFieldsOfARecord(t *testing.T) {
 		`{"overrides":{"pro":{"budget":{"rate":"1/month"}}}}`:                                  "until",
 		`{"overrides":{"por":{"budget":{"rate":"1/month","until":"2032-01-01T00:00:00Z"}}}}`:   "no policy of that name",
 		`{"limits":{"wallet":{"credit":{"rate":"1/month"}}}}`:                                  "only grants fill it",
+		`{"grants":{"x":{"limit":"pro/budget","amount":1000000000000}}}`:                       "add up to more",
 		`{"month":{"day":32}}`:        "month.day",
 		`{"month":{"zone":"Berlin"}}`: "month.zone",
 		`{"teir":"pro"}`:              "teir",
@@ -228,8 +229,15 @@ func TestAnUpgradeKeepsTheCount(t *testing.T) {
 	s.set("sk-1", `{"tier":null}`)
 	s.has("sk-1", 0, 0, 100, "02-01 00:00")
 	s.bills("period=current&policy=pro", "#,plan,budget,2031-01-01,2031-01-31,150,hits,0,0,")
+
+	s.set("sk-1", `{"tier":"pro"}`)
+	s.visit("/v1/emergencies", `{"name":"outage","bypass":["api/pro"],"for":"10m","change_reason":"test"}`, http.StatusOK)
+	if v := s.ask(0, "sk-1", 5000); !v.GetAllowed() {
+		t.Errorf("the bypass of one plan leaves the customer to the other: %v", v)
+	}
+	s.bills("period=current", "#,plan,budget,2031-01-01,2031-01-31,5150,hits,0,0,")
 	s.skipTo("2031-02-01")
-	s.has("sk-1", 1, 99, 100, "")
+	s.bills("", "#,plan,budget,2031-01-01,2031-01-31,5150,hits,0,0,")
 }
 
 // The token of a reservation has the limit of its time, which must not undo a later change of the record.
@@ -296,6 +304,7 @@ func TestAPrepaidBalance(t *testing.T) {
 	if v := s.ask(0, "sk-1", 11); v.GetAllowed() || v.GetRetryAfter() >= 0 || v.GetReset_() != 0 {
 		t.Fatalf("more than the balance: got %v, want a denial that no time ends", v)
 	}
+	s.visit("/v1/decide?domain=api&attr.api_key=sk-1&hits=11", "", http.StatusTooManyRequests, "the prepaid balance has 10 left")
 	s.set("sk-1", `{"grants":{"c":{"limit":"wallet/credit","amount":30}}}`, "+ grants.earlier:wallet/credit: 70")
 	reserve := apitest.Request("api", "api_key", "sk-1")
 	reserve.Reserve, reserve.Hits = true, 40

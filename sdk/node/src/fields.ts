@@ -123,6 +123,8 @@ export function denial(v: Verdict, requests: boolean): Denial {
   let detail = `the limit of ${limitInWords(v, requests)} is reached: try again in ${waitInWords(retryAfter(v))}`;
   if (v.limit === 0) {
     detail = "requests like this one are not admitted: it will not help to repeat it";
+  } else if (v.retryAfter < 0 && v.algorithm === "fixed_window" && v.window === 0) {
+    detail = `the prepaid balance has ${v.remaining} left, less than this request needs: add credit`;
   } else if (v.retryAfter < 0) {
     detail = `the limit admits ${v.limit} at once, less than this request needs: it will not help to repeat it`;
   }

@@ -141,6 +141,8 @@ def denial(verdict: Verdict, requests: bool = False) -> Denial:
         return Denial(own["status"], own["content_type"], own["body"].encode())
     if verdict.limit == 0:
         detail = "requests like this one are not admitted: it will not help to repeat it"
+    elif verdict.retry_after < 0 and verdict.algorithm == "fixed_window" and verdict.window == 0:
+        detail = f"the prepaid balance has {verdict.remaining} left, less than this request needs: add credit"
     elif verdict.retry_after < 0:
         detail = (f"the limit admits {verdict.limit} at once, less than this request needs: "
                   "it will not help to repeat it")
