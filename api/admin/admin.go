@@ -388,10 +388,14 @@ func (a *Admin) policiesAt(domain string, wanted func(string) bool, version buck
 // InspectKey shows the buckets a request would charge and who owns them.
 func (a *Admin) InspectKey(ctx context.Context, in *weirv1.InspectKeyRequest) (*weirv1.InspectKeyResponse, error) {
 	r := limiter.Request{Domain: in.GetDomain(), Attributes: codec.Attributes(in.GetAttributes())}
+	if _, bad := a.addCustomer(ctx, &r, in.GetCustomer()); bad != nil {
+		return nil, problem.Status(bad)
+	}
 	out, bad := a.inspect(ctx, r, in.GetPolicy())
 	if bad != nil {
 		return nil, problem.Status(bad)
 	}
+	out.Customer = a.customerOf(ctx, &r)
 	return out, nil
 }
 

@@ -32,6 +32,16 @@ func (a *Admin) Explain(ctx context.Context, in *weirv1.ExplainRequest) (*weirv1
 	if in.GetAt() != nil {
 		q.at = new(in.GetAt().AsTime())
 	}
+	r := limiter.Request{Domain: q.domain, Attributes: q.attributes}
+	clients, bad := a.addCustomer(ctx, &r, in.GetCustomer())
+	if bad != nil {
+		return nil, problem.Status(bad)
+	}
+	if clients != nil && len(in.GetDocuments()) > 0 && clients.Secret(clients.Attribute) && !mayChange(ctx, r.Domain) {
+		return nil, problem.Status(&limiter.Error{Code: limiter.InvalidArgument, Field: "customer",
+			Message: "other documents could reveal its secret id, so they need the role operator: give the id as an attribute"})
+	}
+	q.attributes = slices.Clone(r.Attributes)
 	for _, d := range in.GetDocuments() {
 		q.documents = append(q.documents, document.Source{Name: d.GetFile(), Text: []byte(d.GetText())})
 	}
@@ -39,6 +49,7 @@ func (a *Admin) Explain(ctx context.Context, in *weirv1.ExplainRequest) (*weirv1
 	if bad != nil {
 		return nil, problem.Status(bad)
 	}
+	hideID(e, clients, r.Attributes)
 	// The words of an explanation are those of its message.
 	out := &weirv1.ExplainResponse{}
 	text, err := json.Marshal(e)

@@ -242,7 +242,8 @@ paths:
       parameters:
         - {name: domain, in: query, schema: {type: string}, description: Only those of this domain's policies.}
         - {name: policy, in: query, schema: {type: string}, description: Only those of policies with this name.}
-        - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key or attributes have this value."}
+        - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key, attributes or client's record have this value."}
+        - {name: customer, in: query, schema: {type: string}, description: "Only those of one customer: the name, a label's value, the id or its hash in the records of its clients."}
         - {name: since, in: query, schema: {type: string}, description: "Only those whose last denial is of this time or later. RFC 3339, or a duration before now, such as 10m."}
         - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of violations per page: up to 1000, 0 for 100."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
@@ -259,7 +260,8 @@ paths:
       parameters:
         - {name: domain, in: query, schema: {type: string}, description: Only those of this domain's policies.}
         - {name: policy, in: query, schema: {type: string}, description: Only those of policies with this name.}
-        - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key or attributes have this value."}
+        - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key, attributes or client's record have this value."}
+        - {name: customer, in: query, schema: {type: string}, description: "Only those of one customer: the name, a label's value, the id or its hash in the records of its clients."}
         - {name: last_event_id, in: query, schema: {type: string}, description: "The id of the last event that was read: the stream continues after it. If empty, the stream begins now."}
         - {name: Last-Event-ID, in: header, schema: {type: string}, description: Takes precedence over last_event_id.}
       responses:
@@ -1288,7 +1290,7 @@ components:
       description: One key of one policy.
       type: object
       additionalProperties: false
-      required: [domain, policy, key, checks, denied, error, mode]
+      required: [domain, policy, key, checks, denied, error, mode, customer]
       properties:
         domain: {type: string, description: The domain of the policy.}
         policy: {type: string, description: Its name.}
@@ -1297,6 +1299,7 @@ components:
         denied: {type: integer, minimum: 0, description: "Those that the policy denied, or would have denied in shadow mode."}
         error: {type: integer, minimum: 0, description: How far the count that was asked for may be off.}
         mode: {type: string, description: enforce or shadow.}
+        customer: {type: string, description: "The label name, or else account, in the record of the key's client."}
     Ledger:
       description: One page of metered usage.
       type: object
@@ -1396,7 +1399,7 @@ components:
       description: "An episode: a key that a policy denies, or would deny in shadow mode, from its first denial until a minute passes without one."
       type: object
       additionalProperties: false
-      required: [id, since, last, ended, domain, policy, limit_name, key, denied, hits, limit, retry_after, reason, mode, nodes, owner, policy_version, attributes]
+      required: [id, since, last, ended, domain, policy, limit_name, key, denied, hits, limit, retry_after, reason, mode, nodes, owner, policy_version, attributes, customer]
       properties:
         id: {type: string, description: Names the episode.}
         since: {type: string, format: date-time, description: Its first denial.}
@@ -1416,6 +1419,7 @@ components:
         owner: {type: string, description: The node that owns the key.}
         policy_version: {type: integer, minimum: 0, description: The version of the policies at the latest denial.}
         attributes: {type: object, additionalProperties: {type: string}, description: The watch_attributes of a denied request.}
+        customer: {type: string, description: "The label name, or else account, in the record of the key's client."}
     Forget:
       description: "Names one value of an attribute, such as user 7."
       type: object

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,6 +66,45 @@ func TestUsageByDayOrMonthReadsTheLedger(t *testing.T) {
 	// A watched attribute of that name keeps its meaning.
 	at("usage --domain shop --by month").want(t, exitOK, "CHECKS", "june")
 	at("usage --domain shop --by month --period all").want(t, exitOK, "PERIOD", "user=acme")
+}
+
+func TestCommandsFindAndNameCustomers(t *testing.T) {
+	t.Parallel()
+	c := watched(t, 1)
+	for _, domain := range []string{"llm", "other"} {
+		c.Apply(c.Nodes[0], "{domain: "+domain+", clients: {attribute: api_key}, policies: "+
+			"[{name: plan, key: [api_key], limits: [{name: pace, algorithm: token_bucket, rate: 1/h}]}]}")
+	}
+	at := func(line string) result {
+		return weir(t, append(strings.Fields(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
+	}
+	at("clients set llm sk-1 --label account=initech --label region=eu").want(t, exitOK)
+	at("clients set llm sk-2 --label account=initech").want(t, exitOK)
+	at("clients set llm sk-3 --label name=Acme --label account=a17 --label region=eu").want(t, exitOK)
+	at("clients list").want(t, exitOK, "NAME", "initech", "Acme")
+	for _, request := range []string{"llm api_key=sk-1", "llm api_key=sk-2", "llm api_key=sk-3", "other api_key=sk-1"} {
+		at("check --hits 2 " + request)
+	}
+	hash := regexp.MustCompile(`(#\w+) \(Acme\)`).FindStringSubmatch(at("keys top").want(t, exitOK, "(initech)", "(Acme)").out)[1]
+	for filter, rows := range map[string]int{
+		"--customer INITECH": 2, "--attribute account=initech": 2, "--attribute region=eu": 2, "--customer sk-1": 1,
+		"--customer acme": 1, "--customer a17": 1, "--customer account=a17": 1, "--customer " + hash: 1,
+	} {
+		out := at("violations "+filter).want(t, exitOK).out
+		if strings.Count(out, "llm/plan") != rows || strings.Contains(out, "other/") {
+			t.Errorf("%s: want %d rows of llm:\n%s", filter, rows, out)
+		}
+	}
+	for _, command := range []string{"violations", "keys inspect llm", "policy explain llm"} {
+		at(command+" --customer eu").want(t, exitUsage, "several customers", hash+" (Acme)", "(initech)")
+		at(command+" --customer nobody").want(t, exitUsage, "no record has")
+		if r := at(command+" --customer acme").want(t, exitOK, "Acme", "plan"); strings.Contains(r.out+r.err, "sk-") {
+			t.Errorf("%s shows a secret:\n%s%s", command, r.out, r.err)
+		}
+	}
+	at("keys inspect llm --customer initech").want(t, exitUsage, "several clients")
+	at("keys inspect llm api_key=sk-1 --customer acme").want(t, exitUsage, "only one of them")
+	at("violations --customer acme --attribute user=7").want(t, exitUsage, "give one of them")
 }
 
 func TestWatchCommands(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -32,10 +33,12 @@ type Config struct {
 	Members  Members
 	Namer    *label.Namer
 	Policies func() *policy.Snapshot // those in force
-	Clock    clock.Clock
-	Metrics  prometheus.Registerer
-	Logger   *slog.Logger
-	Shed     *shed.Counts // counts the streams that are refused as too many
+	// Clients returns the records of a domain as they are now.
+	Clients func(domain string) *directory.Clients
+	Clock   clock.Clock
+	Metrics prometheus.Registerer
+	Logger  *slog.Logger
+	Shed    *shed.Counts // counts the streams that are refused as too many
 }
 
 // Members are the nodes of a cluster, this one included.

@@ -98,16 +98,9 @@ func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *w
 	if err != nil {
 		return err
 	}
-	for more := true; more; more = bill.Totals.GetCursor() != "" {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageTime)) // if it fails, so does the write
-		page, err := s.GetLedger(ctx, bill.Totals)
-		if err == nil {
-			err = bill.Add(page)
-		}
-		if err != nil {
-			return err
-		}
-		bill.Totals.Cursor = page.GetNextCursor()
+	extend := func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageTime)) } // if it fails, so does the write
+	if err := s.FillBill(ctx, bill, extend); err != nil {
+		return err
 	}
 	all := bill.Rows()
 	if !asCSV {
@@ -120,6 +113,22 @@ func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *w
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 	w.Header().Set("Content-Disposition", `attachment; filename="billing.csv"`)
 	_ = render.BillingCSV(w, all, bill.Labels) // only the connection can fail
+	return nil
+}
+
+// FillBill adds all pages of the ledger to a bill, and calls beforePage before it reads each.
+func (s *Service) FillBill(ctx context.Context, bill *ledger.Bill, beforePage func()) error {
+	for more := true; more; more = bill.Totals.GetCursor() != "" {
+		beforePage()
+		page, err := s.GetLedger(ctx, bill.Totals)
+		if err == nil {
+			err = bill.Add(page)
+		}
+		if err != nil {
+			return err
+		}
+		bill.Totals.Cursor = page.GetNextCursor()
+	}
 	return nil
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/internal/watch/cost"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/usage"
@@ -87,6 +88,9 @@ func (s *Service) Attributes() []string { return s.cfg.Namer.Attributes() }
 func (s *Service) Label(attribute, value string) string {
 	return s.cfg.Namer.Value(s.cfg.Policies(), attribute, value)
 }
+
+// Clients returns the records of a domain as they are now.
+func (s *Service) Clients(domain string) *directory.Clients { return s.cfg.Clients(domain) }
 
 var errOff = &limiter.Error{Code: problem.Conflict, Message: "this node records no usage or violations: start it without --watch=false"}
 

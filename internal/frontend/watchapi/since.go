@@ -39,6 +39,9 @@ func (s *Service) topKeys(ctx context.Context, in *weirv1.GetTopKeysRequest) (ou
 	if since := s.sinceWhen(ctx, in.GetWindow(), func() { out, err = s.cfg.Usage.TopKeys(ctx, in) }); err == nil {
 		out.Since = since
 	}
+	for _, k := range out.GetKeys() {
+		k.Customer = s.Clients(k.GetDomain()).NameIn(k.GetKey(), nil)
+	}
 	return out, err
 }
 

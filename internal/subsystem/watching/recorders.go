@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -78,6 +79,9 @@ func (w *Watching) partConfig(share int64) watch.Config {
 	return watch.Config{
 		NodeID: w.cfg.NodeID, Memory: w.cfg.Memory / 100 * share, Members: w.member.Cluster, Namer: w.names,
 		Policies: w.member.Store.Policies, Clock: w.cfg.Clock, Metrics: w.cfg.Metrics, Logger: w.cfg.Log, Shed: w.cfg.Shed,
+		Clients: func(domain string) *directory.Clients {
+			return w.Customers.Of(w.member.Store.Policies(), w.member.Store.Records(), domain, w.cfg.Clock.Now())
+		},
 	}
 }
 

@@ -3,11 +3,17 @@ package violations
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
 )
 
 // A filter selects episodes by their text. Its empty fields match all.
@@ -17,10 +23,17 @@ type filter struct {
 	Labels  []pair // one of them is in the key or the attributes
 }
 
-type pair struct{ Name, Label string }
+type pair struct {
+	Name, Label string
+	// Domain is that of a client's id, since another domain may have the same id for another customer.
+	Domain string `json:",omitempty"`
+}
+
+// maxClients is how many clients one filter can select by their records.
+const maxClients = 250
 
 // filter checks the filters of a request, and confines them to its caller's domains.
-func (t *Tracker) filter(ctx context.Context, domain, policy, attribute string) (f filter, err error) {
+func (t *Tracker) filter(ctx context.Context, domain, policy, attribute, customer string) (f filter, err error) {
 	if domain != "" && domain != "*" && !bounds.IsName(domain) {
 		return f, watch.Invalid("domain", "%.80q is not a name: use %s", domain, bounds.NameRule)
 	}
@@ -30,29 +43,61 @@ func (t *Tracker) filter(ctx context.Context, domain, policy, attribute string) 
 	if len(attribute) > bounds.MaxName+1+bounds.MaxValue {
 		return f, watch.Invalid("attribute", "it is too long: a value has at most %d bytes", bounds.MaxValue)
 	}
+	if attribute != "" && customer != "" {
+		return f, watch.Invalid("customer", "it cannot be combined with attribute: give one of them")
+	}
+	f.Policy = policy
+	if f.Domains, err = watch.Domains(ctx, domain); err != nil {
+		return f, err
+	}
+	clients := t.cfg.Clients(domain)
+	var found []*records.Client
 	// Names and values may both have colons, so each colon may be the one between them.
 	for i := range min(len(attribute)-1, bounds.MaxName+1) {
 		if attribute[i] == ':' && bounds.IsName(attribute[:i]) {
-			f.Labels = t.appendLabels(f.Labels, attribute[:i], attribute[i+1:])
+			name, value := attribute[:i], attribute[i+1:]
+			f.Labels = t.appendLabels(t.appendLabels(f.Labels, name, value), reserved.LabelPrefix+name, value)
+			labelled := clients.Select(f.Domains, func(r *records.Client) bool { return directory.HasLabel(r, name, value) })
+			if len(labelled) <= maxClients || !t.keeps(name) {
+				found = append(found, labelled...)
+			}
 		}
 	}
 	if attribute != "" && f.Labels == nil {
 		return f, watch.Invalid("attribute", "it is not NAME:VALUE: write it like user:7")
 	}
-	f.Policy = policy
-	f.Domains, err = watch.Domains(ctx, domain)
-	return f, err
+	if customer != "" {
+		if found, err = clients.Customer(f.Domains, customer); err != nil {
+			return f, watch.Invalid("customer", "%v", err)
+		}
+	}
+	if len(found) > maxClients {
+		return f, watch.Invalid("", "the records of more than %d clients have this value: give one client's id", maxClients)
+	}
+	for _, r := range found {
+		in := clients.In(r.Domain)
+		f.Labels = append(f.Labels, pair{in.Attribute, in.ShowID(r.ID), r.Domain})
+	}
+	return f, nil
+}
+
+// keeps reports whether violations can have an attribute of their own, rather than through a client's record.
+func (t *Tracker) keeps(name string) bool {
+	inKey := func(p *policy.CompiledPolicy) bool {
+		return slices.ContainsFunc(p.Spec().Key, func(part document.KeyPart) bool { return part.Attribute == name })
+	}
+	return slices.Contains(t.cfg.Namer.Attributes(), name) || slices.ContainsFunc(t.cfg.Policies().Policies, inKey)
 }
 
 // appendLabels appends the labels that a value may stand for: its own, itself, and that of an address as weir spells it.
 func (t *Tracker) appendLabels(labels []pair, name, value string) []pair {
 	policies := t.cfg.Policies()
-	labels = append(labels, pair{name, t.cfg.Namer.Value(policies, name, value)})
+	labels = append(labels, pair{Name: name, Label: t.cfg.Namer.Value(policies, name, value)})
 	if strings.HasPrefix(value, "#") && len(value) <= label.MaxValue {
-		labels = append(labels, pair{name, value})
+		labels = append(labels, pair{Name: name, Label: value})
 	}
 	if ip, err := netip.ParseAddr(value); err == nil && name == clientIP {
-		labels = append(labels, pair{name, t.cfg.Namer.Value(policies, name, ip.Unmap().String())})
+		labels = append(labels, pair{Name: name, Label: t.cfg.Namer.Value(policies, name, ip.Unmap().String())})
 	}
 	return labels
 }
@@ -68,7 +113,8 @@ func (f *filter) matches(t text) bool {
 		return false
 	}
 	for _, p := range f.Labels {
-		if key.Has(p.Name, p.Label) || attributes.Has(p.Name, p.Label) {
+		inDomain := p.Domain == "" || p.Domain == string(domain) || string(domain) == document.Global
+		if inDomain && (key.Has(p.Name, p.Label) || attributes.Has(p.Name, p.Label)) {
 			return true
 		}
 	}

@@ -61,7 +61,7 @@ func (t *Tracker) query(ctx context.Context, in *weirv1.ListViolationsRequest) (
 		}
 		q.Last = int64(since.AsTime().Sub(time.Unix(0, 0))) // Sub does not overflow
 	}
-	q.Filter, err = t.filter(ctx, in.GetDomain(), in.GetPolicy(), in.GetAttribute())
+	q.Filter, err = t.filter(ctx, in.GetDomain(), in.GetPolicy(), in.GetAttribute(), in.GetCustomer())
 	return q, err
 }
 

@@ -145,6 +145,7 @@ func (t *Tracker) violation(s *sum, ended bool) *weirv1.Violation {
 		Denied: s.denied, Hits: s.hits, Limit: s.limit, RetryAfter: s.retryAfter.Seconds(),
 		Reason: s.reason.String(), Mode: "enforce", PolicyVersion: s.version,
 	}
+	v.Customer = t.cfg.Clients(v.GetDomain()).NameIn(v.GetKey(), v.GetAttributes())
 	if s.retryAfter == bucket.Never {
 		v.RetryAfter = -1
 	}

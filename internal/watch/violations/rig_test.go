@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/charge/chargetest"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/internal/watch/violations"
@@ -104,6 +105,7 @@ func (r *rig) start(id string) *member {
 	policies := func() *policy.Snapshot { return r.policies }
 	m.Tracker = violations.New(watch.Config{
 		NodeID: id, Memory: r.memory, Members: m, Namer: r.names, Policies: policies, Clock: wall{},
+		Clients: func(domain string) *directory.Clients { return directory.New(r.names).Of(r.policies, nil, domain, 0) },
 		Metrics: m.metrics, Shed: &m.shed, Logger: slog.New(slog.DiscardHandler),
 	}, func(bucket.Hash) string { return "owner" })
 	buckets := chargetest.New(0)

@@ -57,7 +57,7 @@ type Stream struct {
 
 // Follow opens a stream, which the caller closes.
 func (t *Tracker) Follow(ctx context.Context, in *weirv1.StreamViolationsRequest) (*Stream, error) {
-	filter, err := t.filter(ctx, in.GetDomain(), in.GetPolicy(), in.GetAttribute())
+	filter, err := t.filter(ctx, in.GetDomain(), in.GetPolicy(), in.GetAttribute(), in.GetCustomer())
 	if err != nil {
 		return nil, err
 	}

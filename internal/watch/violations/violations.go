@@ -86,7 +86,7 @@ func (t *Tracker) Bytes() int64 { return t.store.bytes() + t.feed.bytes() }
 // Forget erases the entries of this node that have a label, in some domains or with nil in all.
 // Events that wait for readers are erased too, but not counted.
 func (t *Tracker) Forget(domains []string, attribute, label string) (erased int) {
-	f := &filter{Domains: domains, Labels: []pair{{attribute, label}}}
+	f := &filter{Domains: domains, Labels: []pair{{Name: attribute, Label: label}}}
 	erased = t.store.erase(func(p *part) bool { return f.matches(p.text) })
 	t.feed.forget(f)
 	return erased

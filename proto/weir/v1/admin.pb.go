@@ -2826,7 +2826,9 @@ type InspectKeyRequest struct {
 	// As in CheckRequest.
 	Attributes []*Attribute `protobuf:"bytes,2,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// Show this policy's buckets whether or not it matches; empty: those that apply.
-	Policy        string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Adds the id of the one client whose record has this name, label's value, id or hash to the attributes.
+	Customer      string `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2882,6 +2884,13 @@ func (x *InspectKeyRequest) GetPolicy() string {
 	return ""
 }
 
+func (x *InspectKeyRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
 // The buckets of a key.
 type InspectKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2889,6 +2898,8 @@ type InspectKeyResponse struct {
 	Buckets []*BucketStatus `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	// Version of the policies that were applied.
 	PolicyVersion uint64 `protobuf:"varint,2,opt,name=policy_version,json=policyVersion,proto3" json:"policy_version,omitempty"`
+	// The name of the request's client, if that has a record.
+	Customer      string `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2935,6 +2946,13 @@ func (x *InspectKeyResponse) GetPolicyVersion() uint64 {
 		return x.PolicyVersion
 	}
 	return 0
+}
+
+func (x *InspectKeyResponse) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 // One bucket and where it lives.
@@ -3015,7 +3033,9 @@ type ExplainRequest struct {
 	// Documents to be taken for those of their domains.
 	Documents []*Document `protobuf:"bytes,5,rep,name=documents,proto3" json:"documents,omitempty"`
 	// Policy version at which the domain is looked at; 0: the policies in force.
-	Version       uint64 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
+	// As in InspectKeyRequest. The answer shows a secret id as its hash.
+	Customer      string `protobuf:"bytes,7,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3090,6 +3110,13 @@ func (x *ExplainRequest) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *ExplainRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 // All that decides what a request meets.
@@ -5035,20 +5062,22 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12#\n" +
 	"\rchange_reason\x18\x06 \x01(\tR\fchangeReason\x12\x14\n" +
 	"\x05usage\x18\f \x01(\tR\x05usageB\r\n" +
-	"\v_if_version\"w\n" +
+	"\v_if_version\"\x93\x01\n" +
 	"\x11InspectKeyRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
 	"attributes\x18\x02 \x03(\v2\x12.weir.v1.AttributeR\n" +
 	"attributes\x12\x16\n" +
-	"\x06policy\x18\x03 \x01(\tR\x06policy\"l\n" +
+	"\x06policy\x18\x03 \x01(\tR\x06policy\x12\x1a\n" +
+	"\bcustomer\x18\x04 \x01(\tR\bcustomer\"\x88\x01\n" +
 	"\x12InspectKeyResponse\x12/\n" +
 	"\abuckets\x18\x01 \x03(\v2\x15.weir.v1.BucketStatusR\abuckets\x12%\n" +
-	"\x0epolicy_version\x18\x02 \x01(\x04R\rpolicyVersion\"p\n" +
+	"\x0epolicy_version\x18\x02 \x01(\x04R\rpolicyVersion\x12\x1a\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"p\n" +
 	"\fBucketStatus\x12,\n" +
 	"\x06status\x18\x01 \x01(\v2\x14.weir.v1.LimitStatusR\x06status\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\tR\x05owner\"\xe7\x01\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"\x83\x02\n" +
 	"\x0eExplainRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -5057,7 +5086,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x04hits\x18\x03 \x01(\rR\x04hits\x12*\n" +
 	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12/\n" +
 	"\tdocuments\x18\x05 \x03(\v2\x11.weir.v1.DocumentR\tdocuments\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x04R\aversion\"\xc2\f\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x1a\n" +
+	"\bcustomer\x18\a \x01(\tR\bcustomer\"\xc2\f\n" +
 	"\x0fExplainResponse\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x120\n" +

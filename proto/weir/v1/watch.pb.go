@@ -658,7 +658,9 @@ type TopKey struct {
 	// How far the count that was asked for may be off.
 	Error uint64 `protobuf:"varint,6,opt,name=error,proto3" json:"error,omitempty"`
 	// enforce or shadow.
-	Mode          string `protobuf:"bytes,7,opt,name=mode,proto3" json:"mode,omitempty"`
+	Mode string `protobuf:"bytes,7,opt,name=mode,proto3" json:"mode,omitempty"`
+	// The label name, or else account, in the record of the key's client.
+	Customer      string `protobuf:"bytes,8,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,6 +740,13 @@ func (x *TopKey) GetError() uint64 {
 func (x *TopKey) GetMode() string {
 	if x != nil {
 		return x.Mode
+	}
+	return ""
+}
+
+func (x *TopKey) GetCustomer() string {
+	if x != nil {
+		return x.Customer
 	}
 	return ""
 }
@@ -986,14 +995,17 @@ type ListViolationsRequest struct {
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
 	// Only those of policies with this name.
 	Policy string `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
-	// NAME:VALUE: only those whose key or attributes have this value.
+	// NAME:VALUE: only those whose key, attributes or client's record have this value.
 	Attribute string `protobuf:"bytes,3,opt,name=attribute,proto3" json:"attribute,omitempty"`
 	// Only those whose last denial is of this time or later.
 	Since *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
 	// The most violations of the page: up to 1000, 0 for 100.
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The next_cursor of the page before.
-	Cursor        string `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Only those of one customer: the name, a label's value, the id or its hash in the records of its clients. A value
+	// that several customers have is refused. It cannot be combined with attribute.
+	Customer      string `protobuf:"bytes,7,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1066,6 +1078,13 @@ func (x *ListViolationsRequest) GetLimit() uint32 {
 func (x *ListViolationsRequest) GetCursor() string {
 	if x != nil {
 		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ListViolationsRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
 	}
 	return ""
 }
@@ -1182,7 +1201,9 @@ type Violation struct {
 	// The version of the policies at the latest denial.
 	PolicyVersion uint64 `protobuf:"varint,17,opt,name=policy_version,json=policyVersion,proto3" json:"policy_version,omitempty"`
 	// The watch_attributes of a denied request.
-	Attributes    map[string]string `protobuf:"bytes,18,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Attributes map[string]string `protobuf:"bytes,18,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// As in TopKey.
+	Customer      string `protobuf:"bytes,19,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1343,6 +1364,13 @@ func (x *Violation) GetAttributes() map[string]string {
 	return nil
 }
 
+func (x *Violation) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
 // Asks for a stream of violations. The filters are those of a list.
 type StreamViolationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1350,10 +1378,12 @@ type StreamViolationsRequest struct {
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
 	// Only those of policies with this name.
 	Policy string `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
-	// NAME:VALUE: only those whose key or attributes have this value.
+	// NAME:VALUE: only those whose key, attributes or client's record have this value.
 	Attribute string `protobuf:"bytes,3,opt,name=attribute,proto3" json:"attribute,omitempty"`
 	// The id of the last event that was read: the stream goes on behind it. Empty: it begins now.
-	LastEventId   string `protobuf:"bytes,4,opt,name=last_event_id,json=lastEventId,proto3" json:"last_event_id,omitempty"`
+	LastEventId string `protobuf:"bytes,4,opt,name=last_event_id,json=lastEventId,proto3" json:"last_event_id,omitempty"`
+	// As in ListViolationsRequest.
+	Customer      string `protobuf:"bytes,5,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1412,6 +1442,13 @@ func (x *StreamViolationsRequest) GetAttribute() string {
 func (x *StreamViolationsRequest) GetLastEventId() string {
 	if x != nil {
 		return x.LastEventId
+	}
+	return ""
+}
+
+func (x *StreamViolationsRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
 	}
 	return ""
 }
@@ -2243,7 +2280,7 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x1b\n" +
 	"\tlooked_at\x18\x03 \x01(\x01R\blookedAt\x12#\n" +
 	"\x04keys\x18\x04 \x03(\v2\x0f.weir.v1.TopKeyR\x04keys\x120\n" +
-	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xf6\x01\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x92\x02\n" +
 	"\x06TopKey\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12*\n" +
@@ -2251,7 +2288,8 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06checks\x18\x04 \x01(\x04R\x06checks\x12\x16\n" +
 	"\x06denied\x18\x05 \x01(\x04R\x06denied\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\x04R\x05error\x12\x12\n" +
-	"\x04mode\x18\a \x01(\tR\x04mode\x1a6\n" +
+	"\x04mode\x18\a \x01(\tR\x04mode\x12\x1a\n" +
+	"\bcustomer\x18\b \x01(\tR\bcustomer\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
@@ -2271,14 +2309,15 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x05value\x18\x01 \x01(\tR\x05value\x12\x16\n" +
 	"\x06checks\x18\x02 \x01(\x04R\x06checks\x12\x16\n" +
 	"\x06denied\x18\x03 \x01(\x04R\x06denied\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\x04R\x05error\"\xc5\x01\n" +
+	"\x05error\x18\x04 \x01(\x04R\x05error\"\xe1\x01\n" +
 	"\x15ListViolationsRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1c\n" +
 	"\tattribute\x18\x03 \x01(\tR\tattribute\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06cursor\x18\x06 \x01(\tR\x06cursor\"\x9d\x01\n" +
+	"\x06cursor\x18\x06 \x01(\tR\x06cursor\x12\x1a\n" +
+	"\bcustomer\x18\a \x01(\tR\bcustomer\"\x9d\x01\n" +
 	"\x16ListViolationsResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x122\n" +
@@ -2286,7 +2325,7 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"violations\x18\x03 \x03(\v2\x12.weir.v1.ViolationR\n" +
 	"violations\x12\x1f\n" +
 	"\vnext_cursor\x18\x04 \x01(\tR\n" +
-	"nextCursor\"\xae\x05\n" +
+	"nextCursor\"\xca\x05\n" +
 	"\tViolation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12.\n" +
@@ -2310,18 +2349,20 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x0epolicy_version\x18\x11 \x01(\x04R\rpolicyVersion\x12B\n" +
 	"\n" +
 	"attributes\x18\x12 \x03(\v2\".weir.v1.Violation.AttributesEntryR\n" +
-	"attributes\x1a6\n" +
+	"attributes\x12\x1a\n" +
+	"\bcustomer\x18\x13 \x01(\tR\bcustomer\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x01\n" +
 	"\x17StreamViolationsRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1c\n" +
 	"\tattribute\x18\x03 \x01(\tR\tattribute\x12\"\n" +
-	"\rlast_event_id\x18\x04 \x01(\tR\vlastEventId\"\x82\x01\n" +
+	"\rlast_event_id\x18\x04 \x01(\tR\vlastEventId\x12\x1a\n" +
+	"\bcustomer\x18\x05 \x01(\tR\bcustomer\"\x82\x01\n" +
 	"\x0eViolationEvent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05event\x18\x02 \x01(\tR\x05event\x120\n" +

@@ -26,15 +26,19 @@ type keyArgs struct {
 	Policy string `placeholder:"NAME" help:"Use this policy, whether or not it matches."`
 }
 
-type inspectCmd struct{ keyArgs }
+type inspectCmd struct {
+	keyArgs
+	input.OfCustomer
+}
 
 // Help is shown by --help.
 func (inspectCmd) Help() string {
 	return `Identify the key by domain and attributes, as for weir check. Nothing is consumed. Exits 1 if no policy applies.
 
-Example:
+Examples:
 
-  weir keys inspect demo user=alice --policy per-user`
+  weir keys inspect demo user=alice --policy per-user
+  weir keys inspect llm --customer acme`
 }
 
 // Run shows the buckets.
@@ -46,9 +50,15 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.InspectKey, &weirv1.InspectKeyRequest{Domain: domain, Attributes: attrs, Policy: c.Policy})
-	if err != nil {
+	in := &weirv1.InspectKeyRequest{Domain: domain, Attributes: attrs, Policy: c.Policy, Customer: c.Customer}
+	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.InspectKey, in)
+	switch name := r.GetCustomer(); {
+	case err != nil:
 		return nodes.Misasked(err)
+	case name == "" && c.Customer != "":
+		return input.ErrNoCustomers
+	case name != "" && !s.JSON:
+		s.Note("customer %s", name)
 	}
 	found := body.OfInspection(r)
 	buckets := found.Buckets

@@ -15,7 +15,9 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -26,6 +28,9 @@ func AskWhy(ctx context.Context, n *nodes.Flags, in *weirv1.ExplainRequest) (*po
 	r, err := nodes.Call(ctx, n, nodes.Service.Explain, in)
 	if err != nil {
 		return nil, nil, nodes.Misasked(err)
+	}
+	if in.GetCustomer() != "" && r.GetClient() == nil {
+		return nil, nil, input.ErrNoCustomers
 	}
 	verdict, version := r.GetVerdict(), r.GetPolicyVersion()
 	r.Verdict, r.PolicyVersion = nil, 0 // JSON of the protocol spells them otherwise
@@ -52,7 +57,8 @@ func PrintExplanation(s *console.Streams, e *policy.Explanation) {
 		s.Printf("  refused as invalid: %s\n", e.Problem)
 	}
 	if c := e.Client; c != nil {
-		s.Printf("  client %s: tier %s, access %s\n", c.ID, cmp.Or(c.Tier, "none"), c.Access)
+		name := strings.TrimSuffix(" ("+directory.Name(c.Labels, "")+")", " ()")
+		s.Printf("  client %s%s: tier %s, access %s\n", c.ID, name, cmp.Or(c.Tier, "none"), c.Access)
 	}
 	for _, l := range e.Lists {
 		s.Printf("  %s is in list %s\n", l.Value, l.List)

@@ -1,6 +1,7 @@
 package input
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -14,6 +15,14 @@ type Request struct {
 	Pairs    []string `arg:"" name:"attributes" optional:"" placeholder:"KEY=VALUE" help:"Attributes of the request, such as user=42 path=/v1/orders."`
 	InDomain string   `name:"domain" placeholder:"NAME" help:"Domain of the policies, as an alternative to the first argument."`
 }
+
+// OfCustomer is the flag that names the client of a request by its record.
+type OfCustomer struct {
+	Customer string `placeholder:"NAME" help:"Add the id of the client whose record has this name, label, id or hash."`
+}
+
+// ErrNoCustomers is returned if a node has ignored --customer.
+var ErrNoCustomers = errors.New("the node is of an earlier release, and does not know --customer: give the client's attribute")
 
 // Read returns the domain and the attributes.
 func (r *Request) Read() (domain string, attributes []*weirv1.Attribute, err error) {

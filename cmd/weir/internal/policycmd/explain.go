@@ -25,6 +25,7 @@ import (
 type explainCmd struct {
 	nodes.Flags
 	input.Request
+	input.OfCustomer
 	input.Records
 	input.Geo
 	Hits     uint32   `default:"1" help:"What the request costs."`
@@ -41,6 +42,7 @@ func (explainCmd) Help() string {
 Examples:
 
   weir policy explain shop-api client=acme path=/v1/orders/7
+  weir policy explain shop-api --customer Acme path=/v1/orders/7
   weir policy explain shop-api client=acme --at 2027-03-01T23:00:00+01:00
   weir policy explain shop-api client=acme -f new.yaml --offline`
 }
@@ -64,6 +66,9 @@ func (c *explainCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	if c.Offline && len(c.Policies) == 0 {
 		return console.Usage("--offline: there are no policies: give them with -f")
+	}
+	if c.Offline && c.Customer != "" {
+		return console.Usage("--customer asks a node: with --offline, give the client's attribute")
 	}
 	if c.Version != 0 && len(c.Policies) > 0 {
 		return console.Usage("--version and -f: give one of them")
@@ -103,7 +108,7 @@ func (c *explainCmd) Run(ctx context.Context, s *console.Streams) error {
 
 // ask has a node explain.
 func (c *explainCmd) ask(ctx context.Context, s *console.Streams, domain string, attributes []*weirv1.Attribute, at time.Time) (*policy.Explanation, *weirv1.CheckResponse, error) {
-	in := &weirv1.ExplainRequest{Domain: domain, Attributes: attributes, Hits: c.Hits, Version: c.Version}
+	in := &weirv1.ExplainRequest{Domain: domain, Attributes: attributes, Hits: c.Hits, Version: c.Version, Customer: c.Customer}
 	if !at.IsZero() {
 		in.At = timestamppb.New(at)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/strictjson"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policy/records"
@@ -237,7 +238,7 @@ Example:
 // Run lists clients.
 func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), Tier: c.Tier, Access: c.Access, Prefix: c.Prefix}
-	table := console.Table{Head: []string{"DOMAIN", "ID", "TIER", "ACCESS", "LIMITS", "VERSION"}}
+	table := console.Table{Head: []string{"DOMAIN", "ID", "TIER", "ACCESS", "LIMITS", "VERSION", "NAME"}, TextLast: true}
 	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
 		if s.JSON {
 			s.PrintText(string(raw) + "\n")
@@ -251,7 +252,8 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 		if record.AccessUntil != nil {
 			access += " until " + record.AccessUntil.Format(time.RFC3339)
 		}
-		table.Add(record.Domain, record.ID, cmp.Or(record.Tier, "-"), access, fmt.Sprint(len(record.Limits)), fmt.Sprint(record.Version))
+		table.Add(record.Domain, record.ID, cmp.Or(record.Tier, "-"), access, fmt.Sprint(len(record.Limits)), fmt.Sprint(record.Version),
+			directory.Name(record.Labels, "-"))
 		return nil
 	})
 	if err == nil && !s.JSON {

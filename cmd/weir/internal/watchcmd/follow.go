@@ -106,7 +106,8 @@ func (f *follower) followAt(ctx context.Context, at *nodes.Flags) error {
 	late := time.AfterFunc(at.Timeout, func() { cancel(nil) })
 	defer late.Stop()
 	stream, err := weirv1.NewWatchClient(c.Conn()).StreamViolations(ctx, &weirv1.StreamViolationsRequest{
-		Domain: f.list.GetDomain(), Policy: f.list.GetPolicy(), Attribute: f.list.GetAttribute(), LastEventId: f.lastID,
+		Domain: f.list.GetDomain(), Policy: f.list.GetPolicy(), Attribute: f.list.GetAttribute(), Customer: f.list.GetCustomer(),
+		LastEventId: f.lastID,
 	})
 	if err != nil {
 		return nodes.Explained(err)
@@ -158,7 +159,8 @@ func receive(ctx context.Context, stream grpc.ServerStreamingClient[weirv1.Viola
 // probe makes a call with the filters of the stream, and tells if other members are missing than before.
 func (f *follower) probe(ctx context.Context, at *nodes.Flags) error {
 	r, err := ask(ctx, at, nodes.Service.ListViolations, &weirv1.ListViolationsRequest{
-		Domain: f.list.GetDomain(), Policy: f.list.GetPolicy(), Attribute: f.list.GetAttribute(), Limit: 1,
+		Domain: f.list.GetDomain(), Policy: f.list.GetPolicy(), Attribute: f.list.GetAttribute(), Customer: f.list.GetCustomer(),
+		Limit: 1,
 	})
 	if err == nil && !slices.Equal(r.GetMissing(), f.missing) {
 		f.missing = r.GetMissing()
@@ -220,7 +222,7 @@ func (f *follower) print(e *weirv1.ViolationEvent) (err error) {
 		err = f.s.PrintJSONLine(render.JSON(e))
 	} else if v != nil {
 		_, err = io.WriteString(f.s.Out, printable.Sprintf("%s  %-9s  %7s denied  %-7s  %s/%s  %s\n", timeText(v.GetLast()), e.GetEvent(),
-			console.Grouped(v.GetDenied()), reasonText(v), v.GetDomain(), v.GetPolicy(), keyText(v.GetKey())))
+			console.Grouped(v.GetDenied()), reasonText(v), v.GetDomain(), v.GetPolicy(), namedKey(v)))
 	}
 	if err != nil {
 		return errOutput

@@ -63,7 +63,7 @@ func (c *topCmd) Run(ctx context.Context, s *console.Streams) error {
 	t := console.Table{Head: []string{"POLICY", "MODE", "CHECKS", "DENIED", "MARGIN", "KEY"}}
 	for _, k := range r.GetKeys() {
 		t.Add(k.GetDomain()+"/"+k.GetPolicy(), k.GetMode(), console.Grouped(k.GetChecks()), console.Grouped(k.GetDenied()),
-			console.Grouped(k.GetError()), keyText(k.GetKey()))
+			console.Grouped(k.GetError()), namedKey(k))
 	}
 	t.Print(s.Out, "")
 	return nil

@@ -25,7 +25,8 @@ type Violations struct {
 	nodes.Flags
 	Domain    string `placeholder:"NAME" help:"Only those of this domain's policies."`
 	Policy    string `placeholder:"NAME" help:"Only those of policies with this name."`
-	Attribute string `placeholder:"NAME=VALUE" help:"Only those whose key or attributes have this value, such as user=42 or user:42."`
+	Attribute string `placeholder:"NAME=VALUE" help:"Only those whose key, attributes or client's record have this value, such as user=42 or user:42."`
+	Customer  string `placeholder:"NAME" help:"Only those of the customer whose records have this name, label, id or hash."`
 	Since     string `placeholder:"TIME" help:"Only those with a denial no older than a duration, such as 15m, or since a date or time, such as 2027-01-31."`
 	Limit     uint32 `default:"100" placeholder:"N" help:"Maximum number of violations to list, up to 100000 (default ${default})."`
 	Cursor    string `placeholder:"TEXT" help:"Continue where an earlier list ended."`
@@ -43,6 +44,7 @@ Examples:
 
   weir violations --since 15m --domain shop
   weir violations --attribute user=42
+  weir violations --customer acme
   weir violations --follow -o json`
 }
 
@@ -65,7 +67,7 @@ func (c *Violations) Run(ctx context.Context, s *console.Streams) error {
 		return printJSON(s, r)
 	case len(r.GetViolations()) == 0:
 		s.Note("no violations%s: nothing was denied, or newer ones evicted them; a node that restarts forgets its own",
-			filtered("domain", c.Domain, "policy", c.Policy, "attribute", c.Attribute, "since", c.Since))
+			filtered("domain", c.Domain, "policy", c.Policy, "attribute", c.Attribute, "customer", c.Customer, "since", c.Since))
 	default:
 		printViolations(s, r.GetViolations())
 	}
@@ -77,7 +79,9 @@ func (c *Violations) Run(ctx context.Context, s *console.Streams) error {
 
 // request returns what the flags ask for. Its limit may be more than a page.
 func (c *Violations) request() (*weirv1.ListViolationsRequest, error) {
-	in := &weirv1.ListViolationsRequest{Domain: c.Domain, Policy: c.Policy, Attribute: c.Attribute, Limit: c.Limit, Cursor: c.Cursor}
+	in := &weirv1.ListViolationsRequest{
+		Domain: c.Domain, Policy: c.Policy, Attribute: c.Attribute, Customer: c.Customer, Limit: c.Limit, Cursor: c.Cursor,
+	}
 	switch {
 	case c.Limit == 0 || c.Limit > maxViolations:
 		return nil, console.Usage("--limit: %d is out of range: give 1 to %d", c.Limit, maxViolations)
@@ -101,7 +105,7 @@ func list(ctx context.Context, f *nodes.Flags, in *weirv1.ListViolationsRequest)
 	all := &weirv1.ListViolationsResponse{NextCursor: in.GetCursor()}
 	for left := int(in.GetLimit()); left > 0; {
 		page, err := ask(ctx, f, nodes.Service.ListViolations, &weirv1.ListViolationsRequest{
-			Domain: in.GetDomain(), Policy: in.GetPolicy(), Attribute: in.GetAttribute(), Since: in.GetSince(),
+			Domain: in.GetDomain(), Policy: in.GetPolicy(), Attribute: in.GetAttribute(), Customer: in.GetCustomer(), Since: in.GetSince(),
 			Limit: uint32(min(left, pageViolations)), Cursor: all.GetNextCursor(),
 		})
 		if err != nil {
@@ -129,7 +133,7 @@ func printViolations(s *console.Streams, violations []*weirv1.Violation) {
 			state = "ended"
 		}
 		t.Add(timeText(v.GetSince()), v.GetLast().AsTime().Sub(v.GetSince().AsTime()).Round(time.Second).String(), state,
-			console.Grouped(v.GetDenied()), reasonText(v), v.GetDomain()+"/"+v.GetPolicy(), cmp.Or(v.GetLimitName(), "-"), keyText(v.GetKey()))
+			console.Grouped(v.GetDenied()), reasonText(v), v.GetDomain()+"/"+v.GetPolicy(), cmp.Or(v.GetLimitName(), "-"), namedKey(v))
 	}
 	t.Print(s.Out, "")
 }

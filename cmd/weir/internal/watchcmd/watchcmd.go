@@ -96,6 +96,17 @@ func keyText(key map[string]string) string {
 	return cmp.Or(printable.Pairs(key), "-")
 }
 
+// A customerKey is a key that may be of a customer with a name.
+type customerKey interface {
+	GetKey() map[string]string
+	GetCustomer() string
+}
+
+// namedKey is keyText with the name of the key's customer.
+func namedKey(k customerKey) string {
+	return keyText(k.GetKey()) + strings.TrimSuffix(" ("+k.GetCustomer()+")", " ()")
+}
+
 func timeText(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
 
 func percent(part, whole uint64) string { return console.Percent(int64(part), int64(whole)) }
