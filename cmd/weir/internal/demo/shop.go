@@ -24,14 +24,14 @@ const (
 
 // serve keeps the nodes under the traffic of a web shop until ctx ends.
 func (c *Config) serve(ctx context.Context, s *console.Streams, cluster *local.Cluster) error {
-	if _, err := cluster.Apply(ctx, cluster.Nodes[0], shopPolicies); err != nil && ctx.Err() == nil {
+	if err := setUp(ctx, cluster); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("demo: %w", err)
 	}
 	say := func(line string) { s.Printf("\n%s\n", line) }
 	if s.JSON { // standard output holds the report alone
 		say = func(line string) { s.Note("%s", line) }
 	}
-	say("The nodes go on with the traffic of a web shop until Ctrl-C. Dashboard: " + cluster.Nodes[0].Dashboard())
+	say("The nodes go on with the traffic of a web shop and of metered plans until Ctrl-C. Dashboard: " + cluster.Nodes[0].Dashboard())
 	shop, tick := newShop(c.Seed), time.NewTicker(shopTick)
 	defer tick.Stop()
 	for i := 0; ; i++ {
@@ -114,6 +114,11 @@ func (s *shop) requests(at time.Duration) (all []*weirv1.CheckRequest) {
 	wave := func(period time.Duration) float64 { return math.Sin(2 * math.Pi * at.Seconds() / period.Seconds()) }
 	for range inTick(shopRate * (1 + 0.3*wave(4*time.Minute) + 0.12*wave(37*time.Second))) {
 		all = append(all, s.customers[s.popular.Uint64()].request(draw(s.rng, endpoints)))
+	}
+	for i, subscriber := range subscribers {
+		for range inTick(subscriber.rate) {
+			all = append(all, s.modelCall(i))
+		}
 	}
 	for _, h := range heavyUsers {
 		if at%h.every >= h.lasts {

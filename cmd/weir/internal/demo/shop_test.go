@@ -30,6 +30,13 @@ func TestTheShopRunsIntoLimitsUntilItIsStopped(t *testing.T) {
 		}
 		return errors.Join(err, errors.New(usage.String()))
 	})
+	nodetest.Eventually(t, "the ledger has a named customer", func() error {
+		ledger, err := weirv1.NewWatchClient(n.Conn).GetLedger(ctx, &weirv1.GetLedgerRequest{Domain: "llm", Key: "name=Copperleaf"})
+		if len(ledger.GetRows()) == 0 {
+			return errors.Join(err, errors.New("no rows"))
+		}
+		return nil
+	})
 	stop()
 	if err := <-ended; err != nil || !strings.Contains(out.String(), "http://"+n.Addresses().HTTP+"/ui/\n") {
 		t.Errorf("error %v, output %q", err, &out)
