@@ -39,3 +39,12 @@ func loadAudit(ctx context.Context, q *request) (any, error) {
 	})
 	return &auditView{records, head}, err
 }
+
+// NameInAudit returns the name of the customer whose record an audit record is about, or "".
+func (q *request) NameInAudit(action, object string) string {
+	domain, id, _ := strings.Cut(object, "/")
+	if !strings.HasPrefix(action, "clients.") || !q.MayIn("GET /v1/clients/{domain}", domain) {
+		return ""
+	}
+	return q.NameOf(domain, q.cfg.Policies().ClientAttribute(domain), id)
+}

@@ -107,6 +107,23 @@ func loadCluster(ctx context.Context, q *request) (any, error) {
 	return v, nil
 }
 
+// askBriefly counts the members that are up, and lists the regions, as far as the visitor may see them.
+func (v *clusterView) askBriefly(ctx context.Context, q *request) (err error) {
+	if !q.May("GET /v1/members") {
+		return nil
+	}
+	v.ListMembersResponse, err = q.cfg.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+	for _, m := range v.GetMembers() {
+		if word, _ := stateOfMember(m); word == "up" {
+			v.Up++
+		}
+	}
+	if q.cfg.Regions != nil && q.May(weirv1.Regions_ListRegions_FullMethodName) {
+		v.Regions, _ = q.cfg.Regions.ListRegions(ctx, &weirv1.ListRegionsRequest{}) // the problems tell of a slow member
+	}
+	return err
+}
+
 // place counts the partitions by their state, and returns their cells by the id of their owner.
 func (v *clusterView) place(table *weirv1.GetTableResponse) map[string][]byte {
 	cells := map[string][]byte{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -28,6 +29,7 @@ type customerKey struct {
 	policy *policy.CompiledPolicy
 	key    map[string]string // as labels
 	hash   *bucket.Hash      // is nil if it is not known yet
+	former bool              // the client's record excludes the policy
 	guess  bool              // the key is listed only if it has used something
 }
 
@@ -35,26 +37,41 @@ type customerKey struct {
 type customerLimit struct {
 	keyLimit
 	Domain, Policy, Address string
-	Key, Client             map[string]string
+	Key                     map[string]string
+	// Customer is the name and Tier the tier in the record of the key's client.
+	ClientID, Customer, Tier string
+	// Former is set if that record excludes the policy, and paying if there is a record or the policy is metered.
+	Former, paying bool
 }
 
-func (l *customerLimit) share() float64 { return float64(l.Used) / float64(max(l.GetLimit(), 1)) }
+// weight orders limits: those of paying customers come first and those of former plans last, and then the fullest first.
+func (l *customerLimit) weight() float64 {
+	share := float64(l.Used) / float64(max(l.GetLimit(), 1))
+	switch {
+	case l.Former:
+		return share - 2
+	case l.paying:
+		return share + 2
+	}
+	return share
+}
 
 // A keyCollector gathers keys of the policies that the caller may see.
 type keyCollector struct {
 	*revealer
+	visible  []string // as [watch.Domains] returns them
 	policies []*policy.CompiledPolicy
 	byName   map[[2]string]*policy.CompiledPolicy
 	keys     []*customerKey
 	seen     map[string]*customerKey
 }
 
-func newKeyCollector(ctx context.Context, q *request) (*keyCollector, error) {
-	domains, err := watch.Domains(ctx, q.Query.Get("domain"))
+func newKeyCollector(ctx context.Context, q *request, domain string) (*keyCollector, error) {
+	domains, err := watch.Domains(ctx, domain)
 	if err != nil {
 		return nil, err
 	}
-	c := &keyCollector{revealer: newRevealer(q), byName: map[[2]string]*policy.CompiledPolicy{}, seen: map[string]*customerKey{}}
+	c := &keyCollector{revealer: newRevealer(q), visible: domains, byName: map[[2]string]*policy.CompiledPolicy{}, seen: map[string]*customerKey{}}
 	for _, p := range q.cfg.Policies().Policies {
 		if name := [2]string{p.Domain, p.Name}; watch.Covers(domains, p.Domain) && len(p.Limits) > 0 && c.byName[name] == nil {
 			c.policies, c.byName[name] = append(c.policies, p), p
@@ -84,6 +101,10 @@ func (c *keyCollector) add(k customerKey) {
 	if k.policy == nil || len(k.key) != len(k.policy.Spec().Key) || slices.ContainsFunc(k.policy.Spec().Key, lacks) {
 		return
 	}
+	k.former = c.planOf(k.policy.Domain, k.key).excludes(k.policy)
+	if k.former && k.policy.Spec().Shares {
+		return // its counts are those of the present plan
+	}
 	id := keyAddress(k.policy.Domain, k.policy.Name, k.key)
 	switch known := c.seen[id]; {
 	case known != nil:
@@ -109,19 +130,36 @@ func (c *keyCollector) addTop(ctx context.Context, window watch.Window, most uin
 	}
 }
 
-func (c *keyCollector) addRow(domain string, row *weirv1.LedgerRow) {
-	if p := c.policy(domain, row.GetPolicy()); p != nil {
-		c.add(customerKey{policy: p, key: row.GetKey(), hash: ledger.KeyHash(p, row)})
-	}
+func (c *keyCollector) planOf(domain string, key map[string]string) *plan {
+	return planOf(c.q, domain, key[c.q.cfg.Policies().ClientAttribute(domain)])
 }
 
-// limits asks the owners of all keys, and returns the fullest limit first.
+// addRow notes the key of a row, and reports whether the row is of its client's present plan. If policies share the count,
+// it takes the most specific one that the client can meet.
+func (c *keyCollector) addRow(domain string, row *weirv1.LedgerRow) (present bool) {
+	p, own := c.policy(domain, row.GetPolicy()), c.planOf(domain, row.GetKey())
+	present = p != nil && !own.excludes(p)
+	for _, o := range c.policies {
+		shares := o.Domain == domain && o.Spec().Shares && o.Spec().ID == row.GetPolicy() && ledger.KeyHash(o, row) != nil
+		if shares && !own.excludes(o) && (!present || len(o.Spec().Match) > len(p.Spec().Match)) {
+			p, present = o, true
+		}
+	}
+	if p != nil {
+		c.add(customerKey{policy: p, key: row.GetKey(), hash: ledger.KeyHash(p, row)})
+	}
+	return present
+}
+
+// limits asks the owners of all keys, and returns their limits by weight.
 func (c *keyCollector) limits(ctx context.Context) (limits []*customerLimit) {
 	for _, k := range c.keys {
 		s := c.subjectOf(k)
-		row := customerLimit{Domain: s.Domain, Policy: s.Policy, Key: k.key, Address: s.Address("")}
-		if record := s.record(c.q); record != nil {
-			row.Client = c.q.recordLabels(record)
+		row := customerLimit{Domain: s.Domain, Policy: s.Policy, Key: k.key, Address: s.Address(""), Former: k.former, paying: metered(k.policy)}
+		clients := c.q.clients(s.In)
+		row.ClientID = k.key[clients.Attribute]
+		if record := clients.Find(row.ClientID); record != nil {
+			row.Customer, row.Tier, row.paying = clients.NameIn(k.key, nil), clients.Labels(record)[directory.Tier], true
 		}
 		states := c.inspect(ctx, k, s)
 		if k.guess && !slices.ContainsFunc(states, func(l keyLimit) bool { return l.Used > 0 }) {
@@ -135,7 +173,7 @@ func (c *keyCollector) limits(ctx context.Context) (limits []*customerLimit) {
 			limits = append(limits, new(row))
 		}
 	}
-	slices.SortStableFunc(limits, func(a, b *customerLimit) int { return cmp.Compare(b.share(), a.share()) })
+	slices.SortStableFunc(limits, func(a, b *customerLimit) int { return cmp.Compare(b.weight(), a.weight()) })
 	return limits
 }
 

@@ -20,7 +20,9 @@ func customerPages() []*page {
 	one := func(method string, load func(context.Context, *request) (any, error)) *page {
 		return &page{pattern: method + " " + customersPath, title: "Customers", section: "Customers", call: "GET /v1/ledger", template: "customers", load: load}
 	}
-	return []*page{one("GET", loadCustomers), one("POST", postSearch)}
+	change := one("POST", postChange)
+	change.pattern, change.call = change.pattern+"/change", changeClientCall
+	return []*page{one("GET", loadCustomers), one("POST", postSearch), change}
 }
 
 type customersView struct {
@@ -28,6 +30,9 @@ type customersView struct {
 	customer // is empty without a search
 	Limits   []*customerLimit
 	Unknown  int // keys that the list of the fullest limits lacks, because their state is unknown
+
+	Changed *weirv1.ChangeRecordsResponse // is set after a form has succeeded
+	Problem string                        // why a form has failed
 }
 
 func validSearch(text string) error {
@@ -62,13 +67,15 @@ func withoutAttribute(q *request, text string) string {
 	return text
 }
 
-func loadCustomers(ctx context.Context, q *request) (any, error) {
+func loadCustomers(ctx context.Context, q *request) (any, error) { return viewCustomers(ctx, q) }
+
+func viewCustomers(ctx context.Context, q *request) (*customersView, error) {
 	text, err := q.searched()
 	text = cmp.Or(text, q.Query.Get("value"))
 	if err := cmp.Or(err, validSearch(text)); err != nil {
 		return nil, err
 	}
-	keys, err := newKeyCollector(ctx, q)
+	keys, err := newKeyCollector(ctx, q, q.Query.Get("domain"))
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +83,7 @@ func loadCustomers(ctx context.Context, q *request) (any, error) {
 	if text != "" {
 		v.customer = findCustomer(ctx, keys, text)
 		v.Limits = keys.limits(ctx)
-		v.hideSecret(q, v.Limits)
+		v.addClients(keys, v.Limits)
 		return v, nil
 	}
 	for _, domain := range keys.domains(metered) {
@@ -87,7 +94,7 @@ func loadCustomers(ctx context.Context, q *request) (any, error) {
 		if l.LimitStatus == nil {
 			v.Unknown++
 		}
-		return l.Used == 0
+		return l.Used == 0 || l.Former
 	})
 	v.Limits = v.Limits[:min(len(v.Limits), usualRanks)]
 	return v, nil

@@ -22,6 +22,7 @@ var functions = template.FuncMap{
 	"asset":         asset,
 	"text":          printable.Text,
 	"count":         count,
+	"amount":        amount,
 	"short":         chart.Short,
 	"seconds":       chart.Seconds,
 	"bytes":         humanize.IBytes,

@@ -11,6 +11,13 @@ func TestFormats(t *testing.T) {
 	for i, c := range []struct{ got, want string }{
 		{count(1234567), "1,234,567"},
 		{count(math.MaxUint64), "9,223,372,036,854,775,807"},
+		{amount(20_000_000, "microusd"), "$20.00"},
+		{amount(2_000_000_000, "MicroUSD"), "$2,000.00"},
+		{amount(4500, "microusd"), "$0.0045"},
+		{amount(-150, "eur_cents"), "-€1.50"},
+		{amount(0, "usd"), "$0.00"},
+		{amount(1200, "tokens"), "1,200 tokens"},
+		{amount(3, "neurons"), "3 neurons"},
 		{percent(0, 0), "0%"},
 		{percent(1, 1e6), "<0.1%"},
 		{percent(1, 3), "33.3%"},
@@ -35,6 +42,26 @@ func TestFormats(t *testing.T) {
 	} {
 		if c.got != c.want {
 			t.Errorf("row %d: %q, want %q", i, c.got, c.want)
+		}
+	}
+}
+
+func TestParseAmount(t *testing.T) {
+	const refused = -1
+	for _, c := range []struct {
+		text, unit string
+		want       int64
+	}{
+		{"$2.50", "microusd", 2_500_000}, {"0.07", "usd_cents", 7}, {"1_000", "tokens", 1000}, {"999999.99", "microusd", 999_999_990_000},
+		{"1,50", "microusd", refused}, {"1.5", "tokens", refused}, {"-1", "", refused}, {"NaN", "", refused}, {"1e30", "", refused},
+		{"", "", refused}, {"€5", "microusd", refused},
+	} {
+		got, err := parseAmount(c.text, c.unit)
+		if err != nil {
+			got = refused
+		}
+		if got != c.want {
+			t.Errorf("parseAmount(%q, %q) = %d, %v, want %d", c.text, c.unit, got, err, c.want)
 		}
 	}
 }

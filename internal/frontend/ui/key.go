@@ -20,24 +20,23 @@ import (
 // A keyView is the page of one key.
 type keyView struct {
 	*subject
+	Account     *account // nil unless the key names a client
 	Limits      []keyLimit
 	Explanation *weirv1.ExplainResponse
 	Contenders  []contender
 	LeftOut     int       // policies that Contenders lacks
 	Retry       time.Time // when the next check is allowed; zero if it is now, or never
 
-	Blocking   blocking
-	Overriding overriding
-	Done       string     // the action that led here
-	Problem    string     // why an action has failed
-	Form       url.Values // what the user sent with it
+	Blocking blocking
+	Done     string     // the action that led here
+	Problem  string     // why an action has failed
+	Form     url.Values // what the user sent with it
 }
 
 // A keyLimit is the state of a key in one limit.
 type keyLimit struct {
 	*weirv1.LimitStatus
 	Owner, Algorithm string
-	Unit             string // is empty for hits
 	Shadow           bool
 	Used             uint64
 	Again, Fresh     time.Time // when a hit fits, and when nothing is used; zero for never
@@ -65,6 +64,7 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 	if s.Lacks {
 		return v, nil
 	}
+	v.Account = s.account(q)
 	var attributes []*weirv1.Attribute
 	for _, name := range slices.Sorted(maps.Keys(s.Attributes)) {
 		attributes = append(attributes, &weirv1.Attribute{Key: name, Value: s.Attributes[name]})
@@ -83,13 +83,18 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 		}
 	}
 	if s.Unasked == "" && s.In != document.Global {
-		v.Explanation, err = q.cfg.Admin.Explain(ctx, &weirv1.ExplainRequest{Domain: s.In, Attributes: attributes})
+		in := &weirv1.ExplainRequest{Domain: s.In, Attributes: attributes}
+		if a := v.Account; a != nil && a.Stored && a.record.ID == s.whole[a.Attribute] { // the answer then hides the id
+			in.Attributes = slices.DeleteFunc(attributes, func(sent *weirv1.Attribute) bool { return sent.GetKey() == a.Attribute })
+			in.Customer = a.ID
+		}
+		v.Explanation, err = q.cfg.Admin.Explain(ctx, in)
 		q.optional(err)
 		v.Retry = after(q.Now(), v.Explanation.GetVerdict().GetRetryAfter())
 		v.findContenders()
 	}
 	if !q.Live {
-		v.Blocking, v.Overriding = blockingOf(q, s), overridingOf(q, s)
+		v.Blocking = blockingOf(q, s)
 	}
 	return v, nil
 }
@@ -98,9 +103,7 @@ func keyLimitsOf(q *request, found limiter.Inspection) (limits []keyLimit) {
 	for i := range found.Limits {
 		status := new(weirv1.LimitStatus)
 		q.optional(proto.Unmarshal(codec.AppendLimitStatus(nil, &found.Limits[i], found.At), status))
-		l := keyLimitOf(&weirv1.BucketStatus{Status: status}, q.Now())
-		l.Unit = found.Limits[i].Limit.Cost.Attribute
-		limits = append(limits, l)
+		limits = append(limits, keyLimitOf(&weirv1.BucketStatus{Status: status}, q.Now()))
 	}
 	return limits
 }

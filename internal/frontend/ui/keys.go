@@ -23,7 +23,6 @@ func keyPages() []*page {
 		one("GET "+keyPath, inspect, loadKey),
 		one("GET "+keyPath+"/with", inspect, addAttribute),
 		one("POST "+keyPath+"/reset", "POST /v1/keys/reset", changeKey("reset", resetKey)),
-		one("POST "+keyPath+"/override", "POST /v1/clients", changeKey("override", overrideKey)),
 		one("POST "+keyPath+"/block", change, changeKey("block", blockKey)),
 		one("POST "+keyPath+"/unblock", change, changeKey("unblock", unblockKey)),
 	}

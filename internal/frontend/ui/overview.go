@@ -51,6 +51,7 @@ type overview struct {
 	Rollouts        []*weirv1.Rollout
 	Problems        []problemRow
 	MoreProblems    int
+	Cluster         clusterView // is empty if the visitor may not see it
 	// Alarms counts the open incidents that are no remarks, unless a problem tells of them.
 	Alarms int
 }
@@ -69,7 +70,9 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 	)
 	briefly, cancel := context.WithTimeout(ctx, diagnosisTime)
 	defer cancel()
+	var cluster clusterView
 	q.together(
+		func() error { return cluster.askBriefly(briefly, q) },
 		into(ctx, &stats, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: window, Domain: domain, Limit: overviewRows}),
 		into(ctx, &minute, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: watch.Minute.Name, Domain: domain, Limit: 1}),
 		into(ctx, &keys, q.cfg.Watch.GetTopKeys, &weirv1.GetTopKeysRequest{By: "denied", Window: window, Domain: domain, Limit: overviewRows}),
@@ -92,7 +95,7 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 		Rates: ratesOf(minute, q.Now()), Totals: stats.GetTotals(), Checks: rateChart(stats, q.Now()), Latency: latencyChart(stats),
 		Keys: keys.GetKeys(), Policies: stats.GetPolicies(), Emergencies: emergencies.GetEmergencies(),
 		Problems: problems, MoreProblems: len(all) - len(problems),
-		Accuracy: stats.GetAccuracy(), Alarms: alarms,
+		Accuracy: stats.GetAccuracy(), Alarms: alarms, Cluster: cluster,
 		Rollouts: slices.DeleteFunc(rollouts.GetRollouts(), func(r *weirv1.Rollout) bool { return r.GetState() != weirv1.Rollout_STATE_RUNNING }),
 	}, nil
 }

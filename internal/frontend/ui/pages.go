@@ -39,6 +39,7 @@ var sections = []struct{ name, icon string }{
 	{"Violations", "M5.6 5.6l12.8 12.8M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0"},
 	{"Security", "M12 3l8 3v6c0 4-3 7.5-8 9-5-1.5-8-5-8-9V6z"},
 	{"Usage", "M5 20v-7m7 7V4m7 16V9"},
+	{"Billing", "M6 3h12v18l-3-2-3 2-3-2-3 2zm3 5h6m-6 4h6"},
 	{"Cluster", "M4 4h16v6H4zm0 10h16v6H4zm4-7h.01M8 17h.01"},
 	{"Alerts", "M6 17v-6a6 6 0 0 1 12 0v6l2 1H4zm4 4h4"},
 	{"Cost", "M3 6h18v12H3zm11 6a2 2 0 1 1-4 0 2 2 0 0 1 4 0M6.5 12h.01m10.99 0h.01"},
@@ -58,6 +59,7 @@ func allPages() []*page {
 		violationPages(),
 		securityPages(),
 		usagePages(),
+		billingPages(),
 		alertPages(),
 		costPages(),
 	)

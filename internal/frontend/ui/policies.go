@@ -138,6 +138,7 @@ func (t *policyTable) ask(ctx context.Context, q *request, domain string, domain
 // rows returns the policies that fit the filter. Of a rollout's candidate it returns those that are new.
 func (t *policyTable) rows(q *request, domains []string) (rows []policyRow) {
 	type name struct{ domain, policy string }
+	seconds := countedSeconds(t.stats, q.Now())
 	counted, inRollout := make(map[name]*weirv1.PolicyCounts, len(t.stats.GetPolicies())), map[name]bool{}
 	for _, c := range t.stats.GetPolicies() {
 		counted[name{c.GetDomain(), c.GetPolicy()}] = c
@@ -149,7 +150,7 @@ func (t *policyTable) rows(q *request, domains []string) (rows []policyRow) {
 			continue
 		}
 		row := policyRow{CompiledPolicy: p, Counts: counted[n], Rollout: snapshot.Rollout(p.Domain) != nil}
-		row.Rate = float64(row.Counts.GetChecks()) / q.Window.Length.Seconds()
+		row.Rate = float64(row.Counts.GetChecks()) / seconds
 		row.Quarantined = slices.ContainsFunc(t.Quarantined, func(d policystore.Quarantined) bool { return d.Domain == p.Domain })
 		if rows = append(rows, row); row.Rollout {
 			inRollout[n] = true

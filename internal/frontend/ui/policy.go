@@ -57,7 +57,7 @@ func loadPolicy(ctx context.Context, q *request) (any, error) {
 	keys := busiest.GetKeys()
 	d := &policyPage{
 		Name: name, Chart: rateChart(stats, q.Now(), q.versionEvents(ctx)...), Totals: stats.GetTotals(),
-		Rate:    float64(stats.GetTotals().GetChecks()) / q.Window.Length.Seconds(),
+		Rate:    float64(stats.GetTotals().GetChecks()) / countedSeconds(stats, q.Now()),
 		Busiest: keys[:min(len(keys), policyKeys)], Denied: denied.GetKeys(),
 	}
 	if text := strings.TrimSpace(q.Query.Get("rate")); text != "" {

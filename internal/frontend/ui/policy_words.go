@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -44,16 +46,15 @@ var periodWords = map[time.Duration]string{
 
 func limitWords(l document.Limit) string {
 	n := l.Numbers
-	words := count(uint64(n.Count))
-	if l.Cost.Attribute != "" {
-		words += " " + l.Cost.Attribute
-	}
+	words := amount(n.Count, l.Cost.Attribute)
 	_, written, _ := strings.Cut(l.Rate, "/")
 	switch {
 	case n.Algorithm == bucket.Concurrency:
 		words += " at a time"
 	case n.Calendar == bucket.Prepaid:
-		words = strings.TrimSpace("prepaid " + l.Cost.Attribute)
+		words = "a prepaid balance"
+	case n.Calendar == bucket.Month && n.Anchor != 0:
+		words += " a month, from the " + humanize.Ordinal(int(n.Anchor)+1)
 	case n.Zone != nil:
 		words += " a calendar " + n.Calendar.String()
 	case periodWords[n.Period] != "":
@@ -65,7 +66,7 @@ func limitWords(l document.Limit) string {
 		words += " from a key's first hit"
 	}
 	if n.Algorithm == bucket.TokenBucket && n.Burst != n.Count {
-		words += ", bursts of " + count(uint64(n.Burst))
+		words += ", bursts of " + strings.TrimSuffix(amount(n.Burst, l.Cost.Attribute), " "+l.Cost.Attribute)
 	}
 	if n.Algorithm == bucket.LeakyBucket {
 		words += ", evenly spaced"

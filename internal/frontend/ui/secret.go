@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"maps"
@@ -53,12 +52,11 @@ func (q *request) searched() (string, error) {
 type revealer struct {
 	q        *request
 	searched string
-	ids      map[string]map[string]string // has the ids of a domain's clients by their labels
 }
 
 func newRevealer(q *request) *revealer {
 	searched, _ := q.searched() // another user's search reveals nothing
-	return &revealer{q: q, searched: searched, ids: map[string]map[string]string{}}
+	return &revealer{q: q, searched: searched}
 }
 
 // value returns the value that a label stands for, or the label if that is unknown.
@@ -72,13 +70,10 @@ func (r *revealer) value(domain, attribute, shown string) string {
 	case attribute != cfg.Policies().ClientAttribute(domain):
 		return shown
 	}
-	if r.ids[domain] == nil {
-		r.ids[domain] = map[string]string{}
-		for c := range cfg.Records().Clients(domain) {
-			r.ids[domain][cfg.Watch.Label(attribute, c.ID)] = c.ID
-		}
+	if record := r.q.clients(domain).Stored(shown); record != nil {
+		return record.ID
 	}
-	return cmp.Or(r.ids[domain][shown], shown)
+	return shown
 }
 
 // labelOf returns a value as pages show it.
@@ -107,7 +102,7 @@ func keyHash(ctx context.Context, q *request, p *policy.CompiledPolicy, key map[
 	if !metered(p) {
 		return nil
 	}
-	for row := range ledgerRows(ctx, q, &weirv1.GetLedgerRequest{Domain: p.Domain, Policy: p.Name, Key: name + "=" + key[name]}) {
+	for row := range ledgerRows(ctx, q, &weirv1.GetLedgerRequest{Domain: p.Domain, Policy: p.Spec().CountName(), Key: name + "=" + key[name]}) {
 		if hash := ledger.KeyHash(p, row); hash != nil && maps.Equal(row.GetKey(), key) {
 			return hash
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -28,6 +29,7 @@ func TestIncidentCardIsSmallAndOffersWhatTheRoleAllows(t *testing.T) {
 	} {
 		q := &request{Dashboard: &Dashboard{cfg: Config{Clock: clock.NewSystem()}}, Visitor: &visitor{}}
 		q.Visitor.Roles = c.role
+		q.clients = func(string) *directory.Clients { return new(directory.Clients) }
 		var page strings.Builder
 		if err := parts.ExecuteTemplate(&page, "incident", incidentCard{&weirv1.Incident{
 			Id: "ab", Kind: "flood", State: "open", Proposal: c.proposal,

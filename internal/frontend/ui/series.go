@@ -49,6 +49,16 @@ func rateChart(stats *weirv1.GetStatsResponse, now time.Time, events ...chart.Ev
 	return chart.New(spec)
 }
 
+// countedSeconds returns the seconds of an answer's window from the step of its first check on, which a mean rate is over.
+func countedSeconds(stats *weirv1.GetStatsResponse, now time.Time) float64 {
+	for _, p := range stats.GetSeries() {
+		if p.GetChecks() > 0 {
+			return max(now.Sub(p.GetTime().AsTime()).Seconds(), 1)
+		}
+	}
+	return 1
+}
+
 // latencyChart shows the time of calls.
 func latencyChart(stats *weirv1.GetStatsResponse) *chart.Chart {
 	spec, points := specOf("Time of a call", stats)

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -108,6 +109,17 @@ func (s *subject) reveal(r *revealer, given map[string]string) map[string]string
 
 // value returns that of an attribute of the key, or its hash if only that is known.
 func (s *subject) value(name string) string { return cmp.Or(s.whole[name], s.Key[name]) }
+
+// account returns the key's client, or nil if the key does not have its id as a record would.
+func (s *subject) account(q *request) *account {
+	clients := q.clients(s.In)
+	id := s.value(clients.Attribute)
+	altered := s.part(clients.Attribute).Canon.String() != "" || label.Hashed(id) && !records.IsHash(id)
+	if id == "" || s.In == document.Global || altered && clients.Find(id) == nil {
+		return nil
+	}
+	return accountOf(q, s.In, id)
+}
 
 // Shown returns the hash of a value that was revealed, and any other value as it is.
 func (s *subject) Shown(value string) string {

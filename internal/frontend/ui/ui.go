@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
@@ -64,14 +65,16 @@ type Dashboard struct {
 	mux    *http.ServeMux
 	pages  []*page
 	tabs   tabs
-	blocks sync.Mutex // held while a key is being blocked or overridden
+	blocks sync.Mutex // held while a key is being blocked
 
+	clients     func(domain string) *directory.Clients
 	comparisons chan struct{} // has a token for each page that compares documents
 }
 
 // New returns a Dashboard.
 func New(cfg Config) *Dashboard {
 	d := &Dashboard{cfg: cfg, mux: http.NewServeMux(), pages: allPages(), comparisons: make(chan struct{}, maxComparisons)}
+	d.clients = cfg.Watch.Clients
 	for _, p := range d.pages {
 		call := cfg.Guard.Call(p.call)
 		d.mux.HandleFunc(p.pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, p, call) })

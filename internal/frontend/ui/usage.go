@@ -12,6 +12,8 @@ import (
 	"github.com/weir-io/weir/internal/frontend/ui/chart"
 	"github.com/weir-io/weir/internal/frontend/watchapi"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -36,6 +38,8 @@ type usageView struct {
 	Hours  *chart.Chart
 	Tables []*usageTable
 	More   string
+
+	clients []*directory.Clients // of the domains that are shown
 }
 
 type usageTab struct{ By, Title string }
@@ -85,10 +89,14 @@ func (t *usageTable) ask(ctx context.Context, q *request, limit uint32) func() e
 }
 
 func loadUsage(ctx context.Context, q *request) (any, error) {
-	if _, err := watch.Domains(ctx, q.Query.Get("domain")); err != nil {
+	keys, err := newKeyCollector(ctx, q, q.Query.Get("domain"))
+	if err != nil {
 		return nil, err
 	}
 	v := &usageView{suggestions: suggest(ctx, q), Tabs: []usageTab{{"", "Overview"}}}
+	for _, domain := range keys.domains(func(p *policy.CompiledPolicy) bool { return q.cfg.Records().HasClients(p.Domain) }) {
+		v.clients = append(v.clients, q.clients(domain))
+	}
 	for _, by := range slices.Concat(q.cfg.Watch.Attributes(), []string{"domain", "policy", "hour"}) {
 		v.Tabs = append(v.Tabs, usageTabOf(by))
 	}
@@ -107,11 +115,12 @@ func loadUsage(ctx context.Context, q *request) (any, error) {
 	return v, nil
 }
 
-// overview shows hours, clients, endpoints and countries. Clients go by three attributes, of which those are shown
+// overview shows checks over time, clients, endpoints and countries. Clients go by three attributes, of which those are shown
 // that checks have.
 func (v *usageView) overview(ctx context.Context, q *request) {
-	hours := usageTableOf(q, "hour")
-	questions := []func() error{hours.ask(ctx, q, 0)}
+	var stats *weirv1.GetStatsResponse
+	in := &weirv1.GetStatsRequest{Window: q.Window.Name, Domain: q.Query.Get("domain"), Limit: 1}
+	questions := []func() error{into(ctx, &stats, q.cfg.Watch.GetStats, in)}
 	var tables []*usageTable
 	for _, by := range []string{"client", "user", "client_ip", "path", reserved.Country} {
 		t := usageTableOf(q, by)
@@ -120,9 +129,9 @@ func (v *usageView) overview(ctx context.Context, q *request) {
 		}
 	}
 	q.together(questions...)
-	q.missing(hours.GetMissing())
+	q.missing(stats.GetMissing())
 	if !q.Unwatched() {
-		v.Hours = hourChart(hours, q.Now())
+		v.Hours = rateChart(stats, q.Now())
 	}
 	v.Tables = slices.DeleteFunc(slices.Clone(tables[:3]), func(t *usageTable) bool { return len(t.GetRows()) == 0 })
 	if len(v.Tables) == 0 {
@@ -137,6 +146,7 @@ func (v *usageView) one(ctx context.Context, q *request, by string) error {
 		return err
 	}
 	t := usageTableOf(q, by)
+	q.Window = t.Window
 	if t.Watched || !t.NeedsGeo {
 		if err := t.ask(ctx, q, limit)(); err != nil {
 			return err
@@ -179,6 +189,19 @@ func (t *usageTable) RowAddress(value, domain string) string {
 		return address(Path+"keys", url.Values{}, []string{"domain", domain, "policy", name})
 	}
 	return address(Path+"violations", url.Values{}, []string{"domain", domain, "attribute", t.By + ":" + value})
+}
+
+// Customer returns the name of the customer whose id is a value of an attribute, unless domains differ about it.
+func (v *usageView) Customer(by, value string) (name string) {
+	for _, clients := range v.clients {
+		switch own := clients.NameIn(map[string]string{by: value}, nil); {
+		case name == "":
+			name = own
+		case own != "" && own != name:
+			return ""
+		}
+	}
+	return name
 }
 
 // exportUsage answers with the rows of a table as CSV, as many as the service gives.

@@ -1,8 +1,10 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -33,7 +35,7 @@ type violationList struct {
 
 func loadViolations(ctx context.Context, q *request) (any, error) {
 	get := q.Query.Get
-	v := &violationList{suggestions: suggest(ctx, q), Filtered: get("domain")+get("policy")+get("attribute")+get("since") != ""}
+	v := &violationList{suggestions: suggest(ctx, q), Filtered: get("domain")+get("policy")+get("attribute")+get("customer")+get("since") != ""}
 	list, err := listViolations(ctx, q)
 	if err != nil {
 		e := errorOf(err)
@@ -44,6 +46,10 @@ func loadViolations(ctx context.Context, q *request) (any, error) {
 	}
 	q.missing(list.GetMissing())
 	v.Violations, v.Next = list.GetViolations(), list.GetNextCursor()
+	if get("by") == "denied" {
+		slices.SortStableFunc(v.Violations, func(a, b *weirv1.Violation) int { return cmp.Compare(b.GetDenied(), a.GetDenied()) })
+		v.Violations, v.Next = v.Violations[:min(len(v.Violations), violationRows)], ""
+	}
 	return v, nil
 }
 
@@ -51,6 +57,10 @@ func listViolations(ctx context.Context, q *request) (*weirv1.ListViolationsResp
 	get := q.Query.Get
 	in := &weirv1.ListViolationsRequest{
 		Domain: get("domain"), Policy: get("policy"), Attribute: get("attribute"), Cursor: get("cursor"), Limit: violationRows,
+		Customer: strings.TrimSpace(get("customer")),
+	}
+	if get("by") == "denied" {
+		in.Limit = mostRanks
 	}
 	// Pages show attributes as NAME=VALUE, so that is what people type.
 	if name, value, ok := strings.Cut(in.GetAttribute(), "="); ok && !strings.Contains(name, ":") {

@@ -46,6 +46,7 @@ func TestEveryPage(t *testing.T) {
 	inBrowser(t)
 	s := startSite(t, 2, withAuth)
 	s.apply(strings.Replace(shop, "2/hour", "2/2h", 1))
+	s.subscribe()
 	s.deny("alice", 5)
 	s.deny(strings.Repeat("long", 60), 1)
 	b := s.newTab()
@@ -65,7 +66,7 @@ func TestEveryPage(t *testing.T) {
 	})
 	for _, want := range []string{
 		"/ui/policies/web-shop/per-", "/ui/keys/one", "/ui/violations", "/ui/security", "/ui/usage", "/ui/cluster", "/ui/access", "/ui/audit",
-		"/ui/alerts", "/ui/customers",
+		"/ui/alerts", "/ui/customers", "/ui/billing",
 	} {
 		if !slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, want) }) {
 			t.Errorf("no link leads to %s", want)
@@ -86,6 +87,33 @@ func TestEveryPage(t *testing.T) {
 	}
 	b.open("/ui/")
 	b.want(shows(marked("top-key"), "alice"))
+}
+
+func TestACustomerOnAPhone(t *testing.T) {
+	inBrowser(t)
+	s := startSite(t, 1)
+	s.subscribe()
+	s.deny("alice", 1)
+	b := s.newTab()
+	b.resize(390)
+	for _, path := range []string{"customers", "customers?value=ac", "billing", "violations", "keys", "policies", "alerts", "audit", "cluster", "cost"} {
+		b.open("/ui/" + path)
+		b.want(`[...document.querySelectorAll("html, main .scroll:not(details *)")].every((e) => e.scrollWidth <= e.clientWidth)`)
+	}
+	b.open("/ui/customers")
+	b.tabTo(marked("search"))
+	b.leave(func() { b.write("AC\n") })
+	b.want(shows(marked("customer-limit"), "$15.00 of $21.00"))
+	b.tabTo(marked("open-override"))
+	b.press(enterKey)
+	b.run(one(marked("override-until")) + `.valueAsNumber = Date.now() + 3 * 86400e3`)
+	b.tabTo(marked("why-override"))
+	b.write("a launch")
+	b.follow(marked("save-override"))
+	b.want(shows(marked("customer-limit"), "$15.00 of $41.00"))
+	b.run(`document.querySelectorAll("details").forEach((d) => (d.open = true))`)
+	b.wantAccessible("a customer with open forms")
+	b.wantNoProblems("a customer")
 }
 
 // TestEmptyPages judges what a new user sees first.

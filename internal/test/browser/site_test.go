@@ -62,6 +62,24 @@ func (s *site) apply(document string) {
 	}
 }
 
+// subscribe adds a metered plan, and a customer of it that has a name and a grant and was denied.
+func (s *site) subscribe() {
+	s.t.Helper()
+	s.apply(`{domain: llm-api, clients: {attribute: api_key}, policies: [{name: paid-plan, key: [api_key], meter: true,
+  limits: [{name: budget, algorithm: fixed_window, rate: 20000000/month, cost: {attribute: microusd}}]}]}`)
+	record := `{"domain":"llm-api","id":"sk-1","labels":{"name":"Acme"},"grants":{"pi_1":{"limit":"paid-plan/budget","amount":1000000}}}`
+	changes := []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: []byte(record)}}}
+	if _, err := s.node.Admin.ChangeRecords(s.ctx, &weirv1.ChangeRecordsRequest{Changes: changes, ChangeReason: "sign-up"}); err != nil {
+		s.t.Fatal(err)
+	}
+	for range 2 {
+		attributes := []*weirv1.Attribute{{Key: "api_key", Value: "sk-1"}, {Key: "microusd", Value: "15000000"}}
+		if _, err := s.node.Limiter.Check(s.ctx, &weirv1.CheckRequest{Domain: "llm-api", Attributes: attributes}); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
 func (s *site) newTab() *tab {
 	s.t.Helper()
 	return newTab(s.t, "http://"+s.node.Addresses().HTTP)

@@ -240,7 +240,9 @@ func TestHitsThatANodeMayHaveTakenAlongMarkAllRows(t *testing.T) {
 		nodes int
 		after func(*testing.T, *nodetest.Cluster, *nodetest.Node) *nodetest.Node // returns a node that runs
 	}{
-		"it is back": {2, func(_ *testing.T, c *nodetest.Cluster, killed *nodetest.Node) *nodetest.Node { return c.Restart(killed) }},
+		"it is back": {2, func(_ *testing.T, c *nodetest.Cluster, killed *nodetest.Node) *nodetest.Node {
+			return c.Restart(killed)
+		}},
 		"it is removed": {3, func(t *testing.T, c *nodetest.Cluster, killed *nodetest.Node) *nodetest.Node {
 			poll.Eventually(t, "the removal", func() error {
 				_, err := weirv1.NewAdminClient(c.Nodes[0].Conn).RemoveMember(t.Context(), &weirv1.RemoveMemberRequest{NodeId: killed.Config.NodeID})

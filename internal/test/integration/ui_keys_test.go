@@ -265,7 +265,7 @@ func TestKeyPages(t *testing.T) {
 			s.check("user==cmd()", "path=/<script>")
 		}
 		s.page("/ui/keys?by=denied&policy=user&limit=1", nil, http.StatusOK, `data-test="top-key"`, "<bdi>=cmd()</bdi>", "Show more")
-		s.page("/ui/usage?window=7d", nil, http.StatusOK, "usage-user", "/&lt;script&gt;", "Checks an hour, last 7d as a table")
+		s.page("/ui/usage?window=7d", nil, http.StatusOK, "usage-user", "/&lt;script&gt;", "Checks a second as a table")
 		for _, by := range []string{"domain", "policy", "hour", "path"} {
 			s.page("/ui/usage?by="+by, nil, http.StatusOK, `data-test="usage-row"`, `data-test="distinct"`)
 		}

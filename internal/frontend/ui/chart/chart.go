@@ -3,6 +3,7 @@
 package chart
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -41,6 +42,8 @@ type Spec struct {
 	Format func(float64) string
 	Series []Series
 	Events []Event
+	// Columns draws each value as a column rather than as a point of a line.
+	Columns bool
 }
 
 // A Chart is ready to be drawn.
@@ -86,9 +89,13 @@ func New(s Spec) *Chart {
 	for i := range ticks + 1 {
 		c.YTicks = append(c.YTicks, s.Format(top*float64(ticks-i)/ticks))
 	}
-	c.placeTicks(s.Start, span)
+	draw, margin := lineOf, time.Duration(0)
+	if s.Columns {
+		draw, margin = columnsOf, s.Step/2
+	}
+	c.placeTicks(s.Start.Add(-margin), span+2*margin)
 	for _, series := range s.Series {
-		c.Lines = append(c.Lines, lineOf(series, top))
+		c.Lines = append(c.Lines, draw(series, top))
 	}
 	for _, e := range s.Events {
 		if at := e.Time.Sub(s.Start); at >= 0 {
@@ -144,6 +151,18 @@ func lineOf(s Series, top float64) Line {
 		line.Area = line.Path + "V" + strconv.Itoa(Height) + "H0Z"
 	}
 	return line
+}
+
+// columnsOf draws a series as an area of columns. Each value above 0 is high enough to be seen.
+func columnsOf(s Series, top float64) Line {
+	var path []byte
+	each := float64(Width) / float64(len(s.Values))
+	for i, v := range s.Values {
+		if v > 0 {
+			path = fmt.Appendf(path, "M%.0f %dv-%.0fh%.0fV%dZ", each*(float64(i)+0.15), Height, max(Height*v/top, 2), each*0.7, Height)
+		}
+	}
+	return Line{Name: s.Name, Class: s.Class + " upright", Area: string(path)}
 }
 
 func mean(values []float64) (sum float64) {

@@ -1,0 +1,169 @@
+package ui
+
+import (
+	"cmp"
+	"crypto/rand"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/policy/records"
+)
+
+// maxPlanLimits is how many limits the forms of a customer's page offer.
+const maxPlanLimits = 100
+
+// A plan tells which policies of a domain one client can meet.
+type plan struct {
+	// record is the client's, or has only its id. That may be a secret.
+	record  *records.Client
+	values  policy.Reader
+	choice  policy.Choice
+	tracked bool // tiers come from records
+}
+
+func planOf(q *request, domain, id string) *plan {
+	clients, snapshot, facts := q.clients(domain), q.cfg.Policies(), q.cfg.Limiter.Facts()
+	p := &plan{record: cmp.Or(clients.Find(id), &records.Client{Domain: domain, ID: id}), tracked: id != "" && clients.Table.HasClients(domain)}
+	request := []policy.Attribute{{Key: clients.Attribute, Value: p.record.ID}}
+	p.values.Load(snapshot, facts, domain, request)
+	snapshot.Choose(facts, domain, request, &p.choice)
+	return p
+}
+
+// excludes reports whether the client's record keeps all its requests from a policy, as it does after an upgrade.
+func (p *plan) excludes(c *policy.CompiledPolicy) bool {
+	spec := c.Spec()
+	byRecordAlone := spec.When == nil && spec.Schedules == nil && len(spec.Key) == 1 && c.OfOneClient() && c.Mode == document.Enforce
+	for _, m := range spec.Match {
+		value, ofRecord := p.values.Value(m.Attribute), reserved.OfClient(m.Attribute) && m.Kind != pattern.Named
+		if p.tracked && ofRecord && (value == "" || !m.Matches(value, new(pattern.Address))) {
+			return true
+		}
+		byRecordAlone = byRecordAlone && ofRecord
+	}
+	return p.tracked && byRecordAlone && slices.ContainsFunc(p.choice.Winners, func(w policy.Winner) bool {
+		return !w.Shadow && w.Policy.Domain == c.Domain && w.Policy.Name != c.Name && w.Policy.Spec().Group == spec.Group
+	})
+}
+
+// An account is one client as a customer's page shows it.
+type account struct {
+	*plan
+	Domain, Attribute, ID, Name string
+	Stored                      bool // the client has a record
+	First                       bool // the domain has none yet
+	Labels                      map[string]string
+	Access                      string
+	AccessUntil, Expires        *time.Time
+	// From and To are the first and the last day of the present period in Zone. They are zero if nothing is monthly.
+	From, To time.Time
+	Zone     *time.Location
+	Limits   []planLimit
+	Terms    []term
+}
+
+// A planLimit is a limit that the client's record can change, with the numbers of its contract.
+type planLimit struct {
+	shownLimit
+	Policy string
+}
+
+// A term is a limit of the client's own, an override or a grant.
+type term struct {
+	// Kind is the field of the record.
+	Kind, Limit, What, ID string
+	Until                 time.Time
+}
+
+func accountOf(q *request, domain, id string) *account {
+	clients, p := q.clients(domain), planOf(q, domain, id)
+	r := p.record
+	a := &account{
+		plan: p, Domain: domain, Attribute: clients.Attribute, ID: q.labelOf(clients.Attribute, r.ID), Name: clients.Name(r),
+		Stored: clients.Find(id) != nil, First: !p.tracked, Labels: clients.Labels(r), Expires: r.Expires, Zone: r.Month.In(time.UTC),
+	}
+	if r.AccessUntil == nil || r.AccessUntil.After(q.Now()) {
+		a.Access, a.AccessUntil = r.Access, r.AccessUntil
+	}
+	calendar, byName := terms.Calendar{Day: r.Month.Day, Moves: r.Moves}, map[string]document.Limit{}
+	for _, c := range q.cfg.Policies().Policies {
+		if c.Domain != domain || !c.OfOneClient() || c.Arm == policy.Candidate {
+			continue
+		}
+		for _, l := range c.Spec().Limits {
+			byName[c.Name+"/"+l.Name], byName[c.Spec().ID+"/"+l.Name] = l, l
+			if p.excludes(c) || len(a.Limits) == maxPlanLimits {
+				continue
+			}
+			contract, _ := a.own(l, r.Limits[c.Name][l.Name])
+			a.Limits = append(a.Limits, planLimit{contract, c.Name})
+			if l.Numbers.Calendar == bucket.Month && calendar.Usual == 0 {
+				calendar.Usual, a.Zone = int(l.Numbers.Anchor)+1, r.Month.In(cmp.Or(l.Numbers.Zone, time.UTC))
+			}
+		}
+	}
+	if calendar.Day+calendar.Usual > 0 {
+		year, month, day := q.Now().In(a.Zone).Date()
+		a.From, a.To = calendar.Period(time.Date(year, month, day, 0, 0, 0, 0, time.UTC))
+	}
+	a.addLimits("limits", r.Limits, byName)
+	a.addLimits("overrides", r.OverridesAt(q.Now()), byName)
+	newestFirst := func(x, y string) int { return cmp.Or(r.Grants[y].Given.Compare(r.Grants[x].Given), cmp.Compare(x, y)) }
+	for _, id := range slices.SortedFunc(maps.Keys(r.Grants), newestFirst) {
+		if g := r.Grants[id]; !g.Ended(q.Now()) {
+			a.Terms = append(a.Terms, term{"grants", g.Limit, "+" + amount(g.Amount, byName[g.Limit].Cost.Attribute), id, g.Until})
+		}
+	}
+	return a
+}
+
+func (a *account) addLimits(kind string, all policy.ClientLimits, byName map[string]document.Limit) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for _, limit := range slices.Sorted(maps.Keys(all[name])) {
+			t, numbers := term{Kind: kind, Limit: name + "/" + limit, What: "It has no effect under the present policies."}, all[name][limit]
+			if kind == "overrides" {
+				numbers, t.Until, _ = numbers.CutUntil() // the record is valid
+			}
+			l, fits := a.own(byName[t.Limit], numbers)
+			if fits {
+				t.What = l.Words()
+			}
+			a.Terms = append(a.Terms, t)
+		}
+	}
+}
+
+// own returns a limit in the client's month, with other numbers if they fit it.
+func (a *account) own(l document.Limit, numbers policy.LimitFields) (_ shownLimit, fits bool) {
+	changes := document.ReadOverrides(numbers)
+	changed, fits := changes.Apply(&l)
+	if fits {
+		l.Numbers, l.Rate = changed, cmp.Or(numbers["rate"], l.Rate)
+	}
+	if l.Numbers.Calendar == bucket.Month && a.record.Month.Day != 0 {
+		l.Numbers.Anchor = int32(a.record.Month.Day - 1)
+	}
+	return shownLimit{l}, fits
+}
+
+// Address returns that of the client's page, or of an action below it.
+func (a *account) Address(action string) string {
+	return address(customersPath+action, url.Values{}, []string{"domain", a.Domain, "value", a.ID})
+}
+
+// Quotas returns the limits that can get a grant.
+func (a *account) Quotas() []planLimit {
+	return slices.DeleteFunc(slices.Clone(a.Limits), func(l planLimit) bool { return !bucket.IsQuota(&l.Numbers) })
+}
+
+// GrantID returns the id that a form proposes, so that sending it twice gives one grant.
+func (*account) GrantID() string { return "dashboard-" + strings.ToLower(rand.Text()[:10]) }

@@ -1,0 +1,81 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/internal/watch/ledger"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+func billingPages() []*page {
+	const call = "GET /v1/billing"
+	return []*page{
+		{pattern: "GET /ui/billing", title: "Billing", section: "Billing", call: call, template: "billing", load: loadBilling},
+		{pattern: "GET /ui/billing.csv", title: "Billing", section: "Billing", call: call, load: exportBilling},
+		{pattern: "GET /ui/ledger.csv", title: "Billing", section: "Billing", call: "GET /v1/ledger", load: exportLedger},
+	}
+}
+
+// billingRows is how many rows the page shows. The exports have all.
+const billingRows = 100
+
+type billingView struct {
+	Domains        []string // that have a metered policy
+	Domain, Period string
+	Rows           []*weirv1.BillingRow
+	Total          int
+}
+
+// Name returns that of a row's customer.
+func (*billingView) Name(row *weirv1.BillingRow) string {
+	return directory.Name(row.GetLabels(), row.GetAccount())
+}
+
+func billingRequest(q *request, domain string) *weirv1.GetBillingRequest {
+	period := cmp.Or(strings.TrimSpace(q.Query.Get("period")), "current")
+	return &weirv1.GetBillingRequest{Domain: domain, Period: period, Labels: "name,account,tier"}
+}
+
+func loadBilling(ctx context.Context, q *request) (any, error) {
+	keys, err := newKeyCollector(ctx, q, "")
+	if err != nil {
+		return nil, err
+	}
+	v := &billingView{Domains: keys.domains(metered), Domain: q.Query.Get("domain")}
+	if len(v.Domains) > 0 {
+		v.Domain = cmp.Or(v.Domain, v.Domains[0])
+	}
+	if v.Domain == "" {
+		return v, nil
+	}
+	in := billingRequest(q, v.Domain)
+	bill, err := ledger.NewBill(in)
+	if err == nil {
+		err = q.cfg.Watch.FillBill(ctx, bill, func() {})
+	}
+	v.Period = in.GetPeriod()
+	if err != nil {
+		q.notice(q.refusal(err))
+		return v, nil
+	}
+	all := bill.Rows()
+	if all.GetLossy() {
+		q.notice("Counts of this period may have been lost, so whole customers may be missing.")
+	}
+	slices.SortStableFunc(all.Rows, func(a, b *weirv1.BillingRow) int { return cmp.Compare(v.Name(a), v.Name(b)) })
+	v.Rows, v.Total = all.Rows[:min(len(all.Rows), billingRows)], len(all.Rows)
+	return v, nil
+}
+
+// exportBilling, like exportLedger, may take longer than the load of a page.
+func exportBilling(_ context.Context, q *request) (any, error) {
+	return nil, q.cfg.Watch.WriteBilling(q.context(q.r.Context()), q.w, billingRequest(q, q.Query.Get("domain")), true)
+}
+
+func exportLedger(_ context.Context, q *request) (any, error) {
+	return nil, q.cfg.Watch.WriteLedgerCSV(q.context(q.r.Context()), q.w, &weirv1.GetLedgerRequest{Domain: q.Query.Get("domain"), By: "day"})
+}

@@ -1,0 +1,194 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const changeClientCall = "PATCH /v1/clients/{domain}/{name}"
+
+// postChange changes some fields of one client's record, and shows the customer with what has changed or why nothing has.
+func postChange(ctx context.Context, q *request) (any, error) {
+	form, err := q.smallForm()
+	domain, id := q.Query.Get("domain"), q.Query.Get("value")
+	_, refused := watch.Domains(ctx, domain)
+	if err := cmp.Or(err, refused, validSearch(id)); err != nil {
+		return nil, err
+	}
+	if domain == "" || id == "" {
+		return nil, watch.Invalid("", "the address names no client: send the form again from the customer's page")
+	}
+	a := accountOf(q, domain, id)
+	answer, failure := a.change(ctx, q, form)
+	v, err := viewCustomers(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	v.Changed = answer
+	if failure != nil {
+		v.Problem = sentence(strings.NewReplacer("Apply policies: record 1: ", "", a.record.ID, a.ID).Replace(q.refusal(failure)))
+	}
+	for _, warning := range answer.GetWarnings() {
+		q.notice(sentence(warning))
+	}
+	return v, nil
+}
+
+func (a *account) change(ctx context.Context, q *request, form url.Values) (*weirv1.ChangeRecordsResponse, error) {
+	get := func(field string) string { return strings.TrimSpace(form.Get(field)) }
+	patch, err := a.patch(get, q.Now())
+	switch {
+	case err != nil:
+		return nil, err
+	case a.First && !form.Has("first"):
+		return nil, watch.Invalid("", "this is the first record of the domain: confirm that tiers are to come from records")
+	case get("why") == "":
+		return nil, errNoReason
+	}
+	patch["domain"], patch["id"] = a.Domain, a.ID
+	text, err := json.Marshal(patch)
+	if err != nil {
+		return nil, fmt.Errorf("encode a change: %w", err)
+	}
+	return q.cfg.Admin.ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{
+		Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}},
+		Actor:   blockActor, ChangeReason: get("why"),
+	})
+}
+
+// fields is an object of a JSON merge patch.
+type fields map[string]any
+
+// orNull returns a text, or for an empty one the value that removes a field.
+func orNull(text string) any {
+	if text == "" {
+		return nil
+	}
+	return text
+}
+
+// patch returns the change that one of the forms asks for.
+func (a *account) patch(get func(field string) string, now time.Time) (fields, error) {
+	name, limit, _ := strings.Cut(get("limit"), "/")
+	switch what := get("what"); what {
+	case "tier":
+		return fields{"tier": orNull(get("tier"))}, nil
+	case "label":
+		return fields{"labels": fields{get("name"): orNull(get("text"))}}, nil
+	case "end":
+		kind, path, _ := strings.Cut(get("term"), "/")
+		name, limit, _ = strings.Cut(path, "/")
+		if kind == "limits" || kind == "overrides" {
+			return fields{kind: fields{name: fields{limit: nil}}}, nil
+		}
+	case "override", "grant":
+		at := slices.IndexFunc(a.Limits, func(l planLimit) bool { return l.Policy == name && l.Name == limit })
+		if at < 0 {
+			return nil, watch.Invalid("limit", "it is not in the customer's plan any more: choose another one")
+		}
+		until, err := a.endOf(get("until"), now)
+		if err != nil {
+			return nil, err
+		}
+		if what == "override" {
+			return a.Limits[at].override(get("amount"), until)
+		}
+		amount, err := parseAmount(get("amount"), a.Limits[at].Cost.Attribute)
+		grant := fields{"limit": get("limit"), "amount": amount, "until": orNull(until)}
+		return fields{"grants": fields{get("id"): grant}}, err
+	}
+	return nil, watch.Invalid("", "the form asks for no change: send it again from the customer's page")
+}
+
+// endOf returns when a day ends for the client, or "" for no day.
+func (a *account) endOf(day string, now time.Time) (string, error) {
+	if day == "" {
+		return "", nil
+	}
+	start, err := time.ParseInLocation(time.DateOnly, day, a.Zone)
+	end := start.AddDate(0, 0, 1)
+	if err != nil || !end.After(now) {
+		return "", watch.Invalid("", "%.32q is not today or a later day: write the last day as 2027-01-31", day)
+	}
+	return end.UTC().Format(time.RFC3339), nil
+}
+
+// override returns the change that gives a limit a multiple of the client's contract, another amount, or a whole rate.
+// Without an end, it changes the contract.
+func (l *planLimit) override(text, until string) (fields, error) {
+	contract := l.Numbers
+	_, period, _ := strings.Cut(l.Rate, "/")
+	text, written, whole := strings.Cut(text, "/")
+	if whole {
+		period = written
+	}
+	kind, numbers := "limits", fields{}
+	if until != "" {
+		kind, numbers = "overrides", fields{"until": until, "burst": nil}
+	}
+	amount, err := parseAmount(text, l.Cost.Attribute)
+	if multiple, ok := strings.CutSuffix(strings.ToLower(text), "x"); ok {
+		factor, _ := strconv.ParseFloat(multiple, 64)
+		if usable := factor > 0 && factor <= 1000; !usable || until == "" || whole {
+			return nil, watch.Invalid("", "a multiple is written like 2x, is at most 1000x, and needs a last day")
+		}
+		scaled := func(n int64) int64 { return int64(math.Ceil(factor * float64(n))) }
+		amount, err = scaled(contract.Count), nil
+		if contract.Burst != 0 && contract.Burst != contract.Count {
+			numbers["burst"] = fmt.Sprint(scaled(contract.Burst))
+		}
+	}
+	if l.Numbers.Algorithm == bucket.Concurrency {
+		numbers["permits"] = fmt.Sprint(amount)
+	} else {
+		numbers["rate"] = fmt.Sprintf("%d/%s", amount, period)
+	}
+	return fields{kind: fields{l.Policy: fields{l.Name: numbers}}}, err
+}
+
+// accountForms are the forms of one client.
+type accountForms struct {
+	*account
+	May  bool
+	What string     // the form that is being drawn
+	sent url.Values // with a form of this client that has failed
+}
+
+// FormsOf returns the forms of a client.
+func (v view) FormsOf(a *account) accountForms {
+	forms := accountForms{account: a, May: v.MayIn(changeClientCall, a.Domain)}
+	if v.Query.Get("domain") == a.Domain && v.Query.Get("value") == a.ID && v.Status != http.StatusOK {
+		forms.sent = v.r.PostForm
+	}
+	return forms
+}
+
+// For chooses the form to draw.
+func (f accountForms) For(what string) accountForms {
+	f.What = what
+	return f
+}
+
+// Failed reports whether a form was sent and refused.
+func (f accountForms) Failed(what string) bool { return f.sent.Get("what") == what }
+
+// Sent returns a field of a form that has failed, and "" for other forms.
+func (f accountForms) Sent(what, field string) string {
+	if !f.Failed(what) {
+		return ""
+	}
+	return f.sent.Get(field)
+}
