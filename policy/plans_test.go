@@ -62,6 +62,23 @@ func TestPlansKeepOneVersion(t *testing.T) {
 	}
 }
 
+// Regions drop the states that are older than the reset of their rule, and cannot tell which plan a state is of.
+func TestTheResetOfOnePlanDropsNoStateOfAnother(t *testing.T) {
+	global := func(rate string) *document.Document {
+		return parseAll(t, strings.ReplaceAll(plans(rate, "9/month", likeFree), "key:", "global: true, key:"))[0]
+	}
+	was, next := global("1/month"), global("2/month")
+	was.Version, next.Version = 3, 4
+	next.LimitHistory = document.NextHistory(was, next, bucket.Afresh)
+	s, _, err := policy.Compile(nil, []*document.Document{next}, 4, policy.Secret{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := s.GlobalRules()[s.Policies[0].Limits[0].Rule.Hash]; r.AfreshSince != 0 {
+		t.Errorf("the regions drop all states before version %d", r.AfreshSince)
+	}
+}
+
 func TestTermsEndAndAllocateNothing(t *testing.T) {
 	s, c := compile(t, plans("100/month", "900/month", likeFree)), new(policy.Choice)
 	table := known(t, `{"domain":"shop","id":"day","month":{"day":17}}`,

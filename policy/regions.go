@@ -47,12 +47,16 @@ func (s *Snapshot) GlobalDigests() map[string]uint64 {
 }
 
 // GlobalRules returns the rules of the policies that say `global: true`, by their hashes. It includes the candidates
-// of rollouts; a limit that both arms have comes with the current numbers.
+// of rollouts; a limit that both arms have comes with the current numbers. Of plans that share a limit, it takes the one
+// that was reset earliest, so that the reset of another drops none of its counts.
 func (s *Snapshot) GlobalRules() map[bucket.Hash]*bucket.Rule {
 	rules := map[bucket.Hash]*bucket.Rule{}
 	for _, p := range s.Policies {
 		for i := range p.Limits {
-			if r := p.Limits[i].Rule; r.Global && rules[r.Hash] == nil {
+			r := p.Limits[i].Rule
+			known := rules[r.Hash]
+			resetEarlier := known != nil && p.Arm == Current && r.AfreshSince < known.AfreshSince
+			if r.Global && (known == nil || resetEarlier) {
 				rules[r.Hash] = r
 			}
 		}
