@@ -35,9 +35,20 @@ func planOf(q *request, domain, id string) *plan {
 	p := &plan{record: cmp.Or(clients.Find(id), &records.Client{Domain: domain, ID: id}), tracked: id != "" && clients.Table.HasClients(domain)}
 	request := []policy.Attribute{{Key: clients.Attribute, Value: p.record.ID}}
 	p.values.Load(snapshot, facts, domain, request)
+	facts.Records = withoutAccess{facts.Records, policy.NewClient(p.record.Tier, p.record.Labels, policy.NoAccess, 0, nil)}
 	snapshot.Choose(facts, domain, request, &p.choice)
 	return p
 }
+
+// withoutAccess neither blocks nor exempts its one client, so that the client still has a plan.
+type withoutAccess struct {
+	policy.Records
+	client *policy.Client
+}
+
+func (w withoutAccess) Client(string, string, int64) *policy.Client { return w.client }
+
+func (withoutAccess) ListAccess(string, policy.Values, int64) *policy.ActingList { return nil }
 
 // excludes reports whether the client's record keeps all its requests from a policy, as it does after an upgrade.
 func (p *plan) excludes(c *policy.CompiledPolicy) bool {
@@ -94,18 +105,23 @@ func accountOf(q *request, domain, id string) *account {
 	if r.AccessUntil == nil || r.AccessUntil.After(q.Now()) {
 		a.Access, a.AccessUntil = r.Access, r.AccessUntil
 	}
-	calendar, byName := terms.Calendar{Day: r.Month.Day, Moves: r.Moves}, map[string]document.Limit{}
+	calendar := terms.Calendar{Day: r.Month.Day, Moves: r.Moves}
+	units, present := map[string]string{}, map[string]document.Limit{}
 	for _, c := range q.cfg.Policies().Policies {
 		if c.Domain != domain || !c.OfOneClient() || c.Arm == policy.Candidate {
 			continue
 		}
 		for _, l := range c.Spec().Limits {
-			byName[c.Name+"/"+l.Name], byName[c.Spec().ID+"/"+l.Name] = l, l
-			if p.excludes(c) || len(a.Limits) == maxPlanLimits {
+			units[c.Spec().ID+"/"+l.Name] = l.Cost.Attribute
+			if p.excludes(c) {
 				continue
 			}
-			contract, _ := a.own(l, r.Limits[c.Name][l.Name])
-			a.Limits = append(a.Limits, planLimit{contract, c.Name})
+			present[c.Name+"/"+l.Name], present[c.Spec().CountName()+"/"+l.Name] = l, l
+			shared, _ := a.own(l, r.Limits[c.Spec().CountName()][l.Name])
+			contract, _ := a.own(shared.Limit, r.Limits[c.Name][l.Name])
+			if len(a.Limits) < maxPlanLimits {
+				a.Limits = append(a.Limits, planLimit{contract, c.Name})
+			}
 			if l.Numbers.Calendar == bucket.Month && calendar.Usual == 0 {
 				calendar.Usual, a.Zone = int(l.Numbers.Anchor)+1, r.Month.In(cmp.Or(l.Numbers.Zone, time.UTC))
 			}
@@ -115,25 +131,25 @@ func accountOf(q *request, domain, id string) *account {
 		year, month, day := q.Now().In(a.Zone).Date()
 		a.From, a.To = calendar.Period(time.Date(year, month, day, 0, 0, 0, 0, time.UTC))
 	}
-	a.addLimits("limits", r.Limits, byName)
-	a.addLimits("overrides", r.OverridesAt(q.Now()), byName)
+	a.addLimits("limits", r.Limits, present)
+	a.addLimits("overrides", r.OverridesAt(q.Now()), present)
 	newestFirst := func(x, y string) int { return cmp.Or(r.Grants[y].Given.Compare(r.Grants[x].Given), cmp.Compare(x, y)) }
 	for _, id := range slices.SortedFunc(maps.Keys(r.Grants), newestFirst) {
 		if g := r.Grants[id]; !g.Ended(q.Now()) {
-			a.Terms = append(a.Terms, term{"grants", g.Limit, "+" + amount(g.Amount, byName[g.Limit].Cost.Attribute), id, g.Until})
+			a.Terms = append(a.Terms, term{"grants", g.Limit, "+" + amount(g.Amount, units[g.Limit]), id, g.Until})
 		}
 	}
 	return a
 }
 
-func (a *account) addLimits(kind string, all policy.ClientLimits, byName map[string]document.Limit) {
+func (a *account) addLimits(kind string, all policy.ClientLimits, present map[string]document.Limit) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, limit := range slices.Sorted(maps.Keys(all[name])) {
-			t, numbers := term{Kind: kind, Limit: name + "/" + limit, What: "It has no effect under the present policies."}, all[name][limit]
+			t, numbers := term{Kind: kind, Limit: name + "/" + limit, What: "no effect in the present plan"}, all[name][limit]
 			if kind == "overrides" {
 				numbers, t.Until, _ = numbers.CutUntil() // the record is valid
 			}
-			l, fits := a.own(byName[t.Limit], numbers)
+			l, fits := a.own(present[t.Limit], numbers)
 			if fits {
 				t.What = l.Words()
 			}

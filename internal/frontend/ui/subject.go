@@ -85,6 +85,13 @@ func subjectOf(ctx context.Context, q *request) (*subject, error) {
 	s.findViolations(ctx, q)
 	s.makeRequest(s.reveal(newRevealer(q), given))
 	s.Uncounted = cmp.Or(s.Unasked, s.whyUncounted(snapshot, q.cfg.Limiter.Facts()))
+	left := func(p *policy.CompiledPolicy) bool {
+		return p.Spec() == s.spec && s.spec.Shares && planOf(q, s.In, s.value(snapshot.ClientAttribute(s.In))).excludes(p)
+	}
+	if slices.ContainsFunc(snapshot.Policies, left) { // inspecting the shared buckets would give them this plan's numbers
+		s.Uncounted = "The client has left this plan. Its counts went on to the present one, which the customer's page shows."
+		return s, nil
+	}
 	if s.Unasked != "" && s.spec != nil && len(s.spec.Limits) > 0 && !slices.ContainsFunc(snapshot.Policies, s.countsApart) {
 		s.policy = snapshot.Policies[slices.IndexFunc(snapshot.Policies, func(p *policy.CompiledPolicy) bool { return p.Spec() == s.spec })]
 		if s.hash = keyHash(ctx, q, s.policy, s.Key); s.hash != nil {

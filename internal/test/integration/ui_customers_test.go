@@ -185,6 +185,35 @@ func TestACustomersPlanInTheDashboard(t *testing.T) {
 	s.page("/ui/billing?domain=shop&period=soon", nil, http.StatusBadRequest, "is not a period")
 }
 
+// A bucket adopts the numbers that it is inspected with, and a smaller token bucket forgets what is beyond its burst.
+func TestLookingAtAFormerPlanChangesNoCount(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 1)
+	c.Apply(c.Nodes[0], `domain: shop
+policies:
+  - {name: starter, id: plan, group: plan, key: [client], limits: [{name: pace, algorithm: token_bucket, rate: 1/366d}]}
+  - {name: pro, id: plan, group: plan, match: {client.tier: pro}, key: [client], limits: [{name: pace, algorithm: token_bucket, rate: 5/366d}]}
+`)
+	s := keysSite{t, c.Nodes[0]}
+	set := func(fields string) {
+		patch := &weirv1.RecordChange_ClientFields{ClientFields: []byte(`{"domain":"shop","id":"acme",` + fields + `}`)}
+		if _, err := s.node.Admin.ChangeRecords(t.Context(), &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: patch}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.next(keysOK, "client=acme")
+	set(`"tier":"pro","limits":{"plan":{"pace":{"rate":"4/366d"}},"starter":{"pace":{"rate":"2/366d"}}}`)
+	for range 3 {
+		s.next(keysOK, "client=acme")
+	}
+	for _, access := range []string{"block", "none"} {
+		set(`"access":"` + access + `"`)
+		s.page("/ui/keys/one?domain=shop&policy=starter&key.client=acme", nil, http.StatusOK, "has left this plan")
+		s.page("/ui/customers?value=acme", nil, http.StatusOK, "4 of 4", "pro/pace: 4 in 366d", "no effect in the present plan")
+	}
+	s.next(keysLimited, "client=acme")
+}
+
 func TestAReaderSeesNamesAndNoSecrets(t *testing.T) {
 	g := startGuarded(t, 1)
 	n := g.Nodes[0]
