@@ -54,6 +54,9 @@ func (b *Batch) Take(cfg *Config, m Moment, batch *charge.Batch, places []int32)
 			it.Err = charge.ErrStarting
 			continue
 		}
+		if it.Allowed && !it.Peek { // ConfirmOwn has withheld that answer
+			b.markRows(batch.Charges[it.First:it.End])
+		}
 		b.split(i, it)
 	}
 	b.ready()

@@ -3,6 +3,7 @@ package route
 import (
 	"slices"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/wire"
 )
@@ -151,12 +152,27 @@ func (b *Batch) refund(p *portion) {
 	}
 }
 
-// finish writes down the statuses, and counts the refunds that were not confirmed.
+// markRows has the owners of metered charges mark their rows, which may have hits that no verdict rests on.
+func (b *Batch) markRows(charges []bucket.Charge) {
+	for _, c := range charges {
+		if c.Day != 0 && !appliesOnce(&c) {
+			c.Extra = nil
+			b.cfg.Overlay.Defer(b.m.Now, &c, 0, 0)
+		}
+	}
+}
+
+// finish writes down the statuses, and counts the refunds that were not confirmed. A caller that gets no verdict knows that
+// its hits may count, and the rows of the others are marked.
 func (b *Batch) finish() {
 	for i := range b.portions {
 		p := &b.portions[i]
-		if p.refunding && p.state != decided {
+		it, unconfirmed := &b.out.Items[p.item], p.refunding && p.state != decided
+		if unconfirmed {
 			b.unsure++
+		}
+		if (unconfirmed || p.doubtful) && !it.Peek && it.Err == nil {
+			b.markRows(b.chargesOf(p))
 		}
 		if p.state == failed && !p.refunding {
 			continue

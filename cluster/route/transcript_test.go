@@ -40,7 +40,8 @@ import (
 //	over                           the caller has gone
 //	check CHARGE…                  decide an item; a charge is PARTITION:COUNT, and of further words
 //	peek CHARGE…                   after colons "open" or "closed" is its fail mode, "shadow" what it is,
-//	                               "strict" or "whole" its partition mode strict or open, "return" its intent
+//	                               "strict" or "whole" its partition mode strict or open, "return" its intent,
+//	                               and "metered" books it
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		w := &world{nodes: map[string]*member{}, now: time.Hour, leased: true, rules: map[string]*bucket.Rule{}}
@@ -216,6 +217,9 @@ func (w *world) charge(t *testing.T, word string) bucket.Charge {
 	if returns {
 		c.Intent = bucket.Return
 	}
+	if slices.Contains(fields, "metered") {
+		c.Day = 1
+	}
 	return c
 }
 
@@ -301,6 +305,11 @@ func (w *world) check(t *testing.T, words []string, peek bool) {
 	}
 	if n := w.batch.Unsure(); n > 0 {
 		fmt.Fprintf(&w.out, " %d refunds unsure", n)
+	}
+	for p := range asked.cfg.Overlay.Unsent() {
+		if slices.ContainsFunc(b.Charges, func(c bucket.Charge) bool { return c.Day != 0 && c.Hash.Partition() == p }) {
+			fmt.Fprintf(&w.out, "; the ledger of %d will be told", p)
+		}
 	}
 	w.out.WriteString("\n")
 }
