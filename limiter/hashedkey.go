@@ -53,13 +53,20 @@ func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPoli
 	if len(p.Limits) == 0 {
 		return &Error{Code: InvalidArgument, Field: "policy", Message: "it is unlimited, so it has no buckets"}
 	}
-	limits := slices.Clone(p.Limits)
-	for i := range limits {
-		rule := limits[i].Rule.With(limits[i].Rule.Limit)
-		rule.Yields = true // the key may have the numbers of a client's record
-		limits[i].Rule = rule
-	}
+	limits := yielding(p.Limits, func(*bucket.Rule) bool { return true }) // the key may have the numbers of a client's record
 	b.begin(l.policies().Version, l.clock.Now())
 	b.choice.Winners = []policy.Winner{{Policy: p, Limits: limits, Hash: key, Shadow: p.Mode == document.Shadow}}
 	return b.charge(&Request{Domain: p.Domain}, nil, true, false)
+}
+
+// yielding returns limits of which some leave a bucket the numbers that it has.
+func yielding(limits []policy.CompiledLimit, yields func(*bucket.Rule) bool) []policy.CompiledLimit {
+	limits = slices.Clone(limits)
+	for i := range limits {
+		if rule := limits[i].Rule; yields(rule) {
+			limits[i].Rule = rule.With(rule.Limit)
+			limits[i].Rule.Yields = true
+		}
+	}
+	return limits
 }

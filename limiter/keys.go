@@ -102,5 +102,13 @@ func byName(s *policy.Snapshot, f policy.Facts, r *Request, name string, c *poli
 		}
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: err.Error()}
 	}
+	if w := &c.Winners[0]; w.Policy.Spec().Shares { // the key may be on another plan
+		w.Limits = yielding(w.Limits, changesUsage)
+	}
 	return nil
+}
+
+// changesUsage reports whether a bucket may lose or gain hits when it takes the numbers of a rule.
+func changesUsage(r *bucket.Rule) bool {
+	return r.Limit.Algorithm != bucket.FixedWindow || r.Carry != bucket.Additive || r.AfreshSince != 0
 }

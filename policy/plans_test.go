@@ -38,6 +38,19 @@ func TestWhichPoliciesMayShareAnID(t *testing.T) {
 	}
 }
 
+func TestOnlyPlansShareABucketWithOtherNumbers(t *testing.T) {
+	buckets := strings.ReplaceAll(plans("1/s", "9/s", likeFree), "fixed_window", "token_bucket")
+	for text, refused := range map[string]bool{
+		buckets: false, strings.Replace(buckets, "client.tier", "model", 1): true,
+		strings.NewReplacer("client.tier", "model", "9/s", "1/s").Replace(buckets): false,
+		strings.Replace(plans("1/s", "9/s", likeFree), "client.tier", "model", 1):  false,
+	} {
+		if _, err := document.Parse("", []byte(text)); (err != nil) != refused {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}
+
 func TestAShadowDoesNotChargeASharedCountTwice(t *testing.T) {
 	facts, c := policy.Facts{Records: known(t, `{"domain":"shop","id":"acme","tier":"pro"}`)}, new(policy.Choice)
 	compile(t, plans("1/month", "9/month", likeFree+", mode: shadow")).Choose(facts, "shop", attributes("client", "acme"), c)

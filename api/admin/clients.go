@@ -167,6 +167,9 @@ func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
 			continue
 		}
 		seen[p.Spec().ID] = true
+		if monthly && p.Spec().Shares {
+			a.touch(ctx, c, "") // p may be another plan than the client's
+		}
 		if monthly {
 			a.touch(ctx, c, p.Name)
 		}

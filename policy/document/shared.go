@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 )
 
 // maxSharing is how many policies may have one id.
@@ -47,11 +48,25 @@ func whyNotShared(p, o *Policy) string {
 	}
 	for i := range p.Limits {
 		at := slices.IndexFunc(o.Limits, func(l Limit) bool { return l.Name == p.Limits[i].Name })
-		if at >= 0 && !countAlike(&p.Limits[i], &o.Limits[at]) {
-			return fmt.Sprintf("give limit %q the same algorithm, window and unit in both, or rename one", p.Limits[i].Name)
+		if at < 0 {
+			continue
+		}
+		a, b := &p.Limits[i], &o.Limits[at]
+		if !countAlike(a, b) {
+			return fmt.Sprintf("give limit %q the same algorithm, window and unit in both, or rename one", a.Name)
+		}
+		// A bucket forgets what exceeds the smaller burst, which a client would use by changing back and forth.
+		forgets := a.Numbers.Algorithm != bucket.FixedWindow && !sameNumbers(a.Numbers, b.Numbers)
+		if forgets && (chosenByRequest(p) || chosenByRequest(o)) {
+			return fmt.Sprintf("give limit %q the same numbers in both, or rename one: a request can choose between them", a.Name)
 		}
 	}
 	return ""
+}
+
+// chosenByRequest reports whether more than the client's record decides if a policy matches.
+func chosenByRequest(p *Policy) bool {
+	return p.When != nil || slices.ContainsFunc(p.Match, func(c Condition) bool { return !reserved.OfClient(c.Attribute) })
 }
 
 // countAlike reports whether a key can change between two limits without losing what it has used.

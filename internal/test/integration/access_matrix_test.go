@@ -51,7 +51,7 @@ var cells = []struct {
 	{`Security/(List|Stream)`, "reader operator admin", false},
 	{`v1.Limiter/|envoy|/v1/(check|settle|release|report|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
 	{`v1.Watch/|Diagnose|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
-	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
+	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|PATCH|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
 		"operator admin", false},
 }
 
@@ -61,7 +61,7 @@ var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(pol
 	`^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 
 // watching are the paths that take their domain from the query.
-var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|ledger|violations|cost|incidents$|incidents/stream)`)
+var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|ledger|billing|violations|cost|incidents$|incidents/stream)`)
 
 // A kind is a kind of credential.
 type kind struct {

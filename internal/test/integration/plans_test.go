@@ -240,6 +240,17 @@ func TestAnUpgradeKeepsTheCount(t *testing.T) {
 	s.bills("", "#,plan,budget,2031-01-01,2031-01-31,5150,hits,0,0,")
 }
 
+// A bucket that took the numbers of a smaller plan would forget what exceeds that plan's burst.
+func TestInspectingAnotherPlanChangesNoCount(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	s.cluster.Apply(s.cluster.Nodes[0], strings.NewReplacer("fixed_window, rate: 100/month", "token_bucket, rate: 100/366d",
+		"fixed_window, rate: %d/month", "token_bucket, rate: 1000/366d").Replace(plans))
+	s.set("sk-1", `{"tier":"pro"}`)
+	s.has("sk-1", 900, 100, 1000, "")
+	s.visit("/v1/keys/inspect", `{"domain":"api","attributes":{"api_key":"sk-1"},"policy":"free"}`, http.StatusOK)
+	s.has("sk-1", 0, 100, 1000, "")
+}
+
 // The token of a reservation has the limit of its time, which must not undo a later change of the record.
 func TestASettlementAfterAChangeOfTerms(t *testing.T) {
 	s := newSeller(t, "2031-01-20")
