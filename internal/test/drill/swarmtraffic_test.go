@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -284,7 +285,7 @@ func (s *swarm) flood(keys, cost int, address string) (allowed int) {
 			r.Attributes = append(r.Attributes, &weirv1.Attribute{Key: "address", Value: address})
 			in.Requests = append(in.Requests, r)
 		}
-		out, err := s.clients[s.random.IntN(len(usualNodes))].CheckBatch(s.t.Context(), in)
+		out, err := s.clients[s.random.IntN(len(usualNodes))].CheckBatch(s.t.Context(), in, grpc.WaitForReady(true)) // its node may have restarted
 		must(s.t, err)
 		for _, v := range out.GetResponses() {
 			if v.GetAllowed() {
