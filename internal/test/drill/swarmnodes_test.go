@@ -89,7 +89,7 @@ func (s *swarm) configure() {
 	receiver := httptest.NewServer(&s.books)
 	s.t.Cleanup(receiver.Close)
 	receivers := s.file("receivers: [{type: webhook, secret: a-secret-of-enough-bytes-for-it, url: '" + receiver.URL + "'}]")
-	block, own := byte(20+os.Getpid()%200), byte(20+2*(swarms.Add(1)%100))
+	block, own := byte(20+os.Getpid()%200), byte(20+2*((os.Getpid()/200+int(swarms.Add(1)))%100))
 	log, err := os.Create(filepath.Join(s.t.ArtifactDir(), "nodes.log"))
 	must(s.t, err)
 	var ends []network.Node
