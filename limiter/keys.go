@@ -30,6 +30,12 @@ func (l *Limiter) ResetEverywhere(ctx context.Context, r Request, policyName str
 	if len(b.limits) == 0 {
 		return nil, nil, nil
 	}
+	for _, s := range b.limits {
+		if policyName == "" && s.Limit.Rule.Limit.Calendar == bucket.Prepaid {
+			return nil, nil, &Error{Code: InvalidArgument, Field: "policy", Message: fmt.Sprintf(
+				"the reset would give back all that was spent of the prepaid balance %s/%s: name the policy to reset", s.Policy.Name, s.Limit.Name)}
+		}
+	}
 	for i := range b.decision.Charges {
 		b.decision.Charges[i].Hits = 0
 	}

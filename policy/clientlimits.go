@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -109,6 +110,38 @@ func (s *Snapshot) CheckLimits(domain string, limits ClientLimits) error {
 	}
 	return nil
 }
+
+// CheckPeriods reports an override that gives a quota another period than it has with the client's own limits. The usage
+// of the quota would be lost when that period ends. The overrides must have passed [Snapshot.CheckLimits].
+func (s *Snapshot) CheckPeriods(domain string, overrides, own ClientLimits) error {
+	for name, changed := range overrides {
+		for limit, fields := range changed {
+			for _, p := range s.domains[domain].namedByRecord(name, limit) {
+				usual := numbersWith(p.spec, limit, own[p.sharedID][limit], own[p.Name][limit])
+				raised := numbersWith(p.spec, limit, own[p.sharedID][limit], own[p.Name][limit], fields)
+				if bucket.IsQuota(&usual) && !samePeriod(&usual, &raised) {
+					return fmt.Errorf("overrides.%s.%s.rate: another period would lose what the client has used: "+
+						"keep the period of the quota", name, limit)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// numbersWith returns the numbers that a limit of a policy has after some changes.
+func numbersWith(p *document.Policy, limit string, changes ...LimitFields) bucket.Limit {
+	l := p.Limits[slices.IndexFunc(p.Limits, func(l document.Limit) bool { return l.Name == limit })]
+	for _, fields := range changes {
+		overrides := document.ReadOverrides(fields)
+		if numbers, fits := overrides.Apply(&l); fits {
+			l.Numbers = numbers
+		}
+	}
+	return l.Numbers
+}
+
+func samePeriod(a, b *bucket.Limit) bool { return a.Calendar == b.Calendar && a.Period == b.Period }
 
 // nameSharedIDs sets the sharedID of the policies.
 func (d *domainPolicies) nameSharedIDs() {

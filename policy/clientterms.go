@@ -232,24 +232,31 @@ func (s *Snapshot) Quota(domain, name string, c *Client, now int64) (limit strin
 	if at, named := d.named[policy]; named && !slices.ContainsFunc(d.policies, hasID(policy)) {
 		policy = d.policies[at].spec.ID
 	}
+	var numbers *bucket.Limit
 	for i := range d.policies {
 		p := &d.policies[i]
 		at := slices.IndexFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == limit })
 		if p.spec.ID != policy || at < 0 {
 			continue
 		}
-		numbers := &d.limitsFor(p, c, now)[at].Rule.Limit
-		switch {
-		case !p.OfOneClient():
+		if !p.OfOneClient() {
 			return "", ends, d.notOfOneClient()
-		case !bucket.IsQuota(numbers):
-			return "", ends, fmt.Errorf("%s is no quota, which is a fixed_window of an hour or more: override its rate instead", name)
-		case numbers.Calendar != bucket.Prepaid:
-			ends = time.Unix(0, numbers.Forgets(now)).UTC()
 		}
-		return policy + "/" + limit, ends, nil
+		// Plans with one id have one period, unless the client's contract for one of them has another.
+		own := &d.limitsFor(p, c, now)[at].Rule.Limit
+		if numbers == nil || !samePeriod(own, &p.Limits[at].Rule.Limit) {
+			numbers = own
+		}
 	}
-	return "", ends, fmt.Errorf("domain %s has no limit %s: weir policy get shows the names", domain, name)
+	switch {
+	case numbers == nil:
+		return "", ends, fmt.Errorf("domain %s has no limit %s: weir policy get shows the names", domain, name)
+	case !bucket.IsQuota(numbers):
+		return "", ends, fmt.Errorf("%s is no quota, which is a fixed_window of an hour or more: override its rate instead", name)
+	case numbers.Calendar != bucket.Prepaid:
+		ends = time.Unix(0, numbers.Forgets(now)).UTC()
+	}
+	return policy + "/" + limit, ends, nil
 }
 
 func hasID(id string) func(CompiledPolicy) bool {

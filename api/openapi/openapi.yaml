@@ -1748,7 +1748,7 @@ components:
           additionalProperties: false
           properties: {day: {type: integer, minimum: 1, maximum: 31}, zone: {type: string}}
         moves: {type: object, additionalProperties: {type: integer}, description: "The dates on which the day was moved, with the day before; set by the cluster."}
-        grants: {type: object, additionalProperties: {$ref: "#/components/schemas/Grant"}, description: By their ids. A PUT without this field keeps them.}
+        grants: {type: object, additionalProperties: {$ref: "#/components/schemas/Grant"}, description: By their ids. A PUT keeps those that it does not name.}
         labels: {type: object, additionalProperties: {type: string}}
         expires: {type: string, format: date-time, description: From then on the record counts as absent.}
         note: {type: string}

@@ -52,7 +52,7 @@ type Client struct {
 	// Month says when the client's monthly quotas begin. Moves is set by the leader.
 	Month terms.Month `json:"month,omitzero"`
 	Moves terms.Moves `json:"moves,omitempty"`
-	// Grants are by their ids. A record that is put without the field keeps those of the one that it replaces.
+	// Grants are by their ids. A record that is put also keeps those of the one that it replaces.
 	Grants  map[string]terms.Grant `json:"grants,omitzero"`
 	Labels  map[string]string      `json:"labels,omitempty"`
 	Expires *time.Time             `json:"expires,omitempty"` // nil = never; then the record counts as absent

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -20,6 +21,9 @@ import (
 
 // movesKept is for how long a record remembers that its day was moved: longer than two billing periods can last.
 const movesKept = 130 * 24 * time.Hour
+
+// addedUp begins the id of the grant that is the sum of a prepaid balance's old ones.
+const addedUp = "earlier:"
 
 // errOldMember refuses a record that nodes of earlier releases cannot read, or would not apply.
 var errOldMember = errors.New("a member is of release v0.4.0 or earlier, or has not answered since the leader started, " +
@@ -89,7 +93,27 @@ func (w *clientWriter) put(text []byte) ([]byte, error) {
 		w.written[records.Position{Domain: c.Domain, Name: c.ID}] = c
 		return text, nil
 	}
+	if err := keepGrants(c, was); err != nil {
+		return nil, err
+	}
 	return w.complete(c, was)
+}
+
+// keepGrants adds the grants that a client has to the record that replaces its own, which may have been read before a
+// payment. was is nil for a new client.
+func keepGrants(c, was *records.Client) error {
+	if was == nil || len(was.Grants) == 0 {
+		return nil
+	}
+	all := maps.Clone(was.Grants)
+	for id := range all {
+		if _, named := c.Grants[id]; !named && len(c.Grants) > 0 && strings.HasPrefix(id, addedUp) {
+			return fmt.Errorf("grants: older ones were added up to %s, and may count twice: leave the field out, or read the record again", id)
+		}
+	}
+	maps.Copy(all, c.Grants)
+	c.Grants = all
+	return nil
 }
 
 // patch returns nil if the record stays as it is.
@@ -138,7 +162,7 @@ func (w *clientWriter) checkLimits(c, was *records.Client) error {
 	if err := w.policies.CheckLimits(c.Domain, changed); err != nil {
 		return fmt.Errorf("overrides: %w", err)
 	}
-	return nil
+	return w.policies.CheckPeriods(c.Domain, changed, c.Limits)
 }
 
 // hasTerms reports whether a record, which may be nil, has something that release v0.4.0 does not know.
@@ -152,9 +176,6 @@ func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
 	var before map[string]terms.Grant
 	if was != nil {
 		before, c.Moves = was.Grants, w.moves(c, was)
-	}
-	if c.Grants == nil {
-		c.Grants = maps.Clone(before)
 	}
 	if err := w.completeGrants(c, before); err != nil {
 		return nil, err
@@ -237,7 +258,7 @@ func recentGrants(all map[string]terms.Grant, now time.Time) map[string]terms.Gr
 			continue
 		}
 		if old && g.Until.IsZero() {
-			id = "earlier:" + g.Limit
+			id = addedUp + g.Limit
 			g.Amount, g.Given = g.Amount+kept[id].Amount, slices.MaxFunc([]time.Time{g.Given, kept[id].Given}, time.Time.Compare)
 		}
 		kept[id] = g

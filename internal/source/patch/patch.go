@@ -12,7 +12,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/policy/records"
 )
@@ -87,20 +86,17 @@ func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error
 		return nil, err
 	}
 	c, _, err := records.NormalClient(Encode(merged(fields, p)))
-	if err == nil && c.Grants == nil {
-		c.Grants = map[string]terms.Grant{} // it has none, rather than those that it had
-	}
 	return c, err
 }
 
-// merged returns fields with a patch applied. Objects that become empty are removed.
+// merged returns fields with a patch applied. Objects that become empty are removed, unless they replace another value.
 func merged(fields, patch map[string]any) map[string]any {
 	all := maps.Collect(maps.All(fields))
 	for name, value := range patch {
 		if inner, isObject := value.(map[string]any); isObject {
-			before, _ := all[name].(map[string]any)
+			before, wasObject := all[name].(map[string]any)
 			value = nil
-			if after := merged(before, inner); len(after) > 0 {
+			if after := merged(before, inner); len(after) > 0 || !wasObject && all[name] != nil {
 				value = after
 			}
 		}
