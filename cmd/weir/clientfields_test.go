@@ -30,6 +30,8 @@ func TestClientFields(t *testing.T) {
 		{"set api a", exitUsage, []string{"nothing would change"}},
 		{"set api a --tier t --for 1h", exitUsage, []string{"--limit"}},
 		{"set api a --access block --until 2020-01-01", exitUsage, []string{"has passed"}},
+		{"set api a --unset labels --label a=b", exitUsage, []string{"--unset labels"}},
+		{"set api a --unset tier --tier pro", exitUsage, []string{"--unset tier"}},
 		{"set api a --unset teir", exitError, []string{"not a field"}},
 		{"grant api a v1.plan/l --id y", exitUsage, []string{"the amount"}},
 		{"grant api a v1.plan/l $5 --id y", exitUsage, []string{"not a whole number"}},

@@ -76,7 +76,7 @@ func TestSnapshotCommands(t *testing.T) {
 	n = serve(t, "--node-id", "a", "--data-dir", filepath.Join(dir, "a"), "--no-local-copy")
 	n.ready(t)
 	counts := []string{"snapshot", "restore", "--from", from, "--counts", "--addr", n.grpc}
-	weir(t, append(counts, "--dry-run")...).want(t, exitOK, "3 hits are added to 3 buckets")
+	weir(t, append(counts, "--dry-run")...).want(t, exitOK, "3 hits are added to 3 buckets", "left out\nthe ledger")
 	weir(t, append(counts, "--yes")...).want(t, exitOK, "3 hits are added to 3 buckets")
 	weir(t, "audit", "list", "--addr", n.grpc).want(t, exitOK, "counts.add", "more hits in")
 	// Without its snapshot a restarted cluster supposes that five of ten are used.

@@ -136,7 +136,11 @@ func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 	who, unit := printable.Pairs(name.key), cmp.Or(name.Unit, "hits")
 	labels := map[string]string{
 		"domain": domain, "policy": name.Policy, "limit_name": name.Limit, "key": who, "id": idOf(n.Bucket), "unit": unit,
-		"percent": fmt.Sprint(n.Percent), "used": fmt.Sprint(n.Used), "limit": fmt.Sprint(n.Limit), "period_end": ends,
+		"percent": fmt.Sprint(n.Percent), "used": fmt.Sprint(n.Used), "limit": fmt.Sprint(n.Limit),
+	}
+	until := ""
+	if n.Ends-n.At <= 2*int64(bucket.MaxPeriod) { // only the window of a prepaid balance is longer
+		labels["period_end"], until = ends, " until "+ends
 	}
 	if len(name.client) > 0 {
 		labels["client"] = printable.Pairs(name.client)
@@ -144,8 +148,8 @@ func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 	}
 	return notify.Alert{
 		Name: "WeirQuotaUsed", Severity: "info", Labels: labels, Since: time.Unix(0, n.At).UTC().Truncate(time.Second),
-		Summary: fmt.Sprintf("%s has reached %d %% of quota %s/%s/%s: %d of %d %s until %s",
-			cmp.Or(who, "A key"), n.Percent, domain, name.Policy, name.Limit, n.Used, n.Limit, unit, ends),
+		Summary: fmt.Sprintf("%s has reached %d %% of quota %s/%s/%s: %d of %d %s%s",
+			cmp.Or(who, "A key"), n.Percent, domain, name.Policy, name.Limit, n.Used, n.Limit, unit, until),
 		Runbook: "https://github.com/weir-io/weir/blob/main/docs/quotas.md#notices",
 		// Without these, the notice of a global policy has the same id in all regions.
 		Incidental: []string{"policy", "limit_name", "unit", "key", "client", "used"},

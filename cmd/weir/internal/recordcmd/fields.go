@@ -83,9 +83,6 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	fields := patch{}
-	for _, path := range c.Unset {
-		fields.put(nil, splitPath(path)...)
-	}
 	for name, value := range map[string]string{"tier": c.Tier, "access": c.Access, "expires": c.Expires, "note": c.Note, "month.zone": c.Zone} {
 		if value != "" {
 			fields.put(value, splitPath(name)...)
@@ -99,6 +96,12 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	if err := c.putEnding(fields, until); err != nil {
 		return err
+	}
+	for _, path := range c.Unset {
+		if fields.overlaps(splitPath(path)) {
+			return console.Usage("--unset %s overlaps another flag: remove it with a command of its own", path)
+		}
+		fields.put(nil, splitPath(path)...)
 	}
 	if len(fields) == 0 {
 		return console.Usage("nothing would change: give a field, such as --tier gold")
@@ -127,7 +130,9 @@ func (c *clientSetCmd) putEnding(fields patch, until string) error {
 			if until != "" {
 				kind, numbers["until"] = "overrides", until
 			}
-			fields.put(numbers, kind, name, limit)
+			for field, text := range numbers {
+				fields.put(text, kind, name, limit, field)
+			}
 		}
 	}
 	return nil
@@ -150,6 +155,15 @@ func splitPath(path string) []string {
 
 // A patch has the fields of a record that are to change.
 type patch map[string]any
+
+// overlaps reports whether the patch changes the field at a path, a part of it, or one that it is a part of.
+func (p patch) overlaps(path []string) bool {
+	value, there := p[path[0]]
+	if inner, nested := value.(patch); nested && len(path) > 1 {
+		return inner.overlaps(path[1:])
+	}
+	return there
+}
 
 // put sets the value at a path; nil removes it.
 func (p patch) put(value any, path ...string) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -106,10 +105,12 @@ func (c *restoreCmd) reason(st *savedState) string {
 }
 
 // agree prints a plan and asks, as the flags say. It reports false after a dry run; a no is an error.
-func (c *restoreCmd) agree(ctx context.Context, s *console.Streams, plan string) (bool, error) {
+func (c *restoreCmd) agree(ctx context.Context, s *console.Streams, plan ...string) (bool, error) {
 	asks := !c.DryRun && !c.Yes
 	if !s.JSON || asks {
-		s.Printf("%s\n", plan)
+		for _, line := range plan {
+			s.Printf("%s\n", line)
+		}
 	}
 	if !asks {
 		return !c.DryRun, nil
@@ -158,7 +159,7 @@ func (c *restoreCmd) addCounts(ctx context.Context, s *console.Streams, store sn
 	for _, why := range slices.Sorted(maps.Keys(sum.Refused)) {
 		plan = append(plan, fmt.Sprintf("%d partitions are left out: %s", sum.Refused[why], why))
 	}
-	write, err := c.agree(ctx, s, strings.Join(plan, "\n"))
+	write, err := c.agree(ctx, s, plan...)
 	if err != nil {
 		return err
 	}
