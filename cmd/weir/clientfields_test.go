@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -38,4 +40,27 @@ func TestClientFields(t *testing.T) {
 	} {
 		weir(t, strings.Fields("clients "+step.command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, step.code, step.want...)
 	}
+}
+
+// A file may name a client by its id or by the hash of that, whichever of the two its record is stored under.
+func TestReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 1)
+	c.Apply(c.Nodes[0], "domain: api\nclients: {attribute: api_key}\n"+
+		"policies: [{name: p, key: [api_key], meter: true, limits: [{name: l, algorithm: fixed_window, rate: 9/month}]}]")
+	do := func(command string, want ...string) string {
+		t.Helper()
+		return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...).out
+	}
+	hashOf := func(id string) string {
+		do("check api api_key=" + id)
+		return regexp.MustCompile(`#\w{12}`).FindString(do("billing --domain api --period current --customer " + id))
+	}
+	for _, id := range []string{"sk-1", hashOf("sk-2"), "sk-3"} {
+		do("clients grant api " + id + " p/l 5 --id pay")
+	}
+	text := fmt.Sprintf("{\"domain\":\"api\",\"id\":%q}\n{\"domain\":\"api\",\"id\":\"sk-2\"}\n{\"domain\":\"api\",\"id\":\"new\"}", hashOf("sk-1"))
+	do("clients apply --replace api -f "+file(t, "clients.ndjson", text), "of these, 1 removed")
+	do("clients get api sk-1", `"pay"`)
+	do("clients get api sk-2", `"pay"`)
 }

@@ -5,11 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -341,19 +344,15 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	}
 	if c.Replace != "" {
-		written := len(changes)
-		err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: c.Replace}, func(raw []byte) error {
-			record, err := records.ParseClient(raw)
-			if err == nil && !given[records.Position{Domain: c.Replace, Name: record.ID}] {
-				name := &weirv1.RecordName{Domain: c.Replace, Name: record.ID}
-				changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: name}})
-			}
-			return err
-		})
+		stale, err := c.stale(ctx, given)
 		if err != nil {
 			return err
 		}
-		removed := len(changes) - written
+		written, removed := len(changes), len(stale)
+		for _, id := range slices.Sorted(maps.Keys(stale)) {
+			name := &weirv1.RecordName{Domain: c.Replace, Name: id}
+			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: name}})
+		}
 		if removed > 0 && len(empty) > 0 && !c.AllowEmpty {
 			return fmt.Errorf("there is no record in %s: give --allow-empty to remove %s of domain %s",
 				strings.Join(empty, ", "), console.Counted(removed, "client"), c.Replace)
@@ -367,6 +366,39 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	}
 	return Write(ctx, s, &c.Flags, changes, c.Reason)
+}
+
+// stale returns the ids of the records that --replace removes. The files may name a record by the hash of its id, or the
+// other way round, and only a node can match those.
+func (c *clientApplyCmd) stale(ctx context.Context, given map[records.Position]bool) (map[string]bool, error) {
+	stale, unlisted, hashed := map[string]bool{}, maps.Clone(given), false
+	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: c.Replace}, func(raw []byte) error {
+		record, err := records.ParseClient(raw)
+		if err != nil {
+			return err
+		}
+		at := records.Position{Domain: c.Replace, Name: record.ID}
+		delete(unlisted, at)
+		if !given[at] {
+			stale[at.Name], hashed = true, hashed || records.IsHash(at.Name)
+		}
+		return nil
+	})
+	for at := range unlisted {
+		mayBeStale := at.Domain == c.Replace && len(stale) > 0 && (hashed || records.IsHash(at.Name))
+		if err != nil || !mayBeStale {
+			continue
+		}
+		r, failed := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: at.Domain, Name: at.Name})
+		if failed == nil {
+			var record struct{ ID string }
+			err = json.Unmarshal(r.GetRecords()[0], &record)
+			delete(stale, record.ID)
+		} else if status.Code(failed) != codes.NotFound {
+			err = failed
+		}
+	}
+	return stale, err
 }
 
 // Write makes changes of clients or of lists, as many at a time as fit, and prints the last version.
