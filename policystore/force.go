@@ -24,7 +24,7 @@ func (s *Store) startInForce() error {
 	s.past.time = s.cfg.Clock.Now()
 	s.compiler = inforce.NewCompiler(inforce.Config{
 		NodeID: s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
-		BeforeCompile: s.cfg.beforeCompile, Log: s.log,
+		ClientLabel: s.clientLabel, BeforeCompile: s.cfg.beforeCompile, Log: s.log,
 	})
 	if s.cfg.Dir == nil {
 		return nil

@@ -63,4 +63,8 @@ func TestReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
 	do("clients apply --replace api -f "+file(t, "clients.ndjson", text), "of these, 1 removed")
 	do("clients get api sk-1", `"pay"`)
 	do("clients get api sk-2", `"pay"`)
+
+	do("clients remove api sk-2")
+	renamed := file(t, "api.yaml", "domain: api\nclients: {attribute: api_key}\npolicies: [{name: q, limits: unlimited}]")
+	do("policy apply --dry-run "+renamed, "for example "+hashOf("sk-1"))
 }

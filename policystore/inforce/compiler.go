@@ -28,6 +28,8 @@ type Config struct {
 	Compiled func()
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
+	// ClientLabel returns the id of a client as a warning may show it; nil = the id itself.
+	ClientLabel func(domain, id string) string
 	// BeforeCompile is called at the start of each compilation, so that tests can make it fail.
 	// nil = the fault that WEIR_FAULT names in a build with the tag faultinject, else nothing.
 	BeforeCompile func(docs []*document.Document)

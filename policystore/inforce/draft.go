@@ -79,7 +79,7 @@ func (cp *Compiler) try(was *Set, known *records.Table, version bucket.PolicyVer
 	}
 	for _, doc := range d.changed { // the author may have no right to see other domains
 		d.warnings = append(d.warnings, d.snapshot.Warnings(doc.Domain)...)
-		d.warnings = append(d.warnings, orphans(d.snapshot, known, doc.Domain)...)
+		d.warnings = append(d.warnings, cp.orphans(d.snapshot, known, doc.Domain)...)
 		d.warnings = slices.Concat(d.warnings, changedUnits(was.Docs, doc), unmetered(known, doc))
 	}
 	return d, nil

@@ -110,7 +110,7 @@ func missingLists(docs []*document.Document, known *records.Table) error {
 const maxOrphans = 100_000
 
 // orphans warns of clients whose limits change nothing with the policies of a snapshot.
-func orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []string {
+func (cp *Compiler) orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []string {
 	looked, found, first := 0, 0, ""
 	for c := range known.ClientsWithLimits(domain) {
 		if looked++; looked > maxOrphans {
@@ -124,7 +124,11 @@ func orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []s
 		}
 		if err != nil {
 			if found++; found == 1 {
-				first = fmt.Sprintf("%s: %v", c.ID, err)
+				first = c.ID
+				if cp.cfg.ClientLabel != nil {
+					first = cp.cfg.ClientLabel(domain, c.ID)
+				}
+				first += ": " + err.Error()
 			}
 		}
 	}
