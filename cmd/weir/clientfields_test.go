@@ -65,6 +65,6 @@ func TestReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
 	do("clients get api sk-2", `"pay"`)
 
 	do("clients remove api sk-2")
-	renamed := file(t, "api.yaml", "domain: api\nclients: {attribute: api_key}\npolicies: [{name: q, limits: unlimited}]")
+	renamed := file(t, "api.yaml", "domain: api\nclients: {attribute: api_key}\npolicies: [{name: q, key: [], limits: unlimited}]")
 	do("policy apply --dry-run "+renamed, "for example "+hashOf("sk-1"))
 }

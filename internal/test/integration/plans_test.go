@@ -76,7 +76,7 @@ func (s *seller) send(method, id, body string, status int, want ...string) strin
 	if err != nil {
 		s.Fatal(err)
 	}
-	defer r.Body.Close()
+	defer func() { _ = r.Body.Close() }()
 	text, _ := io.ReadAll(r.Body)
 	for _, part := range append(want, "") {
 		if absent, not := strings.CutPrefix(part, "!"); r.StatusCode != status || strings.Contains(string(text), absent) == not {
@@ -285,7 +285,7 @@ func TestAPrepaidBalance(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	grant := func(id string, amount int64, lines int) {
 		t.Helper()
 		got, err := c.Grant(t.Context(), "api", "sk-1", client.Grant{ID: id, Limit: "wallet/credit", Amount: amount})
