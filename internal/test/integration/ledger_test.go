@@ -253,7 +253,7 @@ func TestHitsThatANodeMayHaveTakenAlongMarkAllRows(t *testing.T) {
 		"the quorum is recovered": {2, func(t *testing.T, c *nodetest.Cluster, _ *nodetest.Node) *nodetest.Node {
 			survivor := c.Nodes[0]
 			c.Leave(survivor)
-			dir, err := policystore.OpenSurvivor(survivor.Config.DataDir)
+			dir, err := policystore.OpenSealedSurvivor(survivor.Config.DataDir, nil)
 			if err == nil {
 				err = errors.Join(dir.Recover(), dir.Close())
 			}
