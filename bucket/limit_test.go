@@ -39,7 +39,7 @@ func TestValidate(t *testing.T) {
 		{"blocked too long", l{Algorithm: bucket.FixedWindow, Count: 1, Period: s, Block: 367 * day}, "block"},
 		{"calendar without zone", l{Algorithm: bucket.FixedWindow, Count: 1, Calendar: bucket.Month}, "zone"},
 		{"calendar and period", l{Algorithm: bucket.FixedWindow, Count: 1, Calendar: bucket.Month, Zone: time.UTC, Period: s}, "zone"},
-		{"no such unit", l{Algorithm: bucket.FixedWindow, Count: 1, Calendar: bucket.Year + 1, Zone: time.UTC}, "unit"},
+		{"no such unit", l{Algorithm: bucket.FixedWindow, Count: 1, Calendar: bucket.Prepaid + 1, Zone: time.UTC}, "unit"},
 		{"longest log", l{Algorithm: bucket.SlidingLog, Count: bucket.MaxHeld, Period: s}, ""},
 		{"log too long", l{Algorithm: bucket.SlidingLog, Count: bucket.MaxHeld + 1, Period: s}, "sliding_window"},
 		{"permits", l{Algorithm: bucket.Concurrency, Count: bucket.MaxHeld, TTL: s}, ""},

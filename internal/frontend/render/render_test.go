@@ -29,7 +29,7 @@ func TestJSON(t *testing.T) {
 		},
 		{
 			&weirv1.TopKey{Key: map[string]string{"user": "<b>\n{", "ip": "1"}, Checks: 7},
-			`{"domain":"","policy":"","key":{"ip":"1","user":"\u003cb\u003e\n{"},"checks":7,"denied":0,"error":0,"mode":""}`,
+			`{"domain":"","policy":"","key":{"ip":"1","user":"\u003cb\u003e\n{"},"checks":7,"denied":0,"error":0,"mode":"","customer":""}`,
 		},
 		{
 			&weirv1.CheckCounts{Time: timestamppb.New(time.Unix(60, 5e8)), P50: 0.25},
