@@ -31,8 +31,9 @@ type customersView struct {
 	Limits   []*customerLimit
 	Unknown  int // keys that the list of the fullest limits lacks, because their state is unknown
 
-	Changed *weirv1.ChangeRecordsResponse // is set after a form has succeeded
-	Problem string                        // why a form has failed
+	// Changed is set after a form has succeeded.
+	Changed *weirv1.ChangeRecordsResponse
+	Problem string // why a form has failed
 }
 
 func validSearch(text string) error {

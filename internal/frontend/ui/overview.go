@@ -51,7 +51,8 @@ type overview struct {
 	Rollouts        []*weirv1.Rollout
 	Problems        []problemRow
 	MoreProblems    int
-	Cluster         clusterView // is empty if the visitor may not see it
+	// Cluster is empty if the visitor may not see it.
+	Cluster clusterView
 	// Alarms counts the open incidents that are no remarks, unless a problem tells of them.
 	Alarms int
 }
