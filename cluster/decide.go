@@ -139,7 +139,7 @@ func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) 
 	}
 	answered, missed := c.Score(&n.routing, ctx.Err() != nil)
 	// A peer that keeps answering has not failed. Its replica and the fail modes would give wrong verdicts.
-	c.Overloaded = n.overloadDelays(p) && p.Answering() && c.OnlyAsks()
+	c.Overloaded = n.routing.Overloaded.Delays(p) && p.Answering() && c.OnlyAsks()
 	if c.Overloaded {
 		missed = 0
 	}
@@ -149,8 +149,11 @@ func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) 
 	p.Note(answered, missed)
 }
 
-// overloadDelays reports whether overload, here or at a peer, explains why that peer's answers are late.
-func (n *Node) overloadDelays(p route.Peer) bool { return p.(*peer.Peer).Delayed(n.cfg.Overloaded()) }
+// An overload reports whether this node is overloaded.
+type overload func() bool
+
+// Delays reports whether overload, here or at a peer, explains why that peer's answers are late.
+func (here overload) Delays(p route.Peer) bool { return p.(*peer.Peer).Delayed(here()) }
 
 // stoodStill reports whether a call was answered after all although its time is over. If the
 // timer rang late, this process did not run for some time, and answers may have come that it only

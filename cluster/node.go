@@ -117,7 +117,7 @@ func New(cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
 		peers: map[string]*peer.Peer{},
 	}
-	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: n.overloadDelays}
+	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded)}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)
 	n.keeper = newKeeper(keeperConfig{

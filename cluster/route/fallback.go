@@ -115,7 +115,7 @@ func (b *Batch) deniedByOverload(p *portion) bool {
 	}
 	return slices.ContainsFunc(charges, func(c bucket.Charge) bool {
 		owner := v.peerAt(v.ownerOf(&c))
-		return strict(c) && owner != nil && b.cfg.Overloaded(owner)
+		return strict(c) && owner != nil && b.cfg.Overloaded.Delays(owner)
 	})
 }
 

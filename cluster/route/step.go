@@ -21,8 +21,9 @@ type Config struct {
 	// Hop is the longest time that an item waits for one node's answer after it was sent, on a fast network.
 	// See queuedHops and hopTrips.
 	Hop time.Duration
-	// Overloaded reports whether overload explains why a peer does not answer in time; nil = it never does.
-	Overloaded func(Peer) bool
+	// Overloaded tells whether overload explains why a peer does not answer in time; nil = it never does. A function
+	// would keep programs from comparing a Config.
+	Overloaded interface{ Delays(Peer) bool }
 
 	parked [bucket.Partitions]atomic.Int32 // items that receivers hold back for a hand-over
 }

@@ -154,7 +154,7 @@ func (w *world) start(ids []string) {
 	for i, id := range ids {
 		store := bucket.NewStore(bucket.Config{Memory: 16 << 20, Seed: uint64(i)})
 		cfg := &Config{Stores: Stores{Own: store, Overlay: overlay.New(store, 4<<20)}, Hop: 250 * time.Millisecond}
-		cfg.Overloaded = func(p Peer) bool { return p.(*member).overloaded }
+		cfg.Overloaded = overloadOfMembers{}
 		w.nodes[id] = &member{w: w, id: id, cfg: cfg, rights: rights.New(new(event.Defaults())), out: exchange.NewOutbox(0)}
 	}
 	w.apply(&ring.Table{}, nil)
@@ -379,3 +379,7 @@ func answersOf(t *testing.T, b []byte) (answers []wire.Answer) {
 	}
 	return answers
 }
+
+type overloadOfMembers struct{}
+
+func (overloadOfMembers) Delays(p Peer) bool { return p.(*member).overloaded }
