@@ -78,7 +78,7 @@ class Core:
         """Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes."""
         repeatable = not flags.get("reserve")
         named = not repeatable and time.monotonic() >= self.unnamed_until
-        parts = [(subject, flags | {"reservation_id": os.urandom(16).hex()} if named else flags) for subject in subjects]
+        parts = [(one, flags | {"reservation_id": os.urandom(16).hex()} if named else flags) for one in subjects]
         checks = [encode(self.domain, subject, hits, own) for subject, own in parts]
         try:
             if len(checks) == 1:
