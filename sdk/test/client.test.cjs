@@ -71,7 +71,7 @@ test("records and grants", async () => {
   for (const lines of [1, 0]) {
     assert.equal((await weir.grant(client, "plan/budget", 20, { id: "pay" })).changes.length, lines);
   }
-  await weir.grant(client, "plan/budget", 3, { id: "gift", until: new Date(Date.now() + 3600_000) });
+  await weir.grant(client, "plan/budget", 3, { id: "gift", until: new Date(Date.now() + 3600000) });
   assert.equal((await weir.check({ client })).limit, 123);
   await assert.rejects(weir.grant(client, "plan/none", 1, { id: "typo" }), BadRequest);
 });
