@@ -76,6 +76,18 @@ func TestSettlementActsOnceHoweverLate(t *testing.T) {
 	}
 }
 
+// The owner has no record of a reservation that was made during a failover.
+func TestSettlementOfAnUntrackedReservationActsOnce(t *testing.T) {
+	b := newBooks(t)
+	taken := b.do(Ask, 100, nil)
+	settlement := b.chargeOf(Ask, 20, &Extra{Once: 1, Issued: b.now})
+	for range 4 {
+		b.Refund(b.now, settlement, taken.Receipt)
+		b.want("a repeated settlement", "80/0 | 80/0")
+		b.now += 10 * dayLength
+	}
+}
+
 func TestNoCopyOpensASettledReservation(t *testing.T) {
 	for _, cold := range []bool{false, true} {
 		lost := newBooks(t)

@@ -32,7 +32,7 @@ func TestRecordsKeepTheirBytes(t *testing.T) {
 	if _, err := here.TakeUpdates(here.now, 2, w.Limits, []Update{update}); err != nil {
 		t.Fatal(err)
 	}
-	here.do(Report, 3, &Extra{Once: 7, Issued: here.now, Name: "a name that needs more than one record"})
+	here.do(Report, 3, &Extra{Once: 7, Reservation: 1, Issued: here.now, Name: "a name that needs more than one record"})
 	day := DayOf(time.Unix(0, here.now).UTC())
 	if _, err := here.Heal(here.now, "b", here.now, &Chunk{Number: 4, Tallies: []Tally{{
 		Hash: Hash{Hi: 7}, Rule: window, Tally: limit.Tally{Cells: []limit.Cell{{At: here.now, Val: 2}}},

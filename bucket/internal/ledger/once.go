@@ -143,11 +143,22 @@ func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 	if !first {
 		return false
 	}
-	room := b.apply(now, k, c.Number)
+	room := b.applyUntracked(now, k, c) || b.apply(now, k, c.Number)
 	if k.Day != 0 && (!sure || !room && c.Reservation == 0) {
 		b.doubt(now, k)
 	}
 	return true
+}
+
+// applyUntracked remembers a metered settlement whose reservation has no record, for as long as one that has can be
+// settled. It reports false for other charges, and once such records would take the room of open reservations.
+func (b *Books) applyUntracked(now int64, k *Booking, c Claim) bool {
+	if k.Day == 0 || c.Reservation != 0 || c.Issued == 0 {
+		return false
+	}
+	a := record.AppliedOf(b.table, k.Bucket, c.Number)
+	bytes, memory := b.table.Share(meteredReservations)
+	return bytes < memory/32 && a.Keep(meteredReservations, now, now+record.ReservationTime)
 }
 
 // settle closes the reservation of a charge that has no applied record, and reports whether the charge is the first one.
