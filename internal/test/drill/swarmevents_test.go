@@ -307,7 +307,8 @@ func (s *swarm) bypass() {
 
 func (s *swarm) rollout() {
 	s.plan.limit += 1000
-	s.run("policy", "rollout", "start", s.file(s.plan.String()), "--reason", "more for all")
+	// A spent quota denies only in the arm that decides, which can pass for a candidate that denies more.
+	s.run("policy", "rollout", "start", s.file(s.plan.String()), "--reason", "more for all", "--abort-if", "deny_ratio=off")
 	s.run("policy", "rollout", "step", "llm")
 	s.last(2)
 	if s.random.IntN(2) == 0 {
