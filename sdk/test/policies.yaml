@@ -1,4 +1,5 @@
 domain: site
+clients: {attribute: user}
 policies:
   - {name: two, match: {path: [/two, /two/**, /café]}, key: [user], limits: [{algorithm: sliding_log, rate: 2/1h}]}
   - {name: address, match: {path: /address}, key: [user, client_ip], limits: [{algorithm: sliding_log, rate: 1/1h}]}
@@ -30,6 +31,10 @@ policies:
     key: [user]
     meter: true
     limits: [{algorithm: fixed_window, rate: 100/24h, anchor: first_hit, cost: {attribute: tokens}}]
+  - name: wallet
+    match: {path: /wallet}
+    key: [user]
+    limits: [{name: credit, algorithm: fixed_window, rate: prepaid, cost: {attribute: tokens}}]
   - {name: fixed, match: {path: /fixed}, key: [user], limits: [{algorithm: sliding_log, rate: 1/1h, cost: 1}]}
 ---
 domain: "*"

@@ -93,6 +93,17 @@ def test_case(cluster, apps, app, case, user):
             eventually(lambda: left(cluster, user, step["get"]), step["left"])
 
 
+@pytest.mark.parametrize("app", ALL)
+def test_a_prepaid_balance_asks_for_credit_and_promises_no_time(cluster, apps, app, user):
+    cluster.client.grant(user["X-User"], "wallet/credit", 10, id="pay")
+    eventually(lambda: left(cluster, user, "/wallet"), 10)
+    served, denied = (get(apps[app], "/wallet", user | {"X-Estimate": "6"}) for _ in range(2))
+    assert (served.status, denied.status, denied.getheader("Retry-After")) == (200, 429, None)
+    detail = json.loads(denied.text)["detail"]
+    assert detail == "the prepaid balance has 4 left, less than this request needs: add credit"
+    assert [response.getheader("RateLimit") for response in (served, denied)] == ['"wallet";r=4;a=4'] * 2
+
+
 def test_all_count_a_long_key_in_one_bucket(apps, user):
     statuses = [get(apps[app], "/two", {"X-User": user["X-User"] * 100}).status for app in ALL]
     assert statuses == [200] * 2 + [429] * (len(ALL) - 2)

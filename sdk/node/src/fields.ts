@@ -60,7 +60,7 @@ function policyItem(s: LimitStatus): string {
 function nextQuota(s: LimitStatus): number {
   if (!s.allowed && s.retryAfter >= 0) return seconds(s.retryAfter);
   if (s.remaining >= s.limit) return 0;
-  if (s.algorithm === "fixed_window") return seconds(s.reset);
+  if (s.algorithm === "fixed_window" && s.reset > 0) return seconds(s.reset); // a prepaid balance has no reset
   if (!s.algorithm.endsWith("_bucket") || s.window <= 0) return 0;
   return seconds(s.reset - (s.window / s.limit) * (s.limit - s.remaining - 1));
 }

@@ -71,7 +71,7 @@ def next_quota(s: LimitStatus) -> int:
     """Returns the seconds until there is more quota, or 0 if that is not known."""
     if not s.allowed and s.retry_after >= 0:
         return seconds(s.retry_after)
-    if s.remaining < s.limit and s.algorithm == "fixed_window":
+    if s.remaining < s.limit and s.algorithm == "fixed_window" and s.reset > 0:  # a prepaid balance has no reset
         return seconds(s.reset)
     if s.remaining < s.limit and s.algorithm.endswith("_bucket") and s.window > 0:
         return seconds(s.reset - s.window / s.limit * (s.limit - s.remaining - 1))
