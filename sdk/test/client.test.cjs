@@ -52,6 +52,40 @@ test("a limit in code", async () => {
   await assert.rejects(weir.check(Promise.resolve({})), /await a promise/);
 });
 
+test("any text reaches the node", async () => {
+  const [weir, long] = [connect(relay), "n".repeat(60)];
+  for (const text of ['"', "\\", "a\n", "é😀"]) {
+    await setFaults();
+    await weir.limit(text, "9/s");
+    await weir.check({ user: text });
+    const [{ limit }, { attributes }] = await calls();
+    assert.deepEqual([limit.key, attributes], [text, { user: text }]);
+  }
+  const cutToOneName = { [`${long}a`]: "a".repeat(3000), [`${long}b`]: "b".repeat(3000) };
+  assert.equal((await weir.check(cutToOneName)).reason, "no_policy");
+});
+
+test("limits of one rate keep their options", async () => {
+  const [weir, key, bucket] = [connect(node), randomUUID(), { name: "b", algorithm: "token_bucket" }];
+  for (const [options, want] of [
+    [{ name: "a" }, "a sliding_window 7"], [{ name: "b" }, "b sliding_window 7"],
+    [bucket, "b token_bucket 7"], [{ ...bucket, burst: 3 }, "b token_bucket 3"],
+  ]) {
+    const { limitName, algorithm, limit } = await weir.peek(new Limit(key, "7/h", options));
+    assert.equal(`${limitName} ${algorithm} ${limit}`, want);
+  }
+});
+
+test("long answers on several connections do not mix", async () => {
+  const [url, ca, key] = secure;
+  const clients = [connect(node), connect(node), connect(url, { key, tls: { ca: readFileSync(ca) } })];
+  await Promise.all(clients.map(async (weir) => {
+    const subject = new Limit(randomUUID(), "1000/h", { name: randomUUID() });
+    const verdicts = await weir.batch(Array(1000).fill({ subject }));
+    assert(verdicts.every((v, i) => v.limitName === subject.options.name && v.remaining === 999 - i));
+  }));
+});
+
 test("costs and usage", async () => {
   const [weir, budget] = [connect(node), newBudget()];
   const reservation = await weir.reserve({ ...budget, tokens: 70 });

@@ -57,11 +57,29 @@ def test_limit_in_code(connect, node):
     weir, key = connect(node), uuid.uuid4()
     assert [bool(weir.limit(key, rate)) for rate in ("2/m", "2/minute", "2/60s", "2/h")] == [True, True, False, True]
     assert weir.limit("\ud800" * 3000, "1_000/1h30m").window == 5400
-    for bad in [(key, "2/month"), (key, "2/M"), (key, "0.5/s"), (key, "1/0s"), (None, "1/s"), (key, "1/s", 0)]:
+    for bad in [(key, "2/month"), (key, "2/M"), (key, "0.5/s"), (key, "1/0s"), (None, "1/s"), (key, "1/s", 0),
+                (key, "1/s", True)]:
         with pytest.raises(BadRequest):
             weir.limit(*bad)
     with pytest.raises(TypeError, match="user is a dict"):
         weir.check({"user": {}})
+
+
+def test_any_text_reaches_the_node(connect, relay):
+    weir, long = connect(relay.url), "n" * 60
+    for text in ['"', "\\", "a\n", "é😀"]:
+        assert weir.limit(text, "9/s") and weir.check({"user": text})
+        assert [relay.calls[-2]["limit"]["key"], relay.calls[-1]["attributes"]] == [text, {"user": text}]
+    assert weir.check({long + "a": "a" * 3000, long + "b": "b" * 3000})  # the names of their ends are cut to one
+
+
+def test_limits_of_one_rate_keep_their_options(connect, node):
+    weir, key = connect(node), uuid.uuid4()
+    for options, want in [({"name": "a"}, ("a", "sliding_window", 7)), ({"name": "b"}, ("b", "sliding_window", 7)),
+                          ({"name": "b", "algorithm": "token_bucket"}, ("b", "token_bucket", 7)),
+                          ({"name": "b", "algorithm": "token_bucket", "burst": 3}, ("b", "token_bucket", 3))]:
+        verdict = weir.peek(Limit(key, "7/h", **options))
+        assert (verdict.limit_name, verdict.algorithm, verdict.limit) == want
 
 
 def test_costs_and_usage(connect, node, budget):

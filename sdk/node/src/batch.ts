@@ -35,14 +35,19 @@ export class Batcher {
   ) {}
 
   async check(check: string): Promise<Verdict> {
-    if (!this.shares) return verdictOf((await this.send([check], false))[0]);
+    const { results, place } = this.join(check);
+    return verdictOf((await results)[place]);
+  }
+
+  /** Adds a check to the next call, and returns its place in that call's results. */
+  join(check: string): { results: Promise<Result[]>; place: number } {
+    if (!this.shares) return { results: this.send([check], false), place: 0 };
     if (!this.open || this.open.checks.length === MAX_CHECKS || this.open.length + check.length > MAX_LENGTH) {
       const checks: string[] = [];
       this.open = { checks, length: 0, results: this.sendSoon(checks) };
     }
     this.open.length += check.length;
-    const place = this.open.checks.push(check) - 1;
-    return verdictOf((await this.open.results)[place]);
+    return { results: this.open.results, place: this.open.checks.push(check) - 1 };
   }
 
   private async sendSoon(checks: string[]): Promise<Result[]> {

@@ -320,7 +320,9 @@ export class BaseClient {
   private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {
     return abortable(signal, async () => {
       try {
-        return this.watch((await this.ask([subject], hits, flags))[0]);
+        if (flags.reserve) return this.watch((await this.ask([subject], hits, flags))[0]);
+        const { results, place } = this.repeatable.join(encode(this.domain, subject, hits, flags));
+        return this.watch(verdictOf((await results)[place]));
       } catch (error) {
         return this.noAnswer(error);
       }

@@ -9,6 +9,8 @@ const MAX_IDLE = 64; // connections to one node
 const IDLE_TIME = 30_000; // nodes and load balancers close idle connections later than this
 const MAX_LATE = 256; // connections to one node that wait for a late answer
 
+type Dial = (onread: net.OnReadOpts) => net.Socket;
+
 /** An answer that arrives in parts. */
 export class Answer {
   status = 0;
@@ -64,22 +66,31 @@ export class Answer {
 
 /** A connection keeps the process alive only while a call waits, through that call's timer. */
 class Connection implements Link {
+  readonly socket: net.Socket;
   idleSince = 0;
   private answer = new Answer();
   private wake?: (error?: unknown) => void;
 
-  constructor(readonly socket: net.Socket, private readonly node: SocketNode) {
+  constructor(dial: Dial, private readonly node: SocketNode) {
+    const buffer = Buffer.alloc(64 << 10); // each read overwrites it
+    // onread bypasses the socket's stream. Other runtimes may ignore it, and emit "data" instead.
+    const socket = dial({ buffer, callback: (size) => this.receive(Buffer.from(buffer.subarray(0, size))) });
+    this.socket = socket;
     socket.setNoDelay().unref();
     socket.once(socket instanceof tls.TLSSocket ? "secureConnect" : "connect", () => this.wake?.());
     socket.on("error", (error) => this.fail(error)).on("end", () => this.fail(new Error("the connection was closed")));
-    socket.on("data", (data) => {
-      try {
-        if (!this.wake) socket.destroy();
-        else if (this.answer.feed(data)) this.wake();
-      } catch (error) {
-        this.fail(error);
-      }
-    });
+    socket.on("data", (data) => this.receive(data));
+  }
+
+  /** Takes the next bytes. It returns true, which keeps the socket reading. */
+  private receive(data: Buffer): true {
+    try {
+      if (!this.wake) this.socket.destroy();
+      else if (this.answer.feed(data)) this.wake();
+    } catch (error) {
+      this.fail(error);
+    }
+    return true;
   }
 
   private fail(error: unknown): void {
@@ -136,7 +147,7 @@ export class SocketNode extends Node {
   readonly fields = `Host: ${this.parts.host}\r\nContent-Type: application/json\r\n`;
   awaited = 0; // late answers
   private idle: Connection[] = [];
-  private readonly dial: () => net.Socket;
+  private readonly dial: Dial;
 
   constructor(url: string, security: Security) {
     super(url, security);
@@ -144,11 +155,14 @@ export class SocketNode extends Node {
     const host = this.parts.hostname.replace(/^\[|\]$/g, "");
     const port = Number(this.parts.port) || (secure ? 443 : 80);
     const servername = net.isIP(host) ? undefined : host;
-    this.dial = () => (secure ? tls.connect({ servername, ...security.tls, host, port }) : net.connect(port, host));
+    this.dial = (onread) => {
+      const options = { host, port, onread };
+      return secure ? tls.connect({ servername, ...security.tls, ...options }) : net.connect(options);
+    };
   }
 
   async connect(deadline: number, background?: boolean): Promise<Link> {
-    const connection = new Connection(this.dial(), this);
+    const connection = new Connection(this.dial, this);
     await connection.wait({ deadline, background });
     return connection;
   }

@@ -4,6 +4,7 @@ import type { Json } from "./verdict.js";
 
 const MAX_VALUE = 2048; // bytes of an attribute or a key
 const MAX_ATTRIBUTES = 32;
+const MAX_RATES = 256; // whose JSON is kept
 const DIGEST_SIZE = 71;
 export const MAX_HITS = 2 ** 32 - 1;
 
@@ -57,6 +58,9 @@ export const textOf = (bytes: Uint8Array): string => new TextDecoder("utf-8", { 
 const digest = (data: string | Uint8Array) => `sha256:${sha256(typeof data === "string" ? bytesOf(data) : data)}`;
 const fits = (text: string, most = MAX_VALUE) => 3 * text.length <= most || bytesOf(text).length <= most;
 
+/** Returns the JSON of a string. Most need no escapes, and the test for that is faster than JSON.stringify. */
+const quoted = (text: string) => (/^[ !#-[\]-~]*$/.test(text) ? `"${text}"` : JSON.stringify(text));
+
 /** Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply. */
 function shortPath(path: string): string {
   for (const most of [MAX_VALUE, DIGEST_SIZE]) {
@@ -86,29 +90,45 @@ export function entriesOf(attributes: Attributes): [string, string][] {
     .filter(([, text]) => text);
 }
 
-/** Hashes the values that a node would refuse, as the Go package httpattr does. */
-function encodeAttributes(attributes: Attributes): Json {
+/** Returns JSON without its braces. It hashes the values that a node would refuse, as the Go package httpattr does. */
+function encodeAttributes(attributes: Attributes): string {
   const entries = entriesOf(attributes);
-  for (const entry of entries.filter(([, text]) => !fits(text))) {
+  const long = entries.filter(([, text]) => !fits(text));
+  for (const entry of long) {
     const [name, text] = entry;
     entry[1] = name === "path" ? shortPath(text) : digest(text);
     if (entries.length < MAX_ATTRIBUTES) entries.push([`weir.ends:${name}`.slice(0, 64), ends(text)]);
   }
-  return Object.fromEntries(entries);
+  let json = "";
+  const unique = long.length > 0 ? new Map(entries) : entries; // names that were cut may be equal
+  for (const [name, text] of unique) json += `${json && ","}${quoted(name)}:${quoted(text)}`;
+  return json;
+}
+
+/** The last limit of each rate, with its JSON. */
+const limits = new Map<string, Limit["options"] & { json: string }>();
+
+/** Returns the JSON of a limit without its key and its braces. */
+function limitFields({ rate, options: { name, algorithm = "sliding_window", burst } }: Limit): string {
+  const last = limits.get(rate);
+  if (last && last.name === name && last.algorithm === algorithm && last.burst === burst) return last.json;
+  const [count, period] = parseRate(rate);
+  const named = name === undefined ? `${algorithm}:${count}:${period}ms` : name;
+  const json = JSON.stringify({ name: named, algorithm, count, period: period / 1000, burst }).slice(1, -1);
+  if (limits.size === MAX_RATES) limits.clear();
+  limits.set(rate, { name, algorithm, burst, json });
+  return json;
 }
 
 export function encode(domain: string, subject: Subject, hits = 1, flags: Json = {}): string {
   if (!Number.isInteger(hits) || hits < 1 || hits > MAX_HITS) { // a node would read 0 as 1; the flag free means 0
     throw new BadRequest(`hits is ${hits}: give a whole number from 1 to ${MAX_HITS}`);
   }
-  if (!(subject instanceof Limit)) {
-    return JSON.stringify({ domain, hits, attributes: encodeAttributes(subject), ...flags });
-  }
-  const [count, period] = parseRate(subject.rate);
-  const { algorithm = "sliding_window", name = `${algorithm}:${count}:${period}ms`, burst } = subject.options;
-  const key = toText("the key", subject.key);
-  const limit = { name, key: fits(key) ? key : digest(key), algorithm, count, period: period / 1000, burst };
-  return JSON.stringify({ domain, hits, limit, ...flags });
+  let start = `{"domain":${quoted(domain)}${hits > 1 ? `,"hits":${hits}` : ""}`;
+  for (const name in flags) if (flags[name]) start += `,"${name}":${JSON.stringify(flags[name])}`;
+  if (!(subject instanceof Limit)) return `${start},"attributes":{${encodeAttributes(subject)}}}`;
+  const [limit, key] = [limitFields(subject), toText("the key", subject.key)];
+  return `${start},"limit":{"key":${quoted(fits(key) ? key : digest(key))},${limit}}}`;
 }
 
 /** Returns a cost by name, or throws if it has no valid number. */

@@ -67,7 +67,12 @@ export const readStatus = (j: Json): LimitStatus => ({
   mode: j.mode ?? "enforce", permit: j.permit ?? "",
 });
 
-export const readVerdict = (j: Json): Verdict => Object.assign(readStatus(j), {
+/** It repeats the fields of readStatus, because an object is made fastest from one literal. */
+export const readVerdict = (j: Json): Verdict => ({
+  allowed: j.allowed ?? true, policy: j.policy ?? "", limitName: j.limit_name ?? "", algorithm: j.algorithm ?? "",
+  limit: j.limit ?? 0, remaining: j.remaining ?? 0, reset: j.reset ?? 0, retryAfter: j.retry_after ?? 0,
+  wait: j.wait ?? 0, window: j.window ?? 0, degraded: j.degraded ?? false, degradedReason: j.degraded_reason ?? "",
+  mode: j.mode ?? "enforce", permit: j.permit ?? "",
   reason: j.reason, policyVersion: j.policy_version ?? 0, others: (j.others ?? []).map(readStatus), by: j.by ?? "",
   reservation: j.reservation ?? "",
   response: j.response && {

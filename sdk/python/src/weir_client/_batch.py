@@ -73,8 +73,10 @@ class Batcher:
         self.in_flight = 0
 
     async def check(self, check: str, repeatable: bool) -> Verdict:
-        if isinstance(self.io, Looping):
+        if not isinstance(self.io, Blocking):
             batch, result = await self.in_loop(self.io, check, repeatable)
+        elif self.in_flight < BUSY:
+            return await self.alone(check, repeatable)
         else:
             batch, result = await self.in_thread(check, repeatable)
         if isinstance(result, Verdict):
@@ -85,6 +87,19 @@ class Batcher:
             if isinstance(result, Verdict):
                 return result
         raise type(result)(*result.args)  # each caller gets its own traceback
+
+    async def alone(self, check: str, repeatable: bool) -> Verdict:
+        """Sends a thread's check at once. No other could join a batch that does not wait."""
+        with self.lock:
+            self.in_flight += 1
+        try:
+            [result] = await decide(self.cluster, self.io, [check], repeatable, abandon=self.abandon)
+        finally:
+            with self.lock:
+                self.in_flight -= 1
+        if isinstance(result, WeirError):
+            raise result
+        return result
 
     async def in_thread(self, check: str, repeatable: bool) -> tuple[Batch, Result]:
         done = threading.Lock()

@@ -102,7 +102,10 @@ class Core:
 
     async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
         try:
-            [verdict] = await self.ask([subject], hits, flags)
+            if flags.get("reserve"):
+                [verdict] = await self.ask([subject], hits, flags)
+            else:
+                verdict = await self.batcher().check(encode(self.domain, subject, hits, flags), True)
         except (Unavailable, Refused) as error:
             return self.no_answer(error)
         if self.unmatched < FIRST_CHECKS and verdict.policy != "_inline":

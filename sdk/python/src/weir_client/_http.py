@@ -7,6 +7,8 @@ from urllib.parse import urlsplit
 MAX_ANSWER = 9 << 20  # bytes; the body of a node's answer has at most 8 MiB
 STATUS = re.compile(rb"http/1\.[01] (\d{3})")
 LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,10})")
+USUAL_HEAD = re.compile(rb"HTTP/1\.1 200 OK\r\nContent-Type: application/json\r\nDate: [^\r]*\r\n"
+                        rb"Content-Length: (\d{1,4})\r\n\r\n")
 CHUNK = re.compile(rb"([0-9a-fA-F]{1,8})[^\r]*\r\n")
 
 
@@ -45,6 +47,10 @@ class Answer:
 
     def feed(self, data: bytes) -> bool:
         """Takes the next bytes, and reports whether the answer is complete."""
+        usual = None if self.status or self.unread else USUAL_HEAD.match(data)
+        if usual and usual.end() + int(usual[1]) == len(data):  # nearly every verdict arrives whole
+            self.status, self.body, self.reusable = 200, bytearray(data[usual.end():]), True
+            return True
         if not data:
             raise ConnectionError("the connection was closed")
         if len(self.unread) + len(self.body) + len(data) > MAX_ANSWER:

@@ -6,6 +6,7 @@ run() completes them without an event loop.
 
 import asyncio
 import concurrent.futures as futures
+import math
 import os
 import select
 import socket
@@ -119,25 +120,30 @@ class Socket(Connection):
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if node.tls:
             self.sock = node.tls.wrap_socket(self.sock, server_hostname=node.host)
+        self.poll = select.poll() if hasattr(select, "poll") else None  # select fails for descriptors above 1023
+        if self.poll:
+            self.poll.register(self.sock, select.POLLIN)
+
+    def set_deadline(self, deadline: float) -> None:
+        """Rounds up to milliseconds, as the wait does anyway. An unchanged timeout then saves a system call."""
+        timeout = math.ceil(time_left(deadline) * 1000) / 1000
+        if timeout != self.sock.gettimeout():
+            self.sock.settimeout(timeout)
 
     async def exchange(self, message: bytes, deadline: float) -> Answer:
         self.answer = Answer()
-        self.sock.settimeout(time_left(deadline))
+        self.set_deadline(deadline)
         self.sock.sendall(message)
         return await self.receive(deadline)
 
     async def receive(self, deadline: float) -> Answer:
         while True:
-            self.sock.settimeout(time_left(deadline))
+            self.set_deadline(deadline)
             if self.answer.feed(self.sock.recv(65536)):
                 return self.answer
 
     def alive(self) -> bool:
-        if not hasattr(select, "poll"):  # Windows; elsewhere select fails for descriptors above 1023
-            return not select.select([self.sock], [], [], 0)[0]
-        poll = select.poll()
-        poll.register(self.sock, select.POLLIN)
-        return not poll.poll(0)
+        return not (self.poll.poll(0) if self.poll else select.select([self.sock], [], [], 0)[0])
 
     def close(self) -> None:
         self.sock.close()

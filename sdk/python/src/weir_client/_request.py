@@ -122,18 +122,24 @@ def encode_attributes(attributes: Attributes) -> dict[str, str]:
     return values
 
 
+@functools.lru_cache(maxsize=256, typed=True)
+def limit_fields(rate: str, name: str, algorithm: str, burst: int) -> str:
+    """Returns the JSON of a limit without its key and its braces."""
+    count, period = parse_rate(rate)
+    return to_json({"name": name or f"{algorithm}:{count}:{period}ms", "algorithm": algorithm, "count": count,
+                    "period": period / 1000, "burst": burst})[1:-1]
+
+
 def encode(domain: str, subject: Subject, hits: int, flags: Json) -> str:
-    if not isinstance(hits, int) or not 1 <= hits <= MAX_HITS:  # a node would read 0 as 1; the flag free means 0
+    whole = isinstance(hits, int) and not isinstance(hits, bool)
+    if not whole or not 1 <= hits <= MAX_HITS:  # a node would read 0 as 1; the flag free means 0
         raise BadRequest(f"hits is {hits!r:.40}: give a whole number from 1 to {MAX_HITS}")
-    body: Json = {"domain": domain, "hits": hits, **flags}
-    if isinstance(subject, Limit):
-        count, period = parse_rate(subject.rate)
-        key = to_bytes("the key", subject.key)
-        body["limit"] = {
-            "name": subject.name or f"{subject.algorithm}:{count}:{period}ms",
-            "key": (key if is_value(key) else digest(key)).decode(),
-            "algorithm": subject.algorithm, "count": count, "period": period / 1000, "burst": subject.burst,
-        }
-    else:
-        body["attributes"] = encode_attributes(subject)
-    return to_json(body)
+    start = f'{{"domain":{to_json(domain)},"hits":{hits:d}'
+    for name, value in flags.items():
+        if value:
+            start += f',"{name}":{"true" if value is True else to_json(value)}'
+    if not isinstance(subject, Limit):
+        return f'{start},"attributes":{to_json(encode_attributes(subject))}}}'
+    limit = limit_fields(subject.rate, subject.name, subject.algorithm, subject.burst)
+    key = to_bytes("the key", subject.key)
+    return f'{start},"limit":{{"key":{to_json((key if is_value(key) else digest(key)).decode())},{limit}}}}}'
