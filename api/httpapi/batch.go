@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"unicode/utf8"
@@ -57,7 +58,7 @@ func (s *Server) answerBatch(w http.ResponseWriter, r *http.Request, body []byte
 	x := batchExchanges.Get().(*exchange)
 	defer batchExchanges.Put(x)
 	defer x.batch.Reset()
-	bad := readBatch(body, &x.batch)
+	bad := readBatch(body, x)
 	if bad == nil {
 		bad = s.cfg.Gate.Check()
 	}
@@ -108,8 +109,8 @@ func appendError(b []byte, e *limiter.Error) []byte {
 	return append(b, "}}"...)
 }
 
-// readBatch reads a body into the requests of b.
-func readBatch(body []byte, b *limiter.Batch) *limiter.Error {
+// readBatch reads a body into the batch of x.
+func readBatch(body []byte, x *exchange) *limiter.Error {
 	if !utf8.Valid(body) {
 		return bad("", "the body is not valid UTF-8: encode it as UTF-8")
 	}
@@ -122,9 +123,9 @@ func readBatch(body []byte, b *limiter.Batch) *limiter.Error {
 		seen[name] = true
 		switch name {
 		case "requests":
-			return in.requests(b)
+			return in.requests(x)
 		case "together":
-			b.Together, err = in.bool(name)
+			x.batch.Together, err = in.bool(name)
 			return err
 		}
 		return bad(fmt.Sprintf("%.64s", name), "is not a field of a batch: the fields are requests and together")
@@ -136,7 +137,9 @@ func readBatch(body []byte, b *limiter.Batch) *limiter.Error {
 }
 
 // requests reads an array of checks.
-func (r *reader) requests(b *limiter.Batch) *limiter.Error {
+func (r *reader) requests(x *exchange) *limiter.Error {
+	b := &x.batch
+	x.attributes = x.attributes[:0]
 	if !r.skip('[') {
 		return bad("requests", "is not an array: give a list of checks")
 	}
@@ -147,14 +150,18 @@ func (r *reader) requests(b *limiter.Batch) *limiter.Error {
 		if len(b.Requests) == bounds.MaxItems {
 			return bad("requests", "there are more than %d requests: split the batch", bounds.MaxItems)
 		}
-		b.Requests = append(b.Requests, limiter.Request{})
-		i := len(b.Requests) - 1
+		// All requests share one array of attributes. If it grows, the earlier ones keep the old array.
+		x.attributes = slices.Grow(x.attributes, bounds.MaxAttributes+1)
+		used, i := len(x.attributes), len(b.Requests)
+		b.Requests = append(b.Requests, limiter.Request{Attributes: x.attributes[used:used]})
 		if err := readOne(r, &b.Requests[i]); err != nil {
 			if err.Field != "" {
 				err.Field = fmt.Sprintf("requests[%d].%s", i, err.Field)
 			}
 			return err
 		}
+		b.Requests[i].Attributes = slices.Clip(b.Requests[i].Attributes)
+		x.attributes = x.attributes[:used+len(b.Requests[i].Attributes)]
 		if r.skip(']') {
 			return nil
 		}
