@@ -113,8 +113,8 @@ func (a *answer) endHead() {
 	_, _ = a.out.Write(append(b, "\r\n\r\n"...))
 }
 
-// finish sends the rest of the answer.
-func (a *answer) finish() error {
+// finish writes the end of the answer.
+func (a *answer) finish() {
 	a.WriteHeader(http.StatusOK)
 	if !a.chunked {
 		a.endHead()
@@ -126,6 +126,10 @@ func (a *answer) finish() error {
 	default:
 		_, _ = a.out.Write(a.held)
 	}
+}
+
+// send sends the rest of a finished answer.
+func (a *answer) send() error {
 	defer writers.Put(a.out)
 	return a.out.Flush()
 }

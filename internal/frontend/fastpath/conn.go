@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,8 @@ type conn struct {
 	in []byte
 	// renewed is when the deadlines were last set for an idle connection, and zero if one has been changed since.
 	renewed time.Time
+	// crowded is true if the request has met others; see [crowd].
+	crowded bool
 
 	head    head
 	request http.Request
@@ -73,6 +76,7 @@ func (c *conn) serve() net.Conn {
 		if c.request.Method == http.MethodPost {
 			c.discard(lookAhead - len(bytes.TrimLeft(c.in[:lookAhead], "\r\n")))
 		}
+		c.crowded = c.server.crowd.gather()
 		began = time.Now()
 	}
 }
@@ -131,7 +135,11 @@ func (c *conn) handle(size int) bool {
 	}
 	c.answer.begin(r.Method)
 	c.server.handler.ServeHTTP(&c.answer, r)
-	return c.answer.finish() == nil
+	c.answer.finish()
+	if c.crowded {
+		runtime.Gosched()
+	}
+	return c.answer.send() == nil
 }
 
 // deadlineSlack is by how much the timeouts of an answer and of an idle connection may be off. It saves a busy connection

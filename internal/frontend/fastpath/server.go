@@ -39,6 +39,7 @@ type Server struct {
 	handler http.Handler
 	// routes are the beginnings of the request lines of the fast path, as "POST /v1/check".
 	routes []string
+	crowd  crowd
 
 	// stopping is set, while mu is held, when a stop begins.
 	stopping atomic.Bool
