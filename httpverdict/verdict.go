@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -150,7 +151,10 @@ func appendItem(list []byte, name string) []byte {
 	if len(list) > 0 {
 		list = append(list, ", "...)
 	}
-	return strconv.AppendQuote(list, name)
+	if strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }) {
+		return strconv.AppendQuote(list, name)
+	}
+	return append(append(append(list, '"'), name...), '"')
 }
 
 func appendParameter(b []byte, key string, n int64) []byte {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -127,8 +128,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) describe(x *exchange, q *question, r *http.Request) (odd string) {
 	x.attributes = x.attributes[:0]
 	forwarded := httpattr.Request{
-		Method: r.Header.Get("X-Forwarded-Method"), Target: r.Header.Get("X-Forwarded-Uri"),
-		Host: strings.Join(r.Header.Values("X-Forwarded-Host"), ","),
+		Method: first(r.Header["X-Forwarded-Method"]), Target: first(r.Header["X-Forwarded-Uri"]),
+		Host: strings.Join(r.Header["X-Forwarded-Host"], ","),
 	}
 	if comma := strings.LastIndexByte(forwarded.Host, ','); comma >= 0 && !h.needs(q.domain, httpattr.NameHost) {
 		forwarded.Host = forwarded.Host[comma+1:] // a list is no reason to refuse the request then
@@ -138,6 +139,14 @@ func (h *Handler) describe(x *exchange, q *question, r *http.Request) (odd strin
 	})
 }
 
+// first returns the first value of a field. Unlike [http.Header.Get], it spares a constant name from being normalised.
+func first(values []string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	return values[0]
+}
+
 // maxFields bounds the fields of an answer in bytes. nginx reads 4 KiB of them; if there are more,
 // the question has failed, and requests pass.
 const maxFields = 2 << 10
@@ -145,10 +154,12 @@ const maxFields = 2 << 10
 // answer answers with a verdict.
 func (q *question) answer(w http.ResponseWriter, v *httpverdict.Verdict) {
 	header := w.Header()
-	header.Set("Cache-Control", "no-store")
+	values := append(make([]string, 0, 4), "no-store") // one allocation for the usual fields
+	header["Cache-Control"] = values[:1:1]
 	size := 0
 	for name, value := range v.Fields(httpverdict.Options{Legacy: q.legacy}) {
-		header.Set(name, value)
+		values = append(values, value)
+		header[canonical(name)] = slices.Clip(values[len(values)-1:])
 		size += len(name) + len(value)
 	}
 	if size > maxFields && v.Response != nil { // those that its policy has beyond the usual ones
@@ -167,6 +178,17 @@ func (q *question) answer(w http.ResponseWriter, v *httpverdict.Verdict) {
 	header.Set("Content-Type", contentType)
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // an error means that the proxy has disconnected
+}
+
+// canonical is [http.CanonicalHeaderKey], without its allocation for the two fields of every answer.
+func canonical(name string) string {
+	switch name {
+	case "RateLimit":
+		return "Ratelimit"
+	case "RateLimit-Policy":
+		return "Ratelimit-Policy"
+	}
+	return http.CanonicalHeaderKey(name)
 }
 
 // refuse answers a request of which a part cannot be told apart from others. It is a denial

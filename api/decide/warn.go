@@ -28,12 +28,12 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 			h.log.Warn("a request to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name)
 		}
 	}
-	peer := httpattr.Peer(r.RemoteAddr)
+	peer, named := httpattr.Peer(r.RemoteAddr), r.Header[clientField]
 	switch trusted := h.cfg.Proxies.Contains(peer); {
-	case !trusted && r.Header.Get(clientField) != "":
+	case !trusted && first(named) != "":
 		h.log.Warn("a caller of /v1/decide is not in trusted_proxies: all its clients count as one address",
 			"caller", peer.String(), "field", clientField)
-	case httpattr.NamesClient(clientField, r.Header.Values(clientField)):
+	case httpattr.NamesClient(clientField, named):
 	case clientField != httpsource.ForwardedFor || trusted && h.needs(q.domain, byAddress...):
 		h.log.Warn("a request to /v1/decide names no client, so it counts as the caller's address: "+
 			"send the field, or name another with header.client_ip",
