@@ -90,13 +90,19 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 }
 
 // gatherLocked lets the goroutines run that are ready, because they may have items for the same
-// frame. One goroutine yields for each frame: every yield may wake another thread. o.mu is held,
+// frame. One goroutine yields for each frame: every yield may wake another thread. It yields a second
+// time if items have come, since the scheduler often resumes it ahead of some others. o.mu is held,
 // and released meanwhile.
 func (o *outbox) gatherLocked() {
 	o.gathering, o.crowded = true, false
-	o.mu.Unlock()
-	runtime.Gosched()
-	o.mu.Lock()
+	for range 2 {
+		o.mu.Unlock()
+		runtime.Gosched()
+		o.mu.Lock()
+		if !o.crowded {
+			break
+		}
+	}
 	o.gathering = false
 }
 
