@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
@@ -230,4 +231,32 @@ func TestLoginFormsReserveNoMemory(t *testing.T) {
 func TestTheEditorRefusesALongTextWithoutRepeatingIt(t *testing.T) {
 	s := startPolicySite(t, policyShop)
 	s.visit("/ui/policies/shop/~edit", "version=1&text="+strings.Repeat("x", 4_500_000), http.StatusRequestEntityTooLarge, "4 MiB", "!xxxx")
+}
+
+// A slow machine only makes the refusals later, so it cannot fail this test.
+func TestRefusalsOfLargeBatchesAreHeldBack(t *testing.T) {
+	t.Parallel()
+	n := apitest.Open(t, apitest.Shop)
+	n.Budget.Queue = fairqueue.New(fairqueue.Config{Timeout: time.Minute, Shed: n.Budget.Shed})
+	long := strings.Repeat("a", 900_000)
+	batch := &weirv1.CheckBatchRequest{Requests: []*weirv1.CheckRequest{apitest.Request("shop", "client", long)}}
+	for name, call := range map[string]func() any{
+		"HTTP": func() any { return n.Do(t, http.MethodPost, "/v1/check/batch", long).Text },
+		"gRPC": func() any {
+			_, err := n.Client.CheckBatch(t.Context(), batch)
+			return err
+		},
+	} {
+		var longest time.Duration
+		for calls := 0; calls < 20 && longest < 150*time.Millisecond; calls++ {
+			began := time.Now()
+			if said := fmt.Sprint(call()); !strings.Contains(said, "overloaded: ") {
+				t.Fatalf("%s: got %.200s, want a refusal for overload", name, said)
+			}
+			longest = max(longest, time.Since(began))
+		}
+		if longest < 150*time.Millisecond {
+			t.Errorf("%s: the slowest of 20 refusals took %v, want one that is held back", name, longest)
+		}
+	}
 }
