@@ -76,6 +76,18 @@ test("limits of one rate keep their options", async () => {
   }
 });
 
+test("a domain that is no string is refused, and not taken for one without policies", async () => {
+  for (const domain of [false, 1]) {
+    await assert.rejects(connect(node).batch([{ subject: newBudget(), domain }]), /domain: is not a string/);
+  }
+});
+
+test("what a library adds to all objects is not sent", async (t) => {
+  Object.prototype.extend = () => {};
+  t.after(() => delete Object.prototype.extend);
+  assert.equal((await connect(node).limit(randomUUID(), "7/h")).remaining, 6);
+});
+
 test("long answers on several connections do not mix", async () => {
   const [url, ca, key] = secure;
   const clients = [connect(node), connect(node), connect(url, { key, tls: { ca: readFileSync(ca) } })];

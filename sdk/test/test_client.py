@@ -1,6 +1,7 @@
 """Both Python clients. The last tests run those of the Node.js package against the same nodes."""
 
 import asyncio
+import enum
 import json
 import os
 import ssl
@@ -80,6 +81,16 @@ def test_limits_of_one_rate_keep_their_options(connect, node):
                           ({"name": "b", "algorithm": "token_bucket", "burst": 3}, ("b", "token_bucket", 3))]:
         verdict = weir.peek(Limit(key, "7/h", **options))
         assert (verdict.limit_name, verdict.algorithm, verdict.limit) == want
+
+
+def test_hits_may_be_members_of_an_enum(connect, node):
+    for cost in enum.IntEnum("Cost", {"SEARCH": 3}), enum.Enum("Cost", {"SEARCH": 3}, type=int):
+        assert connect(node).limit(uuid.uuid4(), "7/h", cost.SEARCH).remaining == 4
+
+
+def test_an_unhashable_option_is_a_bad_request(connect, node):
+    with pytest.raises(BadRequest, match="limit.name"):
+        connect(node).check(Limit("ann", "7/h", name=["a"]))
 
 
 def test_costs_and_usage(connect, node, budget):

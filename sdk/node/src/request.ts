@@ -58,8 +58,9 @@ export const textOf = (bytes: Uint8Array): string => new TextDecoder("utf-8", { 
 const digest = (data: string | Uint8Array) => `sha256:${sha256(typeof data === "string" ? bytesOf(data) : data)}`;
 const fits = (text: string, most = MAX_VALUE) => 3 * text.length <= most || bytesOf(text).length <= most;
 
-/** Returns the JSON of a string. Most need no escapes, and the test for that is faster than JSON.stringify. */
-const quoted = (text: string) => (/^[ !#-[\]-~]*$/.test(text) ? `"${text}"` : JSON.stringify(text));
+/** Returns the JSON of a value. Most are strings without escapes, and the test for that is faster than JSON.stringify. */
+const quoted = (value: unknown) =>
+  (typeof value === "string" && /^[ !#-[\]-~]*$/.test(value) ? `"${value}"` : JSON.stringify(value) ?? "null");
 
 /** Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply. */
 function shortPath(path: string): string {
@@ -125,7 +126,7 @@ export function encode(domain: string, subject: Subject, hits = 1, flags: Json =
     throw new BadRequest(`hits is ${hits}: give a whole number from 1 to ${MAX_HITS}`);
   }
   let start = `{"domain":${quoted(domain)}${hits > 1 ? `,"hits":${hits}` : ""}`;
-  for (const name in flags) if (flags[name]) start += `,"${name}":${JSON.stringify(flags[name])}`;
+  for (const name of Object.keys(flags)) if (flags[name]) start += `,"${name}":${quoted(flags[name])}`;
   if (!(subject instanceof Limit)) return `${start},"attributes":{${encodeAttributes(subject)}}}`;
   const [limit, key] = [limitFields(subject), toText("the key", subject.key)];
   return `${start},"limit":{"key":${quoted(fits(key) ? key : digest(key))},${limit}}}`;

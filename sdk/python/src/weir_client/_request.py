@@ -134,12 +134,16 @@ def encode(domain: str, subject: Subject, hits: int, flags: Json) -> str:
     whole = isinstance(hits, int) and not isinstance(hits, bool)
     if not whole or not 1 <= hits <= MAX_HITS:  # a node would read 0 as 1; the flag free means 0
         raise BadRequest(f"hits is {hits!r:.40}: give a whole number from 1 to {MAX_HITS}")
-    start = f'{{"domain":{to_json(domain)},"hits":{hits:d}'
+    start = f'{{"domain":{to_json(domain)},"hits":{int(hits)}'
     for name, value in flags.items():
         if value:
             start += f',"{name}":{"true" if value is True else to_json(value)}'
     if not isinstance(subject, Limit):
         return f'{start},"attributes":{to_json(encode_attributes(subject))}}}'
-    limit = limit_fields(subject.rate, subject.name, subject.algorithm, subject.burst)
+    options = subject.rate, subject.name, subject.algorithm, subject.burst
+    try:
+        limit = limit_fields(*options)
+    except TypeError:  # an option cannot be hashed, so the node judges it
+        limit = limit_fields.__wrapped__(*options)
     key = to_bytes("the key", subject.key)
     return f'{start},"limit":{{"key":{to_json((key if is_value(key) else digest(key)).decode())},{limit}}}}}'
