@@ -4,11 +4,16 @@ package examples
 
 import (
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
@@ -210,5 +215,36 @@ func TestNginxDeniesUnreadableKeys(t *testing.T) {
 	runNginx(t, addr, dir, "include "+site+";")
 	if got := rawStatus(t, addr, controlField); got != http.StatusTooManyRequests {
 		t.Errorf("status %d, want 429", got)
+	}
+}
+
+// nginx closes a connection on which a body is left unread, so each denial would cost a node a handshake.
+func TestNginxKeepsItsConnectionAfterADenial(t *testing.T) {
+	program(t, "nginx")
+	s, dir, addr := newSite(t, 1, policies), t.TempDir(), freeaddr.Free(t)
+	var connections atomic.Int64
+	node := &url.URL{Scheme: "http", Host: s.cluster.Nodes[0].Addresses().HTTP}
+	relay := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(node))
+	relay.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	relay.Start()
+	t.Cleanup(relay.Close)
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	replace := map[string]string{"listen 80;": "listen " + addr + ";"}
+	for _, port := range []string{"7072", "7172", "7272"} {
+		replace["127.0.0.1:"+port] = relay.Listener.Addr().String()
+	}
+	runNginx(t, addr, dir, "include "+s.configure(t, "nginx/site.conf", dir, replace)+";")
+	const denials = 20
+	for range denials {
+		if got := s.get(t, addr, "/shut").status; got != http.StatusTooManyRequests {
+			t.Fatalf("status %d, want 429", got)
+		}
+	}
+	if got := connections.Load(); got > 3 {
+		t.Errorf("%d denials took %d connections, want at most one for each of three nodes", denials, got)
 	}
 }
