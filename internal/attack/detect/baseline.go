@@ -6,24 +6,6 @@ import (
 	"slices"
 )
 
-// The figures of a round.
-const (
-	requestRate = iota // a second
-	deniedShare
-	clientCount
-	networkCount
-	agentCount
-	pathCount
-	modelled             // the model sees the figures above
-	loginRate = iota - 1 // attempts a second
-	assetShare
-	wrongShare // not found or refused
-	errorShare
-	figureCount
-)
-
-type figures [figureCount]float64
-
 // A mean follows a value. It is the plain mean at first, and then forgets.
 type mean struct {
 	Value float64 `json:"v"`
@@ -35,7 +17,7 @@ func (m *mean) add(value, memory float64) {
 	m.Value += (value - m.Value) / m.Count
 }
 
-// A baseline is the usual value of a figure: lately, and at each hour of the day in UTC.
+// A baseline is the usual requests a second: lately, and at each hour of the day in UTC.
 type baseline struct {
 	Lately mean     `json:"lately"`
 	Hours  [24]mean `json:"hours"`
@@ -61,34 +43,35 @@ func (b *baseline) at(now int64) float64 {
 // Bounds of what is learned.
 const (
 	maxTargets  = 1000
-	maxHabits   = 256
-	learnLag    = 2           // rounds that wait to be learned, since they may be the start of a flood
-	leastRounds = 5           // that must be learned before any alarm
-	habitSlack  = 20 * minute // by how much a job may be early or late
+	learnLag    = 2 // rounds that wait to be learned, since they may be the start of a flood
+	leastRounds = 5 // that must be learned before any alarm
 )
 
 // usual is all that a Detector has learned.
 type usual struct {
-	Began      int64                 `json:"began"`
-	Domain     [figureCount]baseline `json:"domain"`
-	Strangers  rates                 `json:"bare"`    // requests a second of strangers by shape; "" is all
-	Recognised float64               `json:"dressed"` // requests a second of the other clients
-	Traits     rates                 `json:"traits"`  // requests a second of all clients by trait
-	Seconds    float64               `json:"seconds"` // that these rates rest on
-	Habits     []habit               `json:"habits"`
+	Began      int64       `json:"began"`
+	Domain     [1]baseline `json:"domain"`  // a list, since earlier releases save further figures after it
+	Strangers  rates       `json:"bare"`    // requests a second of strangers by shape; "" is all
+	Recognised float64     `json:"dressed"` // requests a second of the other clients
+	Traits     rates       `json:"traits"`  // requests a second of all clients by trait
+	Seconds    float64     `json:"seconds"` // that these rates rest on
 }
 
 func newUsual() usual { return usual{Strangers: rates{}, Traits: rates{}} }
 
-func (u *usual) ready() bool { return u.Domain[requestRate].Lately.Count >= leastRounds }
+func (u *usual) ready() bool { return u.Domain[0].Lately.Count >= leastRounds }
+
+// rate returns the usual requests a second of the whole domain.
+func (u *usual) rate(now int64) float64 { return u.Domain[0].at(now) }
 
 // learnTargets takes the hits of some seconds into the rates.
 func (u *usual) learnTargets(hits []*hit, seconds float64) {
 	strangers, recognised := rates{}, 0.0
-	var all, logins, failed, wrong float64
+	var all, logins, failed, wrong, denied, errors float64
 	for _, h := range unnamed(hits) {
 		all, wrong = all+h.weight, wrong+h.weightIf(h.wrong())
 		logins, failed = logins+h.weightIf(h.login), failed+h.weightIf(h.login && h.refused())
+		denied, errors = denied+h.weightIf(h.denied), errors+h.weightIf(h.status >= 500)
 		switch rate := h.weight / seconds; {
 		case !h.from.stranger():
 			recognised += rate
@@ -101,7 +84,10 @@ func (u *usual) learnTargets(hits []*hit, seconds float64) {
 	part := min(seconds/u.Seconds, 1)
 	u.Recognised += (recognised - u.Recognised) * part
 	u.Strangers.blend(strangers, part)
-	u.Traits.blend(rates{"all": all / seconds, "login": logins / seconds, "failed": failed / seconds, "wrong": wrong / seconds}, part)
+	u.Traits.blend(rates{
+		"all": all / seconds, "login": logins / seconds, "failed": failed / seconds, "wrong": wrong / seconds,
+		"denied": denied / seconds, "errors": errors / seconds,
+	}, part)
 }
 
 // share returns the usual requests with one trait as a share of those with another.
@@ -124,27 +110,4 @@ func (r rates) blend(latest rates, part float64) {
 		least := slices.Sorted(maps.Values(r))[len(r)-maxTargets*3/4]
 		maps.DeleteFunc(r, func(_ string, rate float64) bool { return rate <= least })
 	}
-}
-
-// A habit is a time at which a program has begun to ask much, and was served.
-type habit struct {
-	Subject Subject `json:"subject"`
-	At      int64   `json:"at"`
-}
-
-func (u *usual) noteHabit(k key, at int64) {
-	u.Habits = slices.DeleteFunc(u.Habits, func(h habit) bool { return at-h.At > 8*day })
-	if len(u.Habits) == maxHabits {
-		u.Habits = slices.Delete(u.Habits, 0, 1)
-	}
-	u.Habits = append(u.Habits, habit{k.subject(), at})
-}
-
-// isHabit reports whether a source has done the like at this time of an earlier day.
-func (u *usual) isHabit(k key, now int64) bool {
-	s := k.subject()
-	return slices.ContainsFunc(u.Habits, func(h habit) bool {
-		ago := now - h.At + habitSlack
-		return h.Subject == s && ago >= day && ago%day <= 2*habitSlack
-	})
 }

@@ -50,19 +50,17 @@ type Detector struct {
 	serial  int64 // of the latest source
 	swept   int64
 
-	rounds  int64     // that were judged
-	met     int64     // when it had met the regular clients
-	stepped int64     // when the last one was
-	active  []*source // in this round
-	tally   tally
-	pending []figures // of the rounds that are not learned yet
-	unusual float64   // the model's score of this round
+	rounds  int64                              // that were judged
+	met     int64                              // when it had met the regular clients
+	stepped int64                              // when the last one was
+	active  []*source                          // in this round
+	tally   struct{ requests, errors float64 } // of this round, without the hits that an alarm names
+	pending []float64                          // requests a second of the rounds that are not learned yet
 	outage  struct{ first, last int64 }
 
 	usual    usual
 	paces    map[uint32]float64 // as an earlier Detector has saved them
-	model    *model
-	learned  int64 // up to when usual has taken hits
+	learned  int64              // up to when usual has taken hits
 	compared [len(scales)]int64
 
 	open   []*incident
@@ -77,7 +75,7 @@ func New(cfg Config) *Detector {
 	return &Detector{
 		cfg: cfg, sources: map[key]*source{}, routes: map[string]*route{}, agents: map[string]*agent{},
 		rounds: firstRound, rules: rules.With(nil),
-		usual: newUsual(), model: newModel(), claims: map[key]*incident{}, quiet: map[key]int64{},
+		usual: newUsual(), claims: map[key]*incident{}, quiet: map[key]int64{},
 	}
 }
 
@@ -118,10 +116,11 @@ func (d *Detector) Add(e *Event) {
 		return
 	}
 	d.claim(h, keys)
-	d.tally.add(h, keys)
 	if h.named() {
 		return
 	}
+	d.tally.requests += h.weight
+	d.tally.errors += h.weightIf(h.status >= 500)
 	for i, k := range keys {
 		s := d.sources[k]
 		if s == nil {
@@ -187,11 +186,9 @@ func (d *Detector) triesAnotherUser(e *Event, h *hit) bool {
 func (d *Detector) Step(now time.Time) []Incident {
 	d.now = max(d.now, now.UnixNano())
 	adjacent := d.now-d.stepped < 2*round
-	latest := d.tally.figures()
-	p := pointOf(&latest, &d.usual, d.now)
-	d.unusual, d.pending = d.model.score(&p), append(d.pending, latest)
-	d.model.learn(&p)
-	if !d.usual.ready() || latest[requestRate] < 2*d.usual.Domain[requestRate].at(d.now)+1 {
+	rate := d.tally.requests / Round.Seconds()
+	d.pending = append(d.pending, rate)
+	if !d.usual.ready() || rate < 2*d.usual.rate(d.now)+1 {
 		d.calmRound()
 	} else if d.failing() && d.now-d.outage.last < retryTime {
 		d.outage.last = d.now
@@ -217,10 +214,8 @@ func (d *Detector) Step(now time.Time) []Incident {
 	}
 
 	if len(d.pending) > learnLag {
-		for i, value := range d.pending[0] {
-			if d.usual.Began != 0 && (d.pending[0][requestRate] > 0 || i < modelled) {
-				d.usual.Domain[i].add(d.now, value)
-			}
+		if d.usual.Began != 0 {
+			d.usual.Domain[0].add(d.now, d.pending[0])
 		}
 		d.pending = d.pending[1:]
 	}
@@ -229,7 +224,8 @@ func (d *Detector) Step(now time.Time) []Incident {
 	if d.now-d.swept >= 10*minute {
 		d.sweep(d.now - horizon)
 	}
-	d.rounds, d.stepped, d.active, d.tally = d.rounds+1, d.now, nil, tally{}
+	d.rounds, d.stepped, d.active = d.rounds+1, d.now, nil
+	d.tally.requests, d.tally.errors = 0, 0
 
 	found := d.ended
 	d.ended = nil
@@ -257,7 +253,7 @@ func (d *Detector) calmRound() {
 }
 
 // failing reports whether the backend has failed a third of this round's requests.
-func (d *Detector) failing() bool { return d.tally.failing >= max(d.tally.requests/3, 3) }
+func (d *Detector) failing() bool { return d.tally.errors >= max(d.tally.requests/3, 3) }
 
 // learn takes the hits before a time into the baseline of targets, if they span at least some time.
 func (d *Detector) learn(before, least int64) {

@@ -138,9 +138,9 @@ func TestSubjectsAndTargets(t *testing.T) {
 
 func TestIncidentCountsItsAttackAndEnds(t *testing.T) {
 	s := newSite(0)
-	began, usual := s.now, s.usual.Domain[requestRate]
+	began, usual := s.now, s.usual.Domain[0]
 	s.run(2*time.Minute, 400, flood)
-	learned := s.usual.Domain[requestRate].Lately.Value - usual.Lately.Value
+	learned := s.usual.Domain[0].Lately.Value - usual.Lately.Value
 	s.run(time.Minute, 0, nil)
 	in := s.seen[0]
 	if len(s.seen) != 1 || in.Open || in.Checks != 4800 || !in.Since.Equal(began) || !in.Until.Equal(began.Add(2*time.Minute)) {
@@ -174,21 +174,6 @@ func TestOrdinaryStrangersStayOutOfAFlood(t *testing.T) {
 		if in := s.seen[0]; in.Open || len(in.Subjects) != 150 || in.Since.Before(began) || (in.Target == "/search") != (targets == 1) {
 			t.Errorf("%d targets: open %v, %d subjects, target %q, since %v; want it ended, with 150 subjects, since %v",
 				targets, in.Open, len(in.Subjects), in.Target, in.Since, began)
-		}
-	}
-}
-
-func TestJobAtItsUsualHourIsARemark(t *testing.T) {
-	s := newSite(0)
-	for _, c := range []struct {
-		after time.Duration
-		want  Severity
-	}{{0, Critical}, {24 * time.Hour, Info}, {7 * time.Hour, Critical}} {
-		s.now, s.seen = s.now.Add(c.after), nil
-		s.run(time.Minute, 400, flood)
-		s.run(2*time.Minute, 0, nil)
-		if len(s.seen) != 1 || s.seen[0].Severity != c.want {
-			t.Errorf("%v later: got %+v, want one incident of severity %s", c.after, s.seen, c.want)
 		}
 	}
 }
@@ -239,7 +224,8 @@ func TestRestoredDetectorGoesOn(t *testing.T) {
 func TestSaveOfAnEarlierReleaseIsRestored(t *testing.T) {
 	s := newSite(0)
 	s.Detector = New(s.cfg)
-	const saved = `{"now":1,"usual":{"began":1,"domain":[{"lately":{"v":2,"n":30}}],"bare":{},"dressed":2,"seconds":150}}`
+	const saved = `{"now":1,"usual":{"began":1,"domain":[{"lately":{"v":2,"n":30}},{"lately":{"v":0.1,"n":30}}],
+		"bare":{},"dressed":2,"seconds":150,"habits":[{"subject":{"attribute":"user","value":"job"},"at":1}]}}`
 	if err := s.Restore([]byte(saved)); err != nil {
 		t.Fatal(err)
 	}
@@ -280,15 +266,5 @@ func TestMemoryHasABound(t *testing.T) {
 	}
 	if s.run(time.Minute, 400, flood); len(s.seen) == 0 || s.seen[len(s.seen)-1].Kind != Flood {
 		t.Errorf("afterwards: got %+v, want a flood", s.seen)
-	}
-}
-
-func TestModelTellsTheUnusual(t *testing.T) {
-	s := newSite(0)
-	s.run(45*time.Minute, 0, nil)
-	calm := s.unusual
-	s.run(Round, 400, func(n int) Event { return Event{Addr: home(n), Agent: fmt.Sprint(n), Path: fmt.Sprint("/", n)} })
-	if calm > 0.2 || s.unusual < 0.8 {
-		t.Errorf("scores: %.2f when calm and %.2f in a surge, want below 0.2 and above 0.8", calm, s.unusual)
 	}
 }

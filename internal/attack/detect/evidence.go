@@ -40,7 +40,7 @@ var evidenceNames = map[rules.Figure]string{
 func (d *Detector) evidence(f *finding) (all []Evidence) {
 	usual := map[rules.Figure]float64{
 		rules.Rate: f.usual, rules.Failed: d.usual.share("failed", "login"),
-		rules.Denied: d.usual.Domain[deniedShare].at(d.now), rules.Errors: d.usual.Domain[errorShare].at(d.now),
+		rules.Denied: d.usual.share("denied", "all"), rules.Errors: d.usual.share("errors", "all"),
 	}
 	rounded := func(v float64) float64 { return math.Round(v*1000) / 1000 }
 	for _, b := range f.rule.Bounds {

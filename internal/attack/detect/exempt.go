@@ -8,15 +8,15 @@ import (
 
 // exemptions are the addresses, networks and users whose requests a domain keeps out of detection.
 type exemptions struct {
-	keys    set[key]
+	keys    map[key]bool
 	lengths []int // of the networks' prefixes, each once
 }
 
 func newExemptions(changes map[string]float64) exemptions {
-	e := exemptions{keys: set[key]{}}
+	e := exemptions{keys: map[key]bool{}}
 	for attribute, value := range rules.Exempt(changes) {
 		k := keyOf(Subject{attribute, value})
-		e.keys[k] = struct{}{}
+		e.keys[k] = true
 		if k.isNetwork() && !slices.Contains(e.lengths, k.net.Bits()) {
 			e.lengths = append(e.lengths, k.net.Bits())
 		}
@@ -26,10 +26,8 @@ func newExemptions(changes map[string]float64) exemptions {
 
 // has reports whether a source is exempt, or lies within an exempt network.
 func (e exemptions) has(k key) bool {
-	_, exempt := e.keys[k]
-	return exempt || slices.ContainsFunc(e.lengths, func(bits int) bool {
+	return e.keys[k] || slices.ContainsFunc(e.lengths, func(bits int) bool {
 		around, _ := k.net.Addr().Prefix(bits) // of another family, it is no key
-		_, exempt := e.keys[key{net: around}]
-		return exempt && bits <= k.net.Bits()
+		return e.keys[key{net: around}] && bits <= k.net.Bits()
 	})
 }

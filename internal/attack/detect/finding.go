@@ -70,7 +70,7 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	f.figures = map[rules.Figure]float64{
 		rules.Requests: f.requests, rules.Seconds: seconds, rules.Rate: f.rate, rules.MeanRate: f.requests / seconds,
 		rules.PerClient: each, rules.ClientRate: f.rate * each / f.requests,
-		rules.TimesDomain: f.rate / max(d.usual.Domain[requestRate].at(d.now), leastUsual),
+		rules.TimesDomain: f.rate / max(d.usual.rate(d.now), leastUsual),
 		rules.TimesUsual:  f.rate / max(f.usual, leastUsual),
 		rules.Pages:       pages, rules.Variety: variety, rules.OneEndpoint: oneEndpoint,
 		rules.Keys: float64(keys), rules.InTurn: float64(keys) / turns, rules.UsersEach: float64(f.users) / float64(f.clients),

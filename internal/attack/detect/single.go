@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/internal/attack/rules"
-	"github.com/weir-io/weir/internal/attribute/useragent"
 )
 
 const (
@@ -53,7 +52,7 @@ func (d *Detector) examine(s *source, now int64) {
 		if s.key.isNetwork() && f.clients < networkClients {
 			f.members = clientsOf(hits)
 		}
-		if !d.usual.ready() || d.isRetry(f) || d.isJob(f) {
+		if !d.usual.ready() || d.isRetry(f) {
 			f.severity = Info
 		}
 		d.raise(f, now)
@@ -81,20 +80,6 @@ func (d *Detector) match(f *finding) bool {
 func (d *Detector) isRetry(f *finding) bool {
 	return f.kind == Flood && d.now-d.outage.last < retryTime &&
 		f.share(func(h *hit) bool { return h.identified() || h.from.first < d.outage.first-minute }) > most
-}
-
-// isJob reports whether a program was served in the same way at this time of an earlier day.
-func (d *Detector) isJob(f *finding) bool {
-	k, began := f.members[0].key, d.now
-	if c := d.claims[k]; c != nil {
-		began = c.Detected.UnixNano()
-	}
-	return f.mayBeJob() && d.usual.isHabit(k, began)
-}
-
-func (f *finding) mayBeJob() bool {
-	return (f.kind == Flood || f.kind == Scraping) && len(f.members) == 1 && f.share((*hit).served) >= nearlyAll &&
-		f.share(func(h *hit) bool { return h.agent.class == useragent.Browser }) < most
 }
 
 func unnamed(hits []*hit) []*hit { return below(alarm, hits) }

@@ -55,7 +55,6 @@ func (d *Detector) Forget(s Subject) {
 		other.hits = slices.DeleteFunc(other.hits, gone)
 	}
 	d.active = slices.DeleteFunc(d.active, func(active *source) bool { return active.key == k })
-	d.usual.Habits = slices.DeleteFunc(d.usual.Habits, func(h habit) bool { return h.Subject == s })
 	delete(d.sources, k)
 	delete(d.quiet, k)
 	delete(d.claims, k)
@@ -92,9 +91,14 @@ type saved struct {
 	Now   int64       `json:"now"`
 	Usual usual       `json:"usual"`
 	Open  []*incident `json:"open"`
-	Quiet []habit     `json:"quiet"` // At is until when
+	Quiet []quiet     `json:"quiet"`
 	// Paces are the usual requests a round of the busiest sources, by a hash of their subject.
 	Paces map[uint32]float64 `json:"paces"`
+}
+
+type quiet struct {
+	Subject Subject `json:"subject"`
+	Until   int64   `json:"at"`
 }
 
 // Save returns the baselines, the quiet subjects and the open incidents, for another Detector to go on with.
@@ -106,7 +110,7 @@ func (d *Detector) Save() []byte {
 		s.Paces[hashOf(b.key.subject().Value)] = b.pace
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(d.quiet), compareKeys) {
-		s.Quiet = append(s.Quiet, habit{k.subject(), d.quiet[k]})
+		s.Quiet = append(s.Quiet, quiet{k.subject(), d.quiet[k]})
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -133,10 +137,11 @@ func (d *Detector) Restore(text []byte) error {
 	}
 	d.now, d.usual, d.open, d.paces = s.Now, s.Usual, s.Open, s.Paces
 	for _, q := range s.Quiet {
-		d.quiet[keyOf(q.Subject)] = q.At
+		d.quiet[keyOf(q.Subject)] = q.Until
 	}
 	for _, c := range d.open {
-		c.members, c.onTarget = map[key]float64{}, float64(c.Checks)
+		c.makeMaps()
+		c.onTarget = float64(c.Checks)
 		for _, subject := range c.Subjects {
 			d.claims[keyOf(subject)], c.members[keyOf(subject)] = c, 1
 		}

@@ -48,7 +48,7 @@ type incident struct {
 	lastUser map[key]uint32
 	switches float64
 	// wentOn has the members of an alarm that were served beside its target.
-	wentOn set[key]
+	wentOn map[key]bool
 }
 
 // family returns the same kind for those that one attack may be taken for.
@@ -94,9 +94,6 @@ func (d *Detector) raise(f *finding, now int64) {
 	}
 	if f.kind == Flood && f.severity != Info {
 		d.pending = nil
-	}
-	if f.mayBeJob() && Severity(f.rule.Severity) != Info && len(c.members) == 1 {
-		d.usual.noteHabit(f.members[0].key, now)
 	}
 }
 
@@ -167,15 +164,20 @@ func (c *incident) attribute() string {
 func (d *Detector) newIncident(f *finding, target string, now int64) *incident {
 	last := f.hits[len(f.hits)-1].at
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %v", d.cfg.Domain, now, f.members[0].key.subject()))
-	c := &incident{members: map[key]float64{}, Rate: f.figures[rules.MeanRate], Clients: f.clients, Strong: now, Incident: Incident{
+	c := &incident{Rate: f.figures[rules.MeanRate], Clients: f.clients, Strong: now, Incident: Incident{
 		ID: hex.EncodeToString(sum[:6]), Open: true, Target: target,
 		Since: timeOf(last), Until: timeOf(last), Detected: timeOf(now),
 	}}
 	if agent, share := commonest(f.hits, agentText); share >= farMost {
 		c.Agent = &agent
 	}
+	c.makeMaps()
 	d.classify(c, f)
 	return c
+}
+
+func (c *incident) makeMaps() {
+	c.members, c.lastUser, c.wentOn = map[key]float64{}, map[key]uint32{}, map[key]bool{}
 }
 
 // classify gives an incident the rule and the evidence of a finding.
@@ -187,9 +189,9 @@ func (d *Detector) classify(c *incident, f *finding) {
 		least = floodIdle
 	}
 	c.Idle = min(max(int64(idleGaps/c.Rate)*second, least), maxIdle)
-	// The score is 0.6 at the rule's first bound and nears 0.9 far above it. The model adds up to 0.1.
+	// The score is 0.6 at the rule's first bound and nears 1 far above it.
 	size := f.rule.Bounds[0]
-	c.Confidence = math.Round(90-30*size.Value/max(f.figures[size.Figure], leastUsual)+10*d.unusual) / 100
+	c.Confidence = math.Round(100-40*size.Value/max(f.figures[size.Figure], leastUsual)) / 100
 }
 
 // escalate applies the rules to the latest requests of a warning: an attack that rises slowly first matches a mild rule.
@@ -222,7 +224,7 @@ func (d *Detector) relent(c *incident) {
 	for _, r := range d.rules {
 		for _, b := range r.Bounds {
 			if r.Name == c.Rule && b.Figure == rules.GoOn && float64(len(c.wentOn)) > b.Value*float64(len(c.members)) {
-				c.Severity, c.Rule, c.wentOn = Info, rules.Crowded, nil
+				c.Severity, c.Rule = Info, rules.Crowded
 				c.Evidence = slices.DeleteFunc(slices.Clone(c.Evidence), func(e Evidence) bool {
 					return e.What != evidenceNames[rules.Rate] && e.What != evidenceNames[rules.TimesDomain]
 				})
@@ -312,8 +314,8 @@ func (d *Detector) claim(h *hit, keys []key) {
 			continue
 		}
 		onTarget, grouped := Targets(c.Target, h.path.text), c.Mark != nil && !k.isNetwork()
-		if !onTarget && c.Mark != nil && c.rank() == alarm && h.served() {
-			c.wentOn.add(k)
+		if !onTarget && c.Mark != nil && c.rank() == alarm && h.served() && len(c.wentOn) < 2*MaxSubjects {
+			c.wentOn[k] = true
 		}
 		switch {
 		case onTarget:
@@ -341,9 +343,6 @@ func (c *incident) keep(h *hit, k key, number int64) {
 	c.latest.add(h, number)
 	if !h.login || h.user == 0 {
 		return
-	}
-	if c.lastUser == nil {
-		c.lastUser = map[key]uint32{}
 	}
 	if last := c.lastUser[k]; last != 0 && last != h.user {
 		c.switches++
