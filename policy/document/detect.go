@@ -27,11 +27,6 @@ func (r *reader) detect(f *strictyaml.Field, empty bool) map[string]float64 {
 	r.notBeforeQuotas(f)
 	r.needsPolicy(f, empty)
 	all, changes := rules.With(nil), map[string]float64{}
-	for _, name := range slices.Sorted(maps.Keys(rules.Retired)) {
-		if rules.Finds(name) == "" {
-			all = append(all, rules.Rule{Name: name})
-		}
-	}
 	names := []string{rules.ExemptField}
 	for _, rule := range all {
 		names = append(names, rule.Name)
@@ -50,12 +45,9 @@ func (r *reader) detect(f *strictyaml.Field, empty bool) map[string]float64 {
 
 func given(f *strictyaml.Field) bool { return f != nil && !strictyaml.Blank(f.Value) }
 
-// detectionRule reads the changes of one rule. A rule without bounds is one that an earlier release had.
+// detectionRule reads the changes of one rule.
 func (r *reader) detectionRule(rule *rules.Rule, f *strictyaml.Field, changes map[string]float64) {
 	changes[rule.Name] = 1
-	if rule.Bounds == nil {
-		r.retiredName(f)
-	}
 	severity := rule.Name + "." + rules.SeverityField
 	if word, ok := f.Value.(ast.ScalarNode); ok {
 		switch word.GetValue() { // tools of YAML 1.1 turn the words into booleans
@@ -69,7 +61,7 @@ func (r *reader) detectionRule(rule *rules.Rule, f *strictyaml.Field, changes ma
 			return
 		}
 	}
-	names := append([]string{rules.SeverityField}, rules.Retired[rule.Name]...)
+	names := append([]string{rules.SeverityField}, rule.Retired()...)
 	for _, b := range rule.Bounds {
 		names = append(names, b.Name)
 	}
@@ -78,9 +70,10 @@ func (r *reader) detectionRule(rule *rules.Rule, f *strictyaml.Field, changes ma
 	if f := fields[rules.SeverityField]; given(f) {
 		changes[severity] = float64(r.OneOf(f, rules.Severities, 0))
 	}
-	for _, name := range rules.Retired[rule.Name] {
+	for _, name := range rule.Retired() {
 		if f := fields[name]; given(f) {
-			r.retiredName(f)
+			r.warnings = append(r.warnings, r.Problem(f.Key, f.Path,
+				"this release ignores it: remove it, and see weir security rules"))
 			r.ruleNumber(rule.Name, rules.Bound{Name: name}, f, changes)
 		}
 	}
@@ -102,11 +95,6 @@ func (r *reader) ruleNumber(rule string, b rules.Bound, f *strictyaml.Field, cha
 	} else {
 		r.Report(at, f.Path, "%s is not a number from 0 to %.0f: the default is %g", strictyaml.Clip(at.Value), most, b.Value)
 	}
-}
-
-func (r *reader) retiredName(f *strictyaml.Field) {
-	r.warnings = append(r.warnings, r.Problem(f.Key, f.Path,
-		"this release ignores it: remove it, and see weir security rules"))
 }
 
 // exemptions reads the clients that detection leaves out.

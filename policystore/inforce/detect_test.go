@@ -13,8 +13,8 @@ func TestNewFieldsOfDetectWaitForAllMembers(t *testing.T) {
 		"{scraper: warning}":                    true,
 		"{botnet: {min_seconds: 300}}":          true,
 		"{exempt: {user: acme}}":                true,
-		"{runaway-writer: off}":                 true,
-		"{runaway-writer: {min_rate: 90}}":      true,
+		"{steady-denials: off}":                 true,
+		"{steady-denials: {min_rate: 90}}":      true,
 	} {
 		doc, err := document.Parse("d.yaml", []byte("{domain: d, policies: [{name: a, key: [], limits: unlimited}], detect: "+detect+"}"))
 		if err != nil {

@@ -43,8 +43,8 @@ func (b *baseline) at(now int64) float64 {
 // Bounds of what is learned.
 const (
 	maxTargets  = 1000
-	learnLag    = 2 // rounds that wait to be learned, since they may be the start of a flood
-	leastRounds = 5 // that must be learned before any alarm
+	learnLag    = 30 // rounds that wait to be learned, since they may be the start of a flood
+	leastRounds = 5  // that must be learned before any alarm
 )
 
 // usual is all that a Detector has learned.
@@ -60,6 +60,11 @@ type usual struct {
 func newUsual() usual { return usual{Strangers: rates{}, Traits: rates{}} }
 
 func (u *usual) ready() bool { return u.Domain[0].Lately.Count >= leastRounds }
+
+// lag returns how many rounds wait to be learned. They are fewer while few have been learned.
+func (u *usual) lag() int {
+	return min(max(2*(int(u.Domain[0].Lately.Count)-leastRounds), 0)+2, learnLag)
+}
 
 // rate returns the usual requests a second of the whole domain.
 func (u *usual) rate(now int64) float64 { return u.Domain[0].at(now) }

@@ -109,7 +109,7 @@ func (d *Detector) Add(e *Event) {
 		}
 	}
 	if e.User != "" && (len(keys) == 0 || !h.login) {
-		keys = append(keys, key{attribute: cmp.Or(e.UserAttribute, User), user: e.User})
+		keys = append(keys, e.userKey())
 	}
 	// Anybody can name an exempt user in a request that is refused.
 	if slices.ContainsFunc(keys, func(k key) bool { return d.exempt.has(k) && (k.net.IsValid() || h.identified()) }) {
@@ -166,20 +166,27 @@ func (d *Detector) hitOf(e *Event) *hit {
 	}
 	h.bot = a.class == useragent.Bot && !e.Impostor && !h.writes
 	attempt := r.login && (h.writes || e.Method == "" || h.refused() && h.user != 0)
-	h.login = attempt && (!r.token || h.refused() || h.status == 0 && d.triesAnotherUser(e, h))
+	h.login = attempt && (!r.token || h.refused() || (h.status == 0 || h.status == 400) && d.triesAgain(e, h))
 	return h
 }
 
-// triesAnotherUser reports whether the previous request of an address asked for the token of another user. Without
-// a status, only this tells a guess from a program that renews its own token.
-func (d *Detector) triesAnotherUser(e *Event, h *hit) bool {
-	s := d.sources[addressKey(e.Addr.Unmap().WithZone(""))]
-	if s == nil || len(s.hits) == 0 {
-		return false
-	}
-	previous := s.hits[len(s.hits)-1]
-	return previous.path.token && previous.user != 0 && h.user != 0 && previous.user != h.user
+// triesAgain reports whether a request for a user's token follows another one: from its address, for another user
+// or only a moment ago, or for its user from another address. Without a clear status, only this tells a guess from a
+// program that renews its token.
+func (d *Detector) triesAgain(e *Event, h *hit) bool {
+	address := addressKey(e.Addr.Unmap().WithZone(""))
+	return h.user != 0 && slices.ContainsFunc([]key{address, e.userKey()}, func(k key) bool {
+		s := d.sources[k]
+		if s == nil || len(s.hits) == 0 {
+			return false
+		}
+		p := s.hits[len(s.hits)-1]
+		elsewhere := e.Addr.IsValid() && p.from.key != address
+		return p.path.token && p.user != 0 && (p.user != h.user || elsewhere || h.at-p.at < 2*second)
+	})
 }
+
+func (e *Event) userKey() key { return key{attribute: cmp.Or(e.UserAttribute, User), user: e.User} }
 
 // Step judges the requests that were added up to now. It is called about every [Round]; rounds without requests
 // and without open incidents may be left out. It returns the incidents that are open, and those that have just ended.
@@ -213,7 +220,7 @@ func (d *Detector) Step(now time.Time) []Incident {
 		d.follow(c, d.now)
 	}
 
-	if len(d.pending) > learnLag {
+	if len(d.pending) > d.usual.lag() {
 		if d.usual.Began != 0 {
 			d.usual.Domain[0].add(d.now, d.pending[0])
 		}

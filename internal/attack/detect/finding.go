@@ -1,6 +1,8 @@
 package detect
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -11,9 +13,13 @@ import (
 const most, farMost, nearlyAll = 0.5, 0.8, 0.9
 
 const (
-	dripRate   = 0.1  // logins a second below which guessing is a slow drip
-	leastUsual = 0.01 // requests a second that are assumed if fewer are usual
-	leastTypos = 0.01 // the share of logins that fail in any domain
+	dripRate   = 0.1            // logins a second below which guessing is a slow drip
+	leastUsual = 0.01           // requests a second that are assumed if fewer are usual
+	guessRate  = 0.5            // logins a second below which one client cannot guess the password of one account
+	leastPause = 5 * second / 2 // people and pollers wait longer on average
+	leastPool  = 15             // fewer keys side by side may be jobs that run in parallel
+	sameSize   = 0.15           // by this share, the requests of two keys may differ and still fill the same limit
+	leastTypos = 0.01           // the share of logins that fail in any domain
 )
 
 // A finding is some requests of a suspect, their figures, and the rule that they match.
@@ -39,18 +45,8 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	for _, h := range hits {
 		f.requests += h.weight
 	}
-	user, client := func(h *hit) int64 { return int64(h.user) }, func(h *hit) int64 { return h.from.number }
-	f.users, f.clients = f.distinct(user), f.distinct(client)
-	keys, key := f.users, user
-	if f.scope == rules.User || hits[0].from.key.net.Addr().Is6() && f.clients > keys {
-		keys, key = f.clients, client
-	}
-	turns := 1.0
-	for i, h := range hits[1:] {
-		if key(h) != key(hits[i]) {
-			turns++
-		}
-	}
+	f.users = f.distinct(func(h *hit) int64 { return int64(h.user) })
+	f.clients = f.distinct(func(h *hit) int64 { return h.from.number })
 	seconds := max(float64(hits[len(hits)-1].at-hits[0].at)/float64(second), 1)
 	each, pages := typical(hits), float64(f.distinct((*hit).page))
 	identified := f.share((*hit).identified)
@@ -73,11 +69,10 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 		rules.TimesDomain: f.rate / max(d.usual.rate(d.now), leastUsual),
 		rules.TimesUsual:  f.rate / max(f.usual, leastUsual),
 		rules.Pages:       pages, rules.Variety: variety, rules.OneEndpoint: oneEndpoint,
-		rules.Keys: float64(keys), rules.InTurn: float64(keys) / turns, rules.UsersEach: float64(f.users) / float64(f.clients),
+		rules.UsersEach: float64(f.users) / float64(f.clients),
 
 		rules.SamePaths:   1 - max(paths, parts)/float64(len(hits)),
 		rules.Identified:  identified,
-		rules.Granted:     f.share(func(h *hit) bool { return h.identified() && !h.denied }),
 		rules.WithinLimit: f.share(func(h *hit) bool { return h.withinLimit }),
 		rules.Denied:      f.share(func(h *hit) bool { return h.denied }),
 		rules.Errors:      f.share(func(h *hit) bool { return h.status >= 500 }),
@@ -93,15 +88,24 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	}
 	if f.rate > 0 {
 		f.figures[rules.GoOn] = f.goOn()
-		f.figures[rules.Stay] = f.stay()
+		f.figures[rules.Stay], f.figures[rules.Hasty] = f.stay(), f.hasty()
+	}
+	_, oneAgent := commonest(hits, agentText)
+	if oneAgent < farMost && paths > 1 && f.share(func(h *hit) bool { return h.path.file }) > 1-nearlyAll {
+		f.figures[rules.Crowd] = 1 // different browsers share an address
+	}
+	if f.scope != rules.Group && max(f.users, f.clients) > 1 {
+		f.measureKeys(oneAgent >= farMost)
 	}
 	if logins := f.share(func(h *hit) bool { return h.login }); logins > 0 {
 		f.figures[rules.Logins] = logins * f.requests
-		if f.clients == 1 && f.users <= 1 && f.figures[rules.MeanRate] < dripRate {
+		rate := f.figures[rules.MeanRate]
+		if f.clients == 1 && (f.users == 1 && rate < guessRate || f.users == 0 && rate < dripRate) {
 			f.figures[rules.Logins] = 1 // it is too slow to guess a password, so it repeats one mistake
 		}
 		f.figures[rules.Accounts] = float64(f.users)
-		f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / logins
+		answered := f.share(func(h *hit) bool { return h.login && (!h.denied || h.refused()) })
+		f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / cmp.Or(answered, 1)
 		f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
 			return h.path.login && (f.scope != rules.Group || h.from.logins >= farMost*h.from.all)
 		})
@@ -109,6 +113,73 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 			f.figures[rules.Succeeded] = f.share(func(h *hit) bool { return h.login && h.status > 0 && h.status < 400 }) / logins
 		}
 	}
+}
+
+// A use is the requests that have one value, such as a key. first and last are places in the hits.
+type use struct{ requests, first, last int }
+
+func usesOf[T comparable](hits []*hit, of func(*hit) T) map[T]use {
+	uses := map[T]use{}
+	for i, h := range hits {
+		u, seen := uses[of(h)]
+		if !seen {
+			u.first = i
+		}
+		uses[of(h)] = use{u.requests + 1, u.first, i}
+	}
+	return uses
+}
+
+// measureKeys fills in how a source uses its keys, which are its users or, if those are fewer, its addresses. A program
+// that stays under a limit for each key takes them from a pool, or drops each after about as many requests.
+// Keys that each poll for their own data are no pool.
+func (f *finding) measureKeys(oneProgram bool) {
+	key := func(h *hit) int64 { return int64(h.user) }
+	if f.clients > f.users {
+		key = func(h *hit) int64 { return h.from.number }
+	}
+	uses, turns, spent := usesOf(f.hits, key), 0.0, 0.0
+	var sizes []int
+	for i, h := range f.hits {
+		if i == 0 || key(h) != key(f.hits[i-1]) {
+			turns++
+		}
+		if u := uses[key(h)]; u.last == i {
+			sizes = append(sizes, u.requests)
+			if h.denied && !f.hits[u.first].denied {
+				spent++
+			}
+		}
+	}
+	slices.Sort(sizes)
+	keys, usual := float64(len(sizes)), float64(sizes[len(sizes)/2])
+	f.figures[rules.Keys], f.figures[rules.InTurn], f.figures[rules.Spent] = keys, keys/turns, spent/keys
+	f.figures[rules.Rationed] = f.share(func(h *hit) bool {
+		u := uses[key(h)]
+		polls := u.requests > 1 && f.hits[u.first].page() == f.hits[u.last].page()
+		pooled := !polls && u.last-u.first >= leastPool*(u.requests-1)
+		usedUp := u.last-u.first < len(f.hits)/2 && math.Abs(float64(u.requests)-usual) <= sameSize*usual
+		return oneProgram && (pooled || usedUp)
+	})
+}
+
+// hasty returns the share of the clients' further requests that follow no pause. People and timers leave at least a
+// fifth of their mean gap, while a tool that sends each request through a random address does not. Requests for
+// different paths within a second are one step.
+func (f *finding) hasty() float64 {
+	uses, previous := usesOf(f.hits, func(h *hit) *source { return h.from }), map[*source]*hit{}
+	var steps, hasty float64
+	for _, h := range f.hits {
+		if p, u := previous[h.from], uses[h.from]; p != nil && (p.path == h.path || h.at-p.at > second) {
+			mean := (f.hits[u.last].at - f.hits[u.first].at) / int64(u.requests-1)
+			steps++
+			if mean < leastPause || h.at-p.at < mean/5 {
+				hasty++
+			}
+		}
+		previous[h.from] = h
+	}
+	return hasty / max(steps, 1)
 }
 
 // share returns the share of the requests that have a property.

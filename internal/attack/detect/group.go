@@ -100,6 +100,7 @@ func (d *Detector) examineGroup(g *gathering, f *finding, span int64, r rank) {
 	d.measure(f, hits)
 	// The first few requests may be of ordinary clients, which would make a surge seem older.
 	f.figures[rules.Seconds] = max(float64(hits[len(hits)-1].at-hits[len(hits)/10].at)/float64(second), 1)
+	f.figures[rules.Nonstop] = f.figures[rules.Seconds]
 	f.figures[rules.Crowd] = g.others / (g.others + g.weight)
 	if !d.match(f) || d.isRetry(f) || r == alarm && f.severity == Info {
 		return

@@ -72,7 +72,7 @@ func (f *finding) choose(shape string, span, now int64) {
 	each := f.figures[rules.PerClient]
 	m.Pace = 1 + paceSlack*each*Round.Seconds()/f.figures[rules.Seconds]
 	if each > leastRepeats {
-		m.Repeats = max(each/2, leastRepeats)
+		m.Repeats = max(min(each, keptHits)/2, leastRepeats) // a source keeps only its latest hits
 	}
 	f.mark = m
 	f.members = m.suspects(slices.DeleteFunc(slices.Clone(f.hits), func(h *hit) bool { return !m.fits(h, f.rank()) }), now)

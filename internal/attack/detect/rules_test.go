@@ -3,6 +3,7 @@ package detect
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -23,6 +24,9 @@ type load struct {
 	minutes   int // 0 means 2
 
 	private, withinLimit, denied bool
+
+	// change, if set, changes request number n.
+	change func(n int, e *Event)
 }
 
 // send runs a load, and returns the rules of the site's incidents.
@@ -39,6 +43,9 @@ func (s *site) send(l load) string {
 		if l.private {
 			e.Addr = netip.MustParseAddr("10.0.0.1")
 		}
+		if l.change != nil {
+			l.change(n, &e)
+		}
 		return e
 	})
 	var names []string
@@ -47,6 +54,25 @@ func (s *site) send(l load) string {
 	}
 	return strings.Join(slices.Compact(names), ", ")
 }
+
+// anyOf sends each request through one of so many addresses, as a tool with a list of proxies does.
+func anyOf(addresses int) func(int, *Event) {
+	random := rand.New(rand.NewPCG(5, 6))
+	return func(_ int, e *Event) { e.Addr = home(random.IntN(addresses)) }
+}
+
+// jobs gives each job a new key. The jobs have the sizes in turn.
+func jobs(sizes ...int) func(int, *Event) {
+	job, left := 0, 0
+	return func(_ int, e *Event) {
+		if left == 0 {
+			job, left = job+1, sizes[job%len(sizes)]
+		}
+		e.User, left = fmt.Sprint("job", job), left-1
+	}
+}
+
+func newQuery(n int, e *Event) { e.Query = uint32(n + 1) }
 
 // Each rule has a load that it finds, followed by similar ones that it must leave alone.
 func TestEachRule(t *testing.T) {
@@ -61,48 +87,65 @@ func TestEachRule(t *testing.T) {
 		{"failed-logins", load{rate: 1, request: "POST /login", status: 401}},
 		{"failed-logins", load{rate: 1, request: "POST /login", status: 401, users: 1}},
 		{"", load{rate: 0.1, request: "POST /login", status: 401, users: 1}},
+		{"form-abuse", load{rate: 0.3, request: "POST /login", status: 401, users: 1, minutes: 5}},
 		{"repeated-logins", load{rate: 1, request: "POST /login", users: 500}},
 		{"", load{rate: 1, request: "POST /oauth/token"}},
 		{"repeated-logins", load{rate: 1, request: "POST /oauth/token", users: 500}},
 		{"repeated-logins", load{rate: 2, request: "POST /oauth/token", users: 499, addresses: 40, minutes: 5}},
-		{"", load{rate: 1, request: "POST /oauth/token", users: 1}},
+		{"repeated-logins", load{rate: 1, request: "POST /oauth/token", users: 1}},
+		{"repeated-logins", load{rate: 2, request: "POST /oauth/token", status: 400, users: 1, addresses: 40, minutes: 5}},
+		{"", load{rate: 0.2, request: "POST /oauth/token", users: 1, minutes: 5}},
 		{"", load{rate: 2, request: "POST /oauth/token", users: 40, addresses: 40, minutes: 5}},
 		{"", load{rate: 1, request: "POST /oauth/token", status: 200, users: 500}},
 
 		{"flood", load{rate: 40, request: "GET /search"}},
 		{"flood", load{rate: 40, request: "GET /site.css"}},
+		{"surge", load{rate: 40, request: "GET /search", change: newQuery}},
+		{"busy-client", load{rate: 60, request: "GET /live.m3u8", minutes: 1, change: func(n int, e *Event) {
+			e.Agent, e.Path = fmt.Sprint(browser, n%7), []string{e.Path, "/live.ts"}[n%2]
+		}}},
+		{"heavy-flood", load{rate: 60, request: "GET /#", minutes: 3}},
+		{"heavy-flood", load{rate: 90, request: "GET /#", addresses: 8, minutes: 4}},
 		{"flood", load{rate: 40, request: "GET /search", addresses: 8}},
 		{"busy-client", load{rate: 40, request: "GET /map.pmtiles", status: 206}},
 		{"busy-client", load{rate: 40, request: "GET /search", private: true}},
 		{"busy-client", load{rate: 40, request: "GET /healthz"}},
 		{"scraper", load{rate: 120, request: "GET /orders/#", minutes: 1}},
 		{"ignored-denials", load{rate: 60, request: "GET /orders/#", users: 1, denied: true}},
-		{"surge", load{rate: 20, request: "GET /orders", users: 1, denied: true}},
+		{"busy-client, steady-denials", load{rate: 20, request: "GET /orders", users: 1, denied: true}},
 		{"busy-client", load{rate: 20, request: "GET /orders", users: 1}},
 		{"overload", load{rate: 30, request: "GET /search", users: 1, withinLimit: true, status: 503}},
 		{"runaway-client", load{rate: 60, request: "GET /search", users: 1}},
 		{"busy-client", load{rate: 200, request: "GET /search", users: 1, withinLimit: true, minutes: 1}},
-		{"botnet", load{rate: 30, request: "GET /", addresses: 300, minutes: 3}},
+		{"botnet", load{rate: 30, request: "GET /", change: anyOf(300), minutes: 3}},
+		{"botnet", load{rate: 30, request: "GET /", addresses: 50, minutes: 3}},
+		{"wide-surge", load{rate: 30, request: "GET /", addresses: 300, minutes: 5}},
 		{"wide-surge", load{rate: 120, request: "GET /", addresses: 120, minutes: 1}},
 		{"wide-surge", load{rate: 30, request: "POST /telemetry", addresses: 300, minutes: 3}},
 		{"", load{rate: 120, request: "GET /", addresses: 300, users: 300, minutes: 1}},
 		{"surge", load{rate: 15, request: "GET /"}},
 		{"", load{rate: 3, request: "GET /", addresses: 4}},
-		{"surge", load{rate: 30, request: "POST /cart"}},
-		{"write-surge", load{rate: 30, request: "POST /cart", addresses: 6}},
-		{"busy-client, runaway-writer", load{rate: 30, request: "POST /cart", users: 1, minutes: 3}},
-		{"busy-client", load{rate: 30, request: "POST /cart", users: 1, minutes: 1}},
-		{"busy-client", load{rate: 30, request: "POST /cart", users: 1, withinLimit: true, minutes: 3}},
+		{"write-surge", load{rate: 30, request: "POST /cart"}},
+		{"write-surge", load{rate: 30, request: "POST /cart", addresses: 6, minutes: 4}},
+		{"wide-surge", load{rate: 30, request: "POST /cart", addresses: 6, minutes: 1}},
+		{"busy-client, heavy-flood", load{rate: 60, request: "POST /cart", users: 1, minutes: 3}},
+		{"busy-client", load{rate: 30, request: "POST /cart", users: 1, minutes: 3}},
+		{"busy-client", load{rate: 60, request: "POST /cart", users: 1, minutes: 1}},
+		{"busy-client", load{rate: 60, request: "POST /cart", users: 1, withinLimit: true, minutes: 3}},
 		{"wide-surge", load{rate: 40, request: "GET /", addresses: 9000, minutes: 1}},
 		{"", load{rate: 5, request: "GET /", addresses: 9000, minutes: 1}},
 
 		{"scanner", load{rate: 1, request: "GET /orders/#", status: 404}},
 		{"scanner", load{rate: 1, request: "GET /app#/.env"}},
 		{"", load{rate: 1, request: "GET /orders/7", status: 404}},
-		{"many-keys", load{rate: 1, request: "GET /quote", users: 30, minutes: 3}},
+		{"many-keys", load{rate: 1, request: "GET /quote", users: 30, minutes: 3, change: func(n int, e *Event) { e.Query = uint32(n % 41) }}},
+		{"", load{rate: 1, request: "GET /quote", users: 30, minutes: 3}},
 		{"", load{rate: 1, request: "POST /telemetry", users: 30, minutes: 3}},
 		{"keys-in-turn", load{rate: 1, request: "GET /quote", users: 10, uses: 15, minutes: 3}},
+		{"keys-in-turn", load{rate: 4, request: "GET /quote", change: jobs(100, 104, 97), minutes: 7}},
+		{"", load{rate: 4, request: "GET /quote", change: jobs(9, 14, 5, 11, 7), minutes: 7}},
 		{"", load{rate: 1, request: "GET /quote", users: 10, minutes: 3}},
+		{"spent-keys", load{rate: 2, request: "POST /sms", users: 99, uses: 20, change: func(n int, e *Event) { e.Denied = n%20 == 19 }}},
 		{"scraper", load{rate: 1, request: "GET /product/#"}},
 		{"scraper", load{rate: 1, request: "GET /product/#", users: 1}},
 		{"", load{rate: 1, request: "GET /product/video-#.ts"}},
@@ -189,7 +232,7 @@ func TestRemarkHidesNoHarm(t *testing.T) {
 func TestClientsThatGoOnAreACrowd(t *testing.T) {
 	s := newSite(0)
 	s.run(10*time.Minute, 0, nil)
-	if got := s.send(load{rate: 30, request: "GET /tickets", addresses: 300, minutes: 3}); got != "botnet" {
+	if got := s.send(load{rate: 30, request: "GET /tickets", change: anyOf(300), minutes: 3}); got != "botnet" {
 		t.Fatalf("after three minutes of reloads: got %q, want botnet", got)
 	}
 	s.send(load{rate: 5, request: "POST /cart", addresses: 300, minutes: 1})

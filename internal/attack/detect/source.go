@@ -57,8 +57,10 @@ func compareKeys(a, b key) int {
 }
 
 const (
-	sourceHits = 256         // the most hits that a source keeps
-	keptHits   = 192         // of those, when it makes room
+	sourceHits = 256 // that a source keeps, unless it changes its key
+	keptHits   = 192 // of those, when it makes room
+	keptTurns  = 16  // a source that changes its key keeps the hits of so many keys, up to mostHits
+	mostHits   = 2048
 	paceMemory = 30 * minute // over which its pace is learned
 	paceSlack  = 4           // up to so many times its pace, it has kept that pace
 )
@@ -79,6 +81,9 @@ type source struct {
 	// steadySince is the start of the latest round that followed a pause, or had paceSlack times the requests of the
 	// round before.
 	steadySince int64
+
+	// turns counts how often its user or address has changed.
+	turns float64
 
 	// Requests since first.
 	all, assets, signedIn, bots, logins float64
@@ -113,8 +118,15 @@ func (s *source) add(h *hit, number int64) bool {
 		}
 		s.now, s.counted = 0, number
 	}
-	if len(s.hits) == sourceHits {
-		s.makeRoom()
+	if n := len(s.hits); n > 0 && (s.hits[n-1].user != h.user || s.hits[n-1].from != h.from) {
+		s.turns++
+	}
+	room := sourceHits
+	if s.turns > 0 {
+		room = int(min(max(keptTurns*s.all/h.weight/s.turns, sourceHits), mostHits))
+	}
+	if len(s.hits) >= room {
+		s.makeRoom(room * keptHits / sourceHits)
 	}
 	s.several = s.several || len(s.hits) > 0 && s.hits[0].from != h.from
 	s.assets += h.weightIf(h.path.asset && (len(s.hits) == 0 || s.hits[len(s.hits)-1].path != h.path))
@@ -129,10 +141,10 @@ func (s *source) add(h *hit, number int64) bool {
 }
 
 // makeRoom drops older hits, assets first, so that they do not hide how many pages a client reads.
-func (s *source) makeRoom() {
-	kept, excess := s.hits[:0], len(s.hits)-keptHits
+func (s *source) makeRoom(keep int) {
+	kept, excess := s.hits[:0], len(s.hits)-keep
 	for i, h := range s.hits {
-		if h.path.asset && excess > 0 && i < keptHits {
+		if h.path.asset && excess > 0 && i < keep {
 			excess--
 		} else {
 			kept = append(kept, h)

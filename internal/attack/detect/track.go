@@ -206,6 +206,7 @@ func (d *Detector) escalate(c *incident) {
 	}
 	d.measure(f, hits)
 	f.figures[rules.ClientRate] /= float64(max(len(c.members), c.Clients))
+	f.figures[rules.Nonstop] = timeOf(d.now).Sub(c.Since).Seconds()
 	if c.Mark != nil {
 		f.figures[rules.UsersEach] = 1 + c.switches/float64(max(len(c.members), 1))
 	}
@@ -363,9 +364,6 @@ func (d *Detector) follow(c *incident, now int64) {
 	}
 	d.escalate(c)
 	d.relent(c)
-	if c.rank() == rateRemark && c.Mark != nil && now-c.Detected.UnixNano() < newFor {
-		d.pending = nil // a surge is not learned while it may still turn out to be a flood
-	}
 	if family(c.Kind) == Flood {
 		if c.Kind = Flood; len(c.Subjects) >= groupClients || len(c.members) > 256 && c.Subjects[0].Attribute != ClientIP {
 			c.Kind = DistributedFlood

@@ -24,37 +24,43 @@ const Crowded = "wide-surge"
 // Severities lists the severities in rising order.
 var Severities = []string{"info", "warning", "critical"}
 
-// Retired has the bounds that documents of release v0.4.0 may set and that have no effect any more, by rule.
-// The rule heavy-flood is gone as a whole.
-var Retired = map[string][]string{
-	"botnet":     {"min_new_clients", "min_strangers", "min_usual_recognised"},
-	"flood":      {"max_crowd"},
-	"form-abuse": {"min_usual_recognised", "min_strangers", "max_internal", "max_crowd"},
-	"heavy-flood": {
-		"min_rate", "min_client_rate", "min_times_domain", "max_missing", "min_times_usual", "max_identified",
-		"max_crowd",
-	},
-	"overload":       {"min_same_paths"},
-	"runaway-client": {"min_one_endpoint"},
-	"scanner":        {"min_variety"},
-	"scraper":        {"min_content", "min_mean_rate", "min_usual_recognised", "min_strangers", "max_internal"},
-	"slow-drip":      {"min_browsers", "min_usual_assets", "max_crowd"},
-	"surge":          {"max_writes", "min_per_client", "min_new_clients", "min_strangers", "max_crowd"},
-	"wide-surge": {
-		"min_new_clients", "min_strangers", "min_one_endpoint", "min_same_paths", "max_internal", "max_crowd",
-	},
-	"write-surge": {
-		"min_writes", "min_usual_recognised", "min_per_client", "min_new_clients", "min_strangers", "max_crowd",
-	},
+// released has the rules of release v0.4.0 and the names of their bounds.
+var released = map[string]string{
+	"stolen-passwords": `min_accounts min_mean_rate min_failed min_only_logins`,
+	"flood": `min_rate min_client_rate min_times_domain min_times_usual max_identified min_same_paths
+		max_internal max_crowd`,
+	"heavy-flood":     `min_rate min_client_rate min_times_domain max_missing min_times_usual max_identified max_crowd`,
+	"ignored-denials": `min_rate min_denied min_times_domain min_times_usual`,
+	"overload":        `min_rate min_errors min_times_domain min_times_usual min_same_paths max_crowd`,
+	"runaway-client": `min_rate min_client_rate max_within_limit min_times_domain min_times_usual min_same_paths
+		min_one_endpoint max_writes max_internal`,
+	"botnet": `min_rate min_times_domain min_per_client min_new_clients min_strangers min_usual_recognised
+		min_same_paths max_internal max_crowd`,
+	"failed-logins":   `min_logins min_failed min_only_logins`,
+	"repeated-logins": `min_seconds max_succeeded max_errors max_crowd max_usual_logins min_logins min_only_logins`,
+	"surge": `min_rate max_writes min_per_client min_new_clients min_times_domain min_times_usual
+		min_strangers min_same_paths max_internal max_crowd`,
+	"write-surge": `min_writes min_rate min_usual_recognised min_per_client min_new_clients min_times_domain
+		min_times_usual min_strangers min_same_paths max_internal max_crowd`,
+	"wide-surge": `min_rate min_times_domain min_new_clients min_strangers min_one_endpoint min_same_paths
+		max_internal max_crowd`,
+	"scanner":   `min_pages min_missing min_variety`,
+	"many-keys": `min_keys min_users_per_address min_requests min_new_keys min_one_endpoint max_writes`,
+	"keys-in-turn": `min_keys min_in_turn min_requests min_mean_rate min_new_keys min_one_endpoint max_writes
+		max_internal`,
+	"scraper": `min_pages min_per_client min_variety min_content min_mean_rate min_usual_recognised
+		min_strangers max_internal`,
+	"form-abuse": `min_requests min_forms min_usual_recognised min_strangers max_internal max_crowd`,
+	"slow-drip": `min_requests min_per_client min_seconds min_browsers min_usual_assets min_one_endpoint
+		max_internal max_crowd`,
+	"busy-client": `min_client_rate min_times_domain min_times_usual`,
 }
 
-// added has the rules and bounds that release v0.4.0 does not know.
-var added = []string{
-	"stolen-passwords.min_users_per_address", "flood.max_writes", "runaway-client.max_variety",
-	"repeated-logins.min_mean_rate", "repeated-logins.min_per_client", "surge.max_granted", "surge.max_go_on",
-	"write-surge.min_client_rate", "write-surge.max_identified", "write-surge.max_go_on", "botnet.min_seconds",
-	"botnet.max_writes", "botnet.max_go_on", "botnet.min_stay", "scraper.max_writes",
-	"many-keys.min_nonstop", "keys-in-turn.min_nonstop", "runaway-writer",
+// Retired returns the bounds of a rule that documents of release v0.4.0 may set, and that have no effect any more.
+func (r *Rule) Retired() []string {
+	return slices.DeleteFunc(strings.Fields(released[r.Name]), func(name string) bool {
+		return slices.ContainsFunc(r.Bounds, func(b Bound) bool { return b.Name == name })
+	})
 }
 
 // With returns the rules after changes, in the order in which they are tried: the more severe ones first.
@@ -101,11 +107,11 @@ func Exempt(changes map[string]float64) iter.Seq2[string, string] {
 
 // Newer returns the field of a change if nodes of release v0.4.0 would refuse it, and otherwise "".
 func Newer(key string) string {
-	rule, _, _ := strings.Cut(key, ".")
+	rule, field, _ := strings.Cut(key, ".")
 	switch {
-	case strings.HasPrefix(key, ExemptField+"."):
+	case rule == ExemptField:
 		return ExemptField
-	case strings.HasSuffix(key, "."+SeverityField), slices.Contains(added, key), slices.Contains(added, rule):
+	case released[rule] == "", field != "" && !slices.Contains(strings.Fields(released[rule]), field):
 		return key
 	}
 	return ""

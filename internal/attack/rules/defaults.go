@@ -2,26 +2,35 @@ package rules
 
 // Bounds that several rules have.
 var (
-	aboveDomain = atLeast(TimesDomain, 2, "Twice the domain's usual rate triples the load of its backend.")
-	aboveUsual  = atLeast(TimesUsual, 4, "A busy hour stays below four times the usual rate.")
-	anonymous   = atMost(Identified, 0.5, "The policies say how much an identified client may send.")
-	samePaths   = atLeast(SamePaths, 0.85, "Useful work asks for different things.")
-	external    = atMost(Internal, 0.5, "Private addresses and probes are the operator's own.")
-	noCrowd     = atMost(Crowd, 0.35, "Clients that arrive among people are a part of that crowd.")
-	nothingElse = atMost(GoOn, 0.1, "Clients that go on to other requests are a crowd.")
-	fewSources  = atLeast(ClientRate, 3, "People reload and apps poll more slowly.")
-	repeats     = atLeast(PerClient, 5, "A visitor reloads less often.")
-	surgeRate   = atLeast(Rate, 10, "One ordinary program may send this many requests a second.")
-	floodRate   = atLeast(Rate, 25, "Even a small backend serves fewer requests a second without harm.")
-	onlyLogins  = atLeast(OnlyLogins, 0.7, "People go on to other requests after a login.")
-	mostlyFail  = atLeast(Failed, 0.6, "People mistype far fewer of their passwords.")
-	manyLogins  = atLeast(Logins, 24, "Somebody who has forgotten a password gives up sooner.")
-	fastLogins  = atLeast(MeanRate, 0.1, "Slower attempts can wait for an operator.")
-	reads       = atMost(Writes, 0.5, "Writes to one path may each carry different data.")
-	oneEndpoint = atLeast(OneEndpoint, 0.9, "Independent clients use several endpoints.")
-	newKeys     = atLeast(NewKeys, 0.8, "Known users who move behind a proxy are still the same users.")
-	noLimit     = atMost(WithinLimit, 0.5, "A client may use the limit that it was given.")
-	nonstop     = atLeast(Nonstop, 120, "Jobs and backlogs end sooner, and a limit refills during a pause.")
+	aboveDomain  = atLeast(TimesDomain, 2, "Twice the domain's usual rate triples the load of its backend.")
+	wellAbove    = atLeast(TimesDomain, 4, "Clients that are slow or change the query may do useful work.")
+	aboveUsual   = atLeast(TimesUsual, 4, "A busy hour stays below four times the usual rate.")
+	anonymous    = atMost(Identified, 0.5, "The policies say how much an identified client may send.")
+	samePaths    = atLeast(SamePaths, 0.85, "Useful work asks for different things.")
+	fewPaths     = atLeast(SamePaths, 0.94, "Machines behind one address may each fetch the same twenty files.")
+	sameQuery    = atMost(Variety, 0.5, "Paging and searching change the query.")
+	mostlyDenied = atLeast(Denied, 0.8, "A client that backs off never sends five times its limit.")
+	hasty        = atLeast(Hasty, 0.1, "People and pollers wait before they ask again.")
+	rationed     = atLeast(Rationed, 0.8, "Jobs and customers differ in size, while a limit is the same for each key.")
+	inTurn       = atLeast(InTurn, 0.9, "Independent clients work side by side.")
+	someKeys     = atLeast(Keys, 5, "A phone changes its address a few times.")
+	external     = atMost(Internal, 0.5, "Private addresses and probes are the operator's own.")
+	noCrowd      = atMost(Crowd, 0.35, "Clients that arrive among people are a part of that crowd.")
+	nothingElse  = atMost(GoOn, 0.1, "Clients that go on to other requests are a crowd.")
+	fewSources   = atLeast(ClientRate, 3, "People reload and apps poll more slowly.")
+	repeats      = atLeast(PerClient, 5, "A visitor reloads less often.")
+	stays        = atLeast(Stay, 60, "A visitor who gets no further gives up sooner.")
+	surgeRate    = atLeast(Rate, 10, "One ordinary program may send this many requests a second.")
+	floodRate    = atLeast(Rate, 25, "Even a small backend serves fewer requests a second without harm.")
+	onlyLogins   = atLeast(OnlyLogins, 0.7, "People go on to other requests after a login.")
+	mostlyFail   = atLeast(Failed, 0.8, "People succeed within a few tries.")
+	manyLogins   = atLeast(Logins, 24, "Somebody who has forgotten a password gives up sooner.")
+	fastLogins   = atLeast(MeanRate, 0.1, "Slower attempts can wait for an operator.")
+	reads        = atMost(Writes, 0.5, "Writes to one path may each carry different data.")
+	oneEndpoint  = atLeast(OneEndpoint, 0.9, "Independent clients use several endpoints.")
+	newKeys      = atLeast(NewKeys, 0.8, "Known users who move behind a proxy are still the same users.")
+	noLimit      = atMost(WithinLimit, 0.5, "A client may use the limit that it was given.")
+	nonstop      = atLeast(Nonstop, 120, "By then a burst is over and a crowd has gone on. A limit refills during a pause.")
 )
 
 // alarms are the rules that need harm, the more severe ones first.
@@ -35,21 +44,23 @@ var alarms = []Rule{{
 	},
 }, {
 	Name: "flood", Kind: "flood", Severity: "critical", Automatic: true, Scope: Source | Group,
-	Finds:  "Anonymous clients read a few paths quickly, at a multiple of the domain's usual rate.",
-	Bounds: []Bound{floodRate, fewSources, aboveDomain, aboveUsual, anonymous, samePaths, reads, external},
+	Finds: "Anonymous clients read the same few pages quickly, at a multiple of the domain's usual rate.",
+	Bounds: []Bound{
+		floodRate, fewSources, aboveDomain, aboveUsual, anonymous, fewPaths, sameQuery, reads, external, noCrowd,
+	},
 }, {
 	Name: "ignored-denials", Kind: "flood", Severity: "critical", Automatic: true, Scope: Source,
 	Finds: "A client keeps sending far beyond its limit.",
 	Bounds: []Bound{
-		atLeast(Rate, 50, "Fewer denials a second cost little."),
-		atLeast(Denied, 0.8, "A client that backs off never sends five times its limit."), aboveDomain, aboveUsual,
+		atLeast(Rate, 50, "Fewer denials a second cost little."), mostlyDenied, aboveDomain, aboveUsual,
+		atLeast(Nonstop, 40, "A burst is over sooner, and its limit holds meanwhile."),
 	},
 }, {
 	Name: "runaway-client", Kind: "flood", Severity: "critical", Scope: Source,
 	Finds: "A client sends the same read again and again, and no limit allows that rate.",
 	Bounds: []Bound{
-		atLeast(Rate, 40, "Polling is slower."), atMost(Variety, 0.5, "Paging changes the query."),
-		noLimit, fewSources, aboveDomain, aboveUsual, samePaths, reads, external,
+		atLeast(Rate, 40, "Polling is slower."), sameQuery,
+		noLimit, fewSources, aboveDomain, aboveUsual, fewPaths, reads, external, noCrowd,
 	},
 }, {
 	Name: "overload", Kind: "flood", Severity: "warning", Scope: Source | Group,
@@ -73,45 +84,52 @@ var alarms = []Rule{{
 		atMost(UsualLogins, 0.5, "At a login service, all clients only log in."),
 	},
 }, {
+	Name: "steady-denials", Kind: "flood", Severity: "warning", Scope: Source,
+	Finds:  "A client is denied for minutes, and does not slow down.",
+	Bounds: []Bound{surgeRate, mostlyDenied, nonstop, aboveUsual},
+}, {
 	Name: "surge", Kind: "flood", Severity: "warning", Scope: Source,
-	Finds: "One source, which is anonymous or ignores denials, only repeats a few paths at a multiple of the domain's usual rate.",
-	Bounds: []Bound{
-		surgeRate, aboveDomain, aboveUsual, samePaths, nothingElse, external,
-		atMost(Granted, 0.2, "An identified client may send what the policies allow, but not five times that."),
-	},
-}, {
-	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Group,
-	Finds:  "Several anonymous clients write to a few paths quickly, at a multiple of the domain's usual rate.",
-	Bounds: []Bound{floodRate, fewSources, aboveDomain, aboveUsual, anonymous, samePaths, nothingElse, external},
-}, {
-	Name: "runaway-writer", Kind: "flood", Severity: "warning", Scope: Source,
-	Finds: "A client keeps writing to a few paths at a multiple of the domain's usual rate, and no limit allows that rate.",
-	Bounds: []Bound{
-		floodRate, atLeast(Writes, 0.5, "Other rules evaluate reads."),
-		nonstop, fewSources, aboveDomain, aboveUsual, noLimit, samePaths, nothingElse, external,
-	},
+	Finds:  "One anonymous source only reads a few paths, at a multiple of the domain's usual rate.",
+	Bounds: []Bound{surgeRate, wellAbove, aboveUsual, anonymous, fewPaths, reads, nothingElse, external, noCrowd},
 }, {
 	Name: "botnet", Kind: "flood", Severity: "warning", Scope: Group,
 	Finds: "New clients read a few paths for minutes and do nothing else, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{
-		surgeRate, atLeast(Seconds, 120, "A crowd needs time to go on."),
-		atLeast(Stay, 60, "A visitor who gets no further gives up sooner."),
-		repeats, aboveDomain, samePaths, reads, nothingElse, external, noCrowd,
+		surgeRate, nonstop, stays, repeats, wellAbove, samePaths, reads, hasty, nothingElse, external, noCrowd,
 	},
+}, {
+	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Source | Group,
+	Finds: "Anonymous clients only write to a few paths for minutes, at many times the domain's usual rate.",
+	Bounds: []Bound{
+		floodRate, atLeast(TimesDomain, 8, "Each write may carry different data."),
+		nonstop, stays, repeats, aboveUsual, anonymous, samePaths, hasty, nothingElse, external, noCrowd,
+	},
+}, {
+	Name: "heavy-flood", Kind: "flood", Severity: "warning", Scope: Source | Group,
+	Finds: "Programs send ten times the domain's usual rate for minutes, and no limit allows that rate.",
+	Bounds: []Bound{
+		atLeast(Rate, 50, "An import or a crawl may send fewer requests a second."),
+		atLeast(TimesDomain, 10, "Few backends have room for more, whatever the requests are."),
+		atLeast(ClientRate, 1, "People are slower."), nonstop, stays, aboveUsual,
+		noLimit, external,
+	},
+}, {
+	Name: "spent-keys", Kind: "key_rotation", Severity: "warning", Scope: Source | User,
+	Finds:  "One client changes its key or address whenever it is denied.",
+	Bounds: []Bound{someKeys, atLeast(Spent, 0.75, "A client that obeys a limit waits, and keeps its key."), inTurn},
 }, {
 	Name: "many-keys", Kind: "key_rotation", Severity: "warning", Scope: Source,
 	Finds: "One source reads one endpoint with many new keys, and does not pause.",
 	Bounds: []Bound{
 		atLeast(Keys, 20, "A team has fewer."), atLeast(UsersEach, 3, "Neighbours have a key each."),
 		atLeast(Requests, 60, "Users who have just started an app all make the same request."),
-		nonstop, newKeys, oneEndpoint, reads,
+		rationed, nonstop, newKeys, oneEndpoint, reads,
 	},
 }, {
 	Name: "keys-in-turn", Kind: "key_rotation", Severity: "warning", Scope: Source | User,
 	Finds: "One client reads one endpoint, and uses up one key or address after another.",
 	Bounds: []Bound{
-		atLeast(Keys, 5, "A phone changes its address a few times."),
-		atLeast(InTurn, 0.9, "Independent clients work side by side."),
+		atLeast(Keys, 8, "A few jobs may have the same size by chance."), inTurn, rationed,
 		atLeast(Requests, 60, "Fewer requests may be in turn by chance."),
 		atLeast(MeanRate, 0.3, "A slower client has no limit to evade."), nonstop, newKeys, oneEndpoint, reads, external,
 	},

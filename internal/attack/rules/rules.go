@@ -1,5 +1,5 @@
 // Package rules holds the rules of attack detection as data. A rule is a list of bounds on figures, which package
-// detect measures. Policy documents use the names of rules and bounds, so a name that goes is listed in changes.go.
+// detect measures. Policy documents use the names of rules and bounds, so changes.go lists those of the last release.
 package rules
 
 import "slices"
@@ -16,18 +16,17 @@ const (
 	ClientRate  Figure = "client_rate"  // Rate of a typical one of its clients
 	PerClient   Figure = "per_client"   // Requests of a typical one of its clients
 	Stay        Figure = "stay"         // Seconds of a typical one of its clients
-	Nonstop     Figure = "nonstop"      // seconds since a source last paused or sped up
+	Nonstop     Figure = "nonstop"      // seconds since a source last paused or sped up; Seconds of a group
 	TimesDomain Figure = "times_domain" // Rate divided by the usual rate of the whole domain
 	TimesUsual  Figure = "times_usual"  // Rate divided by the source's usual rate, or that of strangers at the target
 	Pages       Figure = "pages"        // different paths and queries, without assets
 	Logins      Figure = "logins"       // attempts to log in; one if a single client slowly repeats them for one account
 	Accounts    Figure = "accounts"     // user names tried
-	Keys        Figure = "keys"         // users at a source, or addresses of a user or of an IPv6 network
+	Keys        Figure = "keys"         // users at a source, or addresses of a user or of a network
 	UsersEach   Figure = "users_per_address"
 
 	// Shares of the requests.
 	Identified  Figure = "identified"
-	Granted     Figure = "granted"      // identified, and not denied
 	WithinLimit Figure = "within_limit" // a limit applied, and allowed them
 	Denied      Figure = "denied"
 	Errors      Figure = "errors"  // status 5xx
@@ -38,15 +37,18 @@ const (
 	GoOn        Figure = "go_on"       // from clients that were also served something that they do not repeat
 	NewKeys     Figure = "new_keys"    // neither their user nor their address was known before
 	OnlyLogins  Figure = "only_logins" // from clients that do little but log in
+	Rationed    Figure = "rationed"    // their key has an equal part of the work, and not a job of its own size
 	SamePaths   Figure = "same_paths"  // they repeat a path
 	OneEndpoint Figure = "one_endpoint"
 	Variety     Figure = "variety" // without assets: those for a page that is new and no file
 
 	// Other shares.
-	Failed      Figure = "failed"    // of the logins
+	Failed      Figure = "failed"    // of the logins that were not denied
 	Succeeded   Figure = "succeeded" // of the logins, if the domain's statuses show that
 	InTurn      Figure = "in_turn"   // of the changes of key: those to a key that was not used yet
-	Crowd       Figure = "crowd"     // of all newcomers' requests at the target: those not from strangers
+	Hasty       Figure = "hasty"     // of the requests after a client's first: those that follow no pause
+	Spent       Figure = "spent"     // of the keys: those whose last request was denied
+	Crowd       Figure = "crowd"     // of the newcomers' requests at a target: those not from strangers; 1 for a shared address
 	UsualLogins Figure = "usual_logins"
 )
 
