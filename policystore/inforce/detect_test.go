@@ -11,7 +11,7 @@ func TestNewFieldsOfDetectWaitForAllMembers(t *testing.T) {
 	for detect, waits := range map[string]bool{
 		"{scraper: off, flood: {min_rate: 50}}": false,
 		"{scraper: warning}":                    true,
-		"{botnet: {min_seconds: 300}}":          true,
+		"{botnet: {min_nonstop: 300}}":          true,
 		"{exempt: {user: acme}}":                true,
 		"{steady-denials: off}":                 true,
 		"{steady-denials: {min_rate: 90}}":      true,

@@ -34,7 +34,7 @@ var evidenceNames = map[rules.Figure]string{
 	rules.Variety:     "share that asks for a new page",
 	rules.Failed:      "share of logins that fail",
 	rules.Rationed:    "share from keys that each get an equal part",
-	rules.Hasty:       "share that follows no pause",
+	rules.Scripted:    "share without a pause, or with the same browser",
 	rules.Spent:       "share of keys that were dropped after a denial",
 	rules.InTurn:      "share of key changes to an unused key",
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/attack/rules"
+	"github.com/weir-io/weir/internal/attribute/useragent"
 )
 
 // Shares.
@@ -86,11 +87,14 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 
 		rules.UsualLogins: d.usual.share("login", "all"),
 	}
+	common, oneAgent := commonest(hits, func(h *hit) *agent { return h.agent })
 	if f.rate > 0 {
 		f.figures[rules.GoOn] = f.goOn()
-		f.figures[rules.Stay], f.figures[rules.Hasty] = f.stay(), f.hasty()
+		f.figures[rules.Stay], f.figures[rules.Scripted] = f.stay(), f.hasty()
+		if oneAgent >= nearlyAll && common.class == useragent.Browser && f.figures[rules.Writes] < most {
+			f.figures[rules.Scripted] = oneAgent // the readers in a crowd have different browsers
+		}
 	}
-	_, oneAgent := commonest(hits, agentText)
 	if oneAgent < farMost && paths > 1 && f.share(func(h *hit) bool { return h.path.file }) > 1-nearlyAll {
 		f.figures[rules.Crowd] = 1 // different browsers share an address
 	}
@@ -135,8 +139,10 @@ func usesOf[T comparable](hits []*hit, of func(*hit) T) map[T]use {
 // Keys that each poll for their own data are no pool.
 func (f *finding) measureKeys(oneProgram bool) {
 	key := func(h *hit) int64 { return int64(h.user) }
+	mayPool := true
 	if f.clients > f.users {
 		key = func(h *hit) int64 { return h.from.number }
+		mayPool = f.scope == rules.User || f.hits[0].from.key.net.Addr().Is6() // proxies and carriers pool IPv4 addresses
 	}
 	uses, turns, spent := usesOf(f.hits, key), 0.0, 0.0
 	var sizes []int
@@ -157,8 +163,8 @@ func (f *finding) measureKeys(oneProgram bool) {
 	f.figures[rules.Rationed] = f.share(func(h *hit) bool {
 		u := uses[key(h)]
 		polls := u.requests > 1 && f.hits[u.first].page() == f.hits[u.last].page()
-		pooled := !polls && u.last-u.first >= leastPool*(u.requests-1)
-		usedUp := u.last-u.first < len(f.hits)/2 && math.Abs(float64(u.requests)-usual) <= sameSize*usual
+		pooled := mayPool && !polls && u.last-u.first >= leastPool*(u.requests-1)
+		usedUp := usual > 1 && u.last-u.first < len(f.hits)/2 && math.Abs(float64(u.requests)-usual) <= sameSize*usual
 		return oneProgram && (pooled || usedUp)
 	})
 }

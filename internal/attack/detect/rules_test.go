@@ -58,8 +58,13 @@ func (s *site) send(l load) string {
 // anyOf sends each request through one of so many addresses, as a tool with a list of proxies does.
 func anyOf(addresses int) func(int, *Event) {
 	random := rand.New(rand.NewPCG(5, 6))
-	return func(_ int, e *Event) { e.Addr = home(random.IntN(addresses)) }
+	return func(n int, e *Event) {
+		e.Addr = home(random.IntN(addresses))
+		ownBrowser(n, e)
+	}
 }
+
+func ownBrowser(_ int, e *Event) { e.Agent = fmt.Sprint(browser, e.Addr.As4()[2]%9) }
 
 // jobs gives each job a new key. The jobs have the sizes in turn.
 func jobs(sizes ...int) func(int, *Event) {
@@ -117,9 +122,10 @@ func TestEachRule(t *testing.T) {
 		{"overload", load{rate: 30, request: "GET /search", users: 1, withinLimit: true, status: 503}},
 		{"runaway-client", load{rate: 60, request: "GET /search", users: 1}},
 		{"busy-client", load{rate: 200, request: "GET /search", users: 1, withinLimit: true, minutes: 1}},
-		{"botnet", load{rate: 30, request: "GET /", change: anyOf(300), minutes: 3}},
-		{"botnet", load{rate: 30, request: "GET /", addresses: 50, minutes: 3}},
-		{"wide-surge", load{rate: 30, request: "GET /", addresses: 300, minutes: 5}},
+		{"botnet", load{rate: 30, request: "GET /", addresses: 300, minutes: 3}},
+		{"wide-surge", load{rate: 30, request: "GET /", addresses: 300, minutes: 5, change: ownBrowser}},
+		{"botnet", load{rate: 30, request: "GET /", addresses: 50, minutes: 3, change: ownBrowser}},
+		{"botnet", load{rate: 30, request: "GET /", minutes: 3, change: anyOf(300)}},
 		{"wide-surge", load{rate: 120, request: "GET /", addresses: 120, minutes: 1}},
 		{"wide-surge", load{rate: 30, request: "POST /telemetry", addresses: 300, minutes: 3}},
 		{"", load{rate: 120, request: "GET /", addresses: 300, users: 300, minutes: 1}},
@@ -145,6 +151,9 @@ func TestEachRule(t *testing.T) {
 		{"keys-in-turn", load{rate: 4, request: "GET /quote", change: jobs(100, 104, 97), minutes: 7}},
 		{"", load{rate: 4, request: "GET /quote", change: jobs(9, 14, 5, 11, 7), minutes: 7}},
 		{"", load{rate: 1, request: "GET /quote", users: 10, minutes: 3}},
+		{"", load{rate: 0.5, request: "GET /click", minutes: 5, change: func(n int, e *Event) {
+			e.Addr = netip.AddrFrom4([4]byte{20, 0, 0, byte(n)})
+		}}},
 		{"spent-keys", load{rate: 2, request: "POST /sms", users: 99, uses: 20, change: func(n int, e *Event) { e.Denied = n%20 == 19 }}},
 		{"scraper", load{rate: 1, request: "GET /product/#"}},
 		{"scraper", load{rate: 1, request: "GET /product/#", users: 1}},
@@ -232,7 +241,7 @@ func TestRemarkHidesNoHarm(t *testing.T) {
 func TestClientsThatGoOnAreACrowd(t *testing.T) {
 	s := newSite(0)
 	s.run(10*time.Minute, 0, nil)
-	if got := s.send(load{rate: 30, request: "GET /tickets", change: anyOf(300), minutes: 3}); got != "botnet" {
+	if got := s.send(load{rate: 30, request: "GET /tickets", addresses: 300, minutes: 3}); got != "botnet" {
 		t.Fatalf("after three minutes of reloads: got %q, want botnet", got)
 	}
 	s.send(load{rate: 5, request: "POST /cart", addresses: 300, minutes: 1})

@@ -3,17 +3,16 @@ package rules
 // Bounds that several rules have.
 var (
 	aboveDomain  = atLeast(TimesDomain, 2, "Twice the domain's usual rate triples the load of its backend.")
-	wellAbove    = atLeast(TimesDomain, 4, "Clients that are slow or change the query may do useful work.")
+	wellAbove    = atLeast(TimesDomain, 3, "Clients that are slow or change the query may do useful work.")
 	aboveUsual   = atLeast(TimesUsual, 4, "A busy hour stays below four times the usual rate.")
 	anonymous    = atMost(Identified, 0.5, "The policies say how much an identified client may send.")
 	samePaths    = atLeast(SamePaths, 0.85, "Useful work asks for different things.")
 	fewPaths     = atLeast(SamePaths, 0.94, "Machines behind one address may each fetch the same twenty files.")
 	sameQuery    = atMost(Variety, 0.5, "Paging and searching change the query.")
 	mostlyDenied = atLeast(Denied, 0.8, "A client that backs off never sends five times its limit.")
-	hasty        = atLeast(Hasty, 0.1, "People and pollers wait before they ask again.")
+	scripted     = atLeast(Scripted, 0.1, "People and pollers wait before they ask again, and their browsers differ.")
 	rationed     = atLeast(Rationed, 0.8, "Jobs and customers differ in size, while a limit is the same for each key.")
 	inTurn       = atLeast(InTurn, 0.9, "Independent clients work side by side.")
-	someKeys     = atLeast(Keys, 5, "A phone changes its address a few times.")
 	external     = atMost(Internal, 0.5, "Private addresses and probes are the operator's own.")
 	noCrowd      = atMost(Crowd, 0.35, "Clients that arrive among people are a part of that crowd.")
 	nothingElse  = atMost(GoOn, 0.1, "Clients that go on to other requests are a crowd.")
@@ -59,8 +58,8 @@ var alarms = []Rule{{
 	Name: "runaway-client", Kind: "flood", Severity: "critical", Scope: Source,
 	Finds: "A client sends the same read again and again, and no limit allows that rate.",
 	Bounds: []Bound{
-		atLeast(Rate, 40, "Polling is slower."), sameQuery,
-		noLimit, fewSources, aboveDomain, aboveUsual, fewPaths, reads, external, noCrowd,
+		atLeast(Rate, 40, "Polling is slower."), sameQuery, noLimit,
+		fewSources, aboveDomain, aboveUsual, fewPaths, reads, external, noCrowd,
 	},
 }, {
 	Name: "overload", Kind: "flood", Severity: "warning", Scope: Source | Group,
@@ -95,14 +94,14 @@ var alarms = []Rule{{
 	Name: "botnet", Kind: "flood", Severity: "warning", Scope: Group,
 	Finds: "New clients read a few paths for minutes and do nothing else, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{
-		surgeRate, nonstop, stays, repeats, wellAbove, samePaths, reads, hasty, nothingElse, external, noCrowd,
+		surgeRate, nonstop, stays, repeats, wellAbove, samePaths, reads, scripted, nothingElse, external, noCrowd,
 	},
 }, {
 	Name: "write-surge", Kind: "flood", Severity: "warning", Scope: Source | Group,
 	Finds: "Anonymous clients only write to a few paths for minutes, at many times the domain's usual rate.",
 	Bounds: []Bound{
 		floodRate, atLeast(TimesDomain, 8, "Each write may carry different data."),
-		nonstop, stays, repeats, aboveUsual, anonymous, samePaths, hasty, nothingElse, external, noCrowd,
+		nonstop, stays, repeats, aboveUsual, anonymous, samePaths, scripted, nothingElse, external, noCrowd,
 	},
 }, {
 	Name: "heavy-flood", Kind: "flood", Severity: "warning", Scope: Source | Group,
@@ -110,13 +109,15 @@ var alarms = []Rule{{
 	Bounds: []Bound{
 		atLeast(Rate, 50, "An import or a crawl may send fewer requests a second."),
 		atLeast(TimesDomain, 10, "Few backends have room for more, whatever the requests are."),
-		atLeast(ClientRate, 1, "People are slower."), nonstop, stays, aboveUsual,
-		noLimit, external,
+		atLeast(ClientRate, 1, "People are slower."), nonstop, stays, aboveUsual, noLimit, external,
 	},
 }, {
 	Name: "spent-keys", Kind: "key_rotation", Severity: "warning", Scope: Source | User,
-	Finds:  "One client changes its key or address whenever it is denied.",
-	Bounds: []Bound{someKeys, atLeast(Spent, 0.75, "A client that obeys a limit waits, and keeps its key."), inTurn},
+	Finds: "One client changes its key or address whenever it is denied.",
+	Bounds: []Bound{
+		atLeast(Keys, 5, "A phone changes its address a few times."), inTurn,
+		atLeast(Spent, 0.75, "A client that obeys a limit waits, and keeps its key."),
+	},
 }, {
 	Name: "many-keys", Kind: "key_rotation", Severity: "warning", Scope: Source,
 	Finds: "One source reads one endpoint with many new keys, and does not pause.",

@@ -46,7 +46,7 @@ const (
 	Failed      Figure = "failed"    // of the logins that were not denied
 	Succeeded   Figure = "succeeded" // of the logins, if the domain's statuses show that
 	InTurn      Figure = "in_turn"   // of the changes of key: those to a key that was not used yet
-	Hasty       Figure = "hasty"     // of the requests after a client's first: those that follow no pause
+	Scripted    Figure = "scripted"  // of the requests after a client's first: those without a pause, or of one browser
 	Spent       Figure = "spent"     // of the keys: those whose last request was denied
 	Crowd       Figure = "crowd"     // of the newcomers' requests at a target: those not from strangers; 1 for a shared address
 	UsualLogins Figure = "usual_logins"
