@@ -91,7 +91,8 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	if f.rate > 0 {
 		f.figures[rules.GoOn] = f.goOn()
 		f.figures[rules.Stay], f.figures[rules.Scripted] = f.stay(), f.hasty()
-		if oneAgent >= nearlyAll && common.class == useragent.Browser && f.figures[rules.Writes] < most {
+		noApp := common.class == useragent.Browser || common.class == useragent.None
+		if oneAgent >= nearlyAll && noApp && f.figures[rules.Writes] < most {
 			f.figures[rules.Scripted] = oneAgent // the readers in a crowd have different browsers
 		}
 	}
@@ -134,13 +135,13 @@ func usesOf[T comparable](hits []*hit, of func(*hit) T) map[T]use {
 	return uses
 }
 
-// measureKeys fills in how a source uses its keys, which are its users or, if those are fewer, its addresses. A program
+// measureKeys fills in how a source uses its keys, which are its users or, if it has one at most, its addresses. A program
 // that stays under a limit for each key takes them from a pool, or drops each after about as many requests.
 // Keys that each poll for their own data are no pool.
 func (f *finding) measureKeys(oneProgram bool) {
 	key := func(h *hit) int64 { return int64(h.user) }
 	mayPool := true
-	if f.clients > f.users {
+	if f.users <= 1 {
 		key = func(h *hit) int64 { return h.from.number }
 		mayPool = f.scope == rules.User || f.hits[0].from.key.net.Addr().Is6() // proxies and carriers pool IPv4 addresses
 	}
