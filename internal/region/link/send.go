@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/grpccodec"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/internal/region/peering"
@@ -86,7 +88,7 @@ func (k *link) stream(ctx context.Context, address string) error {
 	silence := time.AfterFunc(exchange.Patience, func() { end(errSilent) })
 	defer silence.Stop()
 	client := weirv1.NewRegionLinkClient(conn)
-	stream, err := client.Share(ctx, grpc.MaxCallRecvMsgSize(maxReply))
+	stream, err := client.Share(ctx, grpc.MaxCallRecvMsgSize(maxReply), grpc.ForceCodecV2(grpccodec.New()))
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -118,8 +120,7 @@ func (k *link) send(ctx context.Context, stream weirv1.RegionLink_ShareClient) e
 		frame, more := k.sender.Frame(k.of.now(), k.client != nil && k.of.cfg.Cluster.Leased())
 		k.mu.Unlock()
 		if frame != nil {
-			k.sentBytes.Add(int64(proto.Size(frame)))
-			if err := stream.Send(frame); err != nil {
+			if err := stream.SendMsg(counted{frame, &k.sentBytes}); err != nil {
 				return err
 			}
 		}
@@ -131,6 +132,19 @@ func (k *link) send(ctx context.Context, stream weirv1.RegionLink_ShareClient) e
 		}
 	}
 	return ctx.Err()
+}
+
+// A counted is a frame that adds its size to a sum when it is sent. gRPC's own codec would clear a buffer of 1 MiB for it.
+type counted struct {
+	frame *weirv1.RegionFrame
+	bytes *atomic.Int64
+}
+
+// WriteMessage implements [grpccodec.Writer].
+func (c counted) WriteMessage() (mem.BufferSlice, error) {
+	b, err := proto.Marshal(c.frame)
+	c.bytes.Add(int64(len(b)))
+	return mem.BufferSlice{mem.SliceBuffer(b)}, err
 }
 
 func (k *link) answered(by weirv1.RegionLinkClient, reply *weirv1.RegionReply) error {
