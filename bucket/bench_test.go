@@ -228,7 +228,7 @@ func BenchmarkMetered(b *testing.B) {
 			s := bucket.NewStore(bucket.Config{Memory: 1 << 30})
 			r := rule(1, bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1e9, Calendar: bucket.Month, Zone: time.UTC}, 1, bucket.FailLocal)
 			r.Meter = bucket.Meter{Days: 62, Months: 13}
-			charges, statuses := make([]bucket.Charge, bucket.Abreast), make([]bucket.Status, 1)
+			charges, statuses := make([]bucket.Charge, 256), make([]bucket.Status, 1)
 			for i := range uint64(keys) {
 				for _, c := range []bucket.Charge{{Hits: 1}, {Intent: bucket.Report, Extra: &bucket.Extra{Name: "acme"}}} {
 					c.Hash, c.Rule, c.Day = nth(i), r, day
@@ -241,8 +241,9 @@ func BenchmarkMetered(b *testing.B) {
 					i = next(i)
 					charges[j] = bucket.Charge{Hash: nth((i >> 33) % keys), Rule: r, Hits: 1, Day: day}
 				}
-				s.Touch(charges)
+				var ahead bucket.Lookahead
 				for j := range charges {
+					ahead.Before(s, charges, j+1)
 					s.Take(at, charges[j:j+1], statuses)
 				}
 			}

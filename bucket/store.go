@@ -27,7 +27,7 @@ type partition struct {
 	slots.Table
 	books ledger.Books
 	links region.Links
-	_     [32]byte
+	_     [40]byte
 }
 
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.

@@ -303,7 +303,7 @@ func TestEverythingInParallel(t *testing.T) {
 	}
 }
 
-// Touch needs no lock and changes nothing, whatever becomes of the slots meanwhile.
+// A Lookahead needs no lock and changes nothing, whatever becomes of the slots meanwhile.
 func TestTouch(t *testing.T) {
 	s := newStore()
 	r := rule(1, bucket.Limit{Algorithm: bucket.TokenBucket, Count: 20, Period: time.Second, Burst: 10}, 1, bucket.FailLocal)
@@ -324,8 +324,9 @@ func TestTouch(t *testing.T) {
 		})
 		wg.Go(func() {
 			for range 4 {
-				for i := range len(charges) / bucket.Abreast {
-					s.Touch(charges[i*bucket.Abreast : (i+1)*bucket.Abreast])
+				var ahead bucket.Lookahead
+				for i := range charges {
+					ahead.Before(s, charges, i+1)
 				}
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -33,28 +34,50 @@ func (s *Store) Peek(now int64, charges []Charge, statuses []Status) (allowed bo
 	return s.decide(now, charges, statuses, false)
 }
 
-// Abreast is how many charges are best touched at once: as many as a processor can have
-// cache misses under way. Among a million keys, 16 and 64 were both 2 % slower.
-const Abreast = 32
-
 // nearBytes is the size of a store that a core's own cache holds: touching it is no use.
 const nearBytes = 1 << 20
 
-// Touch brings what Take of these charges will read into the cache. The cache misses
-// overlap, while Take would wait for one after the other. It changes nothing.
-func (s *Store) Touch(charges []Charge) {
-	if len(charges) < 2 || s.budget.Used() <= nearBytes {
-		return
+// A Lookahead brings what Take will read into the cache while earlier charges are decided. It changes nothing. The zero
+// Lookahead is at the beginning of its charges.
+type Lookahead struct {
+	touches slots.Touches
+	// locks is the number of charges whose locks were asked for.
+	locks int
+}
+
+// stage is how many charges each stage of a Lookahead is ahead of the next. The stages fetch locks, tags and slots.
+const stage = 4
+
+// Before is called with the same charges each time, before those up to end are decided.
+func (a *Lookahead) Before(s *Store, charges []Charge, end int) {
+	if a.locks < end+3*stage && len(charges) > 1 {
+		a.advance(s, charges, end)
 	}
-	for i := range charges {
-		c := &charges[i]
-		p := s.of(c)
-		p.Touch(c.Bucket())
-		if c.Day != 0 {
-			record.TouchUsed(&p.Table, c.Bucket(), c.Day)
+}
+
+func (a *Lookahead) advance(s *Store, charges []Charge, end int) {
+	if a.locks == 0 && s.budget.Used() <= nearBytes {
+		a.locks = math.MaxInt
+	}
+	for ; a.locks < end+3*stage; a.locks += stage {
+		a.touches.Fetch()
+		for i := max(a.locks-stage, 0); i < min(a.locks, len(charges)); i++ {
+			c := &charges[i]
+			p, name := s.of(c), c.Bucket()
+			a.touches.Add(&p.Table, name)
+			if c.Day != 0 {
+				record.TouchUsed(&a.touches, &p.Table, name, c.Day)
+			}
+			if c.Rule.Global {
+				p.links.Touch(&a.touches, name, c.Rule)
+			}
 		}
-		if c.Rule.Global {
-			p.links.Touch(c.Bucket(), c.Rule)
+		for i := a.locks; i < min(a.locks+stage, len(charges)); i++ {
+			p := s.of(&charges[i])
+			slots.Prefetch(&p.Mutex)
+			if charges[i].Rule.Global {
+				slots.Prefetch(&p.links)
+			}
 		}
 	}
 }

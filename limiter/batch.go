@@ -174,6 +174,7 @@ type Batch struct {
 
 	day        calendarDay
 	reader     policy.Reader
+	unnamed    bool         // a bucket may want its name
 	elsewhere  bool         // a request tells of others that its client has decided
 	scheduled  bool         // a request met a policy that schedules may end
 	lastInline *inlineLimit // of the last request with one: the next mostly has the same
@@ -210,7 +211,7 @@ func (b *Batch) Reset() {
 // begin makes room for the verdicts of the requests.
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Version, b.At, b.split, b.permits = version, at, false, false
-	b.day, b.elsewhere = calendarDay{}, false
+	b.day, b.unnamed, b.elsewhere = calendarDay{}, false, false
 	b.beginLoad()
 	b.Verdicts = slices.Grow(b.Verdicts[:0], len(b.Requests))[:len(b.Requests)]
 	b.limits = b.limits[:0]

@@ -13,7 +13,7 @@ type Namer func(snapshot *policy.Snapshot, attributes *policy.Reader, s *LimitSt
 
 // A calendarDay is the day of a batch in the zone that was last asked for.
 type calendarDay struct {
-	zone   *time.Location // is nil if no charge of the batch is metered
+	zone   *time.Location
 	number int32
 }
 

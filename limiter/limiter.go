@@ -172,7 +172,7 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		}
 	}
 	forwarded := b.compose()
-	if b.day.zone != nil && l.namer != nil {
+	if b.unnamed && l.namer != nil {
 		b.sendNames(ctx, l, snapshot)
 	}
 	if b.permits {
@@ -315,7 +315,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error 
 			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
 			s.day = 0
 			if c.Rule.Meter.Days != 0 {
-				s.day = b.dayIn(s.Limit.Zone)
+				s.day, b.unnamed = b.dayIn(s.Limit.Zone), b.unnamed || r.Reserve
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			if extra != nil && r.Reserve && !settles(s.Limit) {
@@ -365,6 +365,7 @@ func (b *Batch) decide(ctx context.Context, l *Limiter) {
 		if s.Status = b.decision.Statuses[i]; s.Cold && s.Degraded == 0 {
 			s.Degraded = bucket.Cold
 		}
+		b.unnamed = b.unnamed || s.Unnamed
 		if behind && s.Degraded == 0 && s.Limit.Rule.Global {
 			s.Degraded = bucket.Region
 		}

@@ -38,13 +38,10 @@ func (l *Buckets) Decide(ctx context.Context, b *charge.Batch) {
 			return
 		}
 	}
-	touched := 0
+	var ahead bucket.Lookahead
 	for i := range b.Items {
 		it := &b.Items[i]
-		if int(it.First) >= touched {
-			touched = min(int(it.First)+bucket.Abreast, len(b.Charges))
-			l.store.Touch(b.Charges[it.First:touched])
-		}
+		ahead.Before(l.store, b.Charges, int(it.End))
 		charges, statuses := b.Charges[it.First:it.End], b.Statuses[it.First:it.End]
 		if it.Peek {
 			it.Allowed, _ = l.store.Peek(l.Now(), charges, statuses)

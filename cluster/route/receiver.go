@@ -55,13 +55,11 @@ func (r *Receiver) Decide(m *Moment, memory []byte) {
 		r.cfg.parked[p].Add(-1)
 	}
 	r.parked = r.parked[:0]
-	open, touched := r.open, 0
+	var ahead bucket.Lookahead
+	open := r.open
 	r.open = r.open[:0]
 	for _, place := range open {
-		if first := int(f.Items[place].First); first >= touched {
-			touched = min(first+bucket.Abreast, len(f.Charges))
-			r.cfg.Own.Touch(f.Charges[first:touched])
-		}
+		ahead.Before(r.cfg.Own, f.Charges, int(f.Items[place].End))
 		r.decide(m, place)
 	}
 	for _, c := range r.calls.open {

@@ -18,13 +18,10 @@ type Stores struct {
 // and appends the places of all others to rest. leased is read before now is. If it has decided an item,
 // the caller calls [ConfirmOwn].
 func (s *Stores) TakeOwn(v *View, leased bool, now int64, b *charge.Batch, rest []int32) []int32 {
-	touched := 0 // charges so far
+	var ahead bucket.Lookahead
 	for i := range b.Items {
 		it := &b.Items[i]
-		if int(it.First) >= touched {
-			touched = min(int(it.First)+bucket.Abreast, len(b.Charges))
-			s.Own.Touch(b.Charges[it.First:touched])
-		}
+		ahead.Before(s.Own, b.Charges, int(it.End))
 		charges, statuses := b.Charges[it.First:it.End], b.Statuses[it.First:it.End]
 		it.Err, it.Allowed, it.Forwarded = nil, false, !v.Owns(charges)
 		at := bucket.Frozen

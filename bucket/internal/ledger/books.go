@@ -43,14 +43,16 @@ type calendar struct {
 	day, month   record.Addition
 }
 
-// additions returns what adds n to the day and to the month of a booking. They are valid until the next call.
-func (c *calendar) additions(k *Booking, n int64) (day, month *record.Addition) {
+// additions returns what adds n to the day and to the month of a booking. It seldom writes, since a write takes the
+// cache line from all other processors.
+func (c *calendar) additions(k *Booking, n int64) (day, month record.Addition) {
 	if m := &k.Rule.Meter; c.day.Period.Number != k.Day || c.days != m.Days || c.months != m.Months {
 		c.days, c.months, c.day.Period, c.month.Period = m.Days, m.Months, record.DayOf(k.Day), record.MonthOf(k.Day)
 		c.day.Needed, c.month.Needed = c.day.Period.Needed(*m), c.month.Period.Needed(*m)
 	}
-	c.day.N, c.month.N = n, n
-	return &c.day, &c.month
+	day, month = c.day, c.month
+	day.N, month.N = n, n
+	return day, month
 }
 
 // Regions tells what other regions have used of a quota.
@@ -105,7 +107,7 @@ func (b *Books) Keyed(now int64, k *Booking) {
 		return
 	}
 	day, month := b.calendar.additions(k, record.KeyedMark)
-	for _, mark := range [...]*record.Addition{day, month} {
+	for _, mark := range [...]*record.Addition{&day, &month} {
 		if doubts := record.CounterOf(b.table, a, record.Doubts, mark.Period); doubts.Count(mark.Period) < record.KeyedMark {
 			b.mark(now, k, a, mark)
 		}
@@ -164,7 +166,7 @@ func (b *Books) book(now int64, k *Booking, m record.Measure, n int64) (unnamed 
 		b.renewTenure(now)
 	}
 	day, month := b.calendar.additions(k, n)
-	a, named := b.addIfNamed(now, k, m, day)
+	a, named := b.addIfNamed(now, k, m, &day)
 	if n == 0 {
 		return !named
 	}

@@ -130,9 +130,9 @@ func (b *Books) inheritLosses(now int64, k *Booking, a record.Account) {
 		if !loss.Exists() {
 			continue
 		}
-		b.mark(now, k, a, month)
+		b.mark(now, k, a, &month)
 		if d == k.Day {
-			b.mark(now, k, a, day)
+			b.mark(now, k, a, &day)
 		}
 		return
 	}

@@ -183,10 +183,10 @@ func namedIn(s *slots.Slot, series uint32) bool {
 	return s.Resets() == namedFor(series) || series == 0 && s.Gen&named != 0
 }
 
-// TouchUsed brings into the cache what a bucket's first account has used on a day and in its month. It needs no lock.
-func TouchUsed(t *slots.Table, bucket rules.Hash, day int32) {
-	t.Touch(Account{Bucket: bucket}.counter(Used, DayOf(day)))
-	t.Touch(Account{Bucket: bucket}.counter(Used, MonthOf(day)))
+// TouchUsed adds to some touches what a bucket's first account has used on a day and in its month.
+func TouchUsed(ts *slots.Touches, t *slots.Table, bucket rules.Hash, day int32) {
+	ts.Add(t, Account{Bucket: bucket}.counter(Used, DayOf(day)))
+	ts.Add(t, Account{Bucket: bucket}.counter(Used, MonthOf(day)))
 }
 
 // SetNamed records that the account's name was written for a series, if the counter exists.

@@ -58,8 +58,8 @@ func (r *record) Domain() uint64 {
 	return rule.Domain
 }
 
-// Touch brings the record into the cache. It needs no lock.
-func (r *record) Touch() { r.table.Touch(r.name()) }
+// Slot returns the name of the record's slot.
+func (r *record) Slot() rules.Hash { return r.name() }
 
 // Taken reports whether a slot of another rule has the record's name.
 func (r *record) Taken() bool { return r.table.HoldsOther(r.name(), r.ruleHash()) }

@@ -40,6 +40,8 @@ type regions struct {
 	rules map[rules.Hash]*rules.Rule
 	// epoch rises when all buckets must be exchanged again.
 	epoch int
+	// totals is set if one of the rules is a token or leaky bucket.
+	totals bool
 }
 
 // NewExchange returns the exchange of a store that numbers its rules in a registry. It knows no other region.
@@ -52,7 +54,10 @@ func NewExchange(registry *rules.Registry) *Exchange {
 // Set names the other regions, and the global rules in force by their hashes. Calls must not overlap.
 func (x *Exchange) Set(others []RegionID, global map[rules.Hash]*rules.Rule) {
 	was := x.others.Load()
-	next := &regions{others, global, was.epoch}
+	next := &regions{others, global, was.epoch, false}
+	for _, rule := range global {
+		next.totals = next.totals || rule.Limit.Drains()
+	}
 	sameCounts := func(a, b *rules.Rule) bool { return a.AfreshSince == b.AfreshSince }
 	if !slices.Equal(was.ids, others) || !maps.EqualFunc(was.rules, global, sameCounts) {
 		next.epoch++
@@ -81,6 +86,11 @@ type Links struct {
 	epoch    int
 	// each has a link for each of the regions of that epoch, in their order. It is nil if there are no links.
 	each []link
+	// fresh has the buckets that changed last, each once, which the links have yet to learn of. It lies in the partition,
+	// which saves a charge the cache misses of all links.
+	fresh [7]rules.Hash
+	// freshNames is how many names fresh has.
+	freshNames int
 }
 
 // Init prepares zero Links for a table. Partitions are prepared in the order of their numbers. The reserve exchanges
@@ -144,16 +154,16 @@ func (p *Links) Unlink() {
 	p.table.Watch(nil)
 }
 
-// Touch brings into the cache what a charge of a global rule reads besides its bucket. It needs no lock.
-func (p *Links) Touch(bucket rules.Hash, rule *rules.Rule) {
+// Touch adds to some touches what a charge of a global rule uses besides its bucket. It needs no lock.
+func (p *Links) Touch(ts *slots.Touches, bucket rules.Hash, rule *rules.Rule) {
 	if rule.Limit.Drains() {
 		own := record.OwnOf(p.table, bucket, 0)
-		own.Touch()
+		ts.Add(p.table, own.Slot())
 		return
 	}
 	for _, id := range p.exchange.others.Load().ids {
 		foreign := record.ForeignOf(p.table, bucket, uint64(id))
-		foreign.Touch()
+		ts.Add(p.table, foreign.Slot())
 	}
 }
 

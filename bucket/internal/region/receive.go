@@ -150,10 +150,10 @@ func (p *Links) takeStates(l *link, m *updateReader, now int64, from RegionID, u
 		if st := &m.states[i]; st.Rule != nil && st.Rule.Global {
 			seen := record.SeenOf(p.table, st.Name, uint64(from), st.total.Began)
 			p.table.Touch(st.Name)
-			seen.Touch()
+			p.table.Touch(seen.Slot())
 		} else {
 			foreign := record.ForeignOf(p.table, st.Name, uint64(from))
-			foreign.Touch()
+			p.table.Touch(foreign.Slot())
 		}
 	}
 	room = true

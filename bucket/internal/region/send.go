@@ -53,6 +53,9 @@ type UpdateWriter struct {
 	places map[sentRule]uint64
 	cells  []limit.Cell
 	buf    []byte
+	// last is the rule that was named last, and place is its place.
+	last  sentRule
+	place uint64
 }
 
 // Send switches on or off that a partition remembers its changes for a region. When it is switched on, every
@@ -66,6 +69,7 @@ func (x *Exchange) Send(now int64, partition int, to RegionID, on bool) bool {
 	if l == nil {
 		return false
 	}
+	p.passOn() // so that this link does not get them later
 	l.sending, l.unsent, l.sentAll = on, nil, 0
 	if !on {
 		return true
@@ -88,14 +92,32 @@ func (p *Links) Changed(name rules.Hash, was, is *rules.Rule) {
 
 func sendsState(rule *rules.Rule) bool { return rule.Global && !rule.Limit.Drains() }
 
-// markUnsent keeps at most about two names for each slot. A region that falls further behind gets all buckets again.
+// markUnsent records that a bucket is to be sent to all regions.
 func (p *Links) markUnsent(name rules.Hash) {
+	if slices.Contains(p.fresh[:p.freshNames], name) {
+		return
+	}
+	if p.freshNames == len(p.fresh) {
+		p.passOn()
+	}
+	p.fresh[p.freshNames] = name
+	p.freshNames++
+}
+
+// passOn gives the fresh names to the links. It keeps at most about two names for each slot. A region that falls further
+// behind gets all buckets again.
+func (p *Links) passOn() {
+	fresh := p.fresh[:p.freshNames]
+	if len(fresh) == 0 {
+		return
+	}
+	p.freshNames = 0
 	for i := range p.each {
 		l := &p.each[i]
-		if !l.sending || len(l.unsent) > 0 && l.unsent[len(l.unsent)-1] == name {
+		if !l.sending {
 			continue
 		}
-		l.unsent = append(l.unsent, name)
+		l.unsent = append(l.unsent, fresh...)
 		most := 2*p.table.Live() + slots.BatchEntries
 		if len(l.unsent) <= most {
 			continue
@@ -125,6 +147,7 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	defer p.table.Unlock()
 	r := x.others.Load()
 	u.Time, u.Flags, u.Lost, w.buf = p.table.Time(limit.Clamp(now)), 0, 0, w.buf[:0]
+	p.passOn()
 	l := p.link(r, to, u.Time)
 	if l == nil || !l.sending {
 		return false
@@ -138,11 +161,16 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	if l.sentAll == 0 {
 		u.Lost = r.lostAt(p, u.Time)
 	}
-	left := l.compact()
+	left := len(l.unsent)
+	if left > len(p.fresh) { // fewer mostly came at once, and then none is repeated
+		left = l.compact()
+	}
 	for _, name := range l.unsent[max(left-slots.BatchEntries, 0):] {
-		own := record.OwnOf(p.table, name, 0)
-		p.table.Touch(name)
-		own.Touch()
+		p.table.Glance(name)
+		if r.totals {
+			own := record.OwnOf(p.table, name, 0)
+			p.table.Glance(own.Slot())
+		}
 	}
 	for ; left > 0 && len(w.buf) < updateBytes; left-- {
 		w.append(p, l.unsent[left-1], r.rules, u)
@@ -233,16 +261,18 @@ func ownRule(rule *rules.Rule) sentRule {
 
 // begin writes the rule and the name of a bucket.
 func (w *UpdateWriter) begin(rule sentRule, name rules.Hash) {
-	place := w.places[rule]
-	if place == 0 && rule.numbers != nil {
+	if rule != w.last {
+		w.last, w.place = rule, w.places[rule]
+	}
+	if w.place == 0 && rule.numbers != nil {
 		if w.places == nil {
 			w.places = map[sentRule]uint64{}
 		}
 		numbers := rules.AppendRule(nil, &rules.Rule{Limit: rule.numbers.Limit, Hash: rule.hash, Yields: rule.back})
 		w.Limits, w.Bytes = append(w.Limits, numbers), w.Bytes+len(numbers)
-		place = uint64(len(w.Limits))
-		w.places[rule] = place
+		w.place = uint64(len(w.Limits))
+		w.places[rule] = w.place
 	}
-	w.buf = binary.AppendUvarint(w.buf, place)
+	w.buf = binary.AppendUvarint(w.buf, w.place)
 	w.buf = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(w.buf, name.Hi), name.Lo)
 }

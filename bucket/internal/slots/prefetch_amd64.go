@@ -7,3 +7,15 @@ import "unsafe"
 //
 //go:noescape
 func prefetch(word unsafe.Pointer)
+
+// prefetchShared asks for the cache line of a word, in order to read it.
+//
+//go:noescape
+func prefetchShared(word unsafe.Pointer)
+
+// Prefetch asks for the cache lines of a value that a lock guards, in order to write them. It needs no lock.
+func Prefetch[T any](v *T) {
+	for at := uintptr(0); at < unsafe.Sizeof(*v); at += slotBytes {
+		prefetch(unsafe.Add(unsafe.Pointer(v), at))
+	}
+}

@@ -54,8 +54,13 @@ func (s *Slot) Use(at int64) { s.Last, s.Until = at, max(s.Until, 0) }
 // Discard lets the next sweep free a slot that says nothing, although it was used lately.
 func (s *Slot) Discard() { s.Until = onTrial }
 
-// put fills a slot that Touch may see.
-func (s *Slot) put(v *Slot) {
+// put fills the i-th slot, which Touch may see.
+func (t *Table) put(i int, v *Slot) {
+	s, tag := &t.slots[i], uint64(0)
+	if v.rule != 0 {
+		tag = tagOf(v.name)
+	}
+	t.index.Load().setTag(i, tag)
 	s.name, s.State, s.Last, s.Gen, s.Until = v.name, v.State, v.Last, v.Gen, v.Until
 	atomic.StoreUint32(&s.rule, v.rule)
 }

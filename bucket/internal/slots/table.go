@@ -1,10 +1,8 @@
 package slots
 
 import (
-	"math/bits"
 	"sync"
 	"sync/atomic"
-	"unsafe"
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
@@ -14,11 +12,11 @@ import (
 const firstSlots = 8
 
 // A Table is the buckets of one slice of the key space, in open addressing with linear probing. An empty slot ends a
-// probe, so freeing one moves its followers up. Its lock guards all fields but seen, rules, commons and the heap's budget.
+// probe, so freeing one moves its followers up. Its lock guards all fields but index, rules, commons and the heap's budget.
 type Table struct {
 	sync.Mutex
 	slots       []Slot
-	seen        atomic.Pointer[touchable] // stored under the lock; nil without slots
+	index       atomic.Pointer[index] // stored under the lock; nil without slots
 	rules       *rules.Registry
 	live        int32          // slots in use
 	state       PartitionState // whether charges may decide
@@ -78,62 +76,10 @@ func (t *Table) Heap() *limit.Heap { return &t.heap }
 // Bytes returns what the table holds of its budget.
 func (t *Table) Bytes() int64 { return int64(len(t.slots))*slotBytes + t.heap.Arena.Bytes() }
 
-// home returns where the probe for a bucket begins.
-func (t *Table) home(b rules.Hash) int { return Home(b, len(t.slots)) }
-
-// Home returns where among n slots the probe for a bucket begins. Bits of both halves
-// are mixed in, so that poorly distributed names spread too.
-func Home(b rules.Hash, n int) int {
-	mixed := (b.Hi ^ bits.RotateLeft64(b.Lo, 32)) * 0x9e3779b97f4a7c15
-	hi, _ := bits.Mul64(mixed, uint64(n))
-	return int(hi)
-}
-
-// A touchable is the memory of a partition that Touch reads.
-type touchable struct {
-	slots []Slot
-	marks []atomic.Uint64 // nil unless changes are captured
-}
-
-// publish shows Touch the present slots and marks.
+// publish shows Touch the present marks.
 func (t *Table) publish() {
-	if len(t.slots) == 0 {
-		t.seen.Store(nil)
-		return
-	}
-	t.seen.Store(&touchable{t.slots, t.capture.marks})
-}
-
-// Touch brings the first two slots of a bucket's probe, and their marks, into the cache. It needs no lock: it
-// uses nothing of them.
-func (t *Table) Touch(b rules.Hash) {
-	if seen := t.seen.Load(); seen != nil {
-		home := Home(b, len(seen.slots))
-		prefetch(unsafe.Pointer(&seen.slots[home].rule))
-		prefetch(unsafe.Pointer(&seen.slots[min(home+1, len(seen.slots)-1)].rule))
-		if word := home / perWord; word < len(seen.marks) {
-			prefetch(unsafe.Pointer(&seen.marks[word]))
-		}
-	}
-}
-
-// find returns the place of a bucket, -1 if it has none.
-func (t *Table) find(b rules.Hash) int {
-	slots := t.slots
-	if len(slots) == 0 {
-		return -1
-	}
-	for i := t.home(b); ; {
-		s := &slots[i]
-		if s.name == b && s.rule != 0 {
-			return i
-		}
-		if s.rule == 0 {
-			return -1
-		}
-		if i++; i == len(slots) {
-			i = 0
-		}
+	if x := t.index.Load(); x != nil {
+		t.index.Store(&index{x.slots, x.tags, t.capture.marks})
 	}
 }
 
@@ -175,32 +121,26 @@ func (t *Table) resize(size int) {
 	before := t.capture.resize(size)
 	t.slots, t.hand = grown, 0
 	t.layout++
+	x := &index{grown, make([]atomic.Uint64, size/tagsPerWord+1), t.capture.marks}
 	for i := range old {
 		if old[i].rule != 0 {
-			place := t.vacant(old[i].name)
+			place := x.vacant(old[i].name)
 			grown[place] = old[i]
+			x.setTag(place, tagOf(old[i].name))
 			t.capture.set(place, before.at(i))
 		}
 	}
-	t.publish()
-}
-
-// vacant returns the first empty slot of a bucket's probe.
-func (t *Table) vacant(b rules.Hash) int {
-	i := t.home(b)
-	for t.slots[i].rule != 0 {
-		if i++; i == len(t.slots) {
-			i = 0
-		}
+	if size == 0 {
+		x = nil
 	}
-	return i
+	t.index.Store(x)
 }
 
 // add gives a bucket that has none a slot and returns its place; room was made before.
 func (t *Table) add(b rules.Hash, rule *rules.Rule) int {
-	i := t.vacant(b)
+	i := t.index.Load().vacant(b)
 	s := &t.slots[i]
-	s.put(&Slot{name: b, rule: t.rules.Acquire(rule)})
+	t.put(i, &Slot{name: b, rule: t.rules.Acquire(rule)})
 	t.live++
 	t.layout++
 	t.bill(t.rules.Get(s.rule), Weight(s, rule))
@@ -226,13 +166,13 @@ func (t *Table) remove(i int) {
 			break
 		}
 		// A follower may move to i unless its home lies between the two, past i.
-		if home := t.home(follower.name); (j-home+n)%n >= (j-i+n)%n {
-			t.slots[i].put(follower)
+		if home := Home(follower.name, n); (j-home+n)%n >= (j-i+n)%n {
+			t.put(i, follower)
 			t.capture.set(i, t.capture.at(j))
 			i = j
 		}
 	}
-	t.slots[i].put(&Slot{})
+	t.put(i, &Slot{})
 	t.capture.set(i, 0)
 }
 
@@ -248,5 +188,5 @@ func (t *Table) Clear() {
 	t.slots, t.live, t.hand, t.heap.Arena = nil, 0, 0, limit.Arena{}
 	t.capture, t.catches, t.row, t.shifted, t.provisional = capture{}, false, row{}, false, false
 	t.layout++
-	t.seen.Store(nil)
+	t.index.Store(nil)
 }

@@ -52,13 +52,15 @@ func newTable(most int64) *Table {
 	return p
 }
 
-// The table finds what a map finds, however buckets come, go and share a home.
+// The table finds what a map finds, however buckets come, go and share a home or a tag.
 func TestSlotsAgainstMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, want := newTable(1<<20), map[rules.Hash]int64{}
 		rule := &rules.Rule{Limit: limit.Limit{Algorithm: limit.TokenBucket, Count: 1, Period: time.Second, Burst: 1}}
 		name := rapid.Custom(func(t *rapid.T) rules.Hash {
-			return rules.Hash{Hi: uint64(rapid.IntRange(0, 5).Draw(t, "hi")) << 61, Lo: uint64(rapid.IntRange(0, 20).Draw(t, "lo"))}
+			twin := uint64(rapid.IntRange(0, 2).Draw(t, "twin")) // has the same home and tag
+			hi, lo := uint64(rapid.IntRange(0, 5).Draw(t, "hi"))<<61, uint64(rapid.IntRange(0, 20).Draw(t, "lo"))
+			return rules.Hash{Hi: hi ^ twin, Lo: lo ^ twin<<32}
 		})
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			h := name.Draw(t, "bucket")
