@@ -167,6 +167,7 @@ func (d *Detector) hitOf(e *Event) *hit {
 	h.bot = a.class == useragent.Bot && !e.Impostor && !h.writes
 	attempt := r.login && (h.writes || e.Method == "" || h.refused() && h.user != 0)
 	h.login = attempt && (!r.token || h.refused() || (h.status == 0 || h.status == 400) && d.triesAgain(e, h))
+	h.login = h.login || d.triesPassword(e, h)
 	return h
 }
 
@@ -184,6 +185,20 @@ func (d *Detector) triesAgain(e *Event, h *hit) bool {
 		elsewhere := e.Addr.IsValid() && p.from.key != address
 		return p.path.token && p.user != 0 && (p.user != h.user || elsewhere || h.at-p.at < 2*second)
 	})
+}
+
+// triesPassword reports whether a user is refused at a path at which the same address was refused a moment ago. With Basic
+// authentication, any path takes a password.
+func (d *Detector) triesPassword(e *Event, h *hit) bool {
+	if h.status != 401 || h.user == 0 || e.userKey().attribute != User {
+		return false
+	}
+	s := d.sources[addressKey(e.Addr.Unmap().WithZone(""))]
+	if s == nil || len(s.hits) == 0 {
+		return false
+	}
+	p := s.hits[len(s.hits)-1]
+	return p.status == 401 && p.user != 0 && p.path == h.path && h.at-p.at < second
 }
 
 func (e *Event) userKey() key { return key{attribute: cmp.Or(e.UserAttribute, User), user: e.User} }
@@ -216,6 +231,7 @@ func (d *Detector) Step(now time.Time) []Incident {
 			d.examine(s, d.now)
 		}
 	}
+	d.examineFast(d.now)
 	for _, c := range slices.Clone(d.open) {
 		d.follow(c, d.now)
 	}

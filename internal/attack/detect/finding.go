@@ -99,7 +99,10 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	if oneAgent < farMost && paths > 1 && f.share(func(h *hit) bool { return h.path.file }) > 1-nearlyAll {
 		f.figures[rules.Crowd] = 1 // different browsers share an address
 	}
-	if f.scope != rules.Group && max(f.users, f.clients) > 1 {
+	if f.clients == 1 && paths > 1 {
+		f.figures[rules.OtherAgents] = 1 - oneAgent
+	}
+	if max(f.users, f.clients) > 1 {
 		f.measureKeys(oneAgent >= farMost)
 	}
 	if logins := f.share(func(h *hit) bool { return h.login }); logins > 0 {
@@ -111,8 +114,12 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 		f.figures[rules.Accounts] = float64(f.users)
 		answered := f.share(func(h *hit) bool { return h.login && (!h.denied || h.refused()) })
 		f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / cmp.Or(answered, 1)
+		least := farMost
+		if f.users >= 2*f.clients { // unlike people who have forgotten a password, they try several accounts
+			least = most
+		}
 		f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
-			return h.path.login && (f.scope != rules.Group || h.from.logins >= farMost*h.from.all)
+			return (h.path.login || h.login) && (f.scope != rules.Group || h.from.logins >= least*h.from.all)
 		})
 		if d.usual.share("failed", "login") >= leastTypos { // some sites answer a wrong password with 200
 			f.figures[rules.Succeeded] = f.share(func(h *hit) bool { return h.login && h.status > 0 && h.status < 400 }) / logins
@@ -145,7 +152,7 @@ func (f *finding) measureKeys(oneProgram bool) {
 		key = func(h *hit) int64 { return h.from.number }
 		mayPool = f.scope == rules.User || f.hits[0].from.key.net.Addr().Is6() // proxies and carriers pool IPv4 addresses
 	}
-	uses, turns, spent := usesOf(f.hits, key), 0.0, 0.0
+	uses, turns := usesOf(f.hits, key), 0.0
 	var sizes []int
 	for i, h := range f.hits {
 		if i == 0 || key(h) != key(f.hits[i-1]) {
@@ -153,14 +160,14 @@ func (f *finding) measureKeys(oneProgram bool) {
 		}
 		if u := uses[key(h)]; u.last == i {
 			sizes = append(sizes, u.requests)
-			if h.denied && !f.hits[u.first].denied {
-				spent++
-			}
 		}
 	}
 	slices.Sort(sizes)
 	keys, usual := float64(len(sizes)), float64(sizes[len(sizes)/2])
-	f.figures[rules.Keys], f.figures[rules.InTurn], f.figures[rules.Spent] = keys, keys/turns, spent/keys
+	f.figures[rules.Keys], f.figures[rules.InTurn] = keys, keys/turns
+	if oneProgram || f.scope != rules.Group {
+		f.figures[rules.Spent] = f.spent(key, uses)
+	}
 	f.figures[rules.Rationed] = f.share(func(h *hit) bool {
 		u := uses[key(h)]
 		polls := u.requests > 1 && f.hits[u.first].page() == f.hits[u.last].page()
@@ -168,6 +175,23 @@ func (f *finding) measureKeys(oneProgram bool) {
 		usedUp := usual > 1 && u.last-u.first < len(f.hits)/2 && math.Abs(float64(u.requests)-usual) <= sameSize*usual
 		return oneProgram && (pooled || usedUp)
 	})
+}
+
+// spent returns the share of the keys that were served at first and denied at last. A source's key counts again each time
+// that it comes back, since it was not dropped then. A request without a key may be the sign-up for the next one.
+func (f *finding) spent(key func(*hit) int64, uses map[int64]use) float64 {
+	var spent, all float64
+	for i, h := range f.hits {
+		u, sameKey := uses[key(h)], func(p *hit) bool { return key(p) == key(h) }
+		back := f.scope != rules.Group && key(h) != 0 && !slices.ContainsFunc(lastTurns(f.hits[:i]), sameKey)
+		if u.first == i || back {
+			all++
+		}
+		if u.last == i && h.denied && !f.hits[u.first].denied {
+			spent++
+		}
+	}
+	return spent / all
 }
 
 // hasty returns the share of the clients' further requests that follow no pause. People and timers leave at least a

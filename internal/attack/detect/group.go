@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -20,6 +21,7 @@ const (
 	groupDeviations = 6          // standard deviations above those, so that chance makes no group
 	maxLevel        = 4          // the usual requests of strangers rise with those of other clients, up to this factor
 	mainTarget      = 0.7        // a surge is on one target if that has this share of it
+	fastRate        = 2          // requests a second that people do not keep up
 	newFor          = 3 * minute // how long before some requests a client may have come, and still be new
 )
 
@@ -94,7 +96,7 @@ func (d *Detector) compareBelow(r rank, now, span int64) {
 
 func (d *Detector) examineGroup(g *gathering, f *finding, span int64, r rank) {
 	hits := below(r, g.hits)
-	if _, share := commonest(hits, func(h *hit) *source { return h.from }); share > most || len(hits)*2 < len(g.hits) {
+	if _, share := commonest(hits, func(h *hit) *source { return h.from }); share > mainTarget || len(hits)*2 < len(g.hits) {
 		return // it is one source, or was found at another target
 	}
 	d.measure(f, hits)
@@ -110,5 +112,35 @@ func (d *Detector) examineGroup(g *gathering, f *finding, span int64, r rank) {
 	}
 	if f.choose(g.target, span, d.now); len(f.members) >= groupClients || f.kind == Flood && len(f.members) > 1 {
 		d.raise(f, d.now)
+	}
+}
+
+// examineFast applies the alarms for floods to the clients that have become fast, and that gather leaves out because they
+// are recognised or read files. Each of them may be too slow to be a flood by itself.
+func (d *Detector) examineFast(now int64) {
+	f, steadySince := &finding{scope: rules.Group}, int64(0)
+	var hits []*hit
+	for _, s := range d.active {
+		fast := s.rate() >= fastRate && s.now > paceSlack*s.pace && !s.regular
+		if !fast || len(s.hits) == 0 {
+			continue
+		}
+		last := s.hits[len(s.hits)-1]
+		gathered := s.stranger() && !last.path.file
+		if gathered || s != last.from || last.named() {
+			continue
+		}
+		hits, f.members = append(hits, since(s.hits, now-2*round)...), append(f.members, s)
+		f.rate, f.usual = f.rate+s.rate(), f.usual+s.pace/Round.Seconds()
+		steadySince += (s.steadySince - steadySince) / int64(len(f.members)) // their mean
+	}
+	if len(f.members) < 2 || len(hits) < leastHits || !d.usual.ready() {
+		return
+	}
+	slices.SortStableFunc(hits, func(a, b *hit) int { return cmp.Compare(a.at, b.at) })
+	d.measure(f, hits)
+	f.figures[rules.Nonstop] = float64((now - steadySince) / second)
+	if d.match(f) && f.kind == Flood && f.severity != Info && !d.isRetry(f) {
+		d.raise(f, now)
 	}
 }

@@ -93,6 +93,14 @@ func TestEachRule(t *testing.T) {
 		{"failed-logins", load{rate: 1, request: "POST /login", status: 401, users: 1}},
 		{"", load{rate: 0.1, request: "POST /login", status: 401, users: 1}},
 		{"form-abuse", load{rate: 0.3, request: "POST /login", status: 401, users: 1, minutes: 5}},
+		{"failed-logins", load{rate: 3, request: "POST /login", status: 401, users: 499, change: func(n int, e *Event) {
+			if n%3 < 2 {
+				e.Method, e.Path, e.User, e.Status = "GET", []string{"/", "/login"}[n%3], "", 200
+			}
+		}}},
+		{"failed-logins", load{rate: 4, request: "GET /manager", status: 401, users: 1}},
+		{"", load{rate: 0.5, request: "GET /calendar", status: 401, users: 1}},
+		{"", load{rate: 4, request: "GET /orders", status: 401, users: 1, change: func(_ int, e *Event) { e.UserAttribute = "api_key" }}},
 		{"repeated-logins", load{rate: 1, request: "POST /login", users: 500}},
 		{"", load{rate: 1, request: "POST /oauth/token"}},
 		{"repeated-logins", load{rate: 1, request: "POST /oauth/token", users: 500}},
@@ -120,7 +128,15 @@ func TestEachRule(t *testing.T) {
 		{"busy-client, steady-denials", load{rate: 20, request: "GET /orders", users: 1, denied: true}},
 		{"busy-client", load{rate: 20, request: "GET /orders", users: 1}},
 		{"overload", load{rate: 30, request: "GET /search", users: 1, withinLimit: true, status: 503}},
-		{"runaway-client", load{rate: 60, request: "GET /search", users: 1}},
+		{"busy-client, runaway-client", load{rate: 60, request: "GET /search", users: 1}},
+		{"busy-client", load{rate: 60, request: "GET /trips.parquet", users: 1, minutes: 1}},
+		{"overload", load{rate: 36, request: "POST /report", addresses: 2, status: 503}},
+		{"busy-client, overload", load{rate: 60, request: "POST /graphql", addresses: 12, users: 12, status: 503}},
+		{"busy-client", load{rate: 60, request: "POST /graphql", addresses: 12, users: 12, minutes: 1}},
+		{"flood", load{rate: 42, request: "GET /catalogue.pdf", addresses: 7}},
+		{"surge", load{rate: 40, request: "GET /talk", change: func(n int, e *Event) {
+			e.Agent, e.Path = fmt.Sprint(browser, n%7), []string{e.Path, "/poll"}[n%2]
+		}}},
 		{"busy-client", load{rate: 200, request: "GET /search", users: 1, withinLimit: true, minutes: 1}},
 		{"botnet", load{rate: 30, request: "GET /", addresses: 300, minutes: 3}},
 		{"wide-surge", load{rate: 30, request: "GET /", addresses: 300, minutes: 5, change: ownBrowser}},
@@ -155,6 +171,23 @@ func TestEachRule(t *testing.T) {
 			e.Addr = netip.AddrFrom4([4]byte{20, 0, 0, byte(n)})
 		}}},
 		{"spent-keys", load{rate: 2, request: "POST /sms", users: 99, uses: 20, change: func(n int, e *Event) { e.Denied = n%20 == 19 }}},
+		{"spent-keys", load{rate: 2, request: "POST /sms", users: 99, uses: 20, change: func(n int, e *Event) {
+			if e.Denied = n%20 == 19; n%20 == 0 {
+				e.User, e.Path = "", "/signup"
+			}
+		}}},
+		{"spent-keys", load{rate: 6, request: "POST /sms", minutes: 3, change: func(n int, e *Event) {
+			thread, made := n%3, n/3+n%3*17
+			e.User, e.Denied = fmt.Sprint(thread, "/", made/50), made%50 == 49
+		}}},
+		{"", load{rate: 3, request: "POST /sms", users: 9, change: func(n int, e *Event) { e.Denied = n > 100 }}},
+		{"spent-addresses", load{rate: 8, request: "GET /fares", minutes: 5, change: func(n int, e *Event) {
+			e.Addr, e.Denied = home(n/40), n%40 == 39
+		}}},
+		{"", load{rate: 8, request: "GET /fares", minutes: 5, change: func(n int, e *Event) {
+			e.Addr, e.Denied = home(n/40), n%40 == 39
+			ownBrowser(n, e)
+		}}},
 		{"scraper", load{rate: 1, request: "GET /product/#"}},
 		{"scraper", load{rate: 1, request: "GET /product/#", users: 1}},
 		{"", load{rate: 1, request: "GET /product/video-#.ts"}},
@@ -213,7 +246,7 @@ func TestExemptClient(t *testing.T) {
 		{"client_ip=20.0.0.8", "flood", load{rate: 40, request: "GET /search"}},
 		{"client_ip=2001:db8::/48", "flood", load{rate: 40, request: "GET /search"}},
 		{"user=u0", "", load{rate: 60, request: "GET /search", users: 1}},
-		{"client=u0", "runaway-client", load{rate: 60, request: "GET /search", users: 1}},
+		{"client=u0", "busy-client, runaway-client", load{rate: 60, request: "GET /search", users: 1}},
 		{"user=u0", "failed-logins", load{rate: 1, request: "POST /login", status: 401, users: 1}},
 	} {
 		s := newSite(0)
@@ -349,8 +382,8 @@ func TestRegularClientIsExcusedOnlyAtItsPace(t *testing.T) {
 	if got := s.send(steady); got != "" {
 		t.Errorf("after a change of leader: got %q, want no incident", got)
 	}
-	steady.rate, steady.minutes = 200, 1
-	if got := s.send(steady); got != "runaway-client" {
-		t.Errorf("at 200 a second: got %q, want runaway-client", got)
+	steady.rate = 200
+	if got := s.send(steady); got != "busy-client, runaway-client" {
+		t.Errorf("at 200 a second: got %q, want a remark and then runaway-client", got)
 	}
 }

@@ -118,7 +118,8 @@ func (s *source) add(h *hit, number int64) bool {
 		}
 		s.now, s.counted = 0, number
 	}
-	if n := len(s.hits); n > 0 && (s.hits[n-1].user != h.user || s.hits[n-1].from != h.from) {
+	sameKey := func(p *hit) bool { return p.user == h.user && p.from == h.from }
+	if len(s.hits) > 0 && !slices.ContainsFunc(lastTurns(s.hits), sameKey) {
 		s.turns++
 	}
 	room := sourceHits
@@ -139,6 +140,9 @@ func (s *source) add(h *hit, number int64) bool {
 	s.logins += h.weightIf(h.path.login)
 	return began
 }
+
+// lastTurns returns the last few hits. Their keys count as still in use, since a program may have several threads.
+func lastTurns(hits []*hit) []*hit { return hits[max(len(hits)-6, 0):] }
 
 // makeRoom drops older hits, assets first, so that they do not hide how many pages a client reads.
 func (s *source) makeRoom(keep int) {

@@ -10,6 +10,7 @@ var (
 	fewPaths     = atLeast(SamePaths, 0.94, "Machines behind one address may each fetch the same twenty files.")
 	sameQuery    = atMost(Variety, 0.5, "Paging and searching change the query.")
 	mostlyDenied = atLeast(Denied, 0.8, "A client that backs off never sends five times its limit.")
+	oneProgram   = atMost(OtherAgents, 0.2, "People behind one address have different browsers.")
 	scripted     = atLeast(Scripted, 0.1, "People and pollers wait before they ask again, and their browsers differ.")
 	rationed     = atLeast(Rationed, 0.8, "Jobs and customers differ in size, while a limit is the same for each key.")
 	inTurn       = atLeast(InTurn, 0.9, "Independent clients work side by side.")
@@ -45,7 +46,7 @@ var alarms = []Rule{{
 	Name: "flood", Kind: "flood", Severity: "critical", Automatic: true, Scope: Source | Group,
 	Finds: "Anonymous clients read the same few pages quickly, at a multiple of the domain's usual rate.",
 	Bounds: []Bound{
-		floodRate, fewSources, aboveDomain, aboveUsual, anonymous, fewPaths, sameQuery, reads, external, noCrowd,
+		floodRate, fewSources, aboveDomain, aboveUsual, anonymous, fewPaths, sameQuery, reads, external, noCrowd, oneProgram,
 	},
 }, {
 	Name: "ignored-denials", Kind: "flood", Severity: "critical", Automatic: true, Scope: Source,
@@ -59,7 +60,8 @@ var alarms = []Rule{{
 	Finds: "A client sends the same read again and again, and no limit allows that rate.",
 	Bounds: []Bound{
 		atLeast(Rate, 40, "Polling is slower."), sameQuery, noLimit,
-		fewSources, aboveDomain, aboveUsual, fewPaths, reads, external, noCrowd,
+		atLeast(Nonstop, 70, "A program that reads a file in parts is done within a minute."),
+		fewSources, aboveDomain, aboveUsual, fewPaths, reads, external, noCrowd, oneProgram,
 	},
 }, {
 	Name: "overload", Kind: "flood", Severity: "warning", Scope: Source | Group,
@@ -70,7 +72,7 @@ var alarms = []Rule{{
 }, {
 	Name: "failed-logins", Kind: "credential_stuffing", Severity: "warning", Scope: Source | Group,
 	Finds:  "Logins keep failing, slowly or for accounts that are few or not named.",
-	Bounds: []Bound{manyLogins, mostlyFail, onlyLogins},
+	Bounds: []Bound{manyLogins, mostlyFail, atLeast(OnlyLogins, 0.6, "A program may open a page before each login.")},
 }, {
 	Name: "repeated-logins", Kind: "credential_stuffing", Severity: "warning", Scope: Source | Group,
 	Finds: "Clients log in again and again and never go on, so their logins fail although no status shows it.",
@@ -115,8 +117,17 @@ var alarms = []Rule{{
 	Name: "spent-keys", Kind: "key_rotation", Severity: "warning", Scope: Source | User,
 	Finds: "One client changes its key or address whenever it is denied.",
 	Bounds: []Bound{
-		atLeast(Keys, 5, "A phone changes its address a few times."), inTurn,
+		atLeast(Keys, 8, "A phone changes its address a few times."),
 		atLeast(Spent, 0.75, "A client that obeys a limit waits, and keeps its key."),
+	},
+}, {
+	Name: "spent-addresses", Kind: "key_rotation", Severity: "warning", Scope: Group,
+	Finds: "One program uses many addresses, and drops each when it is denied.",
+	Bounds: []Bound{
+		atLeast(Keys, 20, "A few clients may reach their limits at the same time."),
+		atLeast(Spent, 0.75, "A client that obeys a limit waits, and keeps its address."),
+		atMost(Denied, 0.2, "People try again before they give up."),
+		oneEndpoint, nonstop,
 	},
 }, {
 	Name: "many-keys", Kind: "key_rotation", Severity: "warning", Scope: Source,

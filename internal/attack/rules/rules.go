@@ -32,13 +32,14 @@ const (
 	Errors      Figure = "errors"  // status 5xx
 	Missing     Figure = "missing" // not found or refused, beyond the domain's usual share
 	Writes      Figure = "writes"
-	Forms       Figure = "forms"       // writes to a form that is meant for people
-	Internal    Figure = "internal"    // from a private address, or to the path of a probe
-	GoOn        Figure = "go_on"       // from clients that were also served something that they do not repeat
-	NewKeys     Figure = "new_keys"    // neither their user nor their address was known before
-	OnlyLogins  Figure = "only_logins" // from clients that do little but log in
-	Rationed    Figure = "rationed"    // their key has an equal part of the work, and not a job of its own size
-	SamePaths   Figure = "same_paths"  // they repeat a path
+	Forms       Figure = "forms"        // writes to a form that is meant for people
+	Internal    Figure = "internal"     // from a private address, or to the path of a probe
+	GoOn        Figure = "go_on"        // from clients that were also served something that they do not repeat
+	NewKeys     Figure = "new_keys"     // neither their user nor their address was known before
+	OnlyLogins  Figure = "only_logins"  // from clients that do little but log in
+	Rationed    Figure = "rationed"     // their key has an equal part of the work, and not a job of its own size
+	OtherAgents Figure = "other_agents" // they lack the user agent that most have
+	SamePaths   Figure = "same_paths"   // they repeat a path
 	OneEndpoint Figure = "one_endpoint"
 	Variety     Figure = "variety" // without assets: those for a page that is new and no file
 
