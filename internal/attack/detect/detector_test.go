@@ -247,6 +247,51 @@ func TestForgetLeavesNoTrace(t *testing.T) {
 	}
 }
 
+// A source keeps only its latest hits, so the history may have hits of a source that has none left.
+func TestForgetMayTakeAllHitsOfASource(t *testing.T) {
+	s := newSite(0)
+	s.run(Round, 440, func(n int) Event {
+		if n < 40 {
+			return Event{Addr: home(n), Agent: browser, Method: "GET", Path: "/offers"}
+		}
+		return Event{Addr: home(0), Agent: browser, Method: "GET", Path: "/people/ann"}
+	})
+	s.Forget(Subject{Path, "/people/ann"})
+	if s.run(time.Minute, 0, nil); len(s.seen) > 0 {
+		t.Errorf("got %+v, want no incident", s.seen)
+	}
+}
+
+// A proposal matches one attribute, so a client without an address must not take the place of those with one.
+func TestSubjectsHaveOneAttribute(t *testing.T) {
+	for _, l := range []load{
+		{rate: 60, request: "GET /search", status: 503, addresses: 20, users: 20},
+		{rate: 4, request: "POST /login", status: 401, addresses: 40, users: 499, minutes: 3},
+	} {
+		s := newSite(0)
+		l.change = func(n int, e *Event) {
+			if n%l.addresses == 0 {
+				e.Addr, e.User = netip.Addr{}, "job"
+			}
+		}
+		s.send(l)
+		addresses := 0
+		for _, in := range s.seen {
+			for _, subject := range in.Subjects {
+				if subject.Attribute != in.Subjects[0].Attribute {
+					t.Fatalf("%s: %s names both %v and %v", l.request, in.Rule, in.Subjects[0], subject)
+				}
+			}
+			if in.Subjects[0].Attribute == ClientIP && in.Severity != Info {
+				addresses += len(in.Subjects)
+			}
+		}
+		if addresses != l.addresses-1 {
+			t.Errorf("%s: alarms name %d addresses, want %d", l.request, addresses, l.addresses-1)
+		}
+	}
+}
+
 func TestMemoryHasABound(t *testing.T) {
 	const memory = 4 << 20
 	heap := func() int64 {

@@ -260,7 +260,11 @@ func (f *finding) goOn() float64 {
 func (f *finding) stay() float64 {
 	stays := make([]int64, len(f.hits))
 	for i, h := range f.hits {
-		stays[i] = h.from.hits[len(h.from.hits)-1].at - h.from.first
+		latest := h
+		if kept := h.from.hits; len(kept) > 0 { // Forget may have taken all that the client had kept
+			latest = kept[len(kept)-1]
+		}
+		stays[i] = latest.at - h.from.first
 	}
 	slices.Sort(stays)
 	return float64(stays[len(stays)/2] / second)

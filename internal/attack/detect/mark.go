@@ -103,7 +103,11 @@ func (d *Detector) recruit(c *incident, now int64) {
 	if weight < 3*m.Usual*float64(span/second)+2 && (m.Agent == nil && m.Repeats == 0 || now-c.Strong > 2*round) {
 		return
 	}
+	attribute := c.attribute()
+	namesNoClient := attribute == "" || attribute == UserAgent || attribute == Path // a restored incident has only its subjects
 	for _, s := range m.suspects(hits, now) {
-		d.enlist(c, s)
+		if namesNoClient || attribute == s.key.subject().Attribute {
+			d.enlist(c, s)
+		}
 	}
 }

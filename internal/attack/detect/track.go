@@ -74,6 +74,7 @@ func (d *Detector) raise(f *finding, now int64) {
 	if len(f.members) == 0 || counted || slices.ContainsFunc(f.hits, d.isQuiet) {
 		return
 	}
+	f.keepOneAttribute()
 	target := f.target()
 	i := slices.IndexFunc(d.open, func(c *incident) bool { return c.takes(f, target) })
 	if i < 0 {
@@ -95,6 +96,19 @@ func (d *Detector) raise(f *finding, now int64) {
 	if f.kind == Flood && f.severity != Info {
 		d.pending = nil
 	}
+}
+
+// keepOneAttribute keeps the members that have the commonest attribute, since a response matches only one. The others
+// may become an incident of their own in a later round.
+func (f *finding) keepOneAttribute() {
+	counts, kept := map[string]int{}, ""
+	for _, s := range f.members {
+		if counts[s.key.attribute]++; counts[s.key.attribute] > counts[kept] {
+			kept = s.key.attribute
+		}
+	}
+	f.clients = max(f.clients-len(f.members)+counts[kept], 1)
+	f.members = slices.DeleteFunc(f.members, func(s *source) bool { return s.key.attribute != kept })
 }
 
 func (d *Detector) dropRemark() bool {
