@@ -13,8 +13,8 @@ import (
 	"github.com/weir-io/weir/node/nodetest"
 )
 
+// It runs before the parallel tests, because net/http lingers for half a second on each connection with an unread body.
 func TestANodeCountsWhatItRefuses(t *testing.T) {
-	t.Parallel()
 	n := nodetest.Start(t, 1, func(c *node.Config) { c.BucketMemory, c.RequestMemory = 2<<20, 64<<20 }).Nodes[0]
 	addr := n.Addresses().HTTP
 	shows := func(lines ...string) {
