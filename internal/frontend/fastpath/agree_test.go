@@ -27,6 +27,8 @@ const (
 	get  = "GET /a HTTP/1.1\r\nHost: x\r\n"
 	post = "POST /a HTTP/1.1\r\nHost: x\r\n"
 	next = get + "\r\n"
+
+	unread = "POST /a?unread HTTP/1.1\r\nHost: x\r\nContent-Length: 20000\r\n\r\n"
 )
 
 type connKey struct{}
@@ -45,6 +47,10 @@ func onFastPath(r *http.Request) bool { return r.Context().Value(http.ServerCont
 
 // echo answers with all that a handler can see of a request. The query can ask for a status, or for a body of some size.
 func echo(w http.ResponseWriter, r *http.Request) {
+	if r.URL.RawQuery == "unread" {
+		r = r.Clone(r.Context())
+		r.Body = http.NoBody
+	}
 	body, err := io.ReadAll(r.Body)
 	w.Header().Set("Content-Type", "text/plain")
 	w.Header().Set("Cut", " a\r\nb ")
@@ -140,9 +146,14 @@ var streams = map[string]int{
 	next + "\r\n" + next: 1,
 	next + "GET":         1,
 	next + get:           1,
-	next + post + "Content-Length: 9\r\n\r\nab":                                      1,
-	post + "Content-Length: 8100\r\n\r\n" + strings.Repeat("b", 8100) + next:         2,
-	post + "Content-Length: 8192\r\n\r\n" + strings.Repeat("b", 8192) + next:         0,
+	next + post + "Content-Length: 9\r\n\r\nab":                                1,
+	post + "Content-Length: 8100\r\n\r\n" + strings.Repeat("b", 8100) + next:   2,
+	post + "Content-Length: 8192\r\n\r\n" + strings.Repeat("b", 8192) + next:   2,
+	post + "Content-Length: 20000\r\n\r\n" + strings.Repeat("b", 20000) + next: 2,
+	post + "Content-Length: 20000\r\n\r\n" + strings.Repeat("b", 19999):        1,
+	post + "Content-Length: 261121\r\n\r\nb":                                   0,
+	unread + strings.Repeat("b", 20000) + next:                                 2,
+	unread + next: 1,
 	get + "A: " + strings.Repeat("b", 8192) + "\r\n\r\n" + next:                      0,
 	get + strings.Repeat("A: b\r\n", maxFields) + "\r\n" + next:                      0,
 	post + "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n" + next:           0,

@@ -15,13 +15,13 @@ import (
 // in chunks while it is written, so it is never copied as a whole.
 const maxUnchunked = 2 << 10
 
-// writers have room for the answer to a small batch, which then takes one system call. Idle connections hold none.
+// writers have room for the answer to a small batch, which then takes one system call. Waiting connections hold none.
 var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
 
 // An answer is the [http.ResponseWriter] of a connection's requests.
 type answer struct {
 	conn io.Writer
-	// out is one of writers between begin and finish. It keeps the first error of a write, and returns it from all later ones.
+	// out is one of writers between WriteHeader and send. It keeps the first error of a write, and returns it from all later ones.
 	out      *bufio.Writer
 	header   http.Header
 	stopping *atomic.Bool
@@ -32,6 +32,8 @@ type answer struct {
 	begun bool
 	// chunked is true once the body has outgrown held.
 	chunked bool
+	// last is true if the connection is closed after the answer.
+	last bool
 	// held is the body while its length may still be sent before it.
 	held []byte
 
@@ -42,8 +44,6 @@ type answer struct {
 
 // begin prepares for the answer to a request.
 func (a *answer) begin(method string) {
-	a.out = writers.Get().(*bufio.Writer)
-	a.out.Reset(a.conn)
 	clear(a.header)
 	a.bodiless, a.begun, a.chunked, a.held = method == http.MethodHead, false, false, a.held[:0]
 }
@@ -57,6 +57,8 @@ func (a *answer) WriteHeader(status int) {
 		return
 	}
 	a.begun = true
+	a.out = writers.Get().(*bufio.Writer)
+	a.out.Reset(a.conn)
 	text := http.StatusText(status)
 	if text == "" {
 		text = fmt.Sprintf("status code %d", status)
@@ -107,7 +109,7 @@ func (a *answer) endHead() {
 	default:
 		b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(a.held)), 10)
 	}
-	if a.stopping.Load() {
+	if a.last || a.stopping.Load() {
 		b = append(b, "\r\nConnection: close"...)
 	}
 	_, _ = a.out.Write(append(b, "\r\n\r\n"...))

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// maxRequest is the most bytes of a plain request, with its head and its body.
+// maxRequest is the most bytes of a request that are received before it is handled, and so of a plain request's head.
 const maxRequest = 8 << 10
 
 // A conn is a connection on the fast path. Other goroutines than its own use only raw and idle.
@@ -35,12 +35,6 @@ type conn struct {
 	body    body
 	answer  answer
 }
-
-// A body is that of a request, in the connection's buffer.
-type body struct{ bytes.Reader }
-
-// Close does nothing.
-func (*body) Close() error { return nil }
 
 func newConn(s *Server, raw net.Conn) *conn { return &conn{server: s, raw: raw} }
 
@@ -99,8 +93,8 @@ func (c *conn) await(n int) bool {
 	return c.idle.CompareAndSwap(true, false)
 }
 
-// receive waits for the rest of a request whose time began to run at began. It returns the size of the request if that
-// is plain. A request that does not arrive whole and in time is not plain.
+// receive waits for the rest of a request whose time began to run at began. If that is plain, it returns how many bytes
+// of c.in it takes. A request that fits into c.in, but does not arrive whole and in time, is not plain.
 func (c *conn) receive(began time.Time) (size int, plain bool) {
 	standard := c.server.standard
 	lines := lines{routes: c.server.routes}
@@ -109,23 +103,34 @@ func (c *conn) receive(began time.Time) (size int, plain bool) {
 			return 0, false
 		}
 	}
-	if !c.head.parse(c.in[:lines.end]) || c.head.request.ContentLength > int64(maxRequest-lines.end) {
+	if !c.head.parse(c.in[:lines.end]) || c.head.request.ContentLength > maxBody {
 		return 0, false
 	}
 	size = lines.end + int(c.head.request.ContentLength)
+	if size > maxRequest {
+		c.body = body{conn: c, buffered: c.in[lines.end:], left: size - len(c.in)}
+		c.in = c.in[:0] // nothing is appended before the body is read
+		c.renewDeadlines(began)
+		c.setReadDeadline(began.Add(standard.ReadTimeout))
+		return 0, true
+	}
 	for len(c.in) < size {
 		if !c.readBy(began.Add(standard.ReadTimeout)) {
 			return 0, false
 		}
 	}
-	c.body.Reset(c.in[lines.end:size])
+	c.body = body{buffered: c.in[lines.end:size]}
 	c.renewDeadlines(began)
 	return size, true
 }
 
 // handle answers the request of size bytes that was received, and reports whether the connection may carry another.
 func (c *conn) handle(size int) bool {
-	c.ctx.begin()
+	if c.body.left == 0 {
+		c.ctx.begin()
+	} else {
+		defer func() { c.renewDeadlines(time.Now()) }()
+	}
 	defer c.discard(size)
 	defer c.ctx.end()
 	r := &c.request
@@ -135,11 +140,12 @@ func (c *conn) handle(size int) bool {
 	}
 	c.answer.begin(r.Method)
 	c.server.handler.ServeHTTP(&c.answer, r)
+	c.answer.last = !c.body.skip()
 	c.answer.finish()
 	if c.crowded {
 		runtime.Gosched()
 	}
-	return c.answer.send() == nil
+	return c.answer.send() == nil && !c.answer.last
 }
 
 // deadlineSlack is by how much the timeouts of an answer and of an idle connection may be off. It saves a busy connection

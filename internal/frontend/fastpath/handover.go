@@ -70,7 +70,7 @@ const maxPlainRow = 1000
 func (s *Server) serveHanded(w http.ResponseWriter, r *http.Request) {
 	if c, ok := r.Context().Value(handedKey{}).(*handedConn); ok && r.ProtoMajor == 1 {
 		c.plainRow++
-		small := r.ProtoMinor == 1 && r.ContentLength >= 0 && r.ContentLength < maxRequest
+		small := r.ProtoMinor == 1 && r.ContentLength >= 0 && r.ContentLength <= maxBody
 		if !small || !slices.Contains(s.routes, r.Method+" "+r.URL.Path) {
 			c.plainRow = 0
 		}

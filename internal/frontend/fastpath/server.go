@@ -2,8 +2,8 @@
 // server's handler, timeouts and connection context.
 //
 // A connection begins on the fast path. At the first request that is not plain, the connection goes to net/http for
-// good, with that request's bytes unread. A request is plain if it has one of the routes, fits into the connection's
-// buffer, and leaves no doubt about where it ends. The fast path refuses nothing itself, so the answer to a malformed
+// good, with that request's bytes unread. A request is plain if it has one of the routes, is not very
+// large, and leaves no doubt about where it ends. The fast path refuses nothing itself, so the answer to a malformed
 // request always comes from net/http. A client that has gone back to plain requests is soon asked to connect anew.
 //
 // fasthttp parses the heads. Its server is not used, because that can neither hand a request over unread nor tell a

@@ -67,6 +67,9 @@ func TestTimeouts(t *testing.T) {
 			{[]string{get, "A: b\r\n", " folded\r\n"}, 5 * time.Second},
 			{[]string{post, "Content-Length: 9\r\n\r\n", "a"}, 15 * time.Second},
 			{[]string{post, "Content-Length: 9000\r\n\r\n", "a"}, 15 * time.Second},
+			{[]string{unread, "a"}, 15 * time.Second},
+			{[]string{unread, strings.Repeat("a", 20000)}, 62 * time.Second},
+			{[]string{post + "Content-Length: 9000\r\n\r\n", strings.Repeat("a", 9000)}, 62 * time.Second},
 			{[]string{next, next}, 62 * time.Second},
 			{[]string{get, "\r\n"}, 62 * time.Second},
 			{[]string{next, get}, 7 * time.Second},
@@ -100,6 +103,7 @@ func TestClientThatReadsNoAnswer(t *testing.T) {
 func TestContextEndsWithTheConnection(t *testing.T) {
 	var waited chan time.Duration
 	h := func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body) // net/http watches a connection only behind the body
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
 		defer cancel()
@@ -108,12 +112,14 @@ func TestContextEndsWithTheConnection(t *testing.T) {
 	}
 	onBothPaths(t, h, func(t *testing.T, _ server, l *pipes) {
 		waited = make(chan time.Duration, 1)
-		c := l.dial()
-		send(c, next)
-		time.Sleep(100 * time.Millisecond)
-		_ = c.Close()
-		if got := <-waited; got != 100*time.Millisecond {
-			t.Errorf("the handler waited for %v, but its client left after 100ms", got)
+		for _, request := range []string{next, post + "Content-Length: 9000\r\n\r\n" + strings.Repeat("a", 9000)} {
+			c := l.dial()
+			send(c, request)
+			time.Sleep(100 * time.Millisecond)
+			_ = c.Close()
+			if got := <-waited; got != 100*time.Millisecond {
+				t.Errorf("%.50q: the handler waited for %v, but its client left after 100ms", request, got)
+			}
 		}
 	})
 }
