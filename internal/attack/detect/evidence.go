@@ -45,6 +45,9 @@ func (d *Detector) evidence(f *finding) (all []Evidence) {
 		rules.Rate: f.usual, rules.Failed: d.usual.share("failed", "login"),
 		rules.Denied: d.usual.share("denied", "all"), rules.Errors: d.usual.share("errors", "all"),
 	}
+	if f.scope != rules.Group && len(f.members) == 1 && f.members[0].steadySince-f.members[0].first < 2*round {
+		usual[rules.Rate] = 0 // all that was learned of this client is the attack
+	}
 	rounded := func(v float64) float64 { return math.Round(v*1000) / 1000 }
 	for _, b := range f.rule.Bounds {
 		name, ok := evidenceNames[b.Figure]
