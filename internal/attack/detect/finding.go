@@ -105,25 +105,32 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	if max(f.users, f.clients) > 1 {
 		f.measureKeys(oneAgent >= farMost)
 	}
-	if logins := f.share(func(h *hit) bool { return h.login }); logins > 0 {
-		f.figures[rules.Logins] = logins * f.requests
-		rate := f.figures[rules.MeanRate]
-		if f.clients == 1 && (f.users == 1 && rate < guessRate || f.users == 0 && rate < dripRate) {
-			f.figures[rules.Logins] = 1 // it is too slow to guess a password, so it repeats one mistake
-		}
-		f.figures[rules.Accounts] = float64(f.users)
-		answered := f.share(func(h *hit) bool { return h.login && (!h.denied || h.refused()) })
-		f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / cmp.Or(answered, 1)
-		least := farMost
-		if f.users >= 2*f.clients { // unlike people who have forgotten a password, they try several accounts
-			least = most
-		}
-		f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
-			return (h.path.login || h.login) && (f.scope != rules.Group || h.from.logins >= least*h.from.all)
-		})
-		if d.usual.share("failed", "login") >= leastTypos { // some sites answer a wrong password with 200
-			f.figures[rules.Succeeded] = f.share(func(h *hit) bool { return h.login && h.status > 0 && h.status < 400 }) / logins
-		}
+	d.measureLogins(f)
+}
+
+// measureLogins fills in the figures of a finding's attempts to log in.
+func (d *Detector) measureLogins(f *finding) {
+	logins := f.share(func(h *hit) bool { return h.login })
+	if logins == 0 {
+		return
+	}
+	f.figures[rules.Logins] = logins * f.requests
+	rate := f.figures[rules.MeanRate]
+	if f.clients == 1 && (f.users == 1 && rate < guessRate || f.users == 0 && rate < dripRate) {
+		f.figures[rules.Logins] = 1 // it is too slow to guess a password, so it repeats one mistake
+	}
+	f.figures[rules.Accounts] = float64(f.users)
+	answered := f.share(func(h *hit) bool { return h.login && (!h.denied || h.refused()) })
+	f.figures[rules.Failed] = f.share(func(h *hit) bool { return h.login && h.refused() }) / cmp.Or(answered, 1)
+	least := farMost
+	if f.users >= 2*f.clients { // unlike people who have forgotten a password, they try several accounts
+		least = most
+	}
+	f.figures[rules.OnlyLogins] = f.share(func(h *hit) bool {
+		return (h.path.login || h.login) && (f.scope != rules.Group || h.from.logins >= least*h.from.all)
+	})
+	if d.usual.share("failed", "login") >= leastTypos { // some sites answer a wrong password with 200
+		f.figures[rules.Succeeded] = f.share(func(h *hit) bool { return h.login && h.status > 0 && h.status < 400 }) / logins
 	}
 }
 
