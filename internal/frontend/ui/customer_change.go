@@ -50,12 +50,19 @@ func postChange(ctx context.Context, q *request) (any, error) {
 func (a *account) change(ctx context.Context, q *request, form url.Values) (*weirv1.ChangeRecordsResponse, error) {
 	get := func(field string) string { return strings.TrimSpace(form.Get(field)) }
 	patch, err := a.patch(get, q.Now())
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	return a.apply(ctx, q, form, patch)
+}
+
+// apply patches the client's record, if the form has a reason and the confirmation that a first record needs.
+func (a *account) apply(ctx context.Context, q *request, form url.Values, patch fields) (*weirv1.ChangeRecordsResponse, error) {
+	reason := strings.TrimSpace(form.Get("why"))
+	switch {
 	case a.First && !form.Has("first"):
 		return nil, watch.Invalid("", "this is the first record of the domain: confirm that tiers are to come from records")
-	case get("why") == "":
+	case reason == "":
 		return nil, errNoReason
 	}
 	patch["domain"], patch["id"] = a.Domain, a.ID
@@ -65,7 +72,7 @@ func (a *account) change(ctx context.Context, q *request, form url.Values) (*wei
 	}
 	return q.cfg.Admin.ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{
 		Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}},
-		Actor:   blockActor, ChangeReason: get("why"),
+		Actor:   blockActor, ChangeReason: reason,
 	})
 }
 
