@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -38,9 +39,12 @@ func TestDataOpensWhole(t *testing.T) {
 			}
 			released := c.bundle("n1")
 			_, audited := auditLog(t, filepath.Join(dir, "n1"))
+			exact := rec.Quotas != nil && s.nodes == 1 && s.signal == syscall.SIGTERM
+			if exact {
+				upgradeInPlace(t, filepath.Join(dir, "n1"))
+			}
 			c.start(s.nodes)
-			stoppedInOrder := s.nodes == 1 && s.signal == syscall.SIGTERM
-			if rec.Quotas != nil && stoppedInOrder {
+			if exact {
 				rec.Quotas.awaitLedgerAt(c.server(0), true)
 			}
 			c.add("new")
@@ -141,6 +145,8 @@ type reopened struct {
 
 	// notify and regionAddr are the settings of these names.
 	notify, regionAddr string
+	// skipped is added to the clock, in nanoseconds.
+	skipped atomic.Int64
 }
 
 // server returns a node for calls. It has no process to start or stop.
@@ -155,7 +161,9 @@ func (c *reopened) server(i int) *server {
 }
 
 // Now implements clock.Clock.
-func (c *reopened) Now() int64 { return c.rec.Time.Add(time.Minute + time.Since(c.began)).UnixNano() }
+func (c *reopened) Now() int64 {
+	return c.rec.Time.Add(time.Minute+time.Since(c.began)).UnixNano() + c.skipped.Load()
+}
 
 // start starts the recorded nodes and waits until they are ready.
 func (c *reopened) start(size int) {

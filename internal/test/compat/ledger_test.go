@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// A ledgerExport has the rows of one export by their id and period. A row of CSV has its cells by the number and the
+// A ledgerExport has the rows of one export by what [rowName] calls them. A row of CSV has its cells by the number and the
 // name of their column, such as "6 used", so that [lacks] accepts further columns only at the end.
 type ledgerExport map[string]map[string]any
 
@@ -72,7 +72,7 @@ func (e ledgerExport) add(format, text string) (next string, err error) {
 	}
 	err = json.Unmarshal([]byte(text), &page)
 	for _, row := range page.Rows {
-		e[fmt.Sprint(row["id"], " ", row["period"])] = row
+		e[rowName(row)] = row
 	}
 	return page.Next, err
 }
@@ -83,13 +83,21 @@ func (e ledgerExport) addCSV(text string) error {
 		return err
 	}
 	for _, cells := range lines[1:] {
-		row, byName := map[string]any{}, map[string]string{}
+		row, byName := map[string]any{}, map[string]any{}
 		for i, name := range lines[0] {
 			row[fmt.Sprint(i+1, " ", name)], byName[name] = cells[i], cells[i]
 		}
-		e[byName["id"]+" "+byName["period"]] = row
+		e[rowName(byName)] = row
 	}
 	return nil
+}
+
+// rowName returns the account and the policy of a bill's row, and the id and the period of any other.
+func rowName(row map[string]any) string {
+	if account, billed := row["account"]; billed {
+		return fmt.Sprint(account, " ", row["policy"])
+	}
+	return fmt.Sprint(row["id"], " ", row["period"])
 }
 
 // continues returns an error unless the export has just the rows of a release's export, with all their values. After
@@ -115,7 +123,9 @@ func (e ledgerExport) withoutMarks() ledgerExport {
 	for id, row := range e {
 		if strings.TrimSpace(id) != "" {
 			rest[id] = maps.Clone(row)
-			maps.DeleteFunc(rest[id], func(name string, _ any) bool { return strings.HasSuffix(name, "mark") })
+			maps.DeleteFunc(rest[id], func(name string, _ any) bool {
+				return strings.HasSuffix(name, "mark") || strings.HasSuffix(name, "marks")
+			})
 		}
 	}
 	return rest

@@ -43,6 +43,7 @@ func TestRecord(t *testing.T) {
 		must(t, os.WriteFile(r.testdata(name), []byte(strings.Join(lines, "\n")+"\n"), 0o666))
 	}
 	write("surface.txt", surface)
+	recordDashboardRoutes(t)
 	if r.has("clients") {
 		for _, c := range clientPackages {
 			write(c.name+".txt", c.facts(t, c.dir(t, r)))
@@ -50,6 +51,10 @@ func TestRecord(t *testing.T) {
 	}
 	if r.has("regions") {
 		recordRegions(t, r)
+	}
+	if r.has("plans") {
+		recordPlans(t, r)
+		recordUnsentHits(t, r)
 	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.

@@ -5,6 +5,7 @@ package compat
 import (
 	"cmp"
 	"compress/gzip"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -84,6 +85,8 @@ type recording struct {
 	Local []question
 	// Quotas is nil if the release has none, and in a compacted scene.
 	Quotas *quotaRecording `json:",omitempty"`
+	// Plans is set in plansScene.
+	Plans *planRecording `json:",omitempty"`
 	// Regions has the region_addr of each region in regionsScene.
 	Regions map[string]string `json:",omitempty"`
 }
@@ -119,6 +122,15 @@ func (s scene) unpack(t *testing.T, r release, with ...string) (dir string, rec 
 	}
 	must(t, json.Unmarshal(text, &rec))
 	return dir, rec
+}
+
+// upgradeInPlace hides from a node that its data directory is a copy. It would take that for a backup, and mark its ledger.
+func upgradeInPlace(t *testing.T, dataDir string) {
+	marks, err := filepath.Glob(filepath.Join(dataDir, "raft", "written-*"))
+	must(t, err)
+	for _, mark := range marks {
+		must(t, os.Remove(mark))
+	}
 }
 
 // ask returns the answer of a node as JSON values.
@@ -162,11 +174,25 @@ func lacks(path string, got, want any) error {
 			}
 		}
 	default:
+		if record, ok := encodedRecord(want); ok {
+			later, _ := encodedRecord(got)
+			return lacks(path, later, record)
+		}
 		if got != want {
 			return fmt.Errorf("%s is %v, want %v", path, got, want)
 		}
 	}
 	return nil
+}
+
+// encodedRecord returns the JSON object that a field of bytes holds, such as a client's record.
+func encodedRecord(value any) (record map[string]any, ok bool) {
+	text, _ := value.(string)
+	decoded, err := base64.StdEncoding.DecodeString(text)
+	if err == nil {
+		err = json.Unmarshal(decoded, &record)
+	}
+	return record, err == nil
 }
 
 // agree returns an error unless all nodes have the same policies at the same version.

@@ -25,6 +25,7 @@ import (
 // Three nodes of a release are replaced one by one under load, and then replaced by that release again. No
 // check fails, every count is exact, and each node takes a change after each step. If the release has quotas, the load
 // is metered and its ledger is exact too, and a reservation and a report that one binary took count once at the other.
+// If it has plans, the same holds for grants and for reservations that are cancelled by their ids.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	forReleases(t, "rolling", func(t *testing.T, r release) { roll(t, r, false) })
@@ -53,6 +54,9 @@ func roll(t *testing.T, r release, secured bool) {
 		policies += "    meter: true\n"
 		nodes[0].apply(change{Domain: "llm", Text: budgets})
 	}
+	if r.has("plans") {
+		nodes[0].apply(change{Domain: "api", Text: plans})
+	}
 	nodes[0].apply(change{Domain: "shop", Text: policies})
 	settle(t, nodes)
 	l := startLoad(t, nodes)
@@ -61,7 +65,10 @@ func roll(t *testing.T, r release, secured bool) {
 	changes := 0
 	for _, binary := range []string{present, old} {
 		for _, p := range nodes {
-			finishCalls := func() {}
+			finishCalls, finishTopUp := func() {}, func() {}
+			if r.has("plans") {
+				finishTopUp = beginTopUp(p, nodes, old, fmt.Sprint("client-", changes))
+			}
 			if metered {
 				finishCalls = beginCalls(p, nodes, fmt.Sprint("client-", changes))
 			}
@@ -74,6 +81,7 @@ func roll(t *testing.T, r release, secured bool) {
 			settle(t, nodes)
 			l.await(200)
 			finishCalls()
+			finishTopUp()
 			if secured {
 				changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
 			}
