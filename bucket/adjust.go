@@ -47,8 +47,9 @@ func (s *Store) adjustFull(status *Status, now int64, c *Charge) {
 // no room for what is to be remembered.
 func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *Charge) (ok bool) {
 	rule := s.adapted(c.Rule)
-	addsNothing := c.Intent == Return || c.Hits == 0 || c.Rule.Limit.Count == 0
-	if addsNothing && !p.Has(name) {
+	mayOwe := rule.Limit.IsBalance() && rule.Terms.Known // later grants pay the debt
+	addsNothing := c.Intent == Return || c.Hits == 0 || (rule.Limit.Count == 0 && !mayOwe)
+	if addsNothing && !p.Has(name) && p.LostSpending(name, rule) == 0 {
 		return s.askAll(status, p, name, now, c.Rule, 0, false)
 	}
 	if !p.Ensure(name, rule, now) {

@@ -60,7 +60,7 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 // then. Such a denial starts no block, which would hit the other requests too.
 func (s *Store) yields(status *Status, p *partition, at int64, c *Charge, n int64, take bool) bool {
 	free := (s.adapted(c.Rule).Limit.Most()*int64(c.Leave) + 99) / 100
-	if !s.askAll(status, p, c.Bucket(), at, c.Rule, min(n, MaxCount+1)+free, false) || status.Allowed {
+	if !s.askAll(status, p, c.Bucket(), at, c.Rule, min(n, limit.MaxBalance+1)+free, false) || status.Allowed {
 		return false
 	}
 	status.Remaining = max(status.Remaining-free, 0)
@@ -132,7 +132,7 @@ func (s *Store) stepHeld(status *Status, p *partition, sl *slots.Slot, l *Limit,
 func (s *Store) askNew(status *Status, p *partition, name Hash, now int64, rule *Rule, n int64, take bool) (ok bool) {
 	l := &rule.Limit
 	var st limit.State
-	if !p.Start(&st, rule, now) {
+	if !p.Start(&st, name, rule, now) {
 		return false
 	}
 	m := s.place(p, l, n, take)

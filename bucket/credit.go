@@ -47,6 +47,8 @@ func (p *partition) giveBackHeld(now int64, name Hash, n int64) (back int64) {
 // stillCounted returns how many of n hits that were taken at a time a limit counts at now, at least.
 func stillCounted(l *Limit, n, taken, now int64) int64 {
 	switch {
+	case l.IsBalance():
+		return n
 	case l.Count == 0 || now >= l.Forgets(taken):
 		return 0
 	case !l.Drains():

@@ -60,7 +60,7 @@ func (p *partition) askSum(all *Status, name Hash, now int64, rule *Rule, n int6
 	if has != nil {
 		own.Limit, own.State, at = &has.Limit, sl.State, max(now, sl.Last)
 	} else {
-		p.Start(&own.State, rule, now) // without memory the other regions' hits still count
+		p.Start(&own.State, name, rule, now) // without memory the other regions' hits still count
 	}
 	some = p.links.Sum(all, name, own, at, n, take)
 	all.Round(at - now)

@@ -33,11 +33,18 @@ func (s *Store) Base(status *Status, now int64, c *Charge, n int64) Generation {
 	sl, current := p.Get(c.Bucket())
 	st := sl.State
 	if current == nil {
-		if room := p.Start(&st, rule, now); !room { // full memory must not make a cold key look unused
+		if room := p.Start(&st, c.Bucket(), rule, now); !room { // full memory must not make a cold key look unused
 			m.Heap = slots.UnboundedHeap()
 			p.StartIn(m.Heap, &st, rule)
 		}
-		rule.Limit.Step(status, &st, &m, now, n, false)
+		// This node may have no copy of the partition, and a share of all grants would be far more than is left.
+		here, elsewhere := p.Checkpoint(c.Bucket(), rule)
+		if here > 0 {
+			rule.Limit.Report(&st, &m, now, max(here-rule.Limit.Used(&st, &m.Arena, now), 0))
+		}
+		all := st
+		rule.Limit.Report(&all, &m, now, elsewhere)
+		rule.Limit.Step(status, &all, &m, now, n, false)
 		p.narrow(status, c, &rule.Limit, st, m.Heap, now, n)
 		rule.Limit.Clear(&st, &m.Arena)
 		return 0

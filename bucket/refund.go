@@ -137,7 +137,8 @@ func (s *Store) Reset(now int64, c *Charge) PartitionState {
 		p.links.Reset(c.Bucket(), now)
 	}
 	p.books.Reset(c.Bucket(), c.Rule)
-	if !p.Has(c.Bucket()) && p.Cold().Affects(c.Rule, now) && p.Room(now) {
+	startsUsed := p.Cold().Affects(c.Rule, now) || p.LostSpending(c.Bucket(), c.Rule) > 0
+	if !p.Has(c.Bucket()) && startsUsed && p.Room(now) {
 		p.Add(c.Bucket(), c.Rule) // or it would start cold
 	}
 	p.Change(c.Bucket(), func(sl *slots.Slot, rule *Rule) bool {

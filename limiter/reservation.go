@@ -59,7 +59,8 @@ func (s *LimitStatus) reserved() bool {
 	return settles(s.Limit) && (s.Allowed || !s.Shadow || s.day != 0)
 }
 
-// reservedSize returns the most bytes that a charge of a limit takes in a reservation, without its series.
+// reservedSize returns the most bytes that a charge of a limit takes in a reservation, without its series and its
+// rule's terms.
 func reservedSize(l *policy.CompiledLimit, peek bool) int {
 	const head = 16 + 8 + binary.MaxVarintLen32 + 2
 	var buf [128]byte
@@ -71,7 +72,12 @@ func reservedSize(l *policy.CompiledLimit, peek bool) int {
 		optional += 2 + binary.MaxVarintLen32
 	}
 	return head + optional + len(appendTerms(nil, l, nil)) + fieldHead + 1 + len(l.Cost.Attribute) + len(bucket.AppendRule(buf[:0], l.Rule)) -
-		seriesSize(l.Rule.Series)
+		seriesSize(l.Rule.Series) - termsSize(l.Rule)
+}
+
+func termsSize(rule *bucket.Rule) int {
+	var buf [32]byte
+	return len(rule.Terms.Append(buf[:0]))
 }
 
 func seriesSize(series uint32) int {
@@ -154,11 +160,11 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 
 // fitted returns a rule as the reservation has room for it.
 func (i *issuer) fitted(rule *bucket.Rule) *bucket.Rule {
-	if i.issued != 0 || rule.Series == 0 {
+	if i.issued != 0 || (rule.Series == 0 && termsSize(rule) == 0) {
 		return rule
 	}
 	short := rule.With(rule.Limit)
-	short.Series = 0
+	short.Series, short.Terms = 0, new(bucket.Rule).Terms
 	return short
 }
 
@@ -246,7 +252,7 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 		// Anyone may have written these numbers. They replace no rule, and under version 0 every rule replaces them.
 		c.Rule = rule.With(rule.Limit)
 		c.Rule.Version, c.Rule.AfreshSince, c.Rule.Carry, c.Rule.WarmSince = 0, 0, bucket.Additive, 0
-		c.Rule.Yields = true
+		c.Rule.Yields, c.Rule.Terms.Known = true, false
 		return bytes.Equal(b, bucket.AppendRule(nil, rule)) // further fields are left of a signature that is wrong
 	}
 	cost, _ := protowire.ConsumeBytes(b[fieldHead-1:])

@@ -45,14 +45,14 @@ func (c *checked) validate(r *Request) *Error {
 // winners of b.choice, nil if they can.
 func (b *Batch) adjustable(by *issuer) *Error {
 	r := by.request
-	limits, size := 0, sealSize(r.Domain)
+	limits, size, terms := 0, sealSize(r.Domain), 0
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
 		for j := range w.Limits {
 			if l := &w.Limits[j]; !countsPermits(l) {
 				limits++
 				if r.Reserve && settles(l) {
-					size += reservedSize(l, r.Peek)
+					size, terms = size+reservedSize(l, r.Peek), terms+termsSize(l.Rule)
 				}
 			}
 		}
@@ -69,7 +69,7 @@ func (b *Batch) adjustable(by *issuer) *Error {
 		return &Error{Code: InvalidArgument, Field: "reserve", Message: fmt.Sprintf(
 			"the reservation would exceed %d bytes: have fewer limits apply, or shorten the names of their costs", maxReservation)}
 	}
-	if r.Reserve && size+trackingSize(limits) < maxReservation {
+	if r.Reserve && size+terms+trackingSize(limits) < maxReservation {
 		by.issued = b.At
 	}
 	return nil

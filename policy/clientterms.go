@@ -120,14 +120,11 @@ func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client, now int64) []Co
 	return b.limits
 }
 
-// limitsIn returns the limits of a policy for a month, which may be none. All clients with that month share them.
+// limitsIn returns the limits of a policy for the clients that have a record with a month, which may be none. They share them.
 func (p *CompiledPolicy) limitsIn(month unique.Handle[terms.Month]) []CompiledLimit {
-	if month == (unique.Handle[terms.Month]{}) {
-		return p.Limits
-	}
 	limits, known := p.months.Load(month)
 	if !known {
-		limits, _ = p.months.LoadOrStore(month, p.limitsWith(month, nil))
+		limits, _ = p.months.LoadOrStore(month, p.limitsWith(month, nil, nil))
 	}
 	return limits.([]CompiledLimit)
 }
@@ -135,7 +132,7 @@ func (p *CompiledPolicy) limitsIn(month unique.Handle[terms.Month]) []CompiledLi
 // bind returns the limits of p with the client's numbers. Fields that do not fit the policy change nothing.
 func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 	b := &boundLimits{policy: p.spec, until: never}
-	changed := map[string]bucket.Limit{}
+	changed, granted := map[string]bucket.Limit{}, map[string]int64{}
 	for _, one := range c.own.changesOf(p) {
 		at := slices.IndexFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == one.limit })
 		switch {
@@ -152,11 +149,14 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 		}
 		if numbers, fits := one.apply(&l); fits {
 			changed[l.Name] = numbers
+			if one.kind == grant {
+				granted[l.Name] += numbers.Count - l.Numbers.Count
+			}
 		}
 	}
 	b.limits = p.limitsIn(c.month)
 	if len(changed) > 0 {
-		b.limits = p.limitsWith(c.month, changed)
+		b.limits = p.limitsWith(c.month, changed, granted)
 	}
 	return b
 }
@@ -184,14 +184,16 @@ func (c *change) apply(l *document.Limit) (numbers bucket.Limit, fits bool) {
 		return c.fields.Apply(l)
 	}
 	numbers = l.Numbers
-	numbers.Count = min(numbers.Count+c.amount, bucket.MaxCount)
+	numbers.Count = min(numbers.Count+c.amount, numbers.MaxCount())
 	return numbers, bucket.IsQuota(&numbers)
 }
 
 // limitsWith returns the limits of a policy in a month, with other numbers for some of them. The version stays that of
 // the policy's numbers: at a bucket the newest version wins, and among equals the last request, so a change of a record
-// applies at once.
-func (p *CompiledPolicy) limitsWith(own unique.Handle[terms.Month], changed map[string]bucket.Limit) []CompiledLimit {
+// applies at once. granted has the part of each count that comes from grants.
+func (p *CompiledPolicy) limitsWith(
+	own unique.Handle[terms.Month], changed map[string]bucket.Limit, granted map[string]int64,
+) []CompiledLimit {
 	var month terms.Month
 	if own != (unique.Handle[terms.Month]{}) {
 		month = own.Value()
@@ -210,9 +212,7 @@ func (p *CompiledPolicy) limitsWith(own unique.Handle[terms.Month], changed map[
 			}
 		}
 		rebooked := l.Zone != nil && month.Zone != ""
-		if rebooked || numbers != l.Rule.Limit {
-			l.Rule = l.Rule.With(numbers)
-		}
+		l.Rule = p.clientRule(l.Rule, numbers, granted[l.Name])
 		if rebooked {
 			l.Zone = month.In(l.Zone)
 			l.Rule.Series = rowname.HeadOf(p.spec.CountName(), l.Name, l.Cost.Attribute, l.Zone).Series()

@@ -76,6 +76,17 @@ func (p *CompiledPolicy) Spec() *document.Policy { return p.spec }
 // OfOneClient reports whether each bucket of the policy is of one client, so that its record can change the limits.
 func (p *CompiledPolicy) OfOneClient() bool { return p.months != nil }
 
+// clientRule returns one of the policy's rules with the numbers that it has for a client with a record. granted is the
+// part of their count that comes from grants.
+func (p *CompiledPolicy) clientRule(stated *bucket.Rule, numbers bucket.Limit, granted int64) *bucket.Rule {
+	rule, was := stated.With(numbers), &stated.Limit
+	rule.Terms.Granted = granted
+	rule.Terms.Own = numbers.Count-granted != was.Count || numbers.Burst != was.Burst || !samePeriod(&numbers, was)
+	// A client could invent any number of keys that have further attributes. Those of a balance are paid for.
+	rule.Terms.Known = len(p.spec.Key) == 1 || numbers.IsBalance()
+	return rule
+}
+
 // A Winner is a policy that applies to a request.
 type Winner struct {
 	Policy *CompiledPolicy

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"sync"
 
@@ -245,6 +246,12 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 				WarmSince: max(births[i][j], c.warm),
 				Global:    p.Global,
 			}}
+			if l.Numbers.IsBalance() { // a checkpoint says what a balance has spent if its count is missing
+				cp.Limits[j].Rule.ColdStart = bucket.ColdFresh
+			}
+			if p.Shares {
+				cp.Limits[j].Rule.Terms.Plan = max(crc32.ChecksumIEEE([]byte(p.Name)), 1)
+			}
 			if p.Meter != nil && l.Numbers.Algorithm != bucket.Concurrency {
 				cp.Limits[j].Rule.Meter, cp.Limits[j].Zone, c.metered = p.Meter.Meter, p.Meter.Zone, true
 				cp.Limits[j].Rule.Series = rowname.HeadOf(p.CountName(), l.Name, l.Cost.Attribute, p.Meter.Zone).Series()

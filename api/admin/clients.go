@@ -97,23 +97,6 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 	return at
 }
 
-// carryOver lets the buckets of some clients take over the last edit of their policies, before their records change. An
-// idle bucket would otherwise apply that edit's way to carry usage to the new terms too, and so swallow a grant.
-func (a *Admin) carryOver(ctx context.Context, clients []records.Position) {
-	ctx, cancel := context.WithTimeout(ctx, touchTime)
-	defer cancel()
-	carries := func(l policy.CompiledLimit) bool { return l.Rule.Carry != bucket.Additive || l.Rule.AfreshSince != 0 }
-	edited := map[string]bool{}
-	for _, p := range a.cfg.Snapshot().Policies {
-		edited[p.Domain] = edited[p.Domain] || p.OfOneClient() && slices.ContainsFunc(p.Limits, carries)
-	}
-	for _, at := range clients {
-		if edited[at.Domain] {
-			a.touch(ctx, &records.Client{Domain: at.Domain, ID: at.Name}, "")
-		}
-	}
-}
-
 // followUp describes what a change has done to some clients since a table of records, and shows their buckets the new terms.
 func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []records.Position, out *weirv1.ChangeRecordsResponse) {
 	ctx, cancel := context.WithTimeout(ctx, touchTime)

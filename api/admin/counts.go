@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/spending"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -32,6 +33,7 @@ func (a *Admin) AddCounts(ctx context.Context, in *weirv1.AddCountsRequest) (*we
 		}
 	}
 	charges, permits := read.Used(a.cfg.Clock.Now(), p)
+	charges = beyondCheckpoints(charges, a.cfg.Policies.State().Spending)
 	out := &weirv1.AddCountsResponse{Buckets: uint32(len(charges)), Permits: uint32(permits)}
 	for i := range charges {
 		out.Hits += uint64(charges[i].Hits)
@@ -51,4 +53,16 @@ func (a *Admin) AddCounts(ctx context.Context, in *weirv1.AddCountsRequest) (*we
 		return nil, err
 	}
 	return out, nil
+}
+
+// beyondCheckpoints takes the checkpoints of balances off the charges of a snapshot, because their buckets count those
+// hits already. It drops the charges that have no hits then.
+func beyondCheckpoints(charges []bucket.Charge, checkpoints *spending.Table) (beyond []bucket.Charge) {
+	for _, c := range charges {
+		counted, _ := checkpoints.Spent(c.Hash.Partition(), spending.Bucket(c.Bucket()))
+		if c.Hits -= counted; c.Hits > 0 {
+			beyond = append(beyond, c)
+		}
+	}
+	return beyond
 }

@@ -56,7 +56,6 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	a.carryOver(bound, clients)
 	change := policystore.Change{Origin: policystore.Origin{Actor: in.GetActor(), Reason: in.GetChangeReason()}, Records: in.GetChanges()}
 	result, err := a.cfg.Policies.Apply(bound, change)
 	if err != nil && oldLeader.MatchString(err.Error()) {

@@ -9,7 +9,11 @@ const maxDebt = 1 << 50
 // Report counts n hits at now without asking whether they fit. It reports false if memory
 // has no room to remember them.
 func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
-	if n == 0 || l.Count == 0 {
+	if n == 0 || l.countsNothing() {
+		return true
+	}
+	if l.IsBalance() {
+		l.addSpent(st, now, n)
 		return true
 	}
 	switch l.counter() {
@@ -45,7 +49,11 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 
 // GiveBack takes n hits out of what a state counts at now, the latest first.
 func (l *Limit) GiveBack(st *State, m *Place, now, n int64) {
-	if l.Count == 0 || n == 0 {
+	if l.countsNothing() || n == 0 {
+		return
+	}
+	if l.IsBalance() {
+		l.addSpent(st, now, -n)
 		return
 	}
 	switch l.counter() {

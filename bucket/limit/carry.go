@@ -68,7 +68,7 @@ func (l *Limit) scale(st *State, m *Place, from, to *big.Rat) {
 // Used returns how many hits a state counts at now, rounded up.
 func (l *Limit) Used(st *State, a *Arena, now int64) int64 {
 	l.Settle(st, a, now)
-	if l.Count == 0 || l.Neutral(st, a, now) {
+	if l.countsNothing() || l.Neutral(st, a, now) {
 		return 0
 	}
 	return roundUp(least(l.used(st, a, now).hits, maxDebt)).Int64()

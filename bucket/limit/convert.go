@@ -18,6 +18,13 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	if same && l.Algorithm == Concurrency {
 		how = Additive
 	}
+	switch {
+	case l.IsBalance() && !old.IsBalance(): // the hits of a period were not paid from the balance
+		old.Clear(st, &m.Arena)
+		return true
+	case l.IsBalance() && how != Afresh: // a share of the grants has no meaning
+		how = Additive
+	}
 	shaped := sameShape(old, l)
 	if shaped && how == Additive {
 		return true
@@ -104,7 +111,7 @@ func (l *Limit) adopt(old *Limit, st *State, m *Place, now int64, u usage, permi
 		l.setBacklog(st, now, toWide(roundUp(u.hits.Mul(u.hits, big.NewRat(int64(l.Period), 1)))))
 		return true
 	}
-	n := roundUp(least(u.hits, MaxCount)).Int64()
+	n := roundUp(least(u.hits, max(l.MaxCount(), old.MaxCount()))).Int64()
 	switch {
 	case l.shut():
 		st.A, st.B, st.C = u.until, n, u.most

@@ -21,12 +21,12 @@ func (l *Limit) Times(f Factor) Limit {
 	if l.Count == 0 {
 		return scaled
 	}
-	times := func(n, most int64) int64 { return min(max(n*int64(f)/int64(Unscaled), 1), most) }
+	times := func(n, most int64) int64 { return min(max(int64(uint64(n)*uint64(f)/uint64(Unscaled)), 1), most) }
 	switch l.Algorithm {
 	case SlidingLog, Concurrency:
 		scaled.Count = times(l.Count, MaxHeld)
 	case FixedWindow, SlidingWindow:
-		scaled.Count = times(l.Count, MaxCount)
+		scaled.Count = times(l.Count, l.MaxCount())
 	default:
 		micros := int64(mul(uint64(l.Period.Microseconds()), uint64(Unscaled)).divUp(uint64(f)))
 		if micros >= MinPeriod.Microseconds() && micros <= MaxPeriod.Microseconds() {

@@ -88,8 +88,8 @@ func (l *Limit) Window(now int64) time.Duration {
 // Validate reports what is wrong with the numbers of l, nil when they can be
 // decided by.
 func (l *Limit) Validate() error {
-	if l.Count < 0 || l.Count > MaxCount {
-		return fmt.Errorf("count %d is not in 0 to %d", l.Count, int64(MaxCount))
+	if l.Count < 0 || l.Count > l.MaxCount() {
+		return fmt.Errorf("count %d is not in 0 to %d", l.Count, l.MaxCount())
 	}
 	if l.Block < 0 || l.Block > MaxPeriod {
 		return fmt.Errorf("block %v is not in 0 to 366d", l.Block)

@@ -5,7 +5,12 @@ package limit
 // have come back by themselves. last is when the state was charged last. A nil by means that
 // nothing was charged since.
 func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, receipt Receipt) bool {
-	if l.shut() || by != nil && by.counter() != l.counter() {
+	if l.IsBalance() && (by == nil || by.IsBalance()) {
+		spent := st.B
+		l.addSpent(st, now, -n)
+		return spent > 0
+	}
+	if l.shut() || l.IsBalance() || by != nil && by.counter() != l.counter() {
 		return false
 	}
 	switch l.counter() {

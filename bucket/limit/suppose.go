@@ -3,6 +3,10 @@ package limit
 // Suppose replaces, in what st counts at now, n hits that were supposed to be taken at a
 // time by what was counts.
 func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
+	if l.IsBalance() {
+		l.addSpent(st, now, was.B-n)
+		return
+	}
 	switch l.counter() {
 	case TokenBucket, LeakyBucket:
 		l.supposeGCRA(st, was, now, taken, n)

@@ -38,7 +38,7 @@ func (l *Limit) PossibleTally(t Tally) bool {
 // Tallies that are added at one time give the same state in any order. Add reports false, and
 // changes nothing, if memory has no room.
 func (l *Limit) Add(of *Limit, st *State, m *Place, now, shift int64, t Tally) (ok bool) {
-	if l.Count == 0 || len(t.Cells) == 0 || (of.Algorithm == Concurrency) != (l.Algorithm == Concurrency) {
+	if l.countsNothing() || len(t.Cells) == 0 || (of.Algorithm == Concurrency) != (l.Algorithm == Concurrency) {
 		return true
 	}
 	switch l.counter() {

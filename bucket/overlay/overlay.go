@@ -206,18 +206,15 @@ const idleAfter = 10 * time.Minute
 
 // Sweep frees the entries of a partition that count nothing any more. If more than a quarter of the memory
 // is in use, it frees idle entries whose hits were closed too: else one outage would fill the overlay for
-// as long as its windows last.
+// as long as its windows last. It always frees those of balances, or they would count against every later outage.
 func (o *Overlay) Sweep(now int64, partition int) {
 	now = limit.Clamp(now)
 	idle := now - int64(idleAfter)
 	if partition == 0 {
-		o.reserve.sweep(now, idle)
+		o.reserve.sweep(now, idle, true)
 	}
-	switch used := o.budget.Used(); {
-	case used > o.memory/4:
-		o.partitions[partition].sweep(now, idle)
-	case used > 0:
-		o.partitions[partition].sweep(now, 0)
+	if used := o.budget.Used(); used > 0 {
+		o.partitions[partition].sweep(now, idle, used > o.memory/4)
 	}
 }
 

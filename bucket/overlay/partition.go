@@ -105,13 +105,14 @@ func (p *partition) add(name bucket.Hash, rule *bucket.Rule) *entry {
 	return e
 }
 
-// sweep frees the entries that count nothing any more, and those without hits to close that were last
-// asked before idle.
-func (p *partition) sweep(now, idle int64) {
+// sweep frees the entries that count nothing any more. Of those without hits to close that were last asked before
+// idle, it frees the balances, and all if memory is short.
+func (p *partition) sweep(now, idle int64, short bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.entries = slices.DeleteFunc(p.entries, func(e *entry) bool {
-		if (e.unsent || e.asked >= idle) && !e.rule.Limit.NeutralShare(&e.share, &p.heap.Arena, now) {
+		over := !e.unsent && e.asked < idle && (short || e.rule.Limit.IsBalance())
+		if !over && !e.rule.Limit.NeutralShare(&e.share, &p.heap.Arena, now) {
 			return false
 		}
 		e.rule.Limit.ClearShare(&e.share, &p.heap.Arena)

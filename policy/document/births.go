@@ -39,8 +39,9 @@ func NextBirths(old, new *Document, carry bucket.Carry, now int64) (b []byte) {
 		for _, l := range new.Policies[i].Limits {
 			born := now
 			was, there := before.find(&new.Policies[i], &l)
-			// Permits are held by clients, so no change resets them.
-			if there && (carry != bucket.Afresh || was.same || l.Numbers.Algorithm == bucket.Concurrency) {
+			// Permits are held by clients and balances are paid for, so no change resets them.
+			kept := l.Numbers.Algorithm == bucket.Concurrency || (there && was.numbers.IsBalance() && l.Numbers.IsBalance())
+			if there && (carry != bucket.Afresh || was.same || kept) {
 				born = births[was.policy][was.limit]
 			}
 			b, last = binary.AppendVarint(b, born-last), born

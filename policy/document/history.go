@@ -83,6 +83,8 @@ func NextHistory(old, new *Document, carry bucket.Carry) []byte {
 				b = appendPast(b, thisChange, bucket.Additive, written(past.AfreshSince))
 			case was.same:
 				b = appendPast(b, written(past.Version), past.Carry, written(past.AfreshSince))
+			case was.numbers.IsBalance() && l.Numbers.IsBalance(): // no edit gives back what was spent
+				b = appendPast(b, thisChange, bucket.Additive, written(past.AfreshSince))
 			case carry == bucket.Afresh:
 				b = appendPast(b, thisChange, carry, thisChange)
 			default:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy"
@@ -39,6 +40,8 @@ type clientWriter struct {
 	nanos int64
 	// upgraded reports whether all members know the terms of records.
 	upgraded bool
+	// largeBalances reports whether all members can count a balance above bucket.MaxCount.
+	largeBalances bool
 	// written has the records of the changes so far; nil for one that was removed.
 	written map[records.Position]*records.Client
 }
@@ -241,9 +244,25 @@ func (w *clientWriter) completeGrants(c *records.Client, before map[string]terms
 		if !g.Ended(w.now) {
 			sums[g.Limit] += g.Amount
 		}
-		if sums[g.Limit] > bucket.MaxCount {
-			return fmt.Errorf("grants: those of %s add up to more than 10^12: count in a larger unit", g.Limit)
+		if err := w.checkSum(&g, sums[g.Limit]); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// checkSum refuses a sum of grants that the limit of one of them cannot have.
+func (w *clientWriter) checkSum(g *terms.Grant, sum int64) error {
+	switch ofBalance := g.Until.IsZero(); {
+	case sum <= bucket.MaxCount:
+		return nil
+	case !ofBalance:
+		return fmt.Errorf("grants: those of %s add up to more than 10^12: count in a larger unit", g.Limit)
+	case sum > limit.MaxBalance:
+		return fmt.Errorf("grants: those of %s add up to more than 10^15: count in a larger unit", g.Limit)
+	case !w.largeBalances:
+		return fmt.Errorf("grants: those of %s add up to more than 10^12, which a member of release v0.5.0 or earlier "+
+			"cannot count: finish the upgrade first", g.Limit)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 // dryRunRecords checks a change of records at the leader, and fills in what only the leader
 // knows.
 func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
-	w := clientWriter{policies: was.Snapshot, known: st.Records, upgraded: cp.speak(format.Plans)}
+	w := clientWriter{policies: was.Snapshot, known: st.Records, upgraded: cp.speak(format.Plans), largeBalances: cp.speak(format.Bills)}
 	w.now, w.nanos = time.Unix(0, change.Time).UTC(), change.Time
 	var err error
 	if change.Records, err = w.resolve(change.Records); err != nil {

@@ -45,6 +45,7 @@ const (
 	recordAudit     = 19 // a StoredAudit
 	recordCallers   = 20 // a StoredPrincipals, unless there never were any
 	recordRegions   = 21 // a StoredRegions, unless there never were any
+	recordSpending  = 50 // the entries of all checkpoints, unless there never was one
 )
 
 // A record is one of a kind that this version does not know.
@@ -89,6 +90,9 @@ func (st *State) Encode() ([]byte, error) {
 	}
 	for l := range st.Records.Lists("") {
 		text(recordList, l)
+	}
+	if st.Spending != nil {
+		put(recordSpending, st.encodeSpending())
 	}
 	members, rows := TableToProto(st.Table)
 	message(recordTable, &weirv1.StoredTable{Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows})
@@ -244,6 +248,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		return st.addInlineHash(payload)
 	case recordWarm:
 		return st.addWarm(payload)
+	case recordSpending:
+		return st.addSpending(payload)
 	case recordCallers:
 		return st.addPrincipals(payload)
 	case recordAudit:

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/spending"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
@@ -43,6 +44,7 @@ type State struct {
 	Table       *ring.Table               // never nil
 	Principals  *auth.Table               // never nil
 	Regions     *weirv1.StoredRegions     // nil if the cluster has never invited or joined another
+	Spending    *spending.Table           // the checkpoints of prepaid balances; nil if there never was one
 
 	principalChanges []ID // of the newest changes of principals
 
@@ -112,6 +114,8 @@ func (st *State) apply(at Position, entry []byte, c *weirv1.Command) (*State, Re
 		return &next, next.changeRegions(kind.Regions)
 	case *weirv1.Command_Table:
 		return &next, next.changeTable(at, kind.Table)
+	case *weirv1.Command_Checkpoint:
+		return &next, next.checkpoint(kind.Checkpoint)
 	case *weirv1.Command_Note:
 		return &next, next.result()
 	default:

@@ -6,8 +6,13 @@ import (
 	"github.com/weir-io/weir/internal/base/rowname"
 )
 
-// Knows reports whether a bucket has a name in the ledger. Its key is then a known one, and any other is a stranger.
+// Knows reports whether the key of a bucket is a known one: its client has a record, or it has a name in the ledger. Any
+// other key is a stranger.
 func (b *Books) Knows(bucket rules.Hash, rule *rules.Rule, now int64) bool {
+	return rule.Terms.Known || b.hasName(bucket, rule, now)
+}
+
+func (b *Books) hasName(bucket rules.Hash, rule *rules.Rule, now int64) bool {
 	return rule.Meter.Days != 0 && record.HasName(b.table, bucket, now)
 }
 
@@ -66,9 +71,9 @@ func (b *Books) admit(now int64, k *Booking, a record.Account, m record.Measure)
 
 // Name writes what the bucket of a booking stands for. A row without a name says so, and is no loss.
 func (b *Books) Name(now int64, k *Booking, text string) {
-	a, known := b.accountOf(now, k), b.Knows(k.Bucket, k.Rule, now)
+	a, named := b.accountOf(now, k), b.hasName(k.Bucket, k.Rule, now)
 	used := record.CounterOf(b.table, a, record.Used, record.MonthOf(k.Day))
-	admitted := known || used.Holds(now) || b.table.Admit(k.Bucket, k.Rule, now)
+	admitted := named || used.Holds(now) || b.table.Admit(k.Bucket, k.Rule, now)
 	if !admitted {
 		return
 	}
@@ -80,7 +85,7 @@ func (b *Books) Name(now int64, k *Booking, text string) {
 		counter := record.CounterOf(b.table, a, m, record.DayOf(k.Day))
 		counter.SetNamed(k.Rule.Series)
 	}
-	if !known {
+	if !named {
 		b.inheritLosses(now, k, a)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
@@ -55,6 +56,25 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	if (reused || !status.Tracked) && k.Day != 0 {
 		b.doubt(now, k) // the row cannot say what is unsettled
 	}
+}
+
+// OpenEstimates returns the hits of the open reservations of each bucket, except those that a reset has removed from it.
+func (b *Books) OpenEstimates(now int64) (hits map[rules.Hash]int64) {
+	for r := range record.All(b.table, now) {
+		reservation, ok := r.Reservation()
+		if !ok {
+			continue
+		}
+		e, open := reservation.Estimate(now)
+		if bucket, _ := b.table.Get(e.Account.Bucket); !open || e.Generation != bucket.Resets()+1 {
+			continue
+		}
+		if hits == nil {
+			hits = map[rules.Hash]int64{}
+		}
+		hits[e.Account.Bucket] += e.Hits
+	}
+	return hits
 }
 
 // Withdraw forgets a reservation whose take is to be given back. It reports false if Cancel has given that back.

@@ -51,7 +51,7 @@ func (p *Links) WindowHits(bucket rules.Hash, ends int64) (sum int64) {
 		foreign := record.ForeignOf(p.table, bucket, uint64(id))
 		s, _ := foreign.Read()
 		if hits, end := s.Window(); end == ends {
-			sum += min(hits, limit.MaxCount)
+			sum += min(hits, limit.MaxBalance)
 		}
 	}
 	return sum

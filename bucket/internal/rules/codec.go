@@ -55,6 +55,13 @@ const (
 	fieldSeries
 )
 
+// Further fields of LimitNumbers.
+const (
+	fieldGranted protowire.Number = 50 + iota
+	fieldTerms                    // Known in bit 0, Own in bit 1, and Plan above them
+	fieldAssumedSpent
+)
+
 // AppendRule appends all that another node needs to decide by r.
 func AppendRule(b []byte, r *Rule) []byte {
 	b = appendNumber(appendCommon(b, r), fieldDomain, r.Domain)
@@ -76,9 +83,17 @@ func AppendRule(b []byte, r *Rule) []byte {
 	m := &r.Meter
 	b = appendNumber(b, fieldMeter, uint64(m.Days)|uint64(m.Months)<<16|uint64(binary.LittleEndian.Uint32(m.Notices[:]))<<32)
 	b = appendNumber(b, fieldSeries, uint64(r.Series))
+	b = r.Terms.Append(b)
+	b = appendNumber(b, fieldAssumedSpent, uint64(r.assumed.Spent))
 	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
 	b = appendNumber(b, fieldAssumedHits, uint64(r.assumed.Hits))
 	return appendNumber(b, fieldAssumedAt, uint64(r.assumed.At))
+}
+
+// Append appends the fields of an encoded rule that hold the terms.
+func (t *Terms) Append(b []byte) []byte {
+	packed := uint64(t.Plan)<<2 | protowire.EncodeBool(t.Own)<<1 | protowire.EncodeBool(t.Known)
+	return appendNumber(appendNumber(b, fieldGranted, uint64(t.Granted)), fieldTerms, packed)
 }
 
 // appendNumber appends a field unless it is 0.
@@ -233,7 +248,13 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 	case fieldWarmSince:
 		r.WarmSince = int64(n)
 	case fieldAssumedHits:
-		r.assumed.Hits, most = int64(n), limit.MaxCount
+		r.assumed.Hits, most = int64(n), 2*limit.MaxBalance
+	case fieldAssumedSpent:
+		r.assumed.Spent, most = int64(n), 2*limit.MaxBalance
+	case fieldGranted:
+		r.Terms.Granted, most = int64(n), limit.MaxBalance
+	case fieldTerms:
+		r.Terms.Plan, r.Terms.Own, r.Terms.Known = uint32(n>>2), n&2 != 0, n&1 != 0
 	case fieldAssumedAt:
 		r.assumed.At, most = int64(n), uint64(limit.Clamp(math.MaxInt64))
 	case fieldYields:

@@ -36,7 +36,7 @@ func TrustsCopy(r *Rule) bool { return r.ColdStart == ColdReplay || r.ColdStart 
 
 // Remembers reports whether hits that were lost at a time, 0 for never, may count at now.
 func Remembers(r *Rule, lost, now int64) bool {
-	return lost != 0 && r.Limit.Count != 0 && now < r.Limit.Forgets(lost)
+	return lost != 0 && (r.Limit.Count != 0 || r.Limit.IsBalance()) && now < r.Limit.Forgets(lost)
 }
 
 // Misses reports whether the rule is cold at now because of a loss at a time.
@@ -89,6 +89,8 @@ type Assumption struct {
 	Hits int64
 	// At is the time of the loss, at which the hits count as taken. It is 0 if the rule has no assumption.
 	At int64
+	// Spent is the part of Hits that a checkpoint of a balance vouches for. It stays when the rule is declared warm.
+	Spent int64
 }
 
 // Assuming returns a rule that is r for a bucket with an assumption.
@@ -98,9 +100,10 @@ func Assuming(r *Rule, a Assumption) *Rule {
 	return with
 }
 
-// Initial returns the assumption of a bucket that begins cold, and whether its rule must carry it.
-func (c *Cold) Initial(rule *Rule) (a Assumption, carried bool) {
-	a = Assumption{ColdHits(rule), c.Since}
+// Initial returns the assumption of a bucket that begins cold, and whether its rule must carry it. spent is the
+// checkpoint of a balance, and otherwise 0.
+func (c *Cold) Initial(rule *Rule, spent int64) (a Assumption, carried bool) {
+	a = Assumption{Hits: max(ColdHits(rule), spent), At: c.Since, Spent: spent}
 	return a, a.Hits > 0 || rule.assumed.At != 0
 }
 
@@ -111,9 +114,9 @@ func (c *Cold) Assumed(rule *Rule) Assumption {
 		return rule.assumed
 	}
 	if hits := ColdHits(rule); hits > 0 {
-		return Assumption{hits, c.Since}
+		return Assumption{Hits: hits, At: c.Since}
 	}
-	return Assumption{0, c.LostFor(rule)}
+	return Assumption{At: c.LostFor(rule)}
 }
 
 // A Fate is what a charge does to the assumption of a bucket.
@@ -144,7 +147,7 @@ func (c *Cold) Next(current, rule *Rule, at int64) (*Rule, Fate) {
 	if rule.Version < current.Version || key == current.key() {
 		return current, Kept
 	}
-	if rule.carryFrom(current.Version) == limit.Proportional || rule.rescales(current) {
+	if rule.carryFrom(current) == limit.Proportional || rule.rescales(current) {
 		of := max(current.Limit.Most(), a.Hits, 1)
 		hi, lo := bits.Mul64(uint64(a.Hits), uint64(rule.Limit.Most()))
 		scaled, _ := bits.Div64(hi, lo, uint64(of))

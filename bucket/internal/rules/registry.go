@@ -65,6 +65,7 @@ type ruleKey struct {
 	meter         Meter
 	series        uint32
 	global        bool
+	terms         Terms
 }
 
 func (r *Rule) key() ruleKey {
@@ -72,7 +73,7 @@ func (r *Rule) key() ruleKey {
 	k.cold, k.carry, k.afresh = r.ColdStart, r.Carry, r.AfreshSince
 	k.limit.Zone, k.warmSince, k.assumed, k.yields = nil, r.WarmSince, r.assumed, r.Yields
 	k.signal, k.factor, k.partitionMode, k.domain = r.Signal, r.factor, r.PartitionMode, r.Domain
-	k.meter, k.series, k.global = r.Meter, r.Series, r.Global
+	k.meter, k.series, k.global, k.terms = r.Meter, r.Series, r.Global, r.Terms
 	return k
 }
 

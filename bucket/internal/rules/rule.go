@@ -64,6 +64,8 @@ type Rule struct {
 	Meter Meter
 	// Series changes with the name and the unit under which the ledger books the limit. It is 0 if it is not known.
 	Series uint32
+	// Terms says what the client's record has to do with Limit.
+	Terms Terms
 
 	assumed Assumption // of a bucket that began cold; none in the rule of a charge
 
@@ -71,6 +73,19 @@ type Rule struct {
 	scaled atomic.Pointer[Rule] // the rule under the last factor
 
 	known atomic.Pointer[Numbered] // the number a store last knew the rule by
+}
+
+// Terms say what a client's record has to do with the numbers of a rule. By them an owner tells an edit of a policy, to
+// which the rule's Carry applies, from a change of the record, which leaves what was used alone.
+type Terms struct {
+	// Granted is the part of the limit's Count that comes from grants.
+	Granted int64
+	// Plan tells apart the policies that share an id. It is 0 in any other policy.
+	Plan uint32
+	// Own is set if the record replaces numbers of the policy.
+	Own bool
+	// Known is set if the key is that of a client with a record. It then gets memory before unknown keys do.
+	Known bool
 }
 
 // A Meter says what the ledger keeps of a limit. The ledger books the charges that have a day.
@@ -93,21 +108,24 @@ func (r *Rule) With(l limit.Limit) *Rule {
 		Limit: l, Hash: r.Hash, Version: r.Version, FailMode: r.FailMode, PartitionMode: r.PartitionMode,
 		ColdStart: r.ColdStart, Carry: r.Carry, AfreshSince: r.AfreshSince, Signal: r.Signal, Domain: r.Domain,
 		WarmSince: r.WarmSince, Yields: r.Yields, Meter: r.Meter, Series: r.Series, Global: r.Global,
+		Terms: r.Terms,
 	}
 }
 
 // Replaces reports whether a state that old kept must be converted before r decides by it, and how.
 // It reports false if old has the same numbers or newer ones, or if r yields: old goes on deciding then.
 func (r *Rule) Replaces(old *Rule) (how limit.Carry, replaces bool) {
-	return r.carryFrom(old.Version), r != old && !r.Yields && r.Version >= old.Version && r.key() != old.key()
+	return r.carryFrom(old), r != old && !r.Yields && r.Version >= old.Version && r.key() != old.key()
 }
 
-// carryFrom returns what becomes of a bucket that was last charged under a version.
-func (r *Rule) carryFrom(version PolicyVersion) limit.Carry {
+// carryFrom returns what becomes of a bucket that was last charged under another rule.
+func (r *Rule) carryFrom(old *Rule) limit.Carry {
 	switch {
-	case version < r.AfreshSince:
+	case r.Terms.Plan != old.Terms.Plan && r.Terms.Plan != 0 && old.Terms.Plan != 0: // the client has changed its plan
+		return limit.Additive
+	case old.Version < r.AfreshSince:
 		return limit.Afresh
-	case version == r.Version:
+	case old.Version == r.Version, r.Terms.Own, old.Terms.Own, r.Limit.IsBalance():
 		return limit.Additive
 	}
 	return r.Carry
@@ -115,7 +133,19 @@ func (r *Rule) carryFrom(version PolicyVersion) limit.Carry {
 
 // Convert makes a state that from has kept one that to decides by, and reports whether memory has room for that.
 func Convert(from, to *Rule, st *limit.State, m *limit.Place, at int64, permit func(n int64) limit.Receipt) bool {
-	return to.rescales(from) || to.Limit.Convert(&from.Limit, to.carryFrom(from.Version), st, m, at, permit)
+	if to.rescales(from) {
+		return true
+	}
+	how, old := to.carryFrom(from), &from.Limit
+	regranted := to.Terms.Granted != from.Terms.Granted && to.Limit.Algorithm == limit.FixedWindow && to.factor == 0
+	if regranted && how != limit.Additive {
+		// The edit applies to the limit with the grants that the bucket knew. Later grants come on top.
+		edited := to.Limit
+		edited.Count = min(max(edited.Count-to.Terms.Granted+from.Terms.Granted, 0), limit.MaxCount)
+		edited.Convert(old, how, st, m, at, permit) // a fixed window needs no memory
+		how, old = limit.Additive, &edited
+	}
+	return to.Limit.Convert(old, how, st, m, at, permit)
 }
 
 // Reserve returns the name of a rule's first bucket in the reserve. Limits of other policies may

@@ -17,7 +17,7 @@ func (t *Table) Insert(name rules.Hash, rule *rules.Rule, st limit.State, now, l
 		s.State, s.Last = st, last
 		if t.cold.Affects(rule, now) {
 			s.Gen |= StartedCold
-			if assumed, carried := t.cold.Initial(rule); carried {
+			if assumed, carried := t.cold.Initial(rule, t.LostSpending(name, rule)); carried {
 				t.setRule(s, rules.Assuming(has, assumed))
 			}
 		}
@@ -32,7 +32,7 @@ func (t *Table) Ensure(name rules.Hash, rule *rules.Rule, now int64) bool {
 	}
 	t.Tidy(now)
 	var st limit.State
-	if !t.Admit(name, rule, now) || !t.Start(&st, rule, now) {
+	if !t.Admit(name, rule, now) || !t.Start(&st, name, rule, now) {
 		return false
 	}
 	t.Insert(name, rule, st, now, max(now, t.earliest))

@@ -3,6 +3,7 @@ package slots
 import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/spending"
 )
 
 // Cold returns what the partition knows of the keys that it has lost. The caller changes it only by SetCold.
@@ -35,10 +36,39 @@ func (t *Table) Uncertain(s *Slot, rule *rules.Rule, at int64) bool {
 	return s.BeganCold() || t.provisional && t.cold.Affects(rule, at)
 }
 
+// Checkpoint returns what this region and the others had spent of a bucket at its last checkpoint. Both are 0 unless the
+// rule is that of a balance.
+func (t *Table) Checkpoint(name rules.Hash, rule *rules.Rule) (here, elsewhere int64) {
+	if !rule.Limit.IsBalance() || t.IsReserve() {
+		return 0, 0
+	}
+	newest := t.commons.Checkpoints.Load()
+	if newest == nil {
+		return 0, 0
+	}
+	return (*newest)().Spent(name.Xor(rule.Hash).Partition(), spending.Bucket(name))
+}
+
+// LostSpending returns what a balance without a slot counts as spent: its checkpoint if the partition has lost keys that
+// no copy gave back, and otherwise nothing. Declaring the rule warm does not change that.
+func (t *Table) LostSpending(name rules.Hash, rule *rules.Rule) (spent int64) {
+	if t.cold.Lost() != 0 {
+		spent, _ = t.Checkpoint(name, rule)
+	}
+	return spent
+}
+
 // Start makes st the state that a key without a slot has at now: a fresh one, unless the
-// partition lost keys a short time ago. ok is false if memory has no room for it.
-func (t *Table) Start(st *limit.State, rule *rules.Rule, now int64) (ok bool) {
-	if !t.cold.Affects(rule, now) || rules.ColdHits(rule) == 0 {
+// partition has lost keys. ok is false if memory has no room for it.
+func (t *Table) Start(st *limit.State, name rules.Hash, rule *rules.Rule, now int64) (ok bool) {
+	var assumed int64
+	if t.cold.Affects(rule, now) {
+		assumed = rules.ColdHits(rule)
+	}
+	if rule.Limit.IsBalance() {
+		return rule.Limit.Report(st, nil, now, max(assumed, t.LostSpending(name, rule)))
+	}
+	if assumed == 0 {
 		return true
 	}
 	return t.StartIn(&t.heap, st, rule)
@@ -77,7 +107,7 @@ func (t *Table) Amend(name rules.Hash, of *limit.Limit, was *limit.State, now in
 	t.Change(name, func(s *Slot, rule *rules.Rule) bool {
 		l, m, at := &rule.Limit, limit.Place{Heap: &t.heap}, max(now, s.Last)
 		if l.Convert(of, limit.Additive, was, &m, at, t.commons.permit) {
-			if l.Count != 0 {
+			if l.Count != 0 || l.IsBalance() {
 				assumed := t.cold.Assumed(rule)
 				l.Suppose(&s.State, was, &m, at, assumed.At, assumed.Hits)
 			}
@@ -97,7 +127,9 @@ func (t *Table) coldRule(i int, rule *rules.Rule, at int64) *rules.Rule {
 	next, fate := t.cold.Next(current, rule, at)
 	switch fate {
 	case rules.Withdrawn:
-		t.Amend(name, &current.Limit, new(limit.State), at)
+		var spent limit.State
+		current.Limit.Report(&spent, nil, at, t.cold.Assumed(current).Spent) // only a balance has any
+		t.Amend(name, &current.Limit, &spent, at)
 	case rules.Lapsed:
 		t.Unmark(name)
 	}
@@ -113,5 +145,5 @@ func (t *Table) keepsNeutral(s *Slot, rule *rules.Rule, now int64) bool {
 	if t.commons.OldPeers.Load() {
 		return rules.Remembers(rule, t.cold.LostFor(rule), now)
 	}
-	return t.cold.Affects(rule, now) && (!s.BeganCold() || rules.ColdHits(rule) > 0)
+	return t.cold.Affects(rule, now) && (!s.BeganCold() || rules.ColdHits(rule) > 0 || t.cold.Assumed(rule).Spent > 0)
 }

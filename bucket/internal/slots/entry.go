@@ -29,7 +29,7 @@ func (e *Entry) Cells(all []limit.Cell) []limit.Cell { return all[e.first:e.end]
 const (
 	entryMost = 100
 	cellMost  = 20
-	ruleMost  = 240
+	ruleMost  = 272
 )
 
 // CopyOut makes a zero entry that of a slot as of a time, and appends its cells to cells.
@@ -58,7 +58,7 @@ func (e *Entry) copyCells(cells []limit.Cell, arena *limit.Arena, at int64) []li
 func (t *Table) CopyReal(e *Entry, s *Slot, at int64, cells []limit.Cell) []limit.Cell {
 	rule := t.ruleOf(s)
 	l, assumed := &rule.Limit, t.cold.Assumed(rule)
-	if !s.BeganCold() || assumed.Hits == 0 || l.Count == 0 {
+	if !s.BeganCold() || assumed.Hits == 0 || (l.Count == 0 && !l.IsBalance()) {
 		return t.CopyOut(e, s, at, cells)
 	}
 	now := max(at, s.Last)

@@ -198,7 +198,7 @@ func (x *Exporter) append(b []byte, e *Entry, at int64) []byte {
 		rule := rules.AppendRule(buf[:0], e.Rule)
 		b = binary.AppendUvarint(append(b, ruleNew), uint64(len(rule)))
 		b = append(b, rule...)
-		if l := &e.Rule.Limit; l.Count != 0 {
+		if l := &e.Rule.Limit; l.Count != 0 || l.IsBalance() {
 			x.lasts = max(x.lasts, l.Forgets(at)-at)
 		}
 	}

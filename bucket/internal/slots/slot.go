@@ -45,6 +45,9 @@ func (s *Slot) Resets() uint32 { return s.Gen &^ StartedCold }
 // Window returns the hits and the end of a fixed window.
 func (s *Slot) Window() (hits, ends int64) { return s.State.B, s.State.C }
 
+// Spent returns the hits of a prepaid balance.
+func (s *Slot) Spent() int64 { return s.State.B }
+
 // Drained returns when a token or leaky bucket has no backlog any more.
 func (s *Slot) Drained() int64 { return s.State.A }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/spending"
 )
 
 // firstSlots is how many slots a partition starts with while memory is plentiful.
@@ -50,6 +51,8 @@ type Commons struct {
 	// OldPeers is set if partitions may be handed to nodes of release v0.2.0, which keep all neutral buckets of a cold
 	// partition.
 	OldPeers atomic.Bool
+	// Checkpoints returns the newest checkpoints of balances. nil stands for none.
+	Checkpoints atomic.Pointer[func() *spending.Table]
 
 	permit func(n int64) limit.Receipt
 }

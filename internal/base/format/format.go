@@ -42,7 +42,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 6
+	NewestProtocol = 7
 )
 
 // The first peer protocols whose nodes know something.
@@ -57,6 +57,7 @@ const (
 	Reservations  = 6 // they close the record of a reservation when they settle it
 	Severities    = 6 // they read severities and exemptions in the field detect
 	Plans         = 6 // they know overrides, months, grants, ids that are hashes or shared, and prepaid balances
+	Bills         = 7 // they know balances above 10^12, and reservations that are opened after a failover
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

@@ -17,7 +17,8 @@ const (
 	Remembered = 35 * 24 * time.Hour
 
 	maxAmount = 1_000_000_000_000
-	maxLimit  = 129 // bytes of two names and a slash
+	maxTotal  = 1_000_000_000_000_000 // of a balance, whose old grants are added up to one
+	maxLimit  = 129                   // bytes of two names and a slash
 )
 
 // A Grant adds an amount to one limit of a client.
@@ -38,7 +39,7 @@ func (g *Grant) Check() error {
 	switch {
 	case !strings.Contains(g.Limit, "/") || len(g.Limit) > maxLimit:
 		return fmt.Errorf("limit: %.64q is not a limit: write POLICY/LIMIT, as plan/budget", g.Limit)
-	case g.Amount < 1 || g.Amount > maxAmount:
+	case g.Amount < 1 || g.Amount > maxTotal || (g.Amount > maxAmount && g.Given.IsZero()):
 		return fmt.Errorf("amount: %d is not in 1 to 10^12: give it in the unit of the limit", g.Amount)
 	case !g.Until.IsZero() && (g.Until.Year() < 1971 || g.Until.Year() > 2261):
 		return errors.New("until: the year is not in 1971 to 2261")

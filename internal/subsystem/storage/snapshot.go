@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
@@ -42,20 +43,35 @@ func (s *Storage) openSnapshots(m *member.Member) error {
 		Store: store, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Interval: s.cfg.SnapshotInterval,
 		Merger: merger{m.Cluster.Copies()},
 		Owned:  func() []snapshot.Row { return owned(m) },
-		State: func() (uint64, func() ([]byte, error)) {
-			st := m.Store.State()
-			if !m.Store.Leading() || !st.Founded() {
-				return 0, nil
-			}
-			return st.Index, st.Encode
-		},
-		Clock: s.cfg.Clock, Metrics: s.cfg.Metrics, Log: s.cfg.Log,
+		State:  stateToSave(m),
+		Clock:  s.cfg.Clock, Metrics: s.cfg.Metrics, Log: s.cfg.Log,
 	})
 	if err != nil {
 		return fmt.Errorf("--snapshot: %w", err)
 	}
 	s.cfg.Log.Info("snapshots are written", "to", at)
 	return nil
+}
+
+// maxUnsavedCheckpoints is how many checkpoints of balances the state in a snapshot may lack.
+const maxUnsavedCheckpoints = 100
+
+// stateToSave returns a function that gives the state for a snapshot, and its index, while the member leads. The state has
+// all records, so it is not written again for each checkpoint. The snapshot has the counts of the balances anyway.
+func stateToSave(m *member.Member) func() (uint64, func() ([]byte, error)) {
+	saved := state.New()
+	return func() (uint64, func() ([]byte, error)) {
+		st := m.Store.State()
+		if !m.Store.Leading() || !st.Founded() {
+			return 0, nil
+		}
+		sameOtherwise := st.Version == saved.Version && st.Table == saved.Table && st.Audit == saved.Audit &&
+			st.Principals == saved.Principals && st.Regions == saved.Regions && st.InlineHash == saved.InlineHash
+		if !sameOtherwise || st.Spending == saved.Spending || st.Index-saved.Index > maxUnsavedCheckpoints {
+			saved = st
+		}
+		return saved.Index, saved.Encode
+	}
 }
 
 // A merger hands snapshots to the control plane, which compares them with the nodes' own copies.

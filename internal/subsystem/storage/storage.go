@@ -1,6 +1,6 @@
 // Package storage is the subsystem that keeps a node's data beyond its process: the data directory, the local copy
-// of the counts, and cold snapshots. Its methods are called by one goroutine, in the order that package subsystem
-// describes.
+// of the counts, cold snapshots, and the checkpoints of balances. Its methods are called by one goroutine, in the order
+// that package subsystem describes.
 package storage
 
 import (
@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/checkpoint"
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/storage/statefile"
@@ -42,6 +43,8 @@ type Storage struct {
 	snapshots *snapshot.Copier  // nil if none are written
 	localCopy *localcopy.Writer // nil if none is kept
 	unsent    *unsentFile       // nil without a data directory
+
+	checkpoints *checkpoint.Writer // set by Attach
 }
 
 // Open reads the data keys, and opens and locks the data directory.
@@ -87,6 +90,9 @@ func (s *Storage) keepsLocalCopy() bool { return s.Dir != nil && !s.cfg.NoLocalC
 // Attach prepares the copies of the member's counts. The member then waits for the local copy before it is ready.
 func (s *Storage) Attach(m *member.Member) error {
 	s.member = m
+	s.checkpoints = checkpoint.New(checkpoint.Config{
+		Store: m.Store, Buckets: m.Buckets, Members: m.Cluster, Clock: s.cfg.Clock, Logger: s.cfg.Log,
+	})
 	if err := s.openSnapshots(m); err != nil {
 		return err
 	}
@@ -130,13 +136,15 @@ func (s *Storage) Start() {
 // reserveEvery is how often a node looks whether raft has used its reserve of disk space.
 const reserveEvery = time.Minute
 
-// Run keeps disk space reserved for raft's log, and a warning of unsent hits on disk, until ctx ends.
+// Run writes the checkpoints of balances, and keeps disk space reserved for raft's log and a warning of unsent hits on
+// disk, until ctx ends.
 func (s *Storage) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.checkpoints.Run(ctx) })
 	if s.Dir == nil {
 		return
 	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
 	wg.Go(func() { s.unsent.run(ctx) })
 	reserve := func() {
 		if err := s.Dir.Reserve(); err != nil {

@@ -27,6 +27,25 @@ func TestAnEditOfUsageLeavesLaterTermsAlone(t *testing.T) {
 	}
 }
 
+// A key with further attributes is idle between the edit and the grant, and no call of the admin API can reach it.
+func TestAnEditOfUsageSwallowsNoGrant(t *testing.T) {
+	const perModel = `{domain: api, clients: {attribute: api_key}, policies: [{name: plan, key: [api_key, model],
+  limits: [{name: budget, algorithm: fixed_window, rate: %d/month}]}]}`
+	const check = `{"domain":"api","attributes":{"api_key":"sk-1","model":"m"},%s}`
+	for _, usage := range []string{"proportional", "as_is"} {
+		t.Run(usage, func(t *testing.T) {
+			s := newSeller(t, "2031-01-10")
+			s.cluster.Apply(s.cluster.Nodes[0], fmt.Sprintf(perModel, 1000))
+			s.agree()
+			s.visit("/v1/check", fmt.Sprintf(check, `"hits":1000`), http.StatusOK)
+			text, _ := json.Marshal(fmt.Sprintf(perModel, 2000))
+			s.visit("/v1/policies", fmt.Sprintf(`{"documents":[{"text":%s}],"usage":%q}`, text, usage), http.StatusOK)
+			s.set("sk-1", `{"grants":{"pay":{"limit":"plan/budget","amount":300}}}`)
+			s.visit("/v1/check", fmt.Sprintf(check, `"peek":true`), http.StatusOK, `"limit":2300`, `"remaining":300`)
+		})
+	}
+}
+
 func TestAnOlderRecordDropsNoGrant(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"prepaid","grants":{"a":{"limit":"wallet/credit","amount":50}}}`)

@@ -503,7 +503,9 @@ type ApplyPoliciesRequest struct {
 	ChangeReason string `protobuf:"bytes,5,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// How the counts of limits are converted if their numbers change: additive (what was used
 	// stays used), proportional, as_is (what is left stays left) or reset. Empty: additive.
-	Usage         string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
+	Usage string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
+	// Make the change even if it changes what clients have left of prepaid balances.
+	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -578,6 +580,13 @@ func (x *ApplyPoliciesRequest) GetUsage() string {
 		return x.Usage
 	}
 	return ""
+}
+
+func (x *ApplyPoliciesRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // The effects of a change that is planned or applied.
@@ -751,7 +760,9 @@ type StartRolloutRequest struct {
 	// Plan only.
 	DryRun bool `protobuf:"varint,10,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// As in ApplyPoliciesRequest.
-	IfVersion     *uint64 `protobuf:"varint,11,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
+	IfVersion *uint64 `protobuf:"varint,11,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
+	// Make the change even if it changes what clients have left of prepaid balances.
+	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -861,6 +872,13 @@ func (x *StartRolloutRequest) GetIfVersion() uint64 {
 		return *x.IfVersion
 	}
 	return 0
+}
+
+func (x *StartRolloutRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // An emergency to start. It has either documents or bypass.
@@ -2734,7 +2752,9 @@ type RollbackRequest struct {
 	// The reason, for the history. Required, except for a plan.
 	ChangeReason string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// As in ApplyPoliciesRequest.
-	Usage         string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
+	Usage string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
+	// Make the change even if it changes what clients have left of prepaid balances.
+	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2816,6 +2836,13 @@ func (x *RollbackRequest) GetUsage() string {
 		return x.Usage
 	}
 	return ""
+}
+
+func (x *RollbackRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // Which key to show.
@@ -4883,7 +4910,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12#\n" +
 	"\rchange_reason\x18\x06 \x01(\tR\fchangeReason\x12\x1d\n" +
 	"\n" +
-	"time_nanos\x18\a \x01(\x03R\ttimeNanos\"\xe4\x01\n" +
+	"time_nanos\x18\a \x01(\x03R\ttimeNanos\"\xfa\x01\n" +
 	"\x14ApplyPoliciesRequest\x12/\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x11.weir.v1.DocumentR\tdocuments\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\"\n" +
@@ -4891,7 +4918,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"if_version\x18\x03 \x01(\x04H\x00R\tifVersion\x88\x01\x01\x12\x14\n" +
 	"\x05actor\x18\x04 \x01(\tR\x05actor\x12#\n" +
 	"\rchange_reason\x18\x05 \x01(\tR\fchangeReason\x12\x14\n" +
-	"\x05usage\x18\f \x01(\tR\x05usageB\r\n" +
+	"\x05usage\x18\f \x01(\tR\x05usage\x12\x14\n" +
+	"\x05force\x182 \x01(\bR\x05forceB\r\n" +
 	"\v_if_version\"\x82\x01\n" +
 	"\x15ApplyPoliciesResponse\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12&\n" +
@@ -4909,7 +4937,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"ACTION_ADD\x10\x01\x12\x11\n" +
 	"\rACTION_CHANGE\x10\x02\x12\x11\n" +
-	"\rACTION_REMOVE\x10\x03\"\x86\x03\n" +
+	"\rACTION_REMOVE\x10\x03\"\x9c\x03\n" +
 	"\x13StartRolloutRequest\x12/\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x11.weir.v1.DocumentR\tdocuments\x12\x16\n" +
 	"\x06stages\x18\x02 \x03(\tR\x06stages\x12\x1d\n" +
@@ -4924,7 +4952,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\adry_run\x18\n" +
 	" \x01(\bR\x06dryRun\x12\"\n" +
 	"\n" +
-	"if_version\x18\v \x01(\x04H\x01R\tifVersion\x88\x01\x01B\x0f\n" +
+	"if_version\x18\v \x01(\x04H\x01R\tifVersion\x88\x01\x01\x12\x14\n" +
+	"\x05force\x182 \x01(\bR\x05forceB\x0f\n" +
 	"\r_min_comparedB\r\n" +
 	"\v_if_version\"\xcc\x01\n" +
 	"\x15StartEmergencyRequest\x12\x12\n" +
@@ -5052,7 +5081,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\"N\n" +
 	"\x14DiffPoliciesResponse\x12&\n" +
 	"\x04plan\x18\x01 \x03(\v2\x12.weir.v1.PlanEntryR\x04plan\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\x04R\x02to\"\xd6\x01\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\"\xec\x01\n" +
 	"\x0fRollbackRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x17\n" +
@@ -5061,7 +5090,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"if_version\x18\x04 \x01(\x04H\x00R\tifVersion\x88\x01\x01\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12#\n" +
 	"\rchange_reason\x18\x06 \x01(\tR\fchangeReason\x12\x14\n" +
-	"\x05usage\x18\f \x01(\tR\x05usageB\r\n" +
+	"\x05usage\x18\f \x01(\tR\x05usage\x12\x14\n" +
+	"\x05force\x182 \x01(\bR\x05forceB\r\n" +
 	"\v_if_version\"\x93\x01\n" +
 	"\x11InspectKeyRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +

@@ -1939,7 +1939,9 @@ type Deferred struct {
 	// As in ItemCharge.
 	Reservation uint64 `protobuf:"varint,8,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// As in ItemCharge.
-	IssuedNanos   int64 `protobuf:"varint,9,opt,name=issued_nanos,json=issuedNanos,proto3" json:"issued_nanos,omitempty"`
+	IssuedNanos int64 `protobuf:"varint,9,opt,name=issued_nanos,json=issuedNanos,proto3" json:"issued_nanos,omitempty"`
+	// As `deferred` in ItemCharge. Without `once`, the owner opens the reservation with the estimate in `used`.
+	Deferred      bool `protobuf:"varint,50,opt,name=deferred,proto3" json:"deferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2035,6 +2037,13 @@ func (x *Deferred) GetIssuedNanos() int64 {
 		return x.IssuedNanos
 	}
 	return 0
+}
+
+func (x *Deferred) GetDeferred() bool {
+	if x != nil {
+		return x.Deferred
+	}
+	return false
 }
 
 // Answers a Delivery. Chunks that it does not name are sent again.
@@ -2289,7 +2298,7 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"ages_nanos\x18\x05 \x03(\x12R\tagesNanos\x12\x16\n" +
 	"\x06values\x18\x06 \x03(\x04R\x06values\x12\x12\n" +
 	"\x04debt\x18\a \x01(\x03R\x04debt\x12-\n" +
-	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\xf7\x01\n" +
+	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\x93\x02\n" +
 	"\bDeferred\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x12R\x04used\x12\x16\n" +
@@ -2299,7 +2308,8 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\x06intent\x18\x06 \x01(\rR\x06intent\x12(\n" +
 	"\x10lost_since_nanos\x18\a \x01(\x03R\x0elostSinceNanos\x12 \n" +
 	"\vreservation\x18\b \x01(\x04R\vreservation\x12!\n" +
-	"\fissued_nanos\x18\t \x01(\x03R\vissuedNanos\":\n" +
+	"\fissued_nanos\x18\t \x01(\x03R\vissuedNanos\x12\x1a\n" +
+	"\bdeferred\x182 \x01(\bR\bdeferred\":\n" +
 	"\tDelivered\x12-\n" +
 	"\aresults\x18\x01 \x03(\v2\x13.weir.v1.HealResultR\aresults\"X\n" +
 	"\n" +

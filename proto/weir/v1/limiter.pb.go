@@ -1356,7 +1356,9 @@ type ResetRequest struct {
 	Attributes []*Attribute `protobuf:"bytes,2,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// Reset this policy's buckets for the attributes of its key, whether or not it
 	// matches; empty: the policies that apply to the request.
-	Policy        string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Reset the policy's prepaid balances too, which gives back all that was ever spent of them. It needs `policy`.
+	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1410,6 +1412,13 @@ func (x *ResetRequest) GetPolicy() string {
 		return x.Policy
 	}
 	return ""
+}
+
+func (x *ResetRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // The result of a reset.
@@ -2130,13 +2139,14 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x13CheckStreamResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
 	"\tresponses\x18\x02 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\x12(\n" +
-	"\x05error\x18\x03 \x01(\v2\x12.weir.v1.ItemErrorR\x05error\"r\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.weir.v1.ItemErrorR\x05error\"\x88\x01\n" +
 	"\fResetRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
 	"attributes\x18\x02 \x03(\v2\x12.weir.v1.AttributeR\n" +
 	"attributes\x12\x16\n" +
-	"\x06policy\x18\x03 \x01(\tR\x06policy\"h\n" +
+	"\x06policy\x18\x03 \x01(\tR\x06policy\x12\x14\n" +
+	"\x05force\x182 \x01(\bR\x05force\"h\n" +
 	"\rResetResponse\x12*\n" +
 	"\x06limits\x18\x01 \x03(\v2\x12.weir.v1.LimitNameR\x06limits\x12+\n" +
 	"\x11unreached_regions\x18\x02 \x03(\tR\x10unreachedRegions\"B\n" +

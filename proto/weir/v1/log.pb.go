@@ -133,6 +133,7 @@ type Command struct {
 	//	*Command_PinInlineHash
 	//	*Command_Note
 	//	*Command_Regions
+	//	*Command_Checkpoint
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of an entry of any kind: its record in the audit log. Unset: it has none.
 	Audit *AuditWords `protobuf:"bytes,14,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -287,6 +288,15 @@ func (x *Command) GetRegions() *ChangeRegions {
 	return nil
 }
 
+func (x *Command) GetCheckpoint() *Checkpoint {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Checkpoint); ok {
+			return x.Checkpoint
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *AuditWords {
 	if x != nil {
 		return x.Audit
@@ -365,6 +375,11 @@ type Command_Regions struct {
 	Regions *ChangeRegions `protobuf:"bytes,16,opt,name=regions,proto3,oneof"`
 }
 
+type Command_Checkpoint struct {
+	// Says what some prepaid balances have spent.
+	Checkpoint *Checkpoint `protobuf:"bytes,50,opt,name=checkpoint,proto3,oneof"`
+}
+
 func (*Command_Init) isCommand_Kind() {}
 
 func (*Command_Policies) isCommand_Kind() {}
@@ -388,6 +403,8 @@ func (*Command_PinInlineHash) isCommand_Kind() {}
 func (*Command_Note) isCommand_Kind() {}
 
 func (*Command_Regions) isCommand_Kind() {}
+
+func (*Command_Checkpoint) isCommand_Kind() {}
 
 // Whose change an entry is, and on what condition it is made.
 type Origin struct {
@@ -611,7 +628,9 @@ type ChangePolicies struct {
 	RollbackTo uint64 `protobuf:"varint,3,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
 	// How the counts of limits are converted if their numbers change: 0 additive, 1 proportional,
 	// 2 as_is, 3 reset.
-	Usage         uint32 `protobuf:"varint,4,opt,name=usage,proto3" json:"usage,omitempty"`
+	Usage uint32 `protobuf:"varint,4,opt,name=usage,proto3" json:"usage,omitempty"`
+	// The change may change what clients have left of prepaid balances. Only the leader reads it.
+	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +691,13 @@ func (x *ChangePolicies) GetUsage() uint32 {
 		return x.Usage
 	}
 	return 0
+}
+
+func (x *ChangePolicies) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // Ends the cold state: cold_start does not apply to counts that were lost before.
@@ -2474,11 +2500,103 @@ func (x *StoredAudit) GetRecorded() []byte {
 	return nil
 }
 
+// What some prepaid balances have spent. It is also a member's answer to a CheckpointQuery.
+type Checkpoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entries, as package internal/base/spending encodes them.
+	Entries       []byte `protobuf:"bytes,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Checkpoint) Reset() {
+	*x = Checkpoint{}
+	mi := &file_weir_v1_log_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Checkpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Checkpoint) ProtoMessage() {}
+
+func (x *Checkpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
+func (*Checkpoint) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Checkpoint) GetEntries() []byte {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// The leader asks a member which of its balances differ from their last checkpoints.
+type CheckpointQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The most entries that the answer may have, unless they are all of one partition.
+	MaxEntries    uint32 `protobuf:"varint,1,opt,name=max_entries,json=maxEntries,proto3" json:"max_entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckpointQuery) Reset() {
+	*x = CheckpointQuery{}
+	mi := &file_weir_v1_log_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckpointQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckpointQuery) ProtoMessage() {}
+
+func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckpointQuery.ProtoReflect.Descriptor instead.
+func (*CheckpointQuery) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *CheckpointQuery) GetMaxEntries() uint32 {
+	if x != nil {
+		return x.MaxEntries
+	}
+	return 0
+}
+
 var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\xdf\x05\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\x96\x06\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -2493,7 +2611,10 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x04warm\x18\r \x01(\v2\r.weir.v1.WarmH\x00R\x04warm\x12@\n" +
 	"\x0fpin_inline_hash\x18\f \x01(\v2\x16.weir.v1.PinInlineHashH\x00R\rpinInlineHash\x12(\n" +
 	"\x04note\x18\t \x01(\v2\x12.weir.v1.AuditNoteH\x00R\x04note\x122\n" +
-	"\aregions\x18\x10 \x01(\v2\x16.weir.v1.ChangeRegionsH\x00R\aregions\x12)\n" +
+	"\aregions\x18\x10 \x01(\v2\x16.weir.v1.ChangeRegionsH\x00R\aregions\x125\n" +
+	"\n" +
+	"checkpoint\x182 \x01(\v2\x13.weir.v1.CheckpointH\x00R\n" +
+	"checkpoint\x12)\n" +
 	"\x05audit\x18\x0e \x01(\v2\x13.weir.v1.AuditWordsR\x05audit\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
 	"\x04kind\"\x80\x02\n" +
@@ -2516,13 +2637,14 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x92\x01\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"\xa8\x01\n" +
 	"\x0eChangePolicies\x125\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\x12\x12\n" +
 	"\x04seed\x18\x02 \x01(\bR\x04seed\x12\x1f\n" +
 	"\vrollback_to\x18\x03 \x01(\x04R\n" +
 	"rollbackTo\x12\x14\n" +
-	"\x05usage\x18\x04 \x01(\rR\x05usage\"=\n" +
+	"\x05usage\x18\x04 \x01(\rR\x05usage\x12\x14\n" +
+	"\x05force\x182 \x01(\bR\x05force\"=\n" +
 	"\x04Warm\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x1d\n" +
 	"\n" +
@@ -2673,7 +2795,13 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\vStoredAudit\x12&\n" +
 	"\x04head\x18\x01 \x01(\v2\x12.weir.v1.AuditHeadR\x04head\x12\x14\n" +
 	"\x05lines\x18\x02 \x03(\tR\x05lines\x12\x1a\n" +
-	"\brecorded\x18\x03 \x01(\fR\brecordedB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\brecorded\x18\x03 \x01(\fR\brecorded\"&\n" +
+	"\n" +
+	"Checkpoint\x12\x18\n" +
+	"\aentries\x18\x01 \x01(\fR\aentries\"2\n" +
+	"\x0fCheckpointQuery\x12\x1f\n" +
+	"\vmax_entries\x18\x01 \x01(\rR\n" +
+	"maxEntriesB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_log_proto_rawDescOnce sync.Once
@@ -2688,7 +2816,7 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
@@ -2720,15 +2848,17 @@ var file_weir_v1_log_proto_goTypes = []any{
 	(*AuditWords)(nil),         // 27: weir.v1.AuditWords
 	(*AuditHead)(nil),          // 28: weir.v1.AuditHead
 	(*StoredAudit)(nil),        // 29: weir.v1.StoredAudit
-	(*RolloutTerms)(nil),       // 30: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 31: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 32: weir.v1.Rollout
-	(*Emergency)(nil),          // 33: weir.v1.Emergency
-	(*RecordChange)(nil),       // 34: weir.v1.RecordChange
-	(*StoredRegions)(nil),      // 35: weir.v1.StoredRegions
-	(*Revision)(nil),           // 36: weir.v1.Revision
-	(*Member)(nil),             // 37: weir.v1.Member
-	(*Row)(nil),                // 38: weir.v1.Row
+	(*Checkpoint)(nil),         // 30: weir.v1.Checkpoint
+	(*CheckpointQuery)(nil),    // 31: weir.v1.CheckpointQuery
+	(*RolloutTerms)(nil),       // 32: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 33: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 34: weir.v1.Rollout
+	(*Emergency)(nil),          // 35: weir.v1.Emergency
+	(*RecordChange)(nil),       // 36: weir.v1.RecordChange
+	(*StoredRegions)(nil),      // 37: weir.v1.StoredRegions
+	(*Revision)(nil),           // 38: weir.v1.Revision
+	(*Member)(nil),             // 39: weir.v1.Member
+	(*Row)(nil),                // 40: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
@@ -2743,39 +2873,40 @@ var file_weir_v1_log_proto_depIdxs = []int32{
 	3,  // 9: weir.v1.Command.pin_inline_hash:type_name -> weir.v1.PinInlineHash
 	26, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
 	14, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
-	27, // 12: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
-	2,  // 13: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	18, // 14: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	5,  // 15: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	30, // 16: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	31, // 17: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	32, // 18: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	32, // 19: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	18, // 20: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	18, // 21: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	33, // 22: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	18, // 23: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	34, // 24: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	2,  // 25: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	2,  // 26: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
-	35, // 27: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
-	16, // 28: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	17, // 29: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	17, // 30: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	18, // 31: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	36, // 32: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	37, // 33: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	38, // 34: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	37, // 35: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	24, // 36: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 37: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	28, // 38: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
-	28, // 39: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	30, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
+	27, // 13: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	2,  // 14: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	18, // 15: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	5,  // 16: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	32, // 17: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	33, // 18: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	34, // 19: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	34, // 20: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	18, // 21: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	18, // 22: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	35, // 23: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	18, // 24: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	36, // 25: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	2,  // 26: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	2,  // 27: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
+	37, // 28: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
+	16, // 29: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	17, // 30: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	17, // 31: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	18, // 32: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	38, // 33: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	39, // 34: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	40, // 35: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	39, // 36: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	24, // 37: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 38: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	28, // 39: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	28, // 40: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -2799,6 +2930,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_PinInlineHash)(nil),
 		(*Command_Note)(nil),
 		(*Command_Regions)(nil),
+		(*Command_Checkpoint)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
@@ -2807,7 +2939,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1057,7 +1057,13 @@ type LimitNumbers struct {
 	// The hits of other regions count too.
 	Global bool `protobuf:"varint,31,opt,name=global,proto3" json:"global,omitempty"`
 	// Changes with the name and the unit under which the ledger books the limit; 0 = it is not known.
-	Series        uint32 `protobuf:"varint,32,opt,name=series,proto3" json:"series,omitempty"`
+	Series uint32 `protobuf:"varint,32,opt,name=series,proto3" json:"series,omitempty"`
+	// The part of count that comes from a client's grants.
+	Granted uint64 `protobuf:"varint,50,opt,name=granted,proto3" json:"granted,omitempty"`
+	// Bit 0: the client has a record. Bit 1: it replaces the policy's numbers. Higher bits tell apart policies with one id.
+	Terms uint64 `protobuf:"varint,51,opt,name=terms,proto3" json:"terms,omitempty"`
+	// The part of supposed_hits that comes from the checkpoint of a balance.
+	SupposedSpent uint64 `protobuf:"varint,52,opt,name=supposed_spent,json=supposedSpent,proto3" json:"supposed_spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1316,6 +1322,27 @@ func (x *LimitNumbers) GetSeries() uint32 {
 	return 0
 }
 
+func (x *LimitNumbers) GetGranted() uint64 {
+	if x != nil {
+		return x.Granted
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetTerms() uint64 {
+	if x != nil {
+		return x.Terms
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetSupposedSpent() uint64 {
+	if x != nil {
+		return x.SupposedSpent
+	}
+	return 0
+}
+
 // The charges of one request at one owner, decided together.
 type Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1439,7 +1466,9 @@ type ItemCharge struct {
 	// When the reservation of a settlement was made, in nanoseconds since the Unix epoch; 0 = it is not known.
 	IssuedNanos int64 `protobuf:"varint,13,opt,name=issued_nanos,json=issuedNanos,proto3" json:"issued_nanos,omitempty"`
 	// The hits that a settlement gives back were taken on rights.
-	OnShare       bool `protobuf:"varint,14,opt,name=on_share,json=onShare,proto3" json:"on_share,omitempty"`
+	OnShare bool `protobuf:"varint,14,opt,name=on_share,json=onShare,proto3" json:"on_share,omitempty"`
+	// A node that decides without the owner may leave it to the owner to open the reservation, or has done so.
+	Deferred      bool `protobuf:"varint,15,opt,name=deferred,proto3" json:"deferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1568,6 +1597,13 @@ func (x *ItemCharge) GetIssuedNanos() int64 {
 func (x *ItemCharge) GetOnShare() bool {
 	if x != nil {
 		return x.OnShare
+	}
+	return false
+}
+
+func (x *ItemCharge) GetDeferred() bool {
+	if x != nil {
+		return x.Deferred
 	}
 	return false
 }
@@ -2258,7 +2294,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\xc6\a\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\x9d\b\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2297,7 +2333,10 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x05drain\x18\x1d \x01(\bR\x05drain\x12\x14\n" +
 	"\x05meter\x18\x1e \x01(\x04R\x05meter\x12\x16\n" +
 	"\x06global\x18\x1f \x01(\bR\x06global\x12\x16\n" +
-	"\x06series\x18  \x01(\rR\x06series\"\xec\x02\n" +
+	"\x06series\x18  \x01(\rR\x06series\x12\x18\n" +
+	"\agranted\x182 \x01(\x04R\agranted\x12\x14\n" +
+	"\x05terms\x183 \x01(\x04R\x05terms\x12%\n" +
+	"\x0esupposed_spent\x184 \x01(\x04R\rsupposedSpent\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +
@@ -2315,7 +2354,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\xe2\x02\n" +
+	"\vKIND_CANCEL\x10\a\"\xfe\x02\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2332,7 +2371,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x05leave\x18\v \x01(\rR\x05leave\x12 \n" +
 	"\vreservation\x18\f \x01(\x04R\vreservation\x12!\n" +
 	"\fissued_nanos\x18\r \x01(\x03R\vissuedNanos\x12\x19\n" +
-	"\bon_share\x18\x0e \x01(\bR\aonShare\"i\n" +
+	"\bon_share\x18\x0e \x01(\bR\aonShare\x12\x1a\n" +
+	"\bdeferred\x18\x0f \x01(\bR\bdeferred\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +

@@ -322,7 +322,9 @@ type RemoveRegionRequest struct {
 	// Author of the change, if the caller is no principal.
 	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	// Why, for the audit log.
-	ChangeReason  string `protobuf:"bytes,3,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
+	ChangeReason string `protobuf:"bytes,3,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
+	// Remove the region even if that gives back what was spent there of global prepaid balances.
+	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,6 +378,13 @@ func (x *RemoveRegionRequest) GetChangeReason() string {
 		return x.ChangeReason
 	}
 	return ""
+}
+
+func (x *RemoveRegionRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // Confirms a removal.
@@ -868,11 +877,12 @@ const file_weir_v1_peering_proto_rawDesc = "" +
 	"\x0ediscard_counts\x18\x06 \x01(\bR\rdiscardCounts\"@\n" +
 	"\x12JoinRegionResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
-	"\x04peer\x18\x02 \x01(\tR\x04peer\"d\n" +
+	"\x04peer\x18\x02 \x01(\tR\x04peer\"z\n" +
 	"\x13RemoveRegionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"\x16\n" +
+	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\x12\x14\n" +
+	"\x05force\x182 \x01(\bR\x05force\"\x16\n" +
 	"\x14RemoveRegionResponse\"|\n" +
 	"\n" +
 	"RegionPeer\x12\x12\n" +
