@@ -2,6 +2,9 @@
 # The part of run.sh that measures the processor time of a server for one check a call. The servers have one core and
 # the generators another. Each generator keeps 64 calls in flight, and prints how many were answered.
 # CORES (0 1) names the two cores. wrk runs for DURATION, and the other generators send CALLS (100000) calls.
+#
+# Calls that share a connection share system calls, in every server. So there is one table for each value of depth, the
+# number of calls in flight on a connection, and a row is only compared with the script in its own table.
 files=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 keys=20000
 calls=${CALLS:-100000}
@@ -11,12 +14,15 @@ generate() { taskset -c "$generator_core" "$@"; }
 over_http() { generate wrk -t1 -c64 -d"${DURATION:-2s}" -s "$files/wrk.lua" "${@:2}" "http://$1" -- $keys | tail -1; }
 
 # redis-benchmark fails at the first error in an answer.
-over_resp() { generate redis-benchmark -h "$net.1" -p "$1" -c 64 -n $calls -r $keys -q "${@:2}" &>/dev/null && echo $calls; }
+over_resp() {
+	generate redis-benchmark -h "$net.1" -p "$1" -c $((64 / depth)) -P "$depth" -n "$calls" -r $keys -q "${@:2}" &>/dev/null &&
+		echo "$calls"
+}
 
 # The message has the domain bench and one attribute or descriptor, whose key is always the same.
 over_grpc() {
 	printf '%b' "$2" >"$temp/message"
-	generate h2load -c4 -m16 -n$calls -d "$temp/message" -H 'content-type: application/grpc' -H 'te: trailers' \
+	generate h2load -c$((64 / depth)) -m"$depth" -n"$calls" -d "$temp/message" -H 'content-type: application/grpc' -H 'te: trailers' \
 		"http://$net.1:7070/$1" | grep -oE '[0-9]+ succeeded' | cut -d' ' -f1
 }
 
@@ -40,11 +46,30 @@ cost() {
 	if ((answered == 0)) || { [[ $3 != - ]] && (($(checks "$3") - before < answered)); }; then
 		echo "$1: calls have failed, or were not counted" >&2 && exit 1
 	fi
-	echo "$1|$((spent * 1000000000 / $(getconf CLK_TCK) / answered))" >>"$temp/costs"
+	echo "$1|$((spent * 1000000000 / $(getconf CLK_TCK) / answered))" >>"$temp/costs-$depth"
+}
+
+# grpc_costs records the costs of weir's two gRPC services at a node.
+grpc_costs() {
+	if ! command -v h2load >/dev/null; then return; fi
+	cost 'weir, gRPC' "$1" "$net.1" over_grpc weir.v1.Limiter/Check '\0\0\0\0\x11\n\x05bench\x12\x08\n\x03key\x12\x01k'
+	cost 'weir, Envoy' "$1" "$net.1" over_grpc envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit \
+		'\0\0\0\0\x13\n\x05bench\x12\n\n\x08\n\x03key\x12\x01k'
+}
+
+# table DEPTH TITLE prints the median costs at a depth, and the rates relative to its first row.
+table() {
+	local name base='' cost row='%-44s %10s %22s\n'
+	printf "\n$row" "$2" 'us a check' "rate / the script's"
+	while read -r name; do
+		cost=$(awk -F'|' -v name="$name" '$1 == name { print $2 / 1000 }' "$temp/costs-$1" | median)
+		base=${base:-$cost}
+		printf "$row" "$name" "$cost" "$(awk "BEGIN { printf \"%.2f\", $base / $cost }")"
+	done < <(awk -F'|' '!seen[$1]++ { print $1 }' "$temp/costs-$1")
 }
 
 single() {
-	local tool cores generator_core node guarded three redis nginx='' admin key script name base cost row='%-36s %10s %22s\n'
+	local tool cores generator_core node guarded three redis nginx='' admin key script round depth
 	for tool in taskset curl wrk redis-server redis-cli redis-benchmark; do
 		if ! command -v $tool >/dev/null; then echo "$tool is missing: install it" >&2 && exit 1; fi
 	done
@@ -72,7 +97,8 @@ single() {
 	key=$(WEIR_KEY=$admin "$1" auth key create --addr 127.77.1.1 --name load --role limiter --domain bench 2>/dev/null)
 	script=$(redis-cli -h "$net.1" script load "$(cat "$files/gcra.lua")")
 
-	for _ in $(seq "${ROUNDS:-3}"); do
+	for round in $(seq "${ROUNDS:-3}"); do
+		depth=1
 		cost 'Redis, the script' $redis - over_resp 6379 EVALSHA "$script" 1 gcra:__rand_int__ 1000000 1000000
 		cost 'Redis, INCR' $redis - over_resp 6379 INCR count:__rand_int__
 		if [[ $nginx ]]; then cost 'nginx, limit_req' $nginx - over_http "$net.1:8080/"; fi
@@ -80,20 +106,19 @@ single() {
 		cost 'weir, /v1/check with an API key' "$guarded" 127.77.1.1 over_http 127.77.1.1:7072/v1/check -H "Authorization: Bearer $key"
 		cost 'weir, /v1/decide' "$node" "$net.1" over_http "$net.1:7072/v1/decide?domain=bench&header.key=X-Key"
 		cost 'weir, Redis protocol' "$node" "$net.1" over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
-		if command -v h2load >/dev/null; then
-			cost 'weir, gRPC' "$node" "$net.1" over_grpc weir.v1.Limiter/Check '\0\0\0\0\x11\n\x05bench\x12\x08\n\x03key\x12\x01k'
-			cost 'weir, Envoy' "$node" "$net.1" over_grpc envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit \
-				'\0\0\0\0\x13\n\x05bench\x12\n\n\x08\n\x03key\x12\x01k'
-		fi
+		grpc_costs "$node"
 		cost 'three nodes, /v1/check' "$three" 127.77.2.1 over_http 127.77.2.1:7072/v1/check
 		net=127.77.2 cost 'three nodes, Redis protocol' "$three" 127.77.2.1 \
 			over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
+
+		# h2load repeats one key, so the others do too. It is new in each round, so that its limit is never reached.
+		depth=16
+		cost 'Redis, the script' $redis - over_resp 6379 EVALSHA "$script" 1 "gcra:round-$round" 1000000 1000000
+		cost 'Redis, INCR' $redis - over_resp 6379 INCR "count:round-$round"
+		cost 'weir, Redis protocol' "$node" "$net.1" over_resp 6380 CL.THROTTLE "key:round-$round" 1000000 1000000 60
+		grpc_costs "$node"
 	done
 
-	printf "$row" server 'us a check' "rate / the script's"
-	while read -r name; do
-		cost=$(awk -F'|' -v name="$name" '$1 == name { print $2 / 1000 }' "$temp/costs" | median)
-		base=${base:-$cost}
-		printf "$row" "$name" "$cost" "$(awk "BEGIN { printf \"%.2f\", $base / $cost }")"
-	done < <(awk -F'|' '!seen[$1]++ { print $1 }' "$temp/costs")
+	table 1 '64 connections, one call on each'
+	table 16 '4 connections, 16 calls on each, one key'
 }
