@@ -1,6 +1,10 @@
 package bucket
 
-import "github.com/weir-io/weir/bucket/internal/ledger"
+import (
+	"github.com/weir-io/weir/bucket/internal/ledger"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
 
 // An Extra is what only a few charges carry. They reserve hits, report them, return them or refund them.
 type Extra struct {
@@ -12,6 +16,9 @@ type Extra struct {
 	Unheeded bool
 	// OnShare is set if the hits that a settlement gives back were taken on rights, and so have no receipt of the owner.
 	OnShare bool
+	// Deferred lets a node that decides without the owner leave it to the owner to open the reservation. In a settlement it
+	// says that this has happened, so the owner may not know the reservation yet.
+	Deferred bool
 	// Reservation, unless it is 0, is the id of the reservation that a charge opens, or that a charge with Once settles.
 	// If the charge's intent is Return, it cancels that reservation.
 	Reservation uint64
@@ -90,14 +97,41 @@ func (p *partition) applies(now int64, c *Charge) bool {
 	if x.Name != "" && c.Day != 0 {
 		p.books.Name(now, &k, x.Name)
 	}
-	return x.Once == 0 || p.books.Once(now, &k, ledger.Claim{Number: x.Once, Reservation: x.Reservation, Issued: x.Issued})
+	return x.Once == 0 || p.books.Once(now, &k, ledger.Claim{Number: x.Once, Reservation: x.Reservation, Issued: x.Issued, Deferred: x.Deferred})
 }
 
 // cancel gives back the estimate of a reservation without its receipt, as far as the bucket still counts it.
 func (p *partition) cancel(now int64, k *ledger.Booking, id uint64) {
 	e := p.books.Cancel(now, k, id)
 	if sl, _ := p.Get(k.Bucket); Generation(e.Generation) == generation(&sl) {
-		p.giveBackHeld(now, k.Bucket, stillCounted(&k.Rule.Limit, e.Hits, e.At, now))
+		p.giveBackOrCredit(now, k.Bucket, k.Rule, e.Hits, e.At)
+	}
+}
+
+// openDeferred opens a reservation that another node has admitted without the owner, or closes one that it has withdrawn.
+func (p *partition) openDeferred(now int64, t *Tally) {
+	d := t.Deferred
+	k := ledger.Booking{Bucket: t.Hash.Xor(t.Rule.Hash), Rule: t.Rule, Day: d.Day}
+	sl, _ := p.Get(k.Bucket)
+	counted := t.Base >= generation(&sl)
+	switch {
+	case d.Used > 0:
+		p.books.ReserveDeferred(now, &k, d.Reservation, d.Used, counted)
+		if p.books.Cancelled(now, &k, d.Reservation) {
+			p.cancel(now, &k, d.Reservation)
+		}
+	case d.Used < 0:
+		if due := p.books.Withdraw(now, &k, d.Reservation); due {
+			return
+		}
+		// A cancel has given the hits back, and so has the other node.
+		if k.Day != 0 {
+			p.books.Deferred(now, &k, -d.Used, 0)
+		}
+		p.changeHits(k.Bucket, now, func(sl *slots.Slot, l *Limit, at int64) bool {
+			return counted && l.Report(&sl.State, &limit.Place{Heap: p.Heap()}, at, -d.Used)
+		})
+		p.redeem(now, k.Bucket, t.Rule)
 	}
 }
 
@@ -107,6 +141,8 @@ type Deferred struct {
 	// Used and Denied are booked on that day.
 	Used, Denied int64
 	// With Once, the hits of the tally are reported or returned as Intent says, unless that was done before.
+	// Without Once, Deferred opens the reservation with Used as its estimate, and books nothing. The Base of its tally is
+	// 0 if no share has counted those hits.
 	Extra
 	Intent Intent
 	// LostSince, unless it is 0, is the time from which the node had no room for some bookings of the partition.
@@ -117,6 +153,10 @@ type Deferred struct {
 // partition's time.
 func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 	d := t.Deferred
+	if d.Deferred && d.Once == 0 {
+		p.openDeferred(now, t)
+		return false
+	}
 	c := &Charge{Hash: t.Hash, Rule: t.Rule, Intent: d.Intent, Day: d.Day, Extra: &d.Extra}
 	for _, cell := range t.Cells {
 		c.Hits += int64(cell.Val)

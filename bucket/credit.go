@@ -11,16 +11,21 @@ import (
 // refundShare gives back hits that a node has taken on its rights, as far as they still count, and reports whether any
 // did. That node may not have delivered them yet. The bucket then keeps a credit for those that it lacks.
 func (p *partition) refundShare(now int64, c *Charge) bool {
-	l, taken := &c.Rule.Limit, min(c.Extra.Issued, now)
-	n := stillCounted(l, c.Hits, taken, now)
+	return p.giveBackOrCredit(now, c.Bucket(), c.Rule, c.Hits, min(c.Extra.Issued, now))
+}
+
+// giveBackOrCredit is refundShare for hits that were taken at a time.
+func (p *partition) giveBackOrCredit(now int64, name Hash, rule *Rule, hits, taken int64) bool {
+	l := &rule.Limit
+	n := stillCounted(l, hits, taken, now)
 	if n == 0 {
 		return false
 	}
-	credit := record.CreditOf(&p.Table, c.Bucket())
+	credit := record.CreditOf(&p.Table, name)
 	earlier, _ := credit.Hits(now)
-	back := p.giveBackHeld(now, c.Bucket(), n)
+	back := p.giveBackHeld(now, name, n)
 	if back < n {
-		credit.Set(c.Rule.Domain, now, l.Forgets(taken), earlier+n-back, taken)
+		credit.Set(rule.Domain, now, l.Forgets(taken), earlier+n-back, taken)
 	}
 	return true
 }

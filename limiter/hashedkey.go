@@ -35,6 +35,9 @@ func (l *Limiter) ResetHashEverywhere(ctx context.Context, p *policy.CompiledPol
 	if err := l.findHash(ctx, &b, p, key); err != nil {
 		return nil, err
 	}
+	if err := l.dropBalances(ctx, &b); err != nil {
+		return nil, err
+	}
 	for i := range b.decision.Charges {
 		b.decision.Charges[i].Hits = 0
 	}

@@ -1,18 +1,21 @@
 package limiter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 )
 
 // Reset returns the buckets that r would charge to the state of a fresh key, and
 // which limits they are of. With a policy's name it means that policy's buckets,
-// whether or not the policy matches. The error is an *Error.
+// whether or not the policy matches. It leaves prepaid balances alone, and fails if there is no other limit.
+// The error is an *Error.
 func (l *Limiter) Reset(ctx context.Context, r Request, policyName string) ([]LimitStatus, error) {
 	limits, _, err := l.ResetEverywhere(ctx, r, policyName)
 	return limits, err
@@ -20,6 +23,19 @@ func (l *Limiter) Reset(ctx context.Context, r Request, policyName string) ([]Li
 
 // ResetEverywhere is Reset, and also returns the regions that did not confirm the reset of a global policy.
 func (l *Limiter) ResetEverywhere(ctx context.Context, r Request, policyName string) ([]LimitStatus, []string, error) {
+	return l.reset(ctx, r, policyName, false)
+}
+
+// ResetWithBalances is ResetEverywhere, and resets the policy's prepaid balances too. That gives back all that was ever
+// spent of them, so it needs the name of a policy.
+func (l *Limiter) ResetWithBalances(ctx context.Context, r Request, policyName string) ([]LimitStatus, []string, error) {
+	if policyName == "" {
+		return nil, nil, &Error{Code: InvalidArgument, Field: "policy", Message: "is missing: a forced reset must name its policy"}
+	}
+	return l.reset(ctx, r, policyName, true)
+}
+
+func (l *Limiter) reset(ctx context.Context, r Request, policyName string, balances bool) ([]LimitStatus, []string, error) {
 	var b Batch
 	if err := l.find(ctx, &b, l.policies(), &r, policyName); err != nil {
 		return nil, nil, err
@@ -30,10 +46,9 @@ func (l *Limiter) ResetEverywhere(ctx context.Context, r Request, policyName str
 	if len(b.limits) == 0 {
 		return nil, nil, nil
 	}
-	for _, s := range b.limits {
-		if policyName == "" && s.Limit.Rule.Limit.Calendar == bucket.Prepaid {
-			return nil, nil, &Error{Code: InvalidArgument, Field: "policy", Message: fmt.Sprintf(
-				"the reset would give back all that was spent of the prepaid balance %s/%s: name the policy to reset", s.Policy.Name, s.Limit.Name)}
+	if !balances {
+		if err := l.dropBalances(ctx, &b); err != nil {
+			return nil, nil, err
 		}
 	}
 	for i := range b.decision.Charges {
@@ -44,6 +59,27 @@ func (l *Limiter) ResetEverywhere(ctx context.Context, r Request, policyName str
 		return nil, nil, err
 	}
 	return b.limits, unreached, nil
+}
+
+// dropBalances removes the prepaid balances from the charges of a reset, which are still a peek. If there are no other
+// charges, it returns an error that names what the first balance has spent.
+func (l *Limiter) dropBalances(ctx context.Context, b *Batch) *Error {
+	isBalance := func(s LimitStatus) bool { return s.Limit.Rule.Limit.IsBalance() }
+	if slices.ContainsFunc(b.limits, func(s LimitStatus) bool { return !isBalance(s) }) {
+		b.decision.Charges = slices.DeleteFunc(b.decision.Charges, func(c bucket.Charge) bool { return c.Rule.Limit.IsBalance() })
+		b.limits = slices.DeleteFunc(b.limits, isBalance)
+		return nil
+	}
+	b.decision.Items = []charge.Item{{End: int32(len(b.limits)), Peek: true}} // dropGlobal may have removed some charges
+	b.decide(ctx, l)
+	if err := b.decision.Items[0].Err; err != nil {
+		return undecided(err)
+	}
+	s := &b.limits[0]
+	return &Error{Code: InvalidArgument, Field: "force", Message: fmt.Sprintf(
+		"the reset would give back the %d %s that were spent of the prepaid balance %s/%s: grant or refund an amount instead, "+
+			"or run weir keys reset with --policy %s --force",
+		s.Status.Limit-s.Remaining, cmp.Or(s.Limit.Cost.Attribute, "hits"), s.Policy.Name, s.Limit.Name, s.Policy.Name)}
 }
 
 // An Inspection is what the buckets of a request say.

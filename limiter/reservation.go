@@ -41,11 +41,12 @@ const (
 
 // The flags of fieldCost.
 const (
-	costKnown   = 1 << iota // always set; the charges of an unsigned reservation have no flags
-	costSent                // the request had the attribute; otherwise it cost its hits
-	costShadow              // the limit is of a shadow policy
-	costTracked             // the owner has a record of the reservation
-	costOnShare             // the hits were taken on rights, and not by the owner
+	costKnown    = 1 << iota // always set; the charges of an unsigned reservation have no flags
+	costSent                 // the request had the attribute; otherwise it cost its hits
+	costShadow               // the limit is of a shadow policy
+	costTracked              // the owner has a record of the reservation
+	costOnShare              // the hits were taken on rights, and not by the owner
+	costDeferred             // the owner learns of the reservation later, from the node that has decided
 )
 
 // settles reports whether a settlement can change what a request costs a limit.
@@ -99,6 +100,8 @@ func (l *Limiter) open(by *issuer, now int64) *bucket.Extra {
 		return nil
 	}
 	by.opens.Reservation = by.reservationID()
+	// Only a reservation with an id can be cancelled, which is worth a record at a node that decides without the owner.
+	by.opens.Deferred = by.request.ReservationID != "" && l.greetedMembers.speak(format.Bills, now)
 	return &by.opens
 }
 
@@ -134,7 +137,7 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(hits))
 		rule := buf[:0]
 		if r != nil {
-			rule = appendTerms(s.appendCost(rule, r), s.Limit, r.Attributes)
+			rule = appendTerms(s.appendCost(rule, r, v.issuer.opens.Deferred), s.Limit, r.Attributes)
 		}
 		rule = bucket.AppendRule(rule, v.issuer.fitted(s.Limit.Rule))
 		if r != nil && s.day != 0 {
@@ -168,8 +171,8 @@ func (i *issuer) fitted(rule *bucket.Rule) *bucket.Rule {
 	return short
 }
 
-// appendCost appends fieldCost of a charge of r.
-func (s *LimitStatus) appendCost(b []byte, r *Request) []byte {
+// appendCost appends fieldCost of a charge of r. deferrable is the Deferred of the charge's Extra.
+func (s *LimitStatus) appendCost(b []byte, r *Request, deferrable bool) []byte {
 	name, flags := s.Limit.Cost.Attribute, byte(costKnown)
 	if s.Limit.Cost.Weights != nil || slices.ContainsFunc(r.Attributes, func(a policy.Attribute) bool { return a.Key == name }) {
 		flags |= costSent
@@ -182,6 +185,9 @@ func (s *LimitStatus) appendCost(b []byte, r *Request) []byte {
 	}
 	if s.Receipt != 0 && ownerFailed(s.Degraded) && s.Degraded != bucket.Memory {
 		flags |= costOnShare
+	}
+	if deferrable && ownerFailed(s.Degraded) && s.Degraded != bucket.Memory {
+		flags |= costDeferred
 	}
 	return append(append(protowire.AppendTag(b, fieldCost, protowire.BytesType), byte(1+len(name)), flags), name...)
 }
@@ -234,8 +240,8 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 			if last.issued == 0 { // its day still tells the owner whether it would recognise a repetition
 				c.Extra.Issued = int64(c.Day) * int64(24*time.Hour)
 			}
-			if c.flags&costTracked != 0 {
-				c.Extra.Reservation = last.nonce
+			if c.flags&(costTracked|costDeferred) != 0 {
+				c.Extra.Reservation, c.Extra.Deferred = last.nonce, c.flags&costDeferred != 0
 			}
 		}
 	}

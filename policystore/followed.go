@@ -48,8 +48,9 @@ func (s *Store) checkByHand(ctx context.Context, c *Change) Result {
 }
 
 // checkFollowed refuses a change by hand of a domain that follows files. The documents must name their domains.
+// A forced change of balances passes, because files cannot force one.
 func (s *Store) checkFollowed(ctx context.Context, c *Change) Result {
-	if s.cfg.Followed == nil || len(c.Documents) == 0 || c.Seed || ByFiles(c.Actor) {
+	if s.cfg.Followed == nil || len(c.Documents) == 0 || c.Seed || c.Force || ByFiles(c.Actor) {
 		return Result{}
 	}
 	domains := make([]string, len(c.Documents))

@@ -156,6 +156,7 @@ func (s *Store) Plan(change Change) (plan []document.PlanEntry, warnings []strin
 		return nil, nil, err
 	}
 	defer s.work.Done()
+	change.Time = s.cfg.Clock.Now()
 	return s.compiler.Plan(s.force.Load(), s.applied.Load(), change)
 }
 

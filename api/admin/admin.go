@@ -183,6 +183,7 @@ func changeOfStale(in *weirv1.ApplyPoliciesRequest, bad *limiter.Error) *policys
 
 func changeFrom(in *weirv1.ApplyPoliciesRequest) *policystore.Change {
 	change := &policystore.Change{Origin: policystore.Origin{IfVersion: (*bucket.PolicyVersion)(in.IfVersion), Actor: in.GetActor(), Reason: in.GetChangeReason()}}
+	change.Force = in.GetForce()
 	for _, d := range in.GetDocuments() {
 		change.Documents = append(change.Documents, policystore.Document{Domain: d.GetDomain(), Text: d.GetText(), File: d.GetFile()})
 	}

@@ -126,6 +126,7 @@ func (a *Admin) rollbackOf(ctx context.Context, in *weirv1.RollbackRequest) (*po
 		return nil, bad
 	}
 	change.IfVersion, change.Actor, change.Reason = (*bucket.PolicyVersion)(in.IfVersion), in.GetActor(), in.GetChangeReason()
+	change.Force = in.GetForce()
 	return &change, nil
 }
 

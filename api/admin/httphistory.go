@@ -56,6 +56,7 @@ type rollbackBody struct {
 	Actor        string  `json:"actor"`
 	ChangeReason string  `json:"change_reason"`
 	Usage        string  `json:"usage"`
+	Force        bool    `json:"force"`
 }
 
 // postRollback brings an earlier document back, or plans that.
@@ -67,6 +68,7 @@ func (a *Admin) postRollback(w http.ResponseWriter, r *http.Request) {
 	}
 	change, bad := a.rollbackOf(r.Context(), &weirv1.RollbackRequest{
 		Domain: r.PathValue("domain"), To: in.To, DryRun: in.DryRun, IfVersion: in.IfVersion, Actor: in.Actor, ChangeReason: in.ChangeReason, Usage: in.Usage,
+		Force: in.Force,
 	})
 	if bad != nil {
 		problem.Write(w, bad)

@@ -119,6 +119,7 @@ type changeBody struct {
 	Actor        string  `json:"actor"`
 	ChangeReason string  `json:"change_reason"`
 	Usage        string  `json:"usage"`
+	Force        bool    `json:"force"`
 }
 
 // postPolicies applies the documents of the body in one change, or plans it.
@@ -129,6 +130,7 @@ func (a *Admin) postPolicies(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	in := &weirv1.ApplyPoliciesRequest{DryRun: body.DryRun, IfVersion: body.IfVersion, Actor: body.Actor, ChangeReason: body.ChangeReason, Usage: body.Usage}
+	in.Force = body.Force
 	for _, d := range body.Documents {
 		in.Documents = append(in.Documents, &weirv1.Document{Text: d.Text, File: d.File})
 	}
@@ -221,6 +223,8 @@ func changeOf(r *http.Request) (*weirv1.ApplyPoliciesRequest, *limiter.Error) {
 		switch value := values[0]; name {
 		case "dry_run":
 			in.DryRun, err = strconv.ParseBool(value)
+		case "force":
+			in.Force, err = strconv.ParseBool(value)
 		case "if_version":
 			var version uint64
 			version, err = strconv.ParseUint(value, 10, 64)
@@ -232,7 +236,7 @@ func changeOf(r *http.Request) (*weirv1.ApplyPoliciesRequest, *limiter.Error) {
 		case "usage":
 			in.Usage = value
 		default:
-			return bad(name, "is not a parameter: there are dry_run, if_version, usage, actor and change_reason")
+			return bad(name, "is not a parameter: there are dry_run, if_version, usage, force, actor and change_reason")
 		}
 		if err != nil || len(values) > 1 {
 			return bad(name, "%q cannot be read: give dry_run=1 or if_version=N, once", strings.Join(values, " "))

@@ -57,7 +57,7 @@ func (a *Admin) startRollout(ctx context.Context, in *weirv1.StartRolloutRequest
 	if bad != nil {
 		return nil, bad
 	}
-	change.Usage, change.Rollout = usage, terms
+	change.Usage, change.Rollout, change.Force = usage, terms, in.GetForce()
 	return a.change(ctx, *change, in.GetDryRun())
 }
 
@@ -191,7 +191,7 @@ func (a *Admin) postRollout(w http.ResponseWriter, r *http.Request) {
 	}
 	request := &weirv1.StartRolloutRequest{
 		Stages: []string{string(in.Stages)}, Canary: in.Canary, AbortIf: string(in.AbortIf), MinCompared: in.MinCompared,
-		DryRun: in.DryRun, IfVersion: in.IfVersion, Actor: in.Actor, ChangeReason: in.ChangeReason, Usage: in.Usage,
+		DryRun: in.DryRun, IfVersion: in.IfVersion, Actor: in.Actor, ChangeReason: in.ChangeReason, Usage: in.Usage, Force: in.Force,
 	}
 	if in.Step != "" {
 		step, err := document.ParseDuration(filetext.Units(in.Step))

@@ -18,6 +18,7 @@ type Key struct {
 	Domain     string     `json:"domain"`
 	Attributes attributes `json:"attributes"`
 	Policy     string     `json:"policy"` // whether or not it matches; "" = those that apply
+	Force      bool       `json:"force"`  // a reset includes prepaid balances
 }
 
 // attributes are a JSON object of texts. A name that comes twice is kept twice, for the limiter to refuse.

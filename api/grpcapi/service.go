@@ -112,7 +112,11 @@ func handleReset(srv any, ctx context.Context, decode func(any) error, _ grpc.Un
 		return nil, err
 	}
 	key := limiter.Request{Domain: in.GetDomain(), Attributes: codec.Attributes(in.GetAttributes())}
-	limits, unreached, err := s.limiter.ResetEverywhere(ctx, key, in.GetPolicy())
+	reset := s.limiter.ResetEverywhere
+	if in.GetForce() {
+		reset = s.limiter.ResetWithBalances
+	}
+	limits, unreached, err := reset(ctx, key, in.GetPolicy())
 	if err != nil {
 		return nil, problem.Status(problem.Of(err))
 	}

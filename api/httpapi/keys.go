@@ -78,7 +78,11 @@ func (s *Server) reset(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	key := limiter.Request{Domain: in.Domain, Attributes: codec.Attributes(in.Attributes)}
-	limits, unreached, err := s.cfg.Limiter.ResetEverywhere(r.Context(), key, in.Policy)
+	reset := s.cfg.Limiter.ResetEverywhere
+	if in.Force {
+		reset = s.cfg.Limiter.ResetWithBalances
+	}
+	limits, unreached, err := reset(r.Context(), key, in.Policy)
 	if err != nil {
 		problem.Write(w, problem.Of(err))
 		return

@@ -463,6 +463,7 @@ paths:
         - {$ref: "#/components/parameters/if_version"}
         - {$ref: "#/components/parameters/If-Match"}
         - {$ref: "#/components/parameters/usage"}
+        - {$ref: "#/components/parameters/force"}
         - {$ref: "#/components/parameters/actor"}
         - {$ref: "#/components/parameters/change_reason"}
       requestBody: {required: true, content: {application/yaml: {schema: {type: string}}}}
@@ -481,6 +482,7 @@ paths:
         - {$ref: "#/components/parameters/if_version"}
         - {$ref: "#/components/parameters/If-Match"}
         - {$ref: "#/components/parameters/usage"}
+        - {$ref: "#/components/parameters/force"}
         - {$ref: "#/components/parameters/actor"}
         - {$ref: "#/components/parameters/change_reason"}
       responses:
@@ -853,6 +855,7 @@ components:
     id: {name: id, in: path, required: true, schema: {type: string}, description: The id of the client.}
     name: {name: name, in: path, required: true, schema: {type: string}, description: The name of the list or emergency.}
     version: {name: version, in: query, schema: {type: integer, minimum: 0}, description: An earlier policy version.}
+    force: {name: force, in: query, schema: {type: boolean}, description: Make the change even if it changes what clients have left of prepaid balances.}
     dry_run: {name: dry_run, in: query, schema: {type: boolean}, description: Only plan the change.}
     if_version:
       name: if_version
@@ -1078,6 +1081,7 @@ components:
         domain: {type: string}
         attributes: {type: object, maxProperties: 32, additionalProperties: {type: string}}
         policy: {type: string, description: "Use this policy, whether or not it matches."}
+        force: {type: boolean, description: "Only in a reset, with policy: reset its prepaid balances too."}
     Inspection:
       type: object
       additionalProperties: false
@@ -1609,6 +1613,7 @@ components:
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
+        force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
         change_reason: {type: string, description: "Reason for the change, for the history."}
     Rollback:
@@ -1621,6 +1626,7 @@ components:
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
+        force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
         change_reason: {type: string, description: "Reason for the change, for the history. Required unless dry_run is set."}
     Plan:
@@ -1819,6 +1825,7 @@ components:
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
+        force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
         change_reason: {type: string, description: "Reason for the change, for the history. Required unless dry_run is set."}
     Origin:

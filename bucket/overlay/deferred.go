@@ -1,6 +1,9 @@
 package overlay
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
 )
@@ -10,6 +13,18 @@ type deferral struct {
 	bucket bucket.Hash
 	day    int32
 	once   uint64
+	// opens is the id of the reservation that the tally opens, or 0.
+	opens uint64
+}
+
+// deferralOf returns the name of a deferred tally.
+func deferralOf(t *bucket.Tally) deferral {
+	d := t.Deferred
+	key := deferral{bucket: t.Hash.Xor(t.Rule.Hash), day: d.Day, once: d.Once}
+	if d.Deferred && d.Once == 0 {
+		key.opens = d.Reservation
+	}
+	return key
 }
 
 // deferredBytes is what a deferred tally takes without its name, with its places in the map and the list.
@@ -19,10 +34,10 @@ const deferredBytes = 272
 // its Extra says. It reports whether the ledger wants the bucket's name, and whether memory has room.
 func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unnamed, ok bool) {
 	var extra bucket.Extra
-	if c.Extra != nil && c.Intent != bucket.Ask { // only an owner opens a reservation
+	if c.Extra != nil && c.Intent != bucket.Ask { // DeferReservation opens a reservation
 		extra = *c.Extra
 	}
-	place, key := c.Hash.Partition(), deferral{c.Bucket(), c.Day, extra.Once}
+	place, key := c.Hash.Partition(), deferral{bucket: c.Bucket(), day: c.Day, once: extra.Once}
 	p := &o.partitions[place]
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -36,6 +51,7 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 		}
 		d = &bucket.Deferred{Day: c.Day, Intent: c.Intent}
 		d.Once, d.Reservation, d.Issued = extra.Once, extra.Reservation, extra.Issued
+		d.Deferred = extra.Deferred && extra.Once != 0
 		t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: d}
 		if extra.Once != 0 && c.Hits > 0 {
 			t.Cells = []limit.Cell{{At: limit.Clamp(now), Val: uint64(c.Hits)}}
@@ -47,6 +63,33 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 		d.Name = extra.Name
 	}
 	return d.Name == "" && c.Day != 0, true
+}
+
+// DeferReservation leaves it to the owner to open the reservation of a charge that was admitted, if its Extra allows that.
+// Negative hits withdraw it. counted says whether the overlay has taken the hits, or given them back. Reservations get only
+// the first half of the memory, because bookings matter more.
+func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
+	if c.Extra == nil || !c.Extra.Deferred || c.Extra.Once != 0 || c.Intent != bucket.Ask || hits == 0 {
+		return
+	}
+	t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{Day: c.Day, Used: hits}}
+	t.Deferred.Deferred, t.Deferred.Reservation = true, c.Extra.Reservation
+	p := &o.partitions[c.Hash.Partition()]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if earlier := p.deferrals[deferralOf(&t)]; earlier != nil {
+		earlier.Used += hits
+		return
+	}
+	if e := p.byName[c.Bucket()]; e != nil && counted {
+		t.Base = cmp.Or(e.generation, math.MaxUint32) // without a copy of the bucket, no reset makes the hits void
+	}
+	if hits > 0 && o.budget.Used() > o.memory/2 {
+		return
+	}
+	if room := o.budget.Reserve(deferredBytes); room {
+		o.addDeferred(deferralOf(&t), t)
+	}
 }
 
 // addDeferred adds a tally to its partition, whose mu is held.
@@ -68,7 +111,7 @@ func (p *partition) closeDeferred(tallies []bucket.Tally) []bucket.Tally {
 			delete(p.deferrals, deferral{})
 			continue
 		}
-		delete(p.deferrals, deferral{t.Hash.Xor(t.Rule.Hash), t.Deferred.Day, t.Deferred.Once})
+		delete(p.deferrals, deferralOf(&t))
 		p.heap.Budget.Release(deferredBytes + int64(len(t.Deferred.Name)))
 	}
 	tallies = append(tallies, p.deferred[:n]...)

@@ -32,7 +32,7 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 			if d := t.Deferred; d != nil {
 				tally.Deferred = &weirv1.Deferred{
 					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
-					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued,
+					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued, Deferred: d.Deferred,
 				}
 			}
 			for _, cell := range t.Cells {
@@ -80,6 +80,7 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 					Intent: bucket.Intent(d.GetIntent()),
 					Extra:  bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName()), Reservation: d.GetReservation(), Issued: max(d.GetIssuedNanos(), 0)},
 				}
+				tally.Deferred.Deferred = d.GetDeferred()
 			}
 			for i, age := range ages {
 				tally.Cells = append(tally.Cells, limit.Cell{At: d.Sent - age, Val: values[i]})

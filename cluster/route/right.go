@@ -89,6 +89,9 @@ func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 		default:
 			status.Unnamed, _ = s.Overlay.Defer(m.Now, c, c.Hits, 0)
 		}
+		if c := &r.charges[i]; allowed {
+			s.Overlay.DeferReservation(c, c.Hits, r.statuses[i].Receipt != 0)
+		}
 	}
 	return true
 }

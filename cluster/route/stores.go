@@ -109,10 +109,15 @@ func (s *Stores) decide(m *Moment, r request) (d decision) {
 	case r.kind == wire.Withdraw && (owns || r.via != wire.PassOn):
 		d.Outcome, d.Statuses = wire.Decided, r.statuses
 		for i := range r.charges {
-			if c := &r.charges[i]; c.Day != 0 && r.receipts[i] != 0 {
+			c, taken := &r.charges[i], r.receipts[i] != 0
+			back := s.withdraw(m, &r, i, r.receipts[i])
+			if taken {
+				s.Overlay.DeferReservation(c, -c.Hits, back)
+			}
+			if taken && c.Day != 0 {
 				s.Overlay.Defer(m.Now, c, -c.Hits, 0)
 			}
-			if !s.withdraw(m, &r, i, r.receipts[i]) {
+			if !back {
 				d.Answer = wire.Answer{Outcome: wire.Silent}
 			}
 		}

@@ -23,6 +23,7 @@ const (
 	varint12 = 12 << 3
 	varint13 = 13 << 3
 	varint14 = 14 << 3
+	varint15 = 15 << 3
 	bytes10  = 10<<3 | 2
 	fixed1   = 1<<3 | byte(protowire.Fixed64Type)
 	fixed2   = 2<<3 | byte(protowire.Fixed64Type)

@@ -219,6 +219,9 @@ func appendReservation(b []byte, x *bucket.Extra) []byte {
 	if x.OnShare {
 		b = append(b, varint14, 1)
 	}
+	if x.Deferred {
+		b = append(b, varint15, 1)
+	}
 	return b
 }
 
@@ -435,6 +438,8 @@ func (f *Frame) readCharge(b []byte) error {
 			extra.Issued = int64(min(v.n, math.MaxInt64))
 		case num == 14:
 			extra.OnShare = v.n != 0
+		case num == 15:
+			extra.Deferred = v.n != 0
 		}
 	}
 	if extra != (bucket.Extra{}) {

@@ -165,11 +165,17 @@ func (cp *Compiler) Plan(was *Set, st *state.State, change state.Change) (plan [
 		if len(doc.Policies) == 0 {
 			warnings = append(warnings, fmt.Sprintf("domain %s has no policy then: its requests are not limited", doc.Domain))
 		}
+		warnings = append(warnings, repeatedGrants(was.Newest(st), doc)...)
 		replays := func(p document.Policy) bool { return p.ColdStart == bucket.ColdReplay }
 		if i := slices.IndexFunc(doc.Policies, replays); i >= 0 && !cp.cfg.Snapshots {
 			warnings = append(warnings, fmt.Sprintf("policy %s/%s: cold_start replay needs snapshots, which this node does not keep: set snapshot, or keys start as with half", doc.Domain, doc.Policies[i].Name))
 		}
 	}
+	balances := d.changedBalances(was, was.Newest(st), change.Time)
+	if len(balances) > 0 && !change.Force {
+		balances = []string{"the change will be refused: " + balanceRefusal(balances)}
+	}
+	warnings = append(warnings, balances...)
 	if change.IfVersion != nil || len(st.Running()) > 0 {
 		if err := st.Check(&change).Err(); err != nil && !errors.Is(err, state.ErrIdentity) { // the log may not be read yet
 			return nil, nil, fmt.Errorf("plan: %w", err)
@@ -226,8 +232,13 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 			change.Rollout.Canary = cmp.Or(change.Rollout.GetCanary(), cp.cfg.NodeID)
 		}
 	}
-	change.Plan = history.Summary(d.plan(was))
+	balances := d.changedBalances(was, st, change.Time)
+	change.Plan = append(history.Summary(d.plan(was)), balances...)
 	res := st.Check(change)
+	if res.Err() == nil && len(balances) > 0 && !change.Force {
+		return st.Refuse(state.ErrInvalid, "%s", balanceRefusal(balances))
+	}
+	change.Force = len(balances) > 0 // only a change that needs force may pass followed files
 	if res.Err() == nil {
 		cp.drafts.put(d.changed, nil, nil)
 	}

@@ -37,6 +37,7 @@ type Change struct {
 	Seed       bool                 // refused with ErrSeeded unless the cluster never had policies
 	RollbackTo bucket.PolicyVersion // the version whose documents these are, 0 if they are new
 	Usage      bucket.Carry         // what becomes of the counts of limits whose numbers change
+	Force      bool                 // the change may change what clients have left of prepaid balances
 
 	// Records, in place of documents, change clients or lists.
 	Records []*weirv1.RecordChange
@@ -117,7 +118,7 @@ func (c *Change) command() *weirv1.Command {
 	if len(c.Records) > 0 {
 		return &weirv1.Command{Kind: &weirv1.Command_Records{Records: &weirv1.ChangeRecords{Changes: c.Records}}, Origin: c.proto()}
 	}
-	m := &weirv1.ChangePolicies{Seed: c.Seed, RollbackTo: uint64(c.RollbackTo), Usage: uint32(c.Usage)}
+	m := &weirv1.ChangePolicies{Seed: c.Seed, RollbackTo: uint64(c.RollbackTo), Usage: uint32(c.Usage), Force: c.Force}
 	for _, d := range c.Documents {
 		m.Documents = append(m.Documents, &weirv1.StoredDocument{
 			Domain: d.Domain, Packed: []byte(Pack(d.Text).packed), File: d.File, LimitHistory: []byte(d.LimitHistory), AbortHistory: []byte(d.AbortHistory),
@@ -169,7 +170,7 @@ func DecodeChange(entry []byte) (*Change, error) {
 	c := &Change{
 		Origin: originOf(m.GetOrigin()), Records: m.GetRecords().GetChanges(), Emergency: m.GetEmergency(), Rollout: m.GetStartRollout().GetTerms(), Move: m.GetMoveRollout(),
 		Seed: policies.GetSeed(), RollbackTo: bucket.PolicyVersion(policies.GetRollbackTo()), Usage: bucket.Carry(min(policies.GetUsage(), uint32(bucket.Afresh))),
-		Warm: m.GetWarm(),
+		Warm: m.GetWarm(), Force: policies.GetForce(),
 	}
 	for _, d := range policies.GetDocuments() {
 		text, err := TextOf(d).Unpack()

@@ -81,7 +81,7 @@ type Booking struct {
 func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
 	status.Unnamed = b.book(now, k, record.Used, hits)
 	if status.Degraded != limit.Memory {
-		b.notice(status, now, k)
+		b.notice(status, now, k, hits)
 	} else if hits != 0 && b.Knows(k.Bucket, k.Rule, now) {
 		b.doubt(now, k) // the hits have no receipt by which they would be given back
 	}
@@ -128,7 +128,7 @@ func (b *Books) Refunded(now int64, k *Booking, hits int64) { b.book(now, k, rec
 func (b *Books) Denied(status *limit.Status, now int64, k *Booking) {
 	if status.Degraded == 0 {
 		b.Yielded(status, now, k)
-		b.notice(status, now, k)
+		b.notice(status, now, k, 0)
 	}
 }
 

@@ -58,6 +58,24 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	}
 }
 
+// ReserveDeferred is Reserve for an estimate that another node has admitted without the owner. counted says whether the
+// bucket gets those hits. It does nothing if the settlement came first. If the reservation is open, an earlier owner has
+// taken the same request without answering, and a cancel gives back both.
+func (b *Books) ReserveDeferred(now int64, k *Booking, id uint64, hits int64, counted bool) {
+	r := record.ReservationOf(b.table, k.Bucket, id)
+	earlier, open := r.Estimate(now)
+	if open {
+		hits += earlier.Hits
+	} else if r.Holds(now) && !b.Cancelled(now, k, id) {
+		return
+	}
+	var status limit.Status
+	if counted {
+		status.Receipt = 1
+	}
+	b.Reserve(&status, now, k, id, hits)
+}
+
 // OpenEstimates returns the hits of the open reservations of each bucket, except those that a reset has removed from it.
 func (b *Books) OpenEstimates(now int64) (hits map[rules.Hash]int64) {
 	for r := range record.All(b.table, now) {
@@ -151,6 +169,8 @@ type Claim struct {
 	Reservation uint64
 	// Issued is when that reservation, or an untracked one, was made. It is 0 if that is not known.
 	Issued int64
+	// Deferred is set if the reservation was made without the owner, who may learn of it after its settlement.
+	Deferred bool
 }
 
 // Once records that a charge is applied, and reports false if it was before. If it cannot tell, it takes the charge for
@@ -158,6 +178,13 @@ type Claim struct {
 func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 	if b.applied(now, k, c.Number) || c.Reservation != 0 && b.applied(now, k, givenBack(c.Reservation)) {
 		return false
+	}
+	if c.Deferred && c.Reservation != 0 {
+		r := record.ReservationOf(b.table, k.Bucket, c.Reservation)
+		if _, open := r.Estimate(now); !open { // a missing record proves no earlier settlement
+			r.CloseAhead(meteredReservations, now)
+			c.Reservation = 0
+		}
 	}
 	first, sure := b.settle(now, k, c)
 	if !first {
@@ -173,7 +200,7 @@ func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 // applyUntracked remembers a metered settlement whose reservation has no record, for as long as one that has can be
 // settled. It reports false for other charges, and once such records would take the room of open reservations.
 func (b *Books) applyUntracked(now int64, k *Booking, c Claim) bool {
-	if k.Day == 0 || c.Reservation != 0 || c.Issued == 0 {
+	if k.Day == 0 || (c.Reservation != 0 && !c.Deferred) || c.Issued == 0 {
 		return false
 	}
 	a := record.AppliedOf(b.table, k.Bucket, c.Number)

@@ -1,13 +1,18 @@
 package peering
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/spending"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -17,11 +22,40 @@ const changeTime = time.Minute
 
 // RemoveRegion removes a peer on this side.
 func (p *Peering) RemoveRegion(ctx context.Context, in *weirv1.RemoveRegionRequest) (*weirv1.RemoveRegionResponse, error) {
-	remove := func(r *weirv1.StoredRegions) error { return removePeer(r, in.GetName()) }
+	remove := func(r *weirv1.StoredRegions) error {
+		if err := removePeer(r, in.GetName()); err != nil || in.GetForce() {
+			return err
+		}
+		return p.checkBalances(in.GetName())
+	}
 	if _, err := p.change(ctx, originOf(in), policystore.RemoveRegion, remove); err != nil {
 		return nil, err
 	}
 	return &weirv1.RemoveRegionResponse{}, nil
+}
+
+// checkBalances refuses the removal of a region that has spent some of a global prepaid balance, which would come back.
+func (p *Peering) checkBalances(name string) error {
+	var amounts []string
+	ofRegion := func(region uint64) bool { return region == uint64(bucket.RegionOf(name)) }
+	checkpoints, seen := p.cfg.Store.State().Spending, map[bucket.Hash]bool{}
+	for _, policy := range p.cfg.Store.Policies().Policies {
+		for _, l := range policy.Limits {
+			if !l.Rule.Global || !l.Rule.Limit.IsBalance() || seen[l.Rule.Hash] {
+				continue
+			}
+			seen[l.Rule.Hash] = true
+			if spent := checkpoints.Sum(spending.LimitOf(l.Rule.Hash.Hi), ofRegion); spent > 0 {
+				amounts = append(amounts, fmt.Sprintf("%d %s of balance %s/%s/%s",
+					spent, cmp.Or(l.Cost.Attribute, "hits"), policy.Domain, policy.Spec().ID, l.Name))
+			}
+		}
+	}
+	if len(amounts) == 0 {
+		return nil
+	}
+	return conflict("clients would get back what they have spent in region %s, which is %.2000s: "+
+		"if that is meant, repeat the command with --force", name, strings.Join(amounts, ", and "))
 }
 
 // change is [policystore.Store.ChangeRegions] with a deadline, and with statuses of gRPC as errors.

@@ -73,13 +73,15 @@ func TestTermsKeepThePeriodOfAQuota(t *testing.T) {
 	s.set("sk-1", `{"grants":{"pay":{"limit":"plan/budget","amount":5}}}`, "until 2032-01-01T00:00:00Z")
 }
 
-func TestOnlyANamedResetRefillsABalance(t *testing.T) {
+func TestOnlyAForcedResetRefillsABalance(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"prepaid","grants":{"a":{"limit":"wallet/credit","amount":50}}}`)
 	s.has("sk-1", 40, 10, 50, "")
 	s.visit("/v1/keys/reset", `{"domain":"api","attributes":{"api_key":"sk-1"}}`, http.StatusBadRequest, "wallet/credit")
+	s.visit("/v1/keys/reset", `{"domain":"api","attributes":{"api_key":"sk-1"},"policy":"wallet"}`, http.StatusBadRequest, "the 40 hits")
+	s.visit("/v1/keys/reset", `{"domain":"api","attributes":{"api_key":"sk-1"},"force":true}`, http.StatusBadRequest, "policy")
 	s.has("sk-1", 0, 10, 50, "")
-	s.visit("/v1/keys/reset", `{"domain":"api","attributes":{"api_key":"sk-1"},"policy":"wallet"}`, http.StatusOK)
+	s.visit("/v1/keys/reset", `{"domain":"api","attributes":{"api_key":"sk-1"},"policy":"wallet","force":true}`, http.StatusOK)
 	s.has("sk-1", 0, 50, 50, "")
 }
 

@@ -138,9 +138,16 @@ func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 		"domain": domain, "policy": name.Policy, "limit_name": name.Limit, "key": who, "id": idOf(n.Bucket), "unit": unit,
 		"percent": fmt.Sprint(n.Percent), "used": fmt.Sprint(n.Used), "limit": fmt.Sprint(n.Limit),
 	}
-	until := ""
+	limit := fmt.Sprintf("%s/%s/%s", domain, name.Policy, name.Limit)
+	what := fmt.Sprintf("reached %d %% of quota %s: %d of %d %s until %s", n.Percent, limit, n.Used, n.Limit, unit, ends)
 	if n.Ends-n.At <= 2*int64(bucket.MaxPeriod) { // only the window of a prepaid balance is longer
-		labels["period_end"], until = ends, " until "+ends
+		labels["period_end"] = ends
+	} else {
+		labels["left"] = fmt.Sprint(max(n.Limit-n.Used, 0))
+		what = fmt.Sprintf("used %d %% of balance %s since its last top-up: %s %s are left", n.Percent, limit, labels["left"], unit)
+	}
+	if n.Settled { // the label gives the notice another id than the first one has
+		labels["settled"], what = "true", what+", without open reservations"
 	}
 	if len(name.client) > 0 {
 		labels["client"] = printable.Pairs(name.client)
@@ -148,10 +155,9 @@ func (l *Ledger) alertOf(n *bucket.Notice) notify.Alert {
 	}
 	return notify.Alert{
 		Name: "WeirQuotaUsed", Severity: "info", Labels: labels, Since: time.Unix(0, n.At).UTC().Truncate(time.Second),
-		Summary: fmt.Sprintf("%s has reached %d %% of quota %s/%s/%s: %d of %d %s%s",
-			cmp.Or(who, "A key"), n.Percent, domain, name.Policy, name.Limit, n.Used, n.Limit, unit, until),
+		Summary: cmp.Or(who, "A key") + " has " + what,
 		Runbook: "https://github.com/weir-io/weir/blob/main/docs/quotas.md#notices",
 		// Without these, the notice of a global policy has the same id in all regions.
-		Incidental: []string{"policy", "limit_name", "unit", "key", "client", "used"},
+		Incidental: []string{"policy", "limit_name", "unit", "key", "client", "used", "left"},
 	}
 }

@@ -87,11 +87,14 @@ func noBucket(domain string) error {
 	return fmt.Errorf("no policy of domain %q with a limit applies to this: see weir policy get %s, or name one with --policy", domain, domain)
 }
 
-type resetCmd struct{ keyArgs }
+type resetCmd struct {
+	keyArgs
+	Force bool `help:"With --policy, reset its prepaid balances too, which gives back all that was ever spent of them."`
+}
 
 // Help is shown by --help.
 func (resetCmd) Help() string {
-	return `Forgets what the key has used. Exits 1 if no policy applies.
+	return `Forgets what the key has used, except of prepaid balances. Exits 1 if no policy applies.
 
 Example:
 
@@ -107,7 +110,7 @@ func (c *resetCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.Reset, &weirv1.ResetRequest{Domain: domain, Attributes: attrs, Policy: c.Policy})
+	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.Reset, &weirv1.ResetRequest{Domain: domain, Attributes: attrs, Policy: c.Policy, Force: c.Force})
 	if err != nil {
 		return nodes.Misasked(err)
 	}

@@ -119,6 +119,7 @@ type rollbackCmd struct {
 	Yes      bool   `short:"y" help:"Do not ask for confirmation."`
 	DryRun   bool   `help:"Print the plan only."`
 	usageFlag
+	forceFlag
 }
 
 // Help is shown by --help.
@@ -133,6 +134,7 @@ Example:
 // Run plans, asks and goes back.
 func (c *rollbackCmd) Run(ctx context.Context, s *console.Streams) error {
 	req := &weirv1.RollbackRequest{Domain: cmp.Or(c.InDomain, c.Domain), To: c.To, Actor: input.Actor(), ChangeReason: strings.TrimSpace(c.Reason), Usage: c.Usage}
+	req.Force = c.Force
 	switch {
 	case req.Domain == "":
 		return console.Usage("name the domain, as weir policy rollback shop-api --to 12")

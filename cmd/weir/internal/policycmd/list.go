@@ -110,6 +110,7 @@ type deleteCmd struct {
 	DryRun    bool    `help:"Print the plan only."`
 	IfVersion *uint64 `placeholder:"N" help:"Refuse if the domain changed after this policy version."`
 	Reason    string  `placeholder:"TEXT" help:"Reason to record in the history."`
+	forceFlag
 }
 
 // Help is shown by --help.
@@ -134,7 +135,7 @@ func (c *deleteCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	req := &weirv1.ApplyPoliciesRequest{
 		Documents: []*weirv1.Document{{Domain: domain, Text: fmt.Sprintf("domain: %q\npolicies: []\n", domain)}},
-		IfVersion: c.IfVersion, Actor: input.Actor(), ChangeReason: c.Reason,
+		IfVersion: c.IfVersion, Actor: input.Actor(), ChangeReason: c.Reason, Force: c.Force,
 	}
 	return Change(ctx, s, &c.Flags, req, c.Yes, c.DryRun)
 }

@@ -100,6 +100,11 @@ type usageFlag struct {
 	Usage string `enum:"additive,proportional,as_is,reset" default:"additive" placeholder:"WORD" help:"What happens to counts if a limit's numbers change: keep the amount used (additive, the default), keep the fraction used (proportional), keep the amount remaining (as_is), or start from zero (reset)."`
 }
 
+// forceFlag is the flag of commands that can change prepaid balances.
+type forceFlag struct {
+	Force bool `help:"Make the change even if it changes what clients have left of prepaid balances."`
+}
+
 type applyCmd struct {
 	nodes.EachRegion
 	fileArgs
@@ -108,6 +113,7 @@ type applyCmd struct {
 	IfVersion *uint64 `placeholder:"N" help:"Refuse if one of the domains changed after this policy version."`
 	Reason    string  `placeholder:"TEXT" help:"Reason to record in the history."`
 	usageFlag
+	forceFlag
 }
 
 // Help is shown by --help.
@@ -132,6 +138,7 @@ func (c *applyCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	req := &weirv1.ApplyPoliciesRequest{Documents: docs, IfVersion: c.IfVersion, Actor: input.Actor(), ChangeReason: c.Reason, Usage: c.Usage}
+	req.Force = c.Force
 	return Change(ctx, s, &c.Flags, req, c.Yes, c.DryRun)
 }
 

@@ -27,6 +27,7 @@ type rolloutStartCmd struct {
 	nodes.Flags
 	fileArgs
 	usageFlag
+	forceFlag
 	Stages      []string      `placeholder:"STAGE" help:"canary, then rising percentages of the keys (default canary,25,100)."`
 	Step        time.Duration `placeholder:"TIME" help:"Advance after this time in each stage; without it nothing advances by itself."`
 	Canary      string        `placeholder:"NODE" help:"The node that tries the candidate first (default the leader)."`
@@ -52,7 +53,7 @@ func (c *rolloutStartCmd) Run(ctx context.Context, s *console.Streams) (err erro
 	}
 	req := &weirv1.StartRolloutRequest{
 		Stages: c.Stages, StepNanos: int64(c.Step), Canary: c.Canary, AbortIf: strings.Join(c.AbortIf, ","), MinCompared: c.MinCompared,
-		Usage: c.Usage, Actor: input.Actor(), ChangeReason: c.Reason, DryRun: c.DryRun,
+		Usage: c.Usage, Actor: input.Actor(), ChangeReason: c.Reason, DryRun: c.DryRun, Force: c.Force,
 	}
 	if _, err := rollout.ParseTerms(req); err != nil {
 		return console.Usage("%w", err)

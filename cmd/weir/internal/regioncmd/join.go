@@ -114,6 +114,7 @@ func (c *joinCmd) readToken(stdin io.Reader) ([]byte, error) {
 type removeCmd struct {
 	nodes.Flags
 	Name   string `arg:"" help:"The other region."`
+	Force  bool   `help:"Remove it even if that gives back what was spent there of global prepaid balances."`
 	Reason string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
@@ -130,7 +131,7 @@ Example:
 
 // Run removes a peer.
 func (c *removeCmd) Run(ctx context.Context, s *console.Streams) error {
-	in := &weirv1.RemoveRegionRequest{Name: c.Name, Actor: input.Actor(), ChangeReason: c.Reason}
+	in := &weirv1.RemoveRegionRequest{Name: c.Name, Actor: input.Actor(), ChangeReason: c.Reason, Force: c.Force}
 	if _, err := nodes.Call(ctx, &c.Flags, nodes.Service.RemoveRegion, in); err != nil {
 		return nodes.Misasked(err)
 	}

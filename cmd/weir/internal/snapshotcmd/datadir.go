@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/storage/localcopy"
@@ -41,6 +42,7 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 		s.Warn("principals come back as they were at the backup, so API keys that were revoked since then are valid again: " +
 			"revoke them once more, or restore with --no-principals")
 	}
+	st.warnOfPayments(s)
 	if s.JSON {
 		return s.PrintJSON(map[string]any{
 			"cluster": cluster, "policy_version": st.Version, "counts": countsOf(&sum), "principals": principals, "dry_run": c.DryRun,
@@ -75,6 +77,27 @@ func (c *restoreCmd) offerCounts(ctx context.Context, s *console.Streams, store 
 		s.Printf("at its next start, the node uses these counts for the partitions of which it finds no newer copy\n")
 	}
 	return refusal(&sum)
+}
+
+// warnOfPayments says from when grants are missing in the saved state, if it has grants or a prepaid balance.
+func (st *savedState) warnOfPayments(s *console.Streams) {
+	paid := slices.ContainsFunc(st.Documents, func(d *state.Document) bool {
+		doc, err := document.Parse(d.File, []byte(d.Text))
+		return err == nil && slices.ContainsFunc(doc.Policies, hasBalance)
+	})
+	for c := range st.Records.ClientsWithLimits("") {
+		paid = paid || len(c.Grants) > 0
+	}
+	if !paid || len(st.History) == 0 {
+		return
+	}
+	last := time.Unix(0, st.History[len(st.History)-1].Time).UTC().Format(time.RFC3339)
+	s.Warn("the backup has no grant or withdrawal that was made after %s: send all payments from that time on again, with "+
+		"their ids, so that none counts twice; clients get back what they have spent since the backup", last)
+}
+
+func hasBalance(p document.Policy) bool {
+	return slices.ContainsFunc(p.Limits, func(l document.Limit) bool { return l.Numbers.IsBalance() })
 }
 
 // metered reports whether a saved policy may be metered.

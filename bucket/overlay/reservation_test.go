@@ -1,0 +1,81 @@
+package overlay_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/overlay"
+)
+
+// A node admits a reservation of 400 without the owner. The owner meets its cancel, its settlement for 30 and the node's
+// deliveries in any order, and the bucket and the ledger must agree in the end.
+func TestAReservationWithoutTheOwnerEndsOnce(t *testing.T) {
+	const id = 77
+	noon := time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
+	for events, want := range map[string]struct{ used, unsettled int64 }{
+		"deliver":                         {400, 400},
+		"deliver cancel cancel":           {0, 0},
+		"cancel deliver cancel":           {0, 0},
+		"deliver cancel settle":           {0, 0},
+		"deliver settle cancel settle":    {30, 0},
+		"settle deliver cancel settle":    {30, 0},
+		"withdraw deliver cancel":         {0, 0},
+		"deliverDue withdraw cancel":      {0, 0},
+		"deliverDue cancel":               {0, 0},
+		"deliverDue cancel withdraw":      {0, 0},
+		"deliver wait settle wait settle": {30, 0},
+		"wait settle deliver":             {30, 0},
+	} {
+		t.Run(events, func(t *testing.T) {
+			now, owner, o := noon.UnixNano(), newStore(), overlay.New(newStore(), 1<<20)
+			r := &bucket.Rule{
+				Limit:   bucket.Limit{Algorithm: bucket.FixedWindow, Calendar: bucket.Prepaid, Zone: time.UTC, Count: 1000},
+				Version: 1, Meter: bucket.Meter{Days: 62, Months: 13},
+			}
+			charge := func(intent bucket.Intent, hits int64, extra bucket.Extra) *bucket.Charge {
+				return &bucket.Charge{Rule: r, Intent: intent, Hits: hits, Day: bucket.DayOf(noon), Extra: &extra}
+			}
+			take(owner, now, charge(bucket.Ask, 100, bucket.Extra{}))
+			var status bucket.Status
+			reserve := charge(bucket.Ask, 400, bucket.Extra{Reservation: id, Deferred: true})
+			o.Charge(&status, now, reserve, 1000, true)
+			o.Hold(now, reserve)
+			o.Defer(now, reserve, 400, 0)
+			o.DeferReservation(reserve, 400, true)
+			var chunks int64
+			heal := func(tallies []bucket.Tally) {
+				chunks++
+				if _, err := owner.Heal(now, "node", now, &bucket.Chunk{Number: chunks, Tallies: tallies}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for event := range strings.FieldsSeq(events + " deliver") {
+				switch event {
+				case "wait":
+					now += int64(time.Hour)
+				case "deliver":
+					heal(o.Close(now, 0))
+				case "deliverDue": // the hits are held back, and their booking is not
+					heal(o.CloseDue(now, 0))
+				case "withdraw":
+					o.DeferReservation(reserve, -400, o.Refund(now, reserve, status.Receipt))
+					o.Defer(now, reserve, -400, 0)
+				case "cancel":
+					take(owner, now, charge(bucket.Return, 0, bucket.Extra{Once: id, Reservation: id}))
+				case "settle":
+					settlement := bucket.Extra{Once: 5, Reservation: id, Issued: noon.UnixNano(), OnShare: true, Deferred: true}
+					owner.Refund(now, charge(bucket.Ask, 370, settlement), 0)
+				}
+			}
+			if used := 1000 - take(owner, now, &bucket.Charge{Rule: r}).Remaining - 100; used != want.used {
+				t.Errorf("the bucket counts %d, want %d", used, want.used)
+			}
+			rows, _, _ := owner.Ledger(now, 0, bucket.LedgerQuery{To: bucket.MaxDay, Match: func(string) bool { return true }})
+			if len(rows) != 1 || rows[0].Used-100 != want.used || rows[0].Unsettled != want.unsettled {
+				t.Errorf("the ledger has %+v, want 100 and %+v", rows, want)
+			}
+		})
+	}
+}
