@@ -4,6 +4,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/losscause"
 )
 
 // An Extra is what only a few charges carry. They reserve hits, report them, return them or refund them.
@@ -145,8 +146,10 @@ type Deferred struct {
 	// 0 if no share has counted those hits.
 	Extra
 	Intent Intent
-	// LostSince, unless it is 0, is the time from which the node had no room for some bookings of the partition.
-	LostSince int64
+	// LostSince, unless it is 0, is the time from which the node has lost bookings of the partition. LostUntil is the end
+	// of that, or 0 if it may have lasted until now.
+	LostSince, LostUntil int64
+	LostCause            losscause.Cause
 }
 
 // addDeferred does what a tally leaves to the owner, and reports whether its hits are still to be added. now is the
@@ -162,7 +165,7 @@ func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 		c.Hits += int64(cell.Val)
 	}
 	if d.LostSince != 0 {
-		p.books.Lost(d.LostSince, now)
+		p.books.Lost(d.LostCause, d.LostSince, d.LostUntil, now)
 	}
 	if c.Day != 0 && d.Once == 0 {
 		p.books.Deferred(now, new(c.booking()), d.Used, d.Denied)

@@ -1,12 +1,14 @@
 package bucket
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/losscause"
 	"github.com/weir-io/weir/internal/base/rowname"
 )
 
@@ -331,4 +333,44 @@ func TestOlderRegionIsSentNothingBack(t *testing.T) {
 			t.Errorf("a region that says %d is sent %d bytes of this region's hits, and %d back", lost, len(own.States), len(back.States))
 		}
 	}
+}
+
+func TestLossesKeepTheirSpansAndCauses(t *testing.T) {
+	old := newBooks(t)
+	old.do(Ask, 1, nil)
+	start := old.now - milli // a whole second
+	at := func(seconds int64) int64 { return start + seconds*int64(time.Second) }
+	old.now = at(49)
+	b := old.successor()
+	b.TakeOverLedger(0, at(45))
+	b.TendLedger(b.now, true)
+	crash := func(from, to int64) {
+		b.locked(0).books.Lost(losscause.Crash, at(from), at(to), b.now)
+		b.partitions[0].Unlock()
+	}
+	want := func(after string, want ...string) {
+		t.Helper()
+		var got []string
+		_, losses := b.read(true)
+		for _, l := range losses {
+			got = append(got, fmt.Sprint(l.Cause, " ", (l.From-start)/int64(time.Second), "..", (l.To-start)/int64(time.Second), " ", l.Accepted))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("after %s: got %q, want %q", after, got, want)
+		}
+	}
+	want("a failover", "failover 40..55 false")
+	b.now = at(9000)
+	crash(44, 46)
+	want("the node's return", "crash 39..51 false", "failover 40..55 false")
+	b.AcceptLosses(b.now, 0)
+	b.now = at(9001)
+	crash(44, 46)
+	crash(1000, 1002)
+	want("an acceptance and another crash", "crash 39..51 true", "crash 995..1007 false", "failover 40..55 true")
+	for _, from := range []int64{2000, 3000, 4000} {
+		crash(from, from)
+	}
+	want("more crashes than a day keeps apart",
+		"crash 1995..2005 false", "crash 2995..4005 false", "crash 39..51 true", "crash 995..1007 false", "failover 40..55 true")
 }

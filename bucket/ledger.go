@@ -107,6 +107,26 @@ func (s *Store) SuspectLoss(now, since int64) {
 	}
 }
 
+// AcceptLosses records that an operator accepts what the ledger of a partition has lost so far. It reports false if the
+// partition does not serve, or if memory has no room.
+func (s *Store) AcceptLosses(now int64, number int) (recorded bool) {
+	s.ifServing(now, number, func(p *partition, now int64) {
+		if !s.ledgerClosed.Load() {
+			p.books.Tend(now) // the partition may just have been taken over
+			recorded = p.books.Accept(now)
+		}
+	})
+	return recorded
+}
+
+// TakeOverLedger tells a partition that is about to serve until when its copy has all changes of an owner that has failed.
+// The loss then begins at that time. copiedUntil is 0 if it is not known.
+func (s *Store) TakeOverLedger(partition int, copiedUntil int64) {
+	p := s.locked(partition)
+	defer p.Unlock()
+	p.books.TakeOver(copiedUntil)
+}
+
 // CloseLedger records that the store's owner stops in order. No charge may follow.
 func (s *Store) CloseLedger() {
 	s.ledgerClosed.Store(true)

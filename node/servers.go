@@ -105,7 +105,7 @@ func (n *Node) makeAdmin() {
 		Policies: m.Store, Log: m.Store, Snapshot: m.Store.Policies,
 		Members: m.Cluster, Table: m.Cluster.Table, Export: m.Cluster.Export, Encrypter: encrypter, Cold: m.Cluster.Cold,
 		RotateGossipKeys: n.security.RotateGossipKeys, Recorder: n.security.Recorder,
-		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed,
+		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed, NoDataDir: n.storage.Dir == nil,
 		Clock: n.cfg.Clock, Shed: &n.shed, Customers: n.watching.Customers,
 	})
 }

@@ -99,6 +99,8 @@ type Config struct {
 	Clock    clock.Clock
 
 	Regulator *adapt.Regulator // nil = no limit adapts
+	// NoDataDir is set if this node has no data directory.
+	NoDataDir bool
 	// WithoutGeo returns the members that have no geographic database; nil = none lacks one.
 	WithoutGeo func(context.Context) []string
 	// Followed returns an error that says why, if one of the domains follows files; nil = none does.
@@ -224,6 +226,12 @@ func namesPlace(d policystore.Document) bool {
 	return strings.Contains(d.Text, reserved.Country) || strings.Contains(d.Text, reserved.Continent) || strings.Contains(d.Text, reserved.ASN)
 }
 
+// hasMeter reports whether a valid document has a metered policy.
+func hasMeter(d policystore.Document) bool {
+	parsed, err := document.Parse(d.File, []byte(d.Text))
+	return err == nil && slices.ContainsFunc(parsed.Policies, func(p document.Policy) bool { return p.Meter != nil })
+}
+
 // change plans a change and makes it, unless only the plan is wanted.
 func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bool) (*weirv1.ApplyPoliciesResponse, *limiter.Error) {
 	version := a.cfg.Snapshot().Version
@@ -236,6 +244,10 @@ func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bo
 			warnings = append(warnings, "geo_db is not set on "+strings.Join(ids, ", ")+
 				": there, geo.country, geo.continent and geo.asn have values only if requests send them")
 		}
+	}
+	if a.cfg.NoDataDir && slices.ContainsFunc(change.Documents, hasMeter) {
+		warnings = append(warnings, "a policy is metered, but node "+a.cfg.NodeID+" has no data directory: "+
+			"if all nodes stop, the ledger, balances and client records may be lost; start every node with --data-dir")
 	}
 	if dryRun && a.cfg.Followed != nil && len(plan) > 0 {
 		if err := a.cfg.Followed(ctx, domainsOf(plan)); err != nil {

@@ -1318,6 +1318,19 @@ components:
           type: [object, "null"]
           additionalProperties: false
           properties: {first: {type: string}, last: {type: string}}
+        losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: When and why keys may be missing.}
+    Loss:
+      description: A span of time of which the ledger may lack hits, settlements or refunds.
+      type: object
+      additionalProperties: false
+      required: [cause, from, to, seconds]
+      properties:
+        cause: {type: string, description: "failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed and pending."}
+        from: {type: string, description: "When it began at the earliest, in RFC 3339; empty if that is not known."}
+        to: {type: string, description: When it ended at the latest; empty if a node of an earlier release does not tell.}
+        seconds: {type: integer, minimum: 0, description: Its length; 0 if from is empty.}
+        periods: {$ref: "#/components/schemas/Ledger/properties/lossy_periods"}
+        accepted: {type: boolean, description: An operator has accepted it. Rows leave it out.}
     Billing:
       description: What accounts have used.
       type: object
@@ -1342,9 +1355,11 @@ components:
               denied: {type: integer, minimum: 0}
               unsettled: {type: integer}
               marks: {type: array, items: {type: string}, description: Empty if the row is exact.}
+              losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
               labels: {type: object, additionalProperties: {type: string}}
         lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
         lossy_periods: {$ref: "#/components/schemas/Ledger/properties/lossy_periods"}
+        losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: When and why keys may be missing.}
     LedgerRow:
       description: What one key has used of one limit in one day or month.
       type: object
@@ -1361,6 +1376,7 @@ components:
         denied: {type: integer, minimum: 0}
         mark: {type: string, enum: ["", lost, expired, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
         marks: {type: array, items: {type: string}, description: "All reasons why the row may not be exact, the gravest first."}
+        losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
         unsettled: {type: integer, description: The part of used that is the estimate of reservations which are not settled.}
         keyed: {type: boolean, description: "The cluster has other regions, and the row has a call with an idempotency key."}
         id: {type: string, description: Identifies the key and limit in all periods.}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/losscause"
 )
 
 // A deferral names what is gathered in one deferred tally.
@@ -45,7 +46,8 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 	if d == nil {
 		if !o.budget.Reserve(deferredBytes) {
 			if extra == (bucket.Extra{}) && p.deferrals[deferral{}] == nil { // one such tally a partition needs no room
-				o.addDeferred(deferral{}, bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{LostSince: max(now, 1)}})
+				lost := &bucket.Deferred{LostSince: max(now, 1), LostCause: losscause.Memory}
+				o.addDeferred(deferral{}, bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: lost})
 			}
 			return false, false
 		}

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/heal"
 	"github.com/weir-io/weir/cluster/note"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -71,6 +72,15 @@ func (c Copies) Inherit(hits []byte, since int64, crashed bool) error {
 	p.core.Heal().Inherit(saved.Chunks, lostSince)
 	p.unsent = unsent{since, p.Now().Now}
 	return err
+}
+
+// InheritLoss tells all owners of hits that an earlier process of this node may have lost. It is called after Inherit, and
+// before the plane starts.
+func (c Copies) InheritLoss(loss bucket.Loss) {
+	p := c.plane
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.core.Heal().InheritLoss(loss)
 }
 
 // decodeUnsent returns an empty delivery with its error.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/losscause"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -79,19 +80,29 @@ func (m *Machine) Bequeath(now event.Time, self event.Process) (chunks []*bucket
 // Inherit takes what [Machine.Bequeath] has returned to an earlier process, before the first step. If lostSince is not 0,
 // that process has crashed with hits from that time on, and all owners are told so.
 func (m *Machine) Inherit(chunks []*bucket.Chunk, lostSince int64) {
-	add := func(c *bucket.Chunk) {
-		if m.inherited == nil {
-			m.inherited = map[int][]*bucket.Chunk{}
-		}
-		m.inherited[c.Partition] = append(m.inherited[c.Partition], c)
-		m.number = max(m.number, c.Number) // an owner of release v0.4.0 takes all chunks for this process's
-	}
 	for _, c := range chunks {
-		add(c)
+		m.inherit(c)
 	}
+	if lostSince != 0 {
+		m.InheritLoss(bucket.Loss{From: lostSince, Cause: losscause.Crash})
+	}
+}
+
+// InheritLoss tells all owners of hits that an earlier process may have lost. The loss has no end if it may have lasted
+// until now. It is called after Inherit, and before the first step.
+func (m *Machine) InheritLoss(loss bucket.Loss) {
 	none := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.TokenBucket, Period: time.Second}}
-	for p := 0; p < ring.Partitions && lostSince != 0; p++ {
-		lost := bucket.Tally{Hash: bucket.Hash{Lo: uint64(p)}, Rule: none, Deferred: &bucket.Deferred{LostSince: lostSince}}
-		add(&bucket.Chunk{Partition: p, Number: m.number + 1, Tallies: []bucket.Tally{lost}})
+	lost := &bucket.Deferred{LostSince: loss.From, LostUntil: loss.To, LostCause: loss.Cause}
+	for p := range ring.Partitions {
+		tally := bucket.Tally{Hash: bucket.Hash{Lo: uint64(p)}, Rule: none, Deferred: lost}
+		m.inherit(&bucket.Chunk{Partition: p, Number: m.number + 1, Tallies: []bucket.Tally{tally}})
 	}
+}
+
+func (m *Machine) inherit(c *bucket.Chunk) {
+	if m.inherited == nil {
+		m.inherited = map[int][]*bucket.Chunk{}
+	}
+	m.inherited[c.Partition] = append(m.inherited[c.Partition], c)
+	m.number = max(m.number, c.Number) // an owner of release v0.4.0 takes all chunks for this process's
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/heal"
 	"github.com/weir-io/weir/cluster/rights"
+	"github.com/weir-io/weir/internal/base/losscause"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -33,6 +34,7 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 				tally.Deferred = &weirv1.Deferred{
 					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
 					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued, Deferred: d.Deferred,
+					LostUntilNanos: d.LostUntil, LostCause: uint32(d.LostCause),
 				}
 			}
 			for _, cell := range t.Cells {
@@ -77,6 +79,7 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 			if d := t.GetDeferred(); d != nil {
 				tally.Deferred = &bucket.Deferred{
 					Day: int32(min(d.GetDay(), bucket.MaxDay)), Used: d.GetUsed(), Denied: d.GetDenied(), LostSince: d.GetLostSinceNanos(),
+					LostUntil: max(d.GetLostUntilNanos(), 0), LostCause: losscause.Cause(d.GetLostCause()),
 					Intent: bucket.Intent(d.GetIntent()),
 					Extra:  bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName()), Reservation: d.GetReservation(), Issued: max(d.GetIssuedNanos(), 0)},
 				}

@@ -30,6 +30,11 @@ type Store interface {
 	Digest(partition int, rowTime int64) (buckets int, sum uint64)
 }
 
+// A ledgerStore is a Store that keeps a ledger. Store is released, so it cannot gain the method.
+type ledgerStore interface {
+	TakeOverLedger(partition int, copiedUntil int64)
+}
+
 // A Machine is one node's part in replicating and moving rows.
 type Machine struct {
 	self    event.Process
@@ -177,12 +182,16 @@ var row0 row
 func (m *Machine) own(now event.Time, p int, first bool) {
 	r := &m.rows[p]
 	m.keepTime(now, p)
+	var copiedUntil int64
 	switch {
 	case first:
 		m.stats.Born++
 		m.store.Clear(p)
 	case r.role == shadow && (m.handed(m.table, p) || r.filled && m.fresh(p)):
 		m.stats.Warm++
+		if held, ok := m.Held(now, p); ok && !m.handed(m.table, p) {
+			copiedUntil = held.AsOf
+		}
 	default:
 		m.stats.Cold++
 		h := m.store.Header(now.Now, p)
@@ -193,6 +202,9 @@ func (m *Machine) own(now event.Time, p int, first bool) {
 			h.Gap = h.Time // no copy has this time: the age of the buckets is unknown
 		}
 		m.store.SetHeader(p, h)
+	}
+	if ledger, ok := m.store.(ledgerStore); ok {
+		ledger.TakeOverLedger(p, copiedUntil)
 	}
 	m.leave(p)
 	*r = row{role: owner, owner: m.table.Rows[p].Since}

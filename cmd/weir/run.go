@@ -43,6 +43,7 @@ type cli struct {
 	Stats       watchcmd.Stats       `cmd:"" group:"Watch" help:"Count checks and denials, in total and by policy."`
 	Usage       watchcmd.Usage       `cmd:"" group:"Watch" help:"Count checks by client, path, domain, policy or hour."`
 	Billing     watchcmd.Billing     `cmd:"" group:"Watch" help:"Export what each account has used in its billing period."`
+	Losses      watchcmd.Losses      `cmd:"" group:"Watch" help:"List when the ledger may have lost hits, or accept that."`
 	Cost        watchcmd.Cost        `cmd:"" group:"Watch" help:"Show CPU time, memory and cost by domain."`
 	Alerts      watchcmd.Alerts      `cmd:"" group:"Watch" help:"List every alert with its state."`
 	Silence     watchcmd.Silence     `cmd:"" group:"Watch" help:"Suppress an alert's notifications for a time."`

@@ -20,7 +20,7 @@ type Books struct {
 	// recent is what the store remembers of charges that were applied once. All partitions share it.
 	recent *Recent
 	owner
-	calendar calendar
+	calendar    calendar
 }
 
 // owner is what an owner knows of a partition's ledger apart from its records.
@@ -29,6 +29,9 @@ type owner struct {
 	tenure int64
 	// suspected is the time until which hits go missing that the owner cannot see, or 0.
 	suspected int64
+	// copiedUntil is what TakeOver was told, until the tenure of the last owner has been examined. It is in seconds, so
+	// that a partition needs no further cache line.
+	copiedUntil uint32
 	// unrecorded is set if a loss has found no memory since the last call of Tend.
 	unrecorded bool
 	// examined is set if no tenure of another owner is open.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/internal/base/losscause"
 )
 
 // A Loss is a span of time of which the ledger may lack hits, in nanoseconds since the Unix epoch.
@@ -14,6 +15,9 @@ type Loss struct {
 	Day int32
 	// Strangers is set if only keys without records have lost hits. Those that got records later have a mark of their own.
 	Strangers bool
+	Cause     losscause.Cause
+	// Accepted is set if an operator has accepted the loss.
+	Accepted bool
 }
 
 // Whose hits were lost.
@@ -56,17 +60,21 @@ func (b *Books) HandOver() {
 }
 
 // Leave forgets what this owner knows apart from the records. Its tenure stays open unless HandOver has closed it.
-func (b *Books) Leave() { b.owner = owner{} }
+func (b *Books) Leave() { b.owner = owner{copiedUntil: b.copiedUntil} }
 
 // Merged tells the ledger that a copy has brought records, among which may be open tenures and notices.
 func (b *Books) Merged() { b.examined, b.notified = false, false }
+
+// TakeOver tells the ledger of a new owner that its records have all changes of the last owner until a time. That is 0 if
+// it is not known.
+func (b *Books) TakeOver(copiedUntil int64) { b.copiedUntil = uint32(copiedUntil / int64(time.Second)) }
 
 // Tend keeps the records by which a later owner can tell whether it lacks hits, and records the losses of earlier
 // owners.
 func (b *Books) Tend(now int64) {
 	b.renewTenure(now)
 	if b.unrecorded {
-		b.unrecorded = !b.recordLoss(now-tenureBeat, now)
+		b.unrecorded = !b.recordLoss(unrecordedLoss(now), now)
 	}
 	if now > b.suspected {
 		b.suspected = 0
@@ -75,19 +83,25 @@ func (b *Books) Tend(now int64) {
 		return
 	}
 	var open []record.Tenure
-	from, to := now, int64(0)
 	for r := range record.All(b.table, now) {
 		if tenure, ok := b.openTenure(r); ok {
-			loss := b.lossAfter(&tenure, now)
-			open, from, to = append(open, tenure), min(from, loss.From), max(to, loss.To)
+			open = append(open, tenure)
 		}
 	}
-	b.examined = len(open) == 0 || b.recordLoss(from, to)
-	if b.examined {
-		for _, tenure := range open {
+	b.examined = true
+	for _, tenure := range open {
+		loss := b.lossAfter(&tenure, now)
+		if len(open) == 1 && loss.Cause == losscause.Failover { // the tenure is that of the last owner
+			loss.From = max(loss.From, min(int64(b.copiedUntil)*int64(time.Second), loss.To)-lossMargin)
+		}
+		// Readers have seen the loss since this owner began, so an operator may have accepted it.
+		if room := b.recordLoss(loss, b.tenure); room {
 			tenure.Close()
+		} else {
+			b.examined = false
 		}
 	}
+	b.copiedUntil = 0
 }
 
 // copyMayCome reports whether the partition has lost its records a short time ago, and may get them back.
@@ -95,22 +109,51 @@ func (b *Books) copyMayCome(now int64) bool {
 	return b.table.AwaitsCopy() && (b.tenure == 0 || now-b.tenure < int64(time.Hour))
 }
 
-// Lost records that hits of any domain may be missing since a time.
-func (b *Books) Lost(since, now int64) { b.recordLoss(min(since, now)-lossMargin, now) }
+// Lost records that hits of any domain may be missing between two times. until is 0 if they may be missing until now.
+func (b *Books) Lost(cause losscause.Cause, since, until, now int64) {
+	until = min(cmp.Or(until, now), now)
+	b.recordLoss(Loss{From: min(since, until) - lossMargin, To: until, Cause: cause}, now)
+}
 
-// Suspect is Lost for hits that may go on to be lost for a moment, also at the partition's next owner.
+// Suspect is Lost for the hits of a member that is gone, or that keeps no ledger. They may go on to be lost for a moment,
+// also at the partition's next owner.
 func (b *Books) Suspect(since, now int64) {
 	b.suspected = now + lossMargin
-	loss := record.LossOf(b.table, now)
+	loss := b.recordFor(Loss{From: since, To: now, Cause: losscause.Removal})
 	if from, to := loss.Span(); now-to > lossMargin/2 || since < from {
-		b.Lost(since, now)
+		b.Lost(losscause.Removal, since, now, now)
 	}
 }
 
-// recordLoss reports whether memory has room for a loss between two times.
-func (b *Books) recordLoss(from, to int64) bool {
-	loss := record.LossOf(b.table, to)
-	room := loss.Extend(from, to)
+// recordFor returns the record that a loss belongs in: one of its cause that it overlaps, or a new one.
+func (b *Books) recordFor(l Loss) (r record.Loss) {
+	for number := range record.LossesPerDay {
+		r = record.LossOf(b.table, l.To, l.Cause, number)
+		from, to := r.Span()
+		overlaps := l.From <= to+lossMargin && l.To+lossMargin >= from
+		if !r.Exists() || overlaps {
+			break
+		}
+	}
+	return r
+}
+
+// endOfLosses returns the end of today's last loss that concerns all domains, or 0.
+func (b *Books) endOfLosses(now int64) (end int64) {
+	for cause := range losscause.NoCopy { // the later causes have no records
+		for number := range record.LossesPerDay {
+			loss := record.LossOf(b.table, now, cause, number)
+			_, to := loss.Span()
+			end = max(end, to)
+		}
+	}
+	return end
+}
+
+// recordLoss reports whether memory has room for a loss that is known since a time.
+func (b *Books) recordLoss(l Loss, known int64) bool {
+	loss := b.recordFor(l)
+	room := loss.Extend(l.From, l.To, known)
 	b.unrecorded = b.unrecorded || !room
 	return room
 }
@@ -118,8 +161,21 @@ func (b *Books) recordLoss(from, to int64) bool {
 // lose is called for every booking that this owner drops. The loss stays within the booking's domain and day.
 func (b *Books) lose(now int64, k *Booking, ofStrangers bool) {
 	loss := record.DroppedOf(b.table, k.Rule.Domain, k.Day, ofStrangers)
-	recorded := loss.Exists() || loss.Extend(now-lossMargin, now)
+	_, to := loss.Span()
+	recorded := now-to < lossMargin || loss.Extend(now-lossMargin, now, now)
 	b.unrecorded = b.unrecorded || !recorded
+}
+
+// Accept records that an operator accepts the losses so far, and reports whether memory has room for that.
+func (b *Books) Accept(now int64) bool {
+	acceptance := record.AcceptanceOf(b.table)
+	return acceptance.Renew(now)
+}
+
+// accepted reports whether an operator has accepted the losses that were known at a time.
+func (b *Books) accepted(known int64) bool {
+	acceptance := record.AcceptanceOf(b.table)
+	return known <= acceptance.Time()
 }
 
 // inheritLosses marks the rows of a key that has just become known, if strangers have lost hits in their periods.
@@ -147,18 +203,27 @@ func (b *Books) openTenure(r record.Any) (record.Tenure, bool) {
 // lossAfter returns what may be missing of another owner's open tenure: the time from its last beat until this owner began.
 func (b *Books) lossAfter(open *record.Tenure, now int64) Loss {
 	to := max(cmp.Or(b.tenure, now)+lossMargin, open.LastBeat()+tenureBeat)
-	return Loss{From: open.LastBeat() - lossMargin, To: min(to, now)}
+	loss := Loss{From: open.LastBeat() - lossMargin, To: min(to, now), Cause: losscause.Failover}
+	if b.table.Cold().Since >= open.LastBeat() { // no replica had the records
+		loss.Cause = losscause.Restore
+	}
+	return loss
 }
 
 // lossOf returns the loss of a domain that a record stands for: a recorded one, or the open tenure of another owner.
 func (b *Books) lossOf(r record.Any, domain uint64, now int64) (Loss, bool) {
-	if loss, ok := r.Loss(); ok {
-		from, to := loss.Span()
-		of, day, ofStrangers := loss.Scope()
-		return Loss{from, to + lossMargin, day, ofStrangers}, day == 0 || of == domain
+	if recorded, ok := r.Loss(); ok {
+		from, to := recorded.Span()
+		of, day, ofStrangers := recorded.Scope()
+		return Loss{
+			From: from, To: to + lossMargin, Day: day, Strangers: ofStrangers, Cause: recorded.Cause(),
+			Accepted: b.accepted(recorded.Recorded()),
+		}, day == 0 || of == domain
 	}
 	if tenure, ok := b.openTenure(r); ok {
-		return b.lossAfter(&tenure, now), true
+		loss := b.lossAfter(&tenure, now)
+		loss.Accepted = b.accepted(cmp.Or(b.tenure, now))
+		return loss, true
 	}
 	return Loss{}, false
 }
@@ -166,10 +231,15 @@ func (b *Books) lossOf(r record.Any, domain uint64, now int64) (Loss, bool) {
 // unrecordedLosses returns the losses that no record tells of.
 func (b *Books) unrecordedLosses(now int64) (losses []Loss) {
 	if lost := b.table.Cold().Lost(); lost != 0 {
-		losses = append(losses, Loss{To: lost})
+		losses = append(losses, Loss{To: lost, Cause: losscause.NoCopy, Accepted: b.accepted(lost)})
 	}
 	if b.unrecorded {
-		losses = append(losses, Loss{From: now - tenureBeat, To: now})
+		losses = append(losses, unrecordedLoss(now))
 	}
 	return losses
+}
+
+// unrecordedLoss stands for a recent loss whose record has found no memory.
+func unrecordedLoss(now int64) Loss {
+	return Loss{From: now - tenureBeat, To: now, Cause: losscause.Memory}
 }

@@ -199,10 +199,8 @@ func (b *Books) Reset(bucket rules.Hash, rule *rules.Rule) {
 
 // doubts reports whether a notice of some time is held back.
 func (b *Books) doubts(at, now int64) bool {
-	loss := record.LossOf(b.table, now)
-	_, lossEnd := loss.Span()
 	inherited := at < b.tenure && now-b.tenure < int64(NoticeDoubt)
-	return inherited && loss.Exists() && now-lossEnd < int64(NoticeDoubt)
+	return inherited && now-b.endOfLosses(now) < int64(NoticeDoubt)
 }
 
 // Notices returns the notices that are not closed. It leaves out those that this owner has had for less than some time.

@@ -43,6 +43,7 @@ const (
 	reservationKind
 	creditKind
 	givenKind
+	acceptanceKind
 	senderKind
 )
 
@@ -82,6 +83,8 @@ var kinds = [...]kind{
 	// A tenure counts from its beginning, and a loss from the end of its first span.
 	tenureKind: {tag: firstTag + 9, merge: takeNewer, outlasts: anyPeriod, vital: true},
 	lossKind:   {tag: firstTag + 10, merge: mergeLoss, outlasts: anyPeriod, vital: true},
+	// An acceptance counts from its renewal, and so outlasts the losses that it covers.
+	acceptanceKind: {tag: firstTag + 17, merge: takeNewer, outlasts: anyPeriod, vital: true},
 	// A reservation counts from its take, and a credit is needed while its limit counts those hits.
 	reservationKind: {tag: firstTag + 14, merge: takeNewer, outlasts: ReservationTime + Day},
 	creditKind:      {tag: firstTag + 15, merge: takeNewer},

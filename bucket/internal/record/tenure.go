@@ -6,6 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/losscause"
 )
 
 // A Tenure is the time in which one owner wrote a partition. It has its last beat in B, and 1 in C once it is closed.
@@ -48,13 +49,19 @@ func (t *Tenure) Close() {
 	})
 }
 
-// A Loss is a span of time of which hits may be missing. It has its beginning in A and its end in B. The spans that end
-// on one day share a record.
+// A Loss is a span of time of which hits may be missing. It has its beginning in A and its end in B.
 type Loss struct{ record }
 
-// LossOf returns the loss that ends on the day of a time.
-func LossOf(t *slots.Table, at int64) Loss {
-	return Loss{record{t, &kinds[lossKind], rules.Hash{Lo: uint64(at / Day)}, 0}}
+// LossesPerDay is how many losses of one cause that end on one day are kept apart. Further ones extend the last of them.
+const LossesPerDay = 4
+
+// causeShift is the place of the cause in the name of a loss, above its number.
+const causeShift = 8
+
+// LossOf returns one of the losses of a cause that end on the day of a time. number is below LossesPerDay. Releases up to
+// v0.5.0 write only the first loss of the unknown cause, and read all others like it.
+func LossOf(t *slots.Table, at int64, cause losscause.Cause, number int) Loss {
+	return Loss{record{t, &kinds[lossKind], rules.Hash{Hi: uint64(cause)<<causeShift | uint64(number), Lo: uint64(at / Day)}, 0}}
 }
 
 // The flags beside the day in the name of a loss that has a domain.
@@ -90,16 +97,49 @@ func (l *Loss) Span() (from, to int64) {
 	return s.State.A * milli, s.State.B * milli
 }
 
-// Extend makes the loss cover the span from a time to now, and reports whether memory has room.
-func (l *Loss) Extend(from, now int64) bool {
+// Cause returns the reason of the loss.
+func (l *Loss) Cause() losscause.Cause {
+	if l.of.Lo&dropped != 0 {
+		return losscause.Memory
+	}
+	return losscause.Cause(l.of.Hi >> causeShift)
+}
+
+// Recorded returns when the loss was last extended.
+func (l *Loss) Recorded() int64 { return l.read().Last }
+
+// Extend makes the loss cover a span, and reports whether memory has room.
+func (l *Loss) Extend(from, to, now int64) bool {
 	from = max(from/milli, 1)
-	return l.open(0, now, now) && l.edit(func(s *slots.Slot) {
-		rewrite(s, now, limit.State{A: min(cmp.Or(s.State.A, from), from), B: now / milli})
+	return l.open(0, now, to) && l.edit(func(s *slots.Slot) {
+		span := limit.State{A: min(cmp.Or(s.State.A, from), from), B: max(s.State.B, to/milli)}
+		if span != s.State {
+			rewrite(s, now, span)
+		}
 	})
 }
 
 func mergeLoss(r *record, other *slots.Slot, _ *limit.State) {
 	r.mergeNumbers(other, func(s *slots.Slot) {
 		s.State.A, s.State.B = min(s.State.A, other.State.A), max(s.State.B, other.State.B)
+	})
+}
+
+// An Acceptance says that an operator has accepted the losses of a partition. It has the time of that in A.
+type Acceptance struct{ record }
+
+// AcceptanceOf returns the only acceptance of a partition.
+func AcceptanceOf(t *slots.Table) Acceptance {
+	return Acceptance{record{t, &kinds[acceptanceKind], rules.Hash{}, 0}}
+}
+
+// Time returns until when the recorded losses are accepted, or 0.
+func (a *Acceptance) Time() int64 { return a.read().State.A * milli }
+
+// Renew accepts the losses that were recorded until now, and reports whether memory has room.
+func (a *Acceptance) Renew(now int64) bool {
+	return a.open(0, now, now) && a.edit(func(s *slots.Slot) {
+		rewrite(s, now, limit.State{A: now/milli + 1})
+		s.Until = a.expiry(now)
 	})
 }

@@ -32,6 +32,8 @@ const (
 	Feeds = 1
 	// Unsent is the version of the hits in a data directory that no owner has counted.
 	Unsent = 1
+	// Heartbeat is the version of the last sign of life in a data directory.
+	Heartbeat = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.
 	Envelope = 1
 )

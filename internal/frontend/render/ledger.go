@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/csv"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -16,14 +17,14 @@ import (
 // says so if keys may be missing, or if the export has broken off.
 func LedgerCSV(w io.Writer, page *weirv1.GetLedgerResponse, next func(cursor string) (*weirv1.GetLedgerResponse, error)) error {
 	out, lossy := csv.NewWriter(w), false
-	rows := [][]string{{"period", "policy", "limit", "key", "client", "used", "unit", "denied", "id", "mark", "marks", "unsettled"}}
-	remark := func(text string) error { return out.WriteAll([][]string{{9: Cell(text), 11: ""}}) }
+	rows := [][]string{{"period", "policy", "limit", "key", "client", "used", "unit", "denied", "id", "mark", "marks", "unsettled", "losses"}}
+	remark := func(text string) error { return out.WriteAll([][]string{{9: Cell(text), 12: ""}}) }
 	for {
 		for _, r := range page.GetRows() {
 			rows = append(rows, []string{
 				r.GetPeriod(), Cell(r.GetPolicy()), Cell(r.GetLimitName()), Cell(printable.Pairs(r.GetKey())), Cell(printable.Pairs(r.GetClient())),
 				strconv.FormatInt(r.GetUsed(), 10), Cell(r.GetUnit()), strconv.FormatUint(r.GetDenied(), 10), r.GetId(), r.GetMark(),
-				cmp.Or(strings.Join(r.GetMarks(), " "), r.GetMark()), strconv.FormatInt(r.GetUnsettled(), 10),
+				cmp.Or(strings.Join(r.GetMarks(), " "), r.GetMark()), strconv.FormatInt(r.GetUnsettled(), 10), Losses(r.GetLosses()),
 			})
 		}
 		err := out.WriteAll(rows)
@@ -40,13 +41,15 @@ func LedgerCSV(w io.Writer, page *weirv1.GetLedgerResponse, next func(cursor str
 	}
 }
 
-// BillingCSV writes the sums of accounts, with a last column for each of some labels.
+// BillingCSV writes the sums of accounts, with a column for each of some labels. The columns that release v0.5.0 lacks
+// follow those.
 func BillingCSV(w io.Writer, all *weirv1.Billing, labels []string) error {
 	out := csv.NewWriter(w)
 	row := []string{"account", "policy", "limit", "from", "to", "used", "unit", "denied", "unsettled", "marks"}
 	for _, name := range labels {
 		row = append(row, Cell(name))
 	}
+	row = append(row, "losses")
 	_ = out.Write(row) // Error returns what has failed
 	for _, r := range all.GetRows() {
 		row = append(row[:0], Cell(r.GetAccount()), Cell(r.GetPolicy()), Cell(r.GetLimitName()), r.GetFrom(), r.GetTo(),
@@ -55,8 +58,25 @@ func BillingCSV(w io.Writer, all *weirv1.Billing, labels []string) error {
 		for _, name := range labels {
 			row = append(row, Cell(r.GetLabels()[name]))
 		}
+		row = append(row, Losses(r.GetLosses()))
 		_ = out.Write(row)
 	}
 	out.Flush()
 	return out.Error()
+}
+
+// Losses returns the cause, the beginning and the length of each loss, as in "crash 2027-01-05T10:00:00Z 14s".
+func Losses(losses []*weirv1.Loss) string {
+	texts := make([]string, len(losses))
+	for i, l := range losses {
+		switch {
+		case l.GetTo() == "":
+			texts[i] = l.GetCause()
+		case l.GetFrom() == "":
+			texts[i] = l.GetCause() + " before " + l.GetTo()
+		default:
+			texts[i] = fmt.Sprintf("%s %s %ds", l.GetCause(), l.GetFrom(), l.GetSeconds())
+		}
+	}
+	return strings.Join(texts, "; ")
 }

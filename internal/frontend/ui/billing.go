@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -64,7 +65,7 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 	}
 	all := bill.Rows()
 	if all.GetLossy() {
-		q.notice("Counts of this period may have been lost, so whole customers may be missing.")
+		q.notice("Counts of this period may have been lost, so whole customers may be missing: " + render.Losses(all.GetLosses()) + ".")
 	}
 	slices.SortStableFunc(all.Rows, func(a, b *weirv1.BillingRow) int { return cmp.Compare(v.Name(a), v.Name(b)) })
 	v.Rows, v.Total = all.Rows[:min(len(all.Rows), billingRows)], len(all.Rows)

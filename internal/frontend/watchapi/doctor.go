@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/alert"
+	"github.com/weir-io/weir/internal/watch/ledger"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -68,8 +69,8 @@ type ledgerMarks struct {
 	due     time.Time
 }
 
-// ledgerMarked reports whether the ledger may lack recent hits. A reading serves for a hundred times as long as it
-// took, and for a minute at most.
+// ledgerMarked reports whether the ledger has a recent loss that nobody has accepted. A reading serves for a hundred
+// times as long as it took, and for a minute at most.
 func (s *Service) ledgerMarked(ctx context.Context) bool {
 	m, began := &s.marks, time.Now()
 	if !s.cfg.Policies().Metered() {
@@ -81,8 +82,8 @@ func (s *Service) ledgerMarked(ctx context.Context) bool {
 	defer m.reading.Unlock()
 	if began.After(m.due) {
 		today := time.Unix(0, s.cfg.Clock.Now()).UTC().Format(time.DateOnly)
-		if lossy, err := s.cfg.Ledger.Lossy(ctx, today); err == nil {
-			m.marked.Store(lossy)
+		if losses, err := s.cfg.Ledger.Losses(ctx, today); err == nil {
+			m.marked.Store(len(ledger.Unaccepted(losses)) > 0)
 			m.due = began.Add(min(100*time.Since(began), time.Minute))
 		}
 	}

@@ -100,7 +100,10 @@ func (s *Storage) Attach(m *member.Member) error {
 		return nil
 	}
 	state := statefile.Dir{Path: s.cfg.DataDir, Keys: s.Keys, Logger: s.cfg.Log}
-	s.unsent = &unsentFile{file: state.File("unsent", format.Unsent), member: m, clock: s.cfg.Clock, noHits: s.cfg.NoLocalCopy}
+	s.unsent = &unsentFile{
+		file: state.File("unsent", format.Unsent), heartbeatFile: state.File("heartbeat", format.Heartbeat),
+		member: m, clock: s.cfg.Clock, noHits: s.cfg.NoLocalCopy,
+	}
 	s.unsent.load()
 	if s.cfg.NoLocalCopy {
 		return nil
@@ -143,6 +146,7 @@ func (s *Storage) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { s.checkpoints.Run(ctx) })
 	if s.Dir == nil {
+		s.warnOfMeters(ctx)
 		return
 	}
 	wg.Go(func() { s.unsent.run(ctx) })
@@ -153,6 +157,18 @@ func (s *Storage) Run(ctx context.Context) {
 	}
 	reserve()
 	subsystem.Every(ctx, reserveEvery, reserve)
+}
+
+// warnOfMeters logs once if a policy is metered, at a node that has no data directory.
+func (s *Storage) warnOfMeters(ctx context.Context) {
+	warned := false
+	subsystem.Every(ctx, time.Second, func() {
+		if !warned && s.member.Store.Policies().Metered() {
+			warned = true
+			s.cfg.Log.Warn("a policy is metered, but this node has no data directory: " +
+				"if all nodes stop, the ledger, balances and client records may be lost; set --data-dir")
+		}
+	})
 }
 
 // Finish writes the last changes to both copies, until ctx ends, and stops copying. It is called once no count can

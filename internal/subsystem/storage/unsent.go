@@ -11,7 +11,9 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/losscause"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
@@ -22,6 +24,8 @@ const (
 	unsentEvery = 100 * time.Millisecond
 	// unsentBeat is how often the file records that no hits are unsent.
 	unsentBeat = int64(time.Minute)
+	// heartbeatEvery is how often a node with a metered policy records that it runs.
+	heartbeatEvery = int64(2 * time.Second)
 )
 
 // An unsentFile keeps the hits that the node has admitted without their owners, so that its next process delivers them.
@@ -29,9 +33,10 @@ const (
 // So while a policy is metered, the file says that it lacks some, and after a crash the ledger says so too. It also does
 // after the recovery of a quorum, which has left other members behind with their hits.
 //
-// The file is empty, or has a head and then the hits.
+// The file is empty, or has a head and then the hits. A second file has a heartbeat, which bounds the time of a crash.
 type unsentFile struct {
-	file   *statefile.File
+	file, heartbeatFile *statefile.File
+
 	member *member.Member
 	clock  clock.Clock
 	// noHits is set if the node keeps no counts on its disk. The file then says that it lacks those that are left.
@@ -41,8 +46,17 @@ type unsentFile struct {
 	// inherited are the hits that were read at the start. They stay in the file until they are delivered.
 	inherited []byte
 	// written is the head of the file, and is zero if that is empty.
-	written unsentHead
-	closed  bool
+	written   unsentHead
+	heartbeat heartbeat
+	closed    bool
+}
+
+// A heartbeat is the last sign of life of a process.
+type heartbeat struct {
+	// At is when it was written. The owners had all hits of this node until Delivered, which is 0 if that is not known.
+	At, Delivered int64
+	// Cluster is the hash of the cluster's name.
+	Cluster uint64
 }
 
 // An unsentHead begins the file.
@@ -70,9 +84,39 @@ func (u *unsentFile) load() {
 		if len(u.inherited) == 0 && !lacking {
 			return nil
 		}
-		return u.member.Cluster.Copies().Inherit(u.inherited, u.written.Since, lacking)
+		copies := u.member.Cluster.Copies()
+		err := copies.Inherit(u.inherited, u.written.Since, false)
+		if lacking {
+			copies.InheritLoss(u.lossOfLastProcess())
+		}
+		return err
 	})
 	u.update()
+}
+
+// lossOfLastProcess returns the time of which the file lacks hits.
+func (u *unsentFile) lossOfLastProcess() bucket.Loss {
+	var last heartbeat
+	u.heartbeatFile.Load(func(content []byte) error {
+		_, err := binary.Decode(content, binary.BigEndian, &last)
+		return err
+	})
+	current := last.At+2*heartbeatEvery >= u.written.Since // release v0.5.0 may have run since, which writes none
+	switch {
+	case u.written.Cluster != 0, current && last.Cluster != u.cluster():
+		return bucket.Loss{From: u.written.Since, Cause: losscause.Recovery}
+	case !current:
+		return bucket.Loss{From: u.written.Since, Cause: losscause.Crash}
+	}
+	u.heartbeat.Delivered = last.Delivered // in case this process crashes before it has told the owners
+	return bucket.Loss{From: max(u.written.Since, last.Delivered), To: last.At + heartbeatEvery, Cause: losscause.Crash}
+}
+
+// beat records that the process runs now. mu is held.
+func (u *unsentFile) beat(now int64) {
+	u.heartbeat.At, u.heartbeat.Cluster = now, u.cluster()
+	content, _ := binary.Append(nil, binary.BigEndian, u.heartbeat) // its size is fixed
+	u.heartbeatFile.Save(content)
 }
 
 // run keeps the file up to date until ctx ends.
@@ -95,6 +139,13 @@ func (u *unsentFile) update() {
 		head.Cluster = 0
 	case calm:
 		head = unsentHead{}
+	}
+	if !left {
+		u.heartbeat.Delivered = now
+	}
+	due := now-u.heartbeat.At >= heartbeatEvery || now < u.heartbeat.At
+	if head.Since != 0 && due && !u.closed {
+		u.beat(now)
 	}
 	if (head != u.written || delivered) && !u.closed {
 		u.write(head, u.inherited)
@@ -121,6 +172,9 @@ func (u *unsentFile) finish(ctx context.Context) error {
 	u.closed = true
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil
+	}
+	if u.written.Since != 0 {
+		u.beat(u.clock.Now()) // the hits may not be saved
 	}
 	copies := u.member.Cluster.Copies()
 	since, _ := copies.Unsent()

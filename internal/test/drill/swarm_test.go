@@ -84,6 +84,7 @@ var excused = map[string]string{
 	"Admin/Warm":                 "it removes assumed hits, which the ledger never has",
 	"Admin/AddCounts":            "it adds hits to quotas on purpose, and says that it leaves the ledger out",
 	"Admin/RotateGossipKeys":     "gossip carries no counts",
+	"Watch/AcceptLosses":         "it changes only what the doctor says",
 	"Watch/Forget":               "it erases the names by which the books find their rows",
 	"Security/ApplyResponse":     "it changes records, as ChangeRecords does",
 	"Security/UndoResponse":      "it changes records, as ChangeRecords does",

@@ -10,13 +10,13 @@ var rules = slices.Concat(criticalRules, warningRules, infoRules)
 
 // doctorRules are evaluated only by [Alerter.Diagnose], because they read too much to be read every few seconds.
 var doctorRules = []rule{{
-	name: "WeirLedgerMarked", severity: warning, page: "quotas.md#the-ledger",
+	name: "WeirLedgerMarked", severity: warning, page: "quotas.md#when-a-row-is-not-exact",
 	when:    fact(ledgerMarked),
 	summary: "the ledger of today or yesterday is marked as lost, as after a crash or a network split",
 	remedy: remedy{
 		atOnce: true,
-		effect: "Bills for these days may be too low.",
-		next:   "Run `weir usage --domain DOMAIN --by day`, and compare the marked rows with your own logs.",
+		effect: "Bills for these days may lack hits or settlements, and so be too low or too high.",
+		next:   "Run `weir losses list`, and check your own logs for those times. Then run `weir losses accept`.",
 	},
 }}
 

@@ -67,7 +67,7 @@ func labelOf(row *weirv1.LedgerRow, name string) string {
 
 // Add adds a page of totals. It reuses the rows.
 func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
-	AddLosses(&b.losses, page.GetLossy(), page.GetLossyPeriods())
+	AddLosses(&b.losses, page)
 	for _, row := range page.GetRows() {
 		account, oneKey := row.GetClientId(), len(row.GetKey()) == 1
 		if b.account != "" {
@@ -99,15 +99,15 @@ func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 
 // Rows returns the sums. An account of several keys is marked as lost if the ledger may lack a whole key in its period.
 func (b *Bill) Rows() *weirv1.Billing {
-	out := &weirv1.Billing{Lossy: b.losses.GetLossy(), LossyPeriods: b.losses.GetLossyPeriods()}
+	out := &weirv1.Billing{Lossy: b.losses.GetLossy(), LossyPeriods: b.losses.GetLossyPeriods(), Losses: b.losses.GetLosses()}
 	for _, at := range slices.SortedFunc(maps.Keys(b.rows), compareBilled) {
 		sum := b.rows[at].sum
-		if !b.rows[at].oneKey && mayLack(&b.losses, at.period) {
-			mark(sum, Lost)
+		if !b.rows[at].oneKey {
+			markIncomplete(sum, &b.losses)
 		}
 		row := &weirv1.BillingRow{
 			Account: at.account, Policy: at.policy, LimitName: at.limit, Unit: at.unit, Labels: map[string]string{},
-			Used: sum.GetUsed(), Denied: sum.GetDenied(), Unsettled: sum.GetUnsettled(), Marks: Marks(sum),
+			Used: sum.GetUsed(), Denied: sum.GetDenied(), Unsettled: sum.GetUnsettled(), Marks: Marks(sum), Losses: sum.GetLosses(),
 		}
 		row.From, row.To = ends(at.period)
 		if month, err := time.Parse(monthLayout, row.GetTo()); err == nil {

@@ -5,6 +5,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/losscause"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
@@ -62,6 +64,7 @@ func New(cfg Config) *Ledger {
 	l := &Ledger{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger), readers: make(chan struct{}, maxReaders)}
 	readTopic.Handle(cfg.Members, l.readOwn)
 	purgeTopic.Handle(cfg.Members, l.purgeOwn)
+	acceptTopic.Handle(cfg.Members, l.acceptOwn)
 	sentTopic.Handle(cfg.Members, l.answerSent)
 	return l
 }
@@ -110,22 +113,6 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 
 // noKey asks for no rows, so that one page has the losses of all partitions.
 const noKey = "= ="
-
-// Lossy reports whether the ledger of any metered domain may lack hits of a period.
-func (l *Ledger) Lossy(ctx context.Context, period string) (bool, error) {
-	asked := map[string]bool{}
-	for _, p := range l.cfg.Policies().Policies {
-		if p.Spec().Meter == nil || asked[p.Domain] {
-			continue
-		}
-		asked[p.Domain] = true
-		page, err := l.Get(ctx, &weirv1.GetLedgerRequest{Domain: p.Domain, Period: period, Key: noKey})
-		if err != nil || page.GetLossy() {
-			return page.GetLossy(), err
-		}
-	}
-	return false, nil
-}
 
 // gather asks the members for the page of a request, which q was made of.
 func (l *Ledger) gather(ctx context.Context, q *query, in *weirv1.GetLedgerRequest) (*weirv1.GetLedgerResponse, error) {
@@ -188,10 +175,12 @@ func (l *Ledger) join(q *query, parts map[string]*weirv1.LedgerPart) *weirv1.Get
 		return nil
 	}
 	page := new(weirv1.GetLedgerResponse)
+	for _, part := range parts {
+		AddLosses(page, lossesOfPart(part))
+	}
 	size := 0
 	for n := q.partition; n < bucket.Partitions; n++ {
 		after := ""
-		AddLosses(page, read[n].GetLossy(), read[n].GetLossyPeriods())
 		for _, row := range read[n].GetRows() {
 			if row.GetId() != after && (len(page.Rows) >= q.rows || size >= pageBytes) {
 				page.NextCursor = cursor(n, after)
@@ -202,6 +191,17 @@ func (l *Ledger) join(q *query, parts map[string]*weirv1.LedgerPart) *weirv1.Get
 		if read[n] == nil || read[n].GetMore() {
 			page.NextCursor = cursor(n, after)
 			return page
+		}
+	}
+	return page
+}
+
+// lossesOfPart returns a page without rows that has the losses of a member's answer.
+func lossesOfPart(part *weirv1.LedgerPart) *weirv1.GetLedgerResponse {
+	page := &weirv1.GetLedgerResponse{Losses: part.GetLosses()}
+	for _, p := range part.GetPartitions() {
+		if p.GetLossy() {
+			page.Lossy, page.LossyPeriods = true, widen(page.GetLossyPeriods(), cmp.Or(p.GetLossyPeriods(), allPeriods()))
 		}
 	}
 	return page
@@ -227,8 +227,9 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 		if !ok {
 			continue
 		}
-		p := &weirv1.LedgerPartition{Partition: uint32(n), LossyPeriods: q.lossyPeriods(losses)}
-		p.Lossy, part.Partitions = p.GetLossyPeriods() != nil, append(part.Partitions, p)
+		lost := q.pageLosses(losses)
+		p := &weirv1.LedgerPartition{Partition: uint32(n), Lossy: len(lost) > 0, LossyPeriods: lossyPeriods(lost)}
+		part.Partitions, part.Losses = append(part.Partitions, p), joinLosses(part.GetLosses(), lost...)
 		for own := range byBucket(entries) {
 			if n == q.partition && idOf(own[0].Bucket) <= q.after {
 				continue
@@ -259,7 +260,10 @@ func (l *Ledger) readPartition(q *query, partition int) (entries []bucket.Ledger
 	narrowed := q.customer != nil && q.customer.text != noKey || q.policy != ""
 	for _, e := range entries {
 		if e.Name == "" && narrowed {
-			losses = append(losses, bucket.Loss{Day: bucket.DayOf(q.start(e.Period, time.UTC)), Strangers: true})
+			from, to := q.start(e.Period, time.UTC), q.start(e.Period+1, time.UTC)
+			losses = append(losses, bucket.Loss{
+				From: from.UnixNano(), To: to.UnixNano(), Day: bucket.DayOf(from), Strangers: true, Cause: losscause.Unnamed,
+			})
 		}
 	}
 	return entries, losses, ok

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/losscause"
 	"github.com/weir-io/weir/internal/base/rowname"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // The marks of rows. docs/quotas.md explains them.
 const (
-	// Lost is the mark of a row that may lack hits.
+	// Lost is the mark of a row that may lack hits, settlements or refunds.
 	Lost = "lost"
 	// Expired is the mark of a total whose period begins before the oldest one that the ledger keeps.
 	Expired = "expired"
@@ -69,14 +70,53 @@ func (q *query) lacks(l bucket.Loss, first, last int32, zone *time.Location) boo
 	return l.From < q.start(last+1, zone).Add(settleTime).UnixNano() && l.To >= q.start(first, zone).UnixNano()
 }
 
-// lossyPeriods returns the periods of the query of which keys may be missing, in some zone. It returns nil for none.
-func (q *query) lossyPeriods(losses []bucket.Loss) (periods *weirv1.PeriodRange) {
+// markLosses marks a row of the periods first to last for each loss that may have taken hits from it. wasStranger reports
+// whether the row's key may have had no records during a period.
+func (q *query) markLosses(row *weirv1.LedgerRow, losses []bucket.Loss, first, last int32, zone *time.Location, wasStranger func(period int32) bool) {
+	for _, l := range losses {
+		period := q.periodOf(l.Day)
+		asStranger := l.Strangers && l.Cause == losscause.Memory && period >= first && period <= last && wasStranger(period)
+		if asStranger || q.lacks(l, first, last, zone) {
+			markLost(row, describe(l))
+		}
+	}
+}
+
+// markTotal is markLosses for the sum of a bucket's entries, which are in the order of their periods. A key has no entry for
+// a period in which all its hits found no memory, so it counts as a stranger until its first entry.
+func (q *query) markTotal(row *weirv1.LedgerRow, entries []bucket.LedgerEntry, losses []bucket.Loss, first, last int32, zone *time.Location) {
+	q.markLosses(row, losses, first, last, zone, func(period int32) bool {
+		return period < entries[0].Period ||
+			slices.ContainsFunc(entries, func(e bucket.LedgerEntry) bool { return e.Period == period && e.Lost })
+	})
+}
+
+// markLost marks a row for a loss.
+func markLost(row *weirv1.LedgerRow, l *weirv1.Loss) {
+	mark(row, Lost)
+	row.Losses = joinLosses(row.GetLosses(), &weirv1.Loss{Cause: l.GetCause(), From: l.GetFrom(), To: l.GetTo(), Seconds: l.GetSeconds()})
+}
+
+// pageLosses returns the losses for which keys may be missing in the periods of the query, in some zone.
+func (q *query) pageLosses(losses []bucket.Loss) (found []*weirv1.Loss) {
 	for _, l := range losses {
 		first, last := l.Day, l.Day
 		if l.Day == 0 {
 			first, last = bucket.DayOf(time.Unix(0, l.From).UTC().Add(-furthestZone)), bucket.DayOf(time.Unix(0, l.To).UTC().Add(furthestZone))
 		}
-		periods = widen(periods, q.periods(q.periodOf(first), q.periodOf(last)))
+		if periods := q.periods(q.periodOf(first), q.periodOf(last)); periods != nil {
+			loss := describe(l)
+			loss.Periods, loss.Accepted = periods, new(l.Accepted)
+			found = append(found, loss)
+		}
+	}
+	return found
+}
+
+// lossyPeriods returns a range that covers the periods of some losses, or nil for none.
+func lossyPeriods(losses []*weirv1.Loss) (periods *weirv1.PeriodRange) {
+	for _, l := range losses {
+		periods = widen(periods, l.GetPeriods())
 	}
 	return periods
 }
@@ -101,24 +141,41 @@ func widen(a, b *weirv1.PeriodRange) *weirv1.PeriodRange {
 // allPeriods stands for the lossy periods of a node of release v0.4.0, which does not name them.
 func allPeriods() *weirv1.PeriodRange { return &weirv1.PeriodRange{First: "0", Last: "9"} }
 
-// mayLack reports whether a page says that keys may be missing in some part of a period.
-func mayLack(page *weirv1.GetLedgerResponse, period string) bool {
-	first, last := ends(period)
-	lossy := cmp.Or(page.GetLossyPeriods(), allPeriods())
-	return page.GetLossy() && last >= lossy.GetFirst() && first <= lossy.GetLast()
+// markIncomplete marks a sum of several keys for each loss of a page that may have taken a whole key from its period.
+func markIncomplete(sum *weirv1.LedgerRow, page *weirv1.GetLedgerResponse) {
+	first, last := ends(sum.GetPeriod())
+	for _, l := range lossesOf(page) {
+		switch {
+		case last < l.GetPeriods().GetFirst() || first > l.GetPeriods().GetLast():
+		case l.GetCause() == losscause.Pending.String():
+			mark(sum, Pending)
+		default:
+			markLost(sum, l)
+		}
+	}
+}
+
+// lossesOf returns the losses of a page. One stands for all those of a node of release v0.5.0 or earlier.
+func lossesOf(page *weirv1.GetLedgerResponse) []*weirv1.Loss {
+	if page.GetLossy() && len(page.GetLosses()) == 0 {
+		return []*weirv1.Loss{{Cause: losscause.Unknown.String(), Periods: cmp.Or(page.GetLossyPeriods(), allPeriods())}}
+	}
+	return page.GetLosses()
 }
 
 // AddLosses makes a page say that keys may be missing wherever another one says so.
-func AddLosses(page *weirv1.GetLedgerResponse, lossy bool, periods *weirv1.PeriodRange) {
-	if lossy {
-		page.Lossy, page.LossyPeriods = true, widen(page.GetLossyPeriods(), cmp.Or(periods, allPeriods()))
+func AddLosses(page, other *weirv1.GetLedgerResponse) { addLosses(page, lossesOf(other)) }
+
+func addLosses(page *weirv1.GetLedgerResponse, losses []*weirv1.Loss) {
+	if len(losses) > 0 {
+		page.Losses = joinLosses(page.GetLosses(), losses...)
+		page.Lossy, page.LossyPeriods = true, lossyPeriods(page.GetLosses())
 	}
 }
 
 // markPending marks the rows for which members may have hits since a time.
 func (q *query) markPending(page *weirv1.GetLedgerResponse, since, now int64) {
-	periods := q.lossyPeriods([]bucket.Loss{{From: since, To: now}})
-	AddLosses(page, periods != nil, periods)
+	addLosses(page, q.pageLosses([]bucket.Loss{{From: since, To: now, Cause: losscause.Pending}}))
 	for _, row := range page.GetRows() {
 		zone := time.UTC
 		if l := q.policies.limit(&name{Head: rowname.Head{Policy: row.GetPolicy(), Limit: row.GetLimitName()}}); l != nil {

@@ -50,6 +50,7 @@ func (q *query) rowsOf(entries []bucket.LedgerEntry, losses []bucket.Loss) (rows
 func addRow(sum, row *weirv1.LedgerRow) {
 	sum.Used, sum.Denied, sum.Unsettled = sum.GetUsed()+row.GetUsed(), sum.GetDenied()+row.GetDenied(), sum.GetUnsettled()+row.GetUnsettled()
 	sum.Keyed = sum.GetKeyed() || row.GetKeyed()
+	sum.Losses = joinLosses(sum.GetLosses(), row.GetLosses()...)
 	mark(sum, Marks(row)...)
 }
 
@@ -66,8 +67,8 @@ func (q *query) row(e *bucket.LedgerEntry, n *name, losses []bucket.Loss) *weirv
 	if e.Name == "" {
 		row.Unit = ""
 	}
-	zone := q.zone(n.Zone)
-	if e.Lost || slices.ContainsFunc(losses, func(l bucket.Loss) bool { return q.lacks(l, e.Period, e.Period, zone) }) {
+	q.markLosses(row, losses, e.Period, e.Period, q.zone(n.Zone), func(int32) bool { return e.Lost })
+	if e.Lost {
 		mark(row, Lost)
 	}
 	if e.Degraded {

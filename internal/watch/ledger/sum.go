@@ -80,8 +80,8 @@ func (c *cell) markMissing(regions []*weirv1.GetLedgerResponse) {
 	}
 	setMarks(c.sum, slices.DeleteFunc(Marks(c.sum), func(m string) bool { return m == Regional }))
 	for region, page := range regions {
-		if mayLack(page, c.sum.GetPeriod()) && !slices.Contains(c.regions, region) {
-			mark(c.sum, Lost)
+		if !slices.Contains(c.regions, region) {
+			markIncomplete(c.sum, page)
 		}
 	}
 }

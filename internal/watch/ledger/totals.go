@@ -120,9 +120,7 @@ func (q *query) totals(entries []bucket.LedgerEntry, losses []bucket.Loss) (sums
 		if c := q.clients.Find(row.GetClientId()); c != nil {
 			zone = c.Month.In(zone)
 		}
-		if slices.ContainsFunc(losses, func(l bucket.Loss) bool { return q.lacks(l, first, last, zone) }) {
-			mark(row, Lost)
-		}
+		q.markTotal(row, entries, losses, first, last, zone)
 		if l := q.policies.limit(&n); l != nil && l.Zone != nil && first < max(q.oldest(l.Rule.Meter, zone), q.firstRead()) {
 			mark(row, Expired)
 		}

@@ -1934,12 +1934,16 @@ type Deferred struct {
 	Name []byte `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// As in ItemCharge.
 	Intent uint32 `protobuf:"varint,6,opt,name=intent,proto3" json:"intent,omitempty"`
-	// From when on the sender had no room for some bookings, in nanoseconds since the Unix epoch; 0 if it had.
+	// From when on the sender has lost bookings, in nanoseconds since the Unix epoch; 0 if it has not.
 	LostSinceNanos int64 `protobuf:"varint,7,opt,name=lost_since_nanos,json=lostSinceNanos,proto3" json:"lost_since_nanos,omitempty"`
 	// As in ItemCharge.
 	Reservation uint64 `protobuf:"varint,8,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// As in ItemCharge.
 	IssuedNanos int64 `protobuf:"varint,9,opt,name=issued_nanos,json=issuedNanos,proto3" json:"issued_nanos,omitempty"`
+	// With lost_since_nanos: when the loss ended; 0 if it may have lasted until now.
+	LostUntilNanos int64 `protobuf:"varint,30,opt,name=lost_until_nanos,json=lostUntilNanos,proto3" json:"lost_until_nanos,omitempty"`
+	// With lost_since_nanos: the number of its cause; 0 if that is unknown.
+	LostCause uint32 `protobuf:"varint,31,opt,name=lost_cause,json=lostCause,proto3" json:"lost_cause,omitempty"`
 	// As `deferred` in ItemCharge. Without `once`, the owner opens the reservation with the estimate in `used`.
 	Deferred      bool `protobuf:"varint,50,opt,name=deferred,proto3" json:"deferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2035,6 +2039,20 @@ func (x *Deferred) GetReservation() uint64 {
 func (x *Deferred) GetIssuedNanos() int64 {
 	if x != nil {
 		return x.IssuedNanos
+	}
+	return 0
+}
+
+func (x *Deferred) GetLostUntilNanos() int64 {
+	if x != nil {
+		return x.LostUntilNanos
+	}
+	return 0
+}
+
+func (x *Deferred) GetLostCause() uint32 {
+	if x != nil {
+		return x.LostCause
 	}
 	return 0
 }
@@ -2298,7 +2316,7 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"ages_nanos\x18\x05 \x03(\x12R\tagesNanos\x12\x16\n" +
 	"\x06values\x18\x06 \x03(\x04R\x06values\x12\x12\n" +
 	"\x04debt\x18\a \x01(\x03R\x04debt\x12-\n" +
-	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\x93\x02\n" +
+	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\xdc\x02\n" +
 	"\bDeferred\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x12R\x04used\x12\x16\n" +
@@ -2308,7 +2326,10 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\x06intent\x18\x06 \x01(\rR\x06intent\x12(\n" +
 	"\x10lost_since_nanos\x18\a \x01(\x03R\x0elostSinceNanos\x12 \n" +
 	"\vreservation\x18\b \x01(\x04R\vreservation\x12!\n" +
-	"\fissued_nanos\x18\t \x01(\x03R\vissuedNanos\x12\x1a\n" +
+	"\fissued_nanos\x18\t \x01(\x03R\vissuedNanos\x12(\n" +
+	"\x10lost_until_nanos\x18\x1e \x01(\x03R\x0elostUntilNanos\x12\x1d\n" +
+	"\n" +
+	"lost_cause\x18\x1f \x01(\rR\tlostCause\x12\x1a\n" +
 	"\bdeferred\x182 \x01(\bR\bdeferred\":\n" +
 	"\tDelivered\x12-\n" +
 	"\aresults\x18\x01 \x03(\v2\x13.weir.v1.HealResultR\aresults\"X\n" +

@@ -133,7 +133,9 @@ type GetLedgerResponse struct {
 	// Counts of the periods that were asked for may have been lost, so keys may be missing altogether.
 	Lossy bool `protobuf:"varint,3,opt,name=lossy,proto3" json:"lossy,omitempty"`
 	// With lossy: the periods in which keys may be missing.
-	LossyPeriods  *PeriodRange `protobuf:"bytes,4,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	LossyPeriods *PeriodRange `protobuf:"bytes,4,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	// With lossy: when and why, with the periods of each.
+	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -196,6 +198,224 @@ func (x *GetLedgerResponse) GetLossyPeriods() *PeriodRange {
 	return nil
 }
 
+func (x *GetLedgerResponse) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+// A span of time of which the ledger may lack hits, settlements or refunds.
+type Loss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed and pending.
+	Cause string `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	// When it began at the earliest, in RFC 3339; empty if that is not known.
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// When it ended at the latest; empty if a node of an earlier release does not tell.
+	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// Its length; 0 if from is empty.
+	Seconds uint32 `protobuf:"varint,4,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	// The periods that it may concern, in some time zone. Rows leave it out.
+	Periods *PeriodRange `protobuf:"bytes,5,opt,name=periods,proto3,oneof" json:"periods,omitempty"`
+	// An operator has accepted it. Rows leave it out.
+	Accepted      *bool `protobuf:"varint,6,opt,name=accepted,proto3,oneof" json:"accepted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loss) Reset() {
+	*x = Loss{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loss) ProtoMessage() {}
+
+func (x *Loss) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
+func (*Loss) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Loss) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Loss) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Loss) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Loss) GetSeconds() uint32 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+func (x *Loss) GetPeriods() *PeriodRange {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
+func (x *Loss) GetAccepted() bool {
+	if x != nil && x.Accepted != nil {
+		return *x.Accepted
+	}
+	return false
+}
+
+// Asks for the losses of all metered domains.
+type ListLossesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLossesRequest) Reset() {
+	*x = ListLossesRequest{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLossesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLossesRequest) ProtoMessage() {}
+
+func (x *ListLossesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLossesRequest.ProtoReflect.Descriptor instead.
+func (*ListLossesRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{3}
+}
+
+// Accepts all losses so far.
+type AcceptLossesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptLossesRequest) Reset() {
+	*x = AcceptLossesRequest{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptLossesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptLossesRequest) ProtoMessage() {}
+
+func (x *AcceptLossesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptLossesRequest.ProtoReflect.Descriptor instead.
+func (*AcceptLossesRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{4}
+}
+
+// What the ledger may lack.
+type Losses struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest first.
+	Losses        []*Loss `protobuf:"bytes,1,rep,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Losses) Reset() {
+	*x = Losses{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Losses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Losses) ProtoMessage() {}
+
+func (x *Losses) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Losses.ProtoReflect.Descriptor instead.
+func (*Losses) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Losses) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 // Some days or months in a row.
 type PeriodRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -209,7 +429,7 @@ type PeriodRange struct {
 
 func (x *PeriodRange) Reset() {
 	*x = PeriodRange{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	mi := &file_weir_v1_ledger_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +441,7 @@ func (x *PeriodRange) String() string {
 func (*PeriodRange) ProtoMessage() {}
 
 func (x *PeriodRange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[2]
+	mi := &file_weir_v1_ledger_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +454,7 @@ func (x *PeriodRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeriodRange.ProtoReflect.Descriptor instead.
 func (*PeriodRange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeriodRange) GetFirst() string {
@@ -286,14 +506,16 @@ type LedgerRow struct {
 	// The value in key of the attribute that names clients; empty if the key lacks it.
 	ClientId string `protobuf:"bytes,15,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	// The cluster has other regions, and the row has a call with an idempotency key. A sum of two such rows is marked keyed.
-	Keyed         bool `protobuf:"varint,16,opt,name=keyed,proto3" json:"keyed,omitempty"`
+	Keyed bool `protobuf:"varint,16,opt,name=keyed,proto3" json:"keyed,omitempty"`
+	// The losses for which the row is marked lost, the oldest first.
+	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LedgerRow) Reset() {
 	*x = LedgerRow{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[3]
+	mi := &file_weir_v1_ledger_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +527,7 @@ func (x *LedgerRow) String() string {
 func (*LedgerRow) ProtoMessage() {}
 
 func (x *LedgerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[3]
+	mi := &file_weir_v1_ledger_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +540,7 @@ func (x *LedgerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRow.ProtoReflect.Descriptor instead.
 func (*LedgerRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LedgerRow) GetPeriod() string {
@@ -433,6 +655,13 @@ func (x *LedgerRow) GetKeyed() bool {
 	return false
 }
 
+func (x *LedgerRow) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 // A member's rows for a GetLedgerRequest.
 type LedgerPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -440,13 +669,15 @@ type LedgerPart struct {
 	Partitions []*LedgerPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// From when on the member may have hits that no owner has, in nanoseconds since the Unix epoch; 0 = it has none.
 	UnsentSinceNanos int64 `protobuf:"varint,2,opt,name=unsent_since_nanos,json=unsentSinceNanos,proto3" json:"unsent_since_nanos,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Those of all its partitions, as in GetLedgerResponse.
+	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LedgerPart) Reset() {
 	*x = LedgerPart{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[4]
+	mi := &file_weir_v1_ledger_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +689,7 @@ func (x *LedgerPart) String() string {
 func (*LedgerPart) ProtoMessage() {}
 
 func (x *LedgerPart) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[4]
+	mi := &file_weir_v1_ledger_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +702,7 @@ func (x *LedgerPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerPart.ProtoReflect.Descriptor instead.
 func (*LedgerPart) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LedgerPart) GetPartitions() []*LedgerPartition {
@@ -486,6 +717,13 @@ func (x *LedgerPart) GetUnsentSinceNanos() int64 {
 		return x.UnsentSinceNanos
 	}
 	return 0
+}
+
+func (x *LedgerPart) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
 }
 
 // The rows of one partition.
@@ -507,7 +745,7 @@ type LedgerPartition struct {
 
 func (x *LedgerPartition) Reset() {
 	*x = LedgerPartition{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[5]
+	mi := &file_weir_v1_ledger_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +757,7 @@ func (x *LedgerPartition) String() string {
 func (*LedgerPartition) ProtoMessage() {}
 
 func (x *LedgerPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[5]
+	mi := &file_weir_v1_ledger_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +770,7 @@ func (x *LedgerPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerPartition.ProtoReflect.Descriptor instead.
 func (*LedgerPartition) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LedgerPartition) GetPartition() uint32 {
@@ -593,7 +831,7 @@ type NoticeSent struct {
 
 func (x *NoticeSent) Reset() {
 	*x = NoticeSent{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[6]
+	mi := &file_weir_v1_ledger_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +843,7 @@ func (x *NoticeSent) String() string {
 func (*NoticeSent) ProtoMessage() {}
 
 func (x *NoticeSent) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[6]
+	mi := &file_weir_v1_ledger_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +856,7 @@ func (x *NoticeSent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeSent.ProtoReflect.Descriptor instead.
 func (*NoticeSent) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NoticeSent) GetPartition() uint32 {
@@ -691,7 +929,7 @@ type PurgeLedgerRequest struct {
 
 func (x *PurgeLedgerRequest) Reset() {
 	*x = PurgeLedgerRequest{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[7]
+	mi := &file_weir_v1_ledger_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +941,7 @@ func (x *PurgeLedgerRequest) String() string {
 func (*PurgeLedgerRequest) ProtoMessage() {}
 
 func (x *PurgeLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[7]
+	mi := &file_weir_v1_ledger_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +954,7 @@ func (x *PurgeLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeLedgerRequest.ProtoReflect.Descriptor instead.
 func (*PurgeLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PurgeLedgerRequest) GetDomain() string {
@@ -776,7 +1014,7 @@ type PurgeLedgerResponse struct {
 
 func (x *PurgeLedgerResponse) Reset() {
 	*x = PurgeLedgerResponse{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	mi := &file_weir_v1_ledger_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +1026,7 @@ func (x *PurgeLedgerResponse) String() string {
 func (*PurgeLedgerResponse) ProtoMessage() {}
 
 func (x *PurgeLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	mi := &file_weir_v1_ledger_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +1039,7 @@ func (x *PurgeLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeLedgerResponse.ProtoReflect.Descriptor instead.
 func (*PurgeLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PurgeLedgerResponse) GetKeys() uint64 {
@@ -833,14 +1071,16 @@ type Billing struct {
 	// As in GetLedgerResponse.
 	Lossy bool `protobuf:"varint,2,opt,name=lossy,proto3" json:"lossy,omitempty"`
 	// As in GetLedgerResponse.
-	LossyPeriods  *PeriodRange `protobuf:"bytes,3,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	LossyPeriods *PeriodRange `protobuf:"bytes,3,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	// As in GetLedgerResponse.
+	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Billing) Reset() {
 	*x = Billing{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	mi := &file_weir_v1_ledger_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +1092,7 @@ func (x *Billing) String() string {
 func (*Billing) ProtoMessage() {}
 
 func (x *Billing) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	mi := &file_weir_v1_ledger_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1105,7 @@ func (x *Billing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Billing.ProtoReflect.Descriptor instead.
 func (*Billing) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Billing) GetRows() []*BillingRow {
@@ -885,6 +1125,13 @@ func (x *Billing) GetLossy() bool {
 func (x *Billing) GetLossyPeriods() *PeriodRange {
 	if x != nil {
 		return x.LossyPeriods
+	}
+	return nil
+}
+
+func (x *Billing) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
 	}
 	return nil
 }
@@ -913,14 +1160,16 @@ type BillingRow struct {
 	// Those of all its keys; empty if the row is exact.
 	Marks []string `protobuf:"bytes,10,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The labels that were asked for. If the keys have different values, these are joined by commas.
-	Labels        map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Labels map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The losses for which the row is marked lost, the oldest first.
+	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BillingRow) Reset() {
 	*x = BillingRow{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[10]
+	mi := &file_weir_v1_ledger_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +1181,7 @@ func (x *BillingRow) String() string {
 func (*BillingRow) ProtoMessage() {}
 
 func (x *BillingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[10]
+	mi := &file_weir_v1_ledger_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1194,7 @@ func (x *BillingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BillingRow.ProtoReflect.Descriptor instead.
 func (*BillingRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BillingRow) GetAccount() string {
@@ -1025,6 +1274,13 @@ func (x *BillingRow) GetLabels() map[string]string {
 	return nil
 }
 
+func (x *BillingRow) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 // Asks for Billing.
 type GetBillingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1046,7 +1302,7 @@ type GetBillingRequest struct {
 
 func (x *GetBillingRequest) Reset() {
 	*x = GetBillingRequest{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[11]
+	mi := &file_weir_v1_ledger_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1314,7 @@ func (x *GetBillingRequest) String() string {
 func (*GetBillingRequest) ProtoMessage() {}
 
 func (x *GetBillingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[11]
+	mi := &file_weir_v1_ledger_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1327,7 @@ func (x *GetBillingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBillingRequest.ProtoReflect.Descriptor instead.
 func (*GetBillingRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetBillingRequest) GetDomain() string {
@@ -1128,16 +1384,31 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06policy\x18\x05 \x01(\tR\x06policy\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06cursor\x18\a \x01(\tR\x06cursor\"\xad\x01\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\"\xd4\x01\n" +
 	"\x11GetLedgerResponse\x12&\n" +
 	"\x04rows\x18\x01 \x03(\v2\x12.weir.v1.LedgerRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
 	"nextCursor\x12\x14\n" +
 	"\x05lossy\x18\x03 \x01(\bR\x05lossy\x129\n" +
-	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"7\n" +
+	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\x12%\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\"\xc9\x01\n" +
+	"\x04Loss\x12\x14\n" +
+	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12\x18\n" +
+	"\aseconds\x18\x04 \x01(\rR\aseconds\x123\n" +
+	"\aperiods\x18\x05 \x01(\v2\x14.weir.v1.PeriodRangeH\x00R\aperiods\x88\x01\x01\x12\x1f\n" +
+	"\baccepted\x18\x06 \x01(\bH\x01R\baccepted\x88\x01\x01B\n" +
+	"\n" +
+	"\b_periodsB\v\n" +
+	"\t_accepted\"\x13\n" +
+	"\x11ListLossesRequest\"\x15\n" +
+	"\x13AcceptLossesRequest\"/\n" +
+	"\x06Losses\x12%\n" +
+	"\x06losses\x18\x01 \x03(\v2\r.weir.v1.LossR\x06losses\"7\n" +
 	"\vPeriodRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\tR\x04last\"\xb7\x04\n" +
+	"\x04last\x18\x02 \x01(\tR\x04last\"\xde\x04\n" +
 	"\tLedgerRow\x12\x16\n" +
 	"\x06period\x18\x01 \x01(\tR\x06period\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
@@ -1158,19 +1429,21 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x05marks\x18\r \x03(\tR\x05marks\x12\x1c\n" +
 	"\tunsettled\x18\x0e \x01(\x03R\tunsettled\x12\x1b\n" +
 	"\tclient_id\x18\x0f \x01(\tR\bclientId\x12\x14\n" +
-	"\x05keyed\x18\x10 \x01(\bR\x05keyed\x1a6\n" +
+	"\x05keyed\x18\x10 \x01(\bR\x05keyed\x12%\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"t\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x01\n" +
 	"\n" +
 	"LedgerPart\x128\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x18.weir.v1.LedgerPartitionR\n" +
 	"partitions\x12,\n" +
-	"\x12unsent_since_nanos\x18\x02 \x01(\x03R\x10unsentSinceNanos\"\xbc\x01\n" +
+	"\x12unsent_since_nanos\x18\x02 \x01(\x03R\x10unsentSinceNanos\x12%\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\"\xbc\x01\n" +
 	"\x0fLedgerPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12&\n" +
 	"\x04rows\x18\x02 \x03(\v2\x12.weir.v1.LedgerRowR\x04rows\x12\x12\n" +
@@ -1199,11 +1472,12 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x13PurgeLedgerResponse\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x18\n" +
-	"\amissing\x18\x03 \x03(\tR\amissing\"\x83\x01\n" +
+	"\amissing\x18\x03 \x03(\tR\amissing\"\xaa\x01\n" +
 	"\aBilling\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.weir.v1.BillingRowR\x04rows\x12\x14\n" +
 	"\x05lossy\x18\x02 \x01(\bR\x05lossy\x129\n" +
-	"\rlossy_periods\x18\x03 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\"\xe9\x02\n" +
+	"\rlossy_periods\x18\x03 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\x12%\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\"\x90\x03\n" +
 	"\n" +
 	"BillingRow\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
@@ -1218,7 +1492,8 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\tunsettled\x18\t \x01(\x03R\tunsettled\x12\x14\n" +
 	"\x05marks\x18\n" +
 	" \x03(\tR\x05marks\x127\n" +
-	"\x06labels\x18\v \x03(\v2\x1f.weir.v1.BillingRow.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\v \x03(\v2\x1f.weir.v1.BillingRow.LabelsEntryR\x06labels\x12%\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x01\n" +
@@ -1242,40 +1517,51 @@ func file_weir_v1_ledger_proto_rawDescGZIP() []byte {
 	return file_weir_v1_ledger_proto_rawDescData
 }
 
-var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_weir_v1_ledger_proto_goTypes = []any{
 	(*GetLedgerRequest)(nil),    // 0: weir.v1.GetLedgerRequest
 	(*GetLedgerResponse)(nil),   // 1: weir.v1.GetLedgerResponse
-	(*PeriodRange)(nil),         // 2: weir.v1.PeriodRange
-	(*LedgerRow)(nil),           // 3: weir.v1.LedgerRow
-	(*LedgerPart)(nil),          // 4: weir.v1.LedgerPart
-	(*LedgerPartition)(nil),     // 5: weir.v1.LedgerPartition
-	(*NoticeSent)(nil),          // 6: weir.v1.NoticeSent
-	(*PurgeLedgerRequest)(nil),  // 7: weir.v1.PurgeLedgerRequest
-	(*PurgeLedgerResponse)(nil), // 8: weir.v1.PurgeLedgerResponse
-	(*Billing)(nil),             // 9: weir.v1.Billing
-	(*BillingRow)(nil),          // 10: weir.v1.BillingRow
-	(*GetBillingRequest)(nil),   // 11: weir.v1.GetBillingRequest
-	nil,                         // 12: weir.v1.LedgerRow.KeyEntry
-	nil,                         // 13: weir.v1.LedgerRow.ClientEntry
-	nil,                         // 14: weir.v1.BillingRow.LabelsEntry
+	(*Loss)(nil),                // 2: weir.v1.Loss
+	(*ListLossesRequest)(nil),   // 3: weir.v1.ListLossesRequest
+	(*AcceptLossesRequest)(nil), // 4: weir.v1.AcceptLossesRequest
+	(*Losses)(nil),              // 5: weir.v1.Losses
+	(*PeriodRange)(nil),         // 6: weir.v1.PeriodRange
+	(*LedgerRow)(nil),           // 7: weir.v1.LedgerRow
+	(*LedgerPart)(nil),          // 8: weir.v1.LedgerPart
+	(*LedgerPartition)(nil),     // 9: weir.v1.LedgerPartition
+	(*NoticeSent)(nil),          // 10: weir.v1.NoticeSent
+	(*PurgeLedgerRequest)(nil),  // 11: weir.v1.PurgeLedgerRequest
+	(*PurgeLedgerResponse)(nil), // 12: weir.v1.PurgeLedgerResponse
+	(*Billing)(nil),             // 13: weir.v1.Billing
+	(*BillingRow)(nil),          // 14: weir.v1.BillingRow
+	(*GetBillingRequest)(nil),   // 15: weir.v1.GetBillingRequest
+	nil,                         // 16: weir.v1.LedgerRow.KeyEntry
+	nil,                         // 17: weir.v1.LedgerRow.ClientEntry
+	nil,                         // 18: weir.v1.BillingRow.LabelsEntry
 }
 var file_weir_v1_ledger_proto_depIdxs = []int32{
-	3,  // 0: weir.v1.GetLedgerResponse.rows:type_name -> weir.v1.LedgerRow
-	2,  // 1: weir.v1.GetLedgerResponse.lossy_periods:type_name -> weir.v1.PeriodRange
-	12, // 2: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
-	13, // 3: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
-	5,  // 4: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
-	3,  // 5: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
-	2,  // 6: weir.v1.LedgerPartition.lossy_periods:type_name -> weir.v1.PeriodRange
-	10, // 7: weir.v1.Billing.rows:type_name -> weir.v1.BillingRow
-	2,  // 8: weir.v1.Billing.lossy_periods:type_name -> weir.v1.PeriodRange
-	14, // 9: weir.v1.BillingRow.labels:type_name -> weir.v1.BillingRow.LabelsEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 0: weir.v1.GetLedgerResponse.rows:type_name -> weir.v1.LedgerRow
+	6,  // 1: weir.v1.GetLedgerResponse.lossy_periods:type_name -> weir.v1.PeriodRange
+	2,  // 2: weir.v1.GetLedgerResponse.losses:type_name -> weir.v1.Loss
+	6,  // 3: weir.v1.Loss.periods:type_name -> weir.v1.PeriodRange
+	2,  // 4: weir.v1.Losses.losses:type_name -> weir.v1.Loss
+	16, // 5: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
+	17, // 6: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
+	2,  // 7: weir.v1.LedgerRow.losses:type_name -> weir.v1.Loss
+	9,  // 8: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
+	2,  // 9: weir.v1.LedgerPart.losses:type_name -> weir.v1.Loss
+	7,  // 10: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
+	6,  // 11: weir.v1.LedgerPartition.lossy_periods:type_name -> weir.v1.PeriodRange
+	14, // 12: weir.v1.Billing.rows:type_name -> weir.v1.BillingRow
+	6,  // 13: weir.v1.Billing.lossy_periods:type_name -> weir.v1.PeriodRange
+	2,  // 14: weir.v1.Billing.losses:type_name -> weir.v1.Loss
+	18, // 15: weir.v1.BillingRow.labels:type_name -> weir.v1.BillingRow.LabelsEntry
+	2,  // 16: weir.v1.BillingRow.losses:type_name -> weir.v1.Loss
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_ledger_proto_init() }
@@ -1283,14 +1569,15 @@ func file_weir_v1_ledger_proto_init() {
 	if File_weir_v1_ledger_proto != nil {
 		return
 	}
-	file_weir_v1_ledger_proto_msgTypes[7].OneofWrappers = []any{}
+	file_weir_v1_ledger_proto_msgTypes[2].OneofWrappers = []any{}
+	file_weir_v1_ledger_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_ledger_proto_rawDesc), len(file_weir_v1_ledger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

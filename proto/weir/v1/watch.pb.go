@@ -2423,14 +2423,17 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x18\n" +
 	"\awaiting\x18\x03 \x01(\rR\awaiting\x12\x18\n" +
-	"\afailure\x18\x04 \x01(\tR\afailure2\xc2\x05\n" +
+	"\afailure\x18\x04 \x01(\tR\afailure2\xbc\x06\n" +
 	"\x05Watch\x12?\n" +
 	"\bGetStats\x12\x18.weir.v1.GetStatsRequest\x1a\x19.weir.v1.GetStatsResponse\x12E\n" +
 	"\n" +
 	"GetTopKeys\x12\x1a.weir.v1.GetTopKeysRequest\x1a\x1b.weir.v1.GetTopKeysResponse\x12?\n" +
 	"\bGetUsage\x12\x18.weir.v1.GetUsageRequest\x1a\x19.weir.v1.GetUsageResponse\x12B\n" +
 	"\tGetLedger\x12\x19.weir.v1.GetLedgerRequest\x1a\x1a.weir.v1.GetLedgerResponse\x12H\n" +
-	"\vPurgeLedger\x12\x1b.weir.v1.PurgeLedgerRequest\x1a\x1c.weir.v1.PurgeLedgerResponse\x12Q\n" +
+	"\vPurgeLedger\x12\x1b.weir.v1.PurgeLedgerRequest\x1a\x1c.weir.v1.PurgeLedgerResponse\x129\n" +
+	"\n" +
+	"ListLosses\x12\x1a.weir.v1.ListLossesRequest\x1a\x0f.weir.v1.Losses\x12=\n" +
+	"\fAcceptLosses\x12\x1c.weir.v1.AcceptLossesRequest\x1a\x0f.weir.v1.Losses\x12Q\n" +
 	"\x0eListViolations\x12\x1e.weir.v1.ListViolationsRequest\x1a\x1f.weir.v1.ListViolationsResponse\x12O\n" +
 	"\x10StreamViolations\x12 .weir.v1.StreamViolationsRequest\x1a\x17.weir.v1.ViolationEvent0\x01\x129\n" +
 	"\x06Forget\x12\x16.weir.v1.ForgetRequest\x1a\x17.weir.v1.ForgetResponse\x12<\n" +
@@ -2485,8 +2488,11 @@ var file_weir_v1_watch_proto_goTypes = []any{
 	(*Silence)(nil),                 // 30: weir.v1.Silence
 	(*GetLedgerRequest)(nil),        // 31: weir.v1.GetLedgerRequest
 	(*PurgeLedgerRequest)(nil),      // 32: weir.v1.PurgeLedgerRequest
-	(*GetLedgerResponse)(nil),       // 33: weir.v1.GetLedgerResponse
-	(*PurgeLedgerResponse)(nil),     // 34: weir.v1.PurgeLedgerResponse
+	(*ListLossesRequest)(nil),       // 33: weir.v1.ListLossesRequest
+	(*AcceptLossesRequest)(nil),     // 34: weir.v1.AcceptLossesRequest
+	(*GetLedgerResponse)(nil),       // 35: weir.v1.GetLedgerResponse
+	(*PurgeLedgerResponse)(nil),     // 36: weir.v1.PurgeLedgerResponse
+	(*Losses)(nil),                  // 37: weir.v1.Losses
 }
 var file_weir_v1_watch_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.GetStatsResponse.totals:type_name -> weir.v1.CheckCounts
@@ -2520,23 +2526,27 @@ var file_weir_v1_watch_proto_depIdxs = []int32{
 	8,  // 28: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
 	31, // 29: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
 	32, // 30: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
-	11, // 31: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	14, // 32: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	16, // 33: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	18, // 34: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	21, // 35: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 36: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	6,  // 37: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	9,  // 38: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	33, // 39: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
-	34, // 40: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
-	12, // 41: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	15, // 42: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	17, // 43: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	19, // 44: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	22, // 45: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	36, // [36:46] is the sub-list for method output_type
-	26, // [26:36] is the sub-list for method input_type
+	33, // 31: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
+	34, // 32: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
+	11, // 33: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	14, // 34: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	16, // 35: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	18, // 36: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	21, // 37: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 38: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	6,  // 39: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	9,  // 40: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	35, // 41: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
+	36, // 42: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
+	37, // 43: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
+	37, // 44: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
+	12, // 45: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	15, // 46: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	17, // 47: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	19, // 48: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	22, // 49: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	38, // [38:50] is the sub-list for method output_type
+	26, // [26:38] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
 	26, // [26:26] is the sub-list for extension extendee
 	0,  // [0:26] is the sub-list for field type_name

@@ -24,6 +24,8 @@ const (
 	Watch_GetUsage_FullMethodName         = "/weir.v1.Watch/GetUsage"
 	Watch_GetLedger_FullMethodName        = "/weir.v1.Watch/GetLedger"
 	Watch_PurgeLedger_FullMethodName      = "/weir.v1.Watch/PurgeLedger"
+	Watch_ListLosses_FullMethodName       = "/weir.v1.Watch/ListLosses"
+	Watch_AcceptLosses_FullMethodName     = "/weir.v1.Watch/AcceptLosses"
 	Watch_ListViolations_FullMethodName   = "/weir.v1.Watch/ListViolations"
 	Watch_StreamViolations_FullMethodName = "/weir.v1.Watch/StreamViolations"
 	Watch_Forget_FullMethodName           = "/weir.v1.Watch/Forget"
@@ -48,6 +50,10 @@ type WatchClient interface {
 	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
 	// Deletes the rows of some keys from the ledger, and frees their memory.
 	PurgeLedger(ctx context.Context, in *PurgeLedgerRequest, opts ...grpc.CallOption) (*PurgeLedgerResponse, error)
+	// Returns when and why the ledger of any domain may have lost hits.
+	ListLosses(ctx context.Context, in *ListLossesRequest, opts ...grpc.CallOption) (*Losses, error)
+	// Makes the doctor stop naming the losses so far, and returns those that were not accepted before. Rows keep their marks.
+	AcceptLosses(ctx context.Context, in *AcceptLossesRequest, opts ...grpc.CallOption) (*Losses, error)
 	// Returns one page of violations, the newest first.
 	ListViolations(ctx context.Context, in *ListViolationsRequest, opts ...grpc.CallOption) (*ListViolationsResponse, error)
 	// Sends violations as they begin, go on and end.
@@ -112,6 +118,26 @@ func (c *watchClient) PurgeLedger(ctx context.Context, in *PurgeLedgerRequest, o
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PurgeLedgerResponse)
 	err := c.cc.Invoke(ctx, Watch_PurgeLedger_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *watchClient) ListLosses(ctx context.Context, in *ListLossesRequest, opts ...grpc.CallOption) (*Losses, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Losses)
+	err := c.cc.Invoke(ctx, Watch_ListLosses_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *watchClient) AcceptLosses(ctx context.Context, in *AcceptLossesRequest, opts ...grpc.CallOption) (*Losses, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Losses)
+	err := c.cc.Invoke(ctx, Watch_AcceptLosses_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -194,6 +220,10 @@ type WatchServer interface {
 	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
 	// Deletes the rows of some keys from the ledger, and frees their memory.
 	PurgeLedger(context.Context, *PurgeLedgerRequest) (*PurgeLedgerResponse, error)
+	// Returns when and why the ledger of any domain may have lost hits.
+	ListLosses(context.Context, *ListLossesRequest) (*Losses, error)
+	// Makes the doctor stop naming the losses so far, and returns those that were not accepted before. Rows keep their marks.
+	AcceptLosses(context.Context, *AcceptLossesRequest) (*Losses, error)
 	// Returns one page of violations, the newest first.
 	ListViolations(context.Context, *ListViolationsRequest) (*ListViolationsResponse, error)
 	// Sends violations as they begin, go on and end.
@@ -228,6 +258,12 @@ func (UnimplementedWatchServer) GetLedger(context.Context, *GetLedgerRequest) (*
 }
 func (UnimplementedWatchServer) PurgeLedger(context.Context, *PurgeLedgerRequest) (*PurgeLedgerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PurgeLedger not implemented")
+}
+func (UnimplementedWatchServer) ListLosses(context.Context, *ListLossesRequest) (*Losses, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListLosses not implemented")
+}
+func (UnimplementedWatchServer) AcceptLosses(context.Context, *AcceptLossesRequest) (*Losses, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcceptLosses not implemented")
 }
 func (UnimplementedWatchServer) ListViolations(context.Context, *ListViolationsRequest) (*ListViolationsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListViolations not implemented")
@@ -355,6 +391,42 @@ func _Watch_PurgeLedger_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Watch_ListLosses_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListLossesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WatchServer).ListLosses(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Watch_ListLosses_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WatchServer).ListLosses(ctx, req.(*ListLossesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Watch_AcceptLosses_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcceptLossesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WatchServer).AcceptLosses(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Watch_AcceptLosses_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WatchServer).AcceptLosses(ctx, req.(*AcceptLossesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Watch_ListViolations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListViolationsRequest)
 	if err := dec(in); err != nil {
@@ -464,6 +536,14 @@ var Watch_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PurgeLedger",
 			Handler:    _Watch_PurgeLedger_Handler,
+		},
+		{
+			MethodName: "ListLosses",
+			Handler:    _Watch_ListLosses_Handler,
+		},
+		{
+			MethodName: "AcceptLosses",
+			Handler:    _Watch_AcceptLosses_Handler,
 		},
 		{
 			MethodName: "ListViolations",

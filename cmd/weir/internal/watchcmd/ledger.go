@@ -72,7 +72,8 @@ var markWarnings = [][2]string{
 // explainMarks warns of what a ledger lacks.
 func explainMarks(s *console.Streams, all *weirv1.GetLedgerResponse) {
 	if all.GetLossy() {
-		s.Warn("a node failed, memory was full, or a backup was restored: rows marked lost may lack hits, and a key with no other hits may be missing")
+		s.Warn("rows marked lost may lack hits or settlements, and a key with no other hits may be missing; check your own logs for these times: %s",
+			render.Losses(all.GetLosses()))
 	}
 	for _, w := range markWarnings {
 		if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return slices.Contains(ledger.Marks(r), w[0]) }) {
@@ -94,7 +95,7 @@ func (c *Usage) readLedger(ctx context.Context, flags *nodes.Flags) (*weirv1.Get
 			return all, err
 		}
 		all.Rows = append(all.Rows, page.GetRows()...)
-		ledger.AddLosses(all, page.GetLossy(), page.GetLossyPeriods())
+		ledger.AddLosses(all, page)
 		all.NextCursor, in.Cursor = page.GetNextCursor(), page.GetNextCursor()
 		if in.GetCursor() == "" {
 			return all, nil
@@ -129,7 +130,7 @@ func (c *Usage) sumRegions(ctx context.Context, s *console.Streams, regions []no
 	}
 	all := &weirv1.GetLedgerResponse{Rows: ledger.Sum(parts...)}
 	for _, part := range parts {
-		ledger.AddLosses(all, part.GetLossy(), part.GetLossyPeriods())
+		ledger.AddLosses(all, part)
 	}
 	return all, nil
 }
