@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/internal/base/spending"
 )
 
@@ -50,4 +51,15 @@ func (p *partition) settledSpending(number int, now int64) (entries []spending.E
 		}
 	}
 	return entries
+}
+
+// dropBehindCheckpoints removes the balances that have spent less than at their checkpoints from a part of a copy, which
+// may be outdated. It takes the partition's lock.
+func (p *partition) dropBehindCheckpoints(batch *slots.Cursor) {
+	p.Lock()
+	defer p.Unlock()
+	batch.Entries = slices.DeleteFunc(batch.Entries, func(e slots.Entry) bool {
+		spent, _ := p.Checkpoint(e.Name, e.Rule)
+		return spent > 0 && !record.Is(e.Rule) && e.Hits(nil, e.Last) < spent
+	})
 }

@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -209,5 +210,37 @@ func TestAClientWithARecordGetsMemoryBeforeUnknownKeys(t *testing.T) {
 		if got := w.send(c); !got.Allowed || got.Degraded != 0 {
 			t.Fatalf("customer %d: got %+v, want its own bucket", i, got)
 		}
+	}
+}
+
+func TestAnOlderCopyDoesNotReplaceACheckpoint(t *testing.T) {
+	for _, warm := range []bool{false, true} {
+		w, partition := newWallet(t, 1000), walletKey.Partition()
+		w.spend(100)
+		older := w.emptyStore()
+		older.SetState(partition, bucket.Shadow)
+		if err := older.Import(partition, slices.Concat(w.store.Export(w.now, partition)...)); err != nil {
+			t.Fatal(err)
+		}
+		w.spend(700)
+		w.checkpoint()
+		w.spend(50)
+		newest := w.loseCounts()
+		merge := func(m bucket.Merge) {
+			if _, err := w.store.Merge(w.now, partition, m); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if warm {
+			w.warmSince = w.now
+		}
+		merge(bucket.Merge{From: older, Provisional: 1})
+		if got := w.spend(30); got.Remaining != 170 || got.Cold == warm {
+			t.Errorf("after an older copy, warm %v: got %+v, want 170 left, and cold unless it is warm", warm, got)
+		}
+		merge(bucket.Merge{From: w.emptyStore(), Provisional: 1})
+		w.hasLeft("after a copy that lacks the key", 170)
+		merge(bucket.Merge{From: newest, Base: older})
+		w.hasLeft("after the newest copy", 120)
 	}
 }

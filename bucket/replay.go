@@ -51,6 +51,9 @@ func (s *Store) add(now int64, partition int, from *Store, end replayEnd) (bucke
 	var batch slots.Cursor
 	for more := true; more; {
 		more = batch.Read(&source.Table, now)
+		if end.provisional {
+			p.dropBehindCheckpoints(&batch)
+		}
 		n, err := s.replay(p, now, &batch, &rules.Cold{Since: gap}, &still)
 		buckets += n
 		if err != nil {
@@ -80,7 +83,7 @@ func (s *Store) replay(p *partition, now int64, batch *slots.Cursor, of *rules.C
 		e.Rule = s.Intern(e.Rule)
 		if live := p.version(e.Name); live.missing() || p.LacksCopy(&live.Slot) {
 			assumed := of.Assumed(e.Rule)
-			stillCold := rules.Misses(e.Rule, assumed.At, at) || record.Is(e.Rule) && of.Since != 0
+			stillCold := rules.Misses(e.Rule, assumed.At, at) || ((record.Is(e.Rule) || assumed.Spent > 0) && of.Since != 0)
 			if e.Gen&slots.StartedCold != 0 && stillCold {
 				*still = append(*still, coldBucket{e.Name, assumed})
 			}
@@ -150,6 +153,7 @@ func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket
 	for sl, rule := range p.All() {
 		switch {
 		case !sl.BeganCold():
+		case p.Cold().Lost() != 0 && p.Cold().Assumed(rule).Spent > 0: // its checkpoint holds even if the rule is warm
 		case rules.TrustsCopy(rule) && !p.Cold().Affects(rule, at):
 			p.Amend(sl.Name(), &rule.Limit, new(limit.State), at)
 		case record.Is(rule) && p.Cold().Replayed:

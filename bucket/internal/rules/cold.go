@@ -89,7 +89,8 @@ type Assumption struct {
 	Hits int64
 	// At is the time of the loss, at which the hits count as taken. It is 0 if the rule has no assumption.
 	At int64
-	// Spent is the part of Hits that a checkpoint of a balance vouches for. It stays when the rule is declared warm.
+	// Spent is the part of Hits that a checkpoint of a balance vouches for. It stays when the rule is declared warm, and
+	// the bucket then keeps its mark, so that a copy that comes later still replaces it.
 	Spent int64
 }
 
@@ -102,8 +103,11 @@ func Assuming(r *Rule, a Assumption) *Rule {
 
 // Initial returns the assumption of a bucket that begins cold, and whether its rule must carry it. spent is the
 // checkpoint of a balance, and otherwise 0.
-func (c *Cold) Initial(rule *Rule, spent int64) (a Assumption, carried bool) {
-	a = Assumption{Hits: max(ColdHits(rule), spent), At: c.Since, Spent: spent}
+func (c *Cold) Initial(rule *Rule, spent, now int64) (a Assumption, carried bool) {
+	a = Assumption{Hits: spent, At: c.Since, Spent: spent}
+	if c.Affects(rule, now) {
+		a.Hits = max(ColdHits(rule), spent)
+	}
 	return a, a.Hits > 0 || rule.assumed.At != 0
 }
 
@@ -117,6 +121,12 @@ func (c *Cold) Assumed(rule *Rule) Assumption {
 		return Assumption{Hits: hits, At: c.Since}
 	}
 	return Assumption{At: c.LostFor(rule)}
+}
+
+// Accepts reports whether a rule was declared warm after the loss for which a bucket, which has the current rule, assumes
+// its checkpoint.
+func (c *Cold) Accepts(current, rule *Rule, at int64) bool {
+	return current.assumed.Spent > 0 && rule.warmAfter(current.assumed.At, at)
 }
 
 // A Fate is what a charge does to the assumption of a bucket.
@@ -135,6 +145,9 @@ func (c *Cold) Next(current, rule *Rule, at int64) (*Rule, Fate) {
 	warm := rule.warmAfter(a.At, at)
 	forgotten := current.Limit.Count != 0 && at >= current.Limit.Forgets(a.At)
 	switch {
+	case warm && a.Spent > 0 && a.Hits > a.Spent:
+		return Assuming(rule, Assumption{Hits: a.Spent, At: a.At, Spent: a.Spent}), Withdrawn
+	case a.Spent > 0 && rule.Limit.IsBalance() && current.Version >= rule.AfreshSince: // the checkpoint is kept
 	case warm && a.Hits > 0 && Remembers(current, a.At, at):
 		return rule, Withdrawn
 	case warm || forgotten || current.Version < rule.AfreshSince:

@@ -15,9 +15,9 @@ func (t *Table) Insert(name rules.Hash, rule *rules.Rule, st limit.State, now, l
 	t.try(i)
 	t.change(i, func(s *Slot, has *rules.Rule) bool {
 		s.State, s.Last = st, last
-		if t.cold.Affects(rule, now) {
+		if spent := t.LostSpending(name, rule); spent > 0 || t.cold.Affects(rule, now) {
 			s.Gen |= StartedCold
-			if assumed, carried := t.cold.Initial(rule, t.LostSpending(name, rule)); carried {
+			if assumed, carried := t.cold.Initial(rule, spent, now); carried {
 				t.setRule(s, rules.Assuming(has, assumed))
 			}
 		}

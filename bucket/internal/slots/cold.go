@@ -33,7 +33,7 @@ func (t *Table) LacksCopy(s *Slot) bool {
 
 // Uncertain reports whether the verdict on a charge of a slot must say that the key's count was lost.
 func (t *Table) Uncertain(s *Slot, rule *rules.Rule, at int64) bool {
-	return s.BeganCold() || t.provisional && t.cold.Affects(rule, at)
+	return (s.BeganCold() && !t.cold.Accepts(t.ruleOf(s), rule, at)) || (t.provisional && t.cold.Affects(rule, at))
 }
 
 // Checkpoint returns what this region and the others had spent of a bucket at its last checkpoint. Both are 0 unless the
@@ -128,8 +128,12 @@ func (t *Table) coldRule(i int, rule *rules.Rule, at int64) *rules.Rule {
 	switch fate {
 	case rules.Withdrawn:
 		var spent limit.State
-		current.Limit.Report(&spent, nil, at, t.cold.Assumed(current).Spent) // only a balance has any
+		kept := t.cold.Assumed(next)
+		current.Limit.Report(&spent, nil, at, kept.Spent) // only a balance has any
 		t.Amend(name, &current.Limit, &spent, at)
+		if kept.Spent > 0 {
+			t.Assume(name, kept)
+		}
 	case rules.Lapsed:
 		t.Unmark(name)
 	}
@@ -141,6 +145,9 @@ func (t *Table) coldRule(i int, rule *rules.Rule, at int64) *rules.Rule {
 func (t *Table) keepsNeutral(s *Slot, rule *rules.Rule, now int64) bool {
 	if t.cold.Since == 0 {
 		return false
+	}
+	if rule.Limit.Count == 0 { // release v0.5.0 frees these, and both must agree on the digest of a hand-over
+		return t.cold.Affects(rule, now) && t.cold.Assumed(rule).Spent > 0
 	}
 	if t.commons.OldPeers.Load() {
 		return rules.Remembers(rule, t.cold.LostFor(rule), now)

@@ -54,7 +54,7 @@ func (e *Entry) copyCells(cells []limit.Cell, arena *limit.Arena, at int64) []li
 	return cells
 }
 
-// CopyReal is CopyOut without the hits that a cold start has assumed.
+// CopyReal is CopyOut without the hits that a cold start has assumed. Those of a checkpoint were spent, and stay.
 func (t *Table) CopyReal(e *Entry, s *Slot, at int64, cells []limit.Cell) []limit.Cell {
 	rule := t.ruleOf(s)
 	l, assumed := &rule.Limit, t.cold.Assumed(rule)
@@ -63,7 +63,7 @@ func (t *Table) CopyReal(e *Entry, s *Slot, at int64, cells []limit.Cell) []limi
 	}
 	now := max(at, s.Last)
 	st, heap := t.Detach(s, now)
-	l.Suppose(&st, new(limit.State), &limit.Place{Heap: heap}, now, assumed.At, assumed.Hits)
+	l.Suppose(&st, new(limit.State), &limit.Place{Heap: heap}, now, assumed.At, assumed.Hits-assumed.Spent)
 	e.Name = s.name
 	if l.Neutral(&st, &heap.Arena, now) {
 		return cells
