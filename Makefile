@@ -141,6 +141,12 @@ swarm: build ## Faults: random events against the books of the clients; SWARM=1-
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestSwarm -parallel=4 -timeout=0 -args -weir='$(CURDIR)/bin/weir' \
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))'
 
+LIVES ?= 1000
+
+.PHONY: lives
+lives: ## Faults: a year of LIVES (1000) customers on a fake clock: bills and balances against their own books; SEED=7 for others
+	$(GO) test ./internal/test/integration -count=1 -run=TestLives -timeout=0 -args -lives=$(LIVES) -lives-seed=$(SEED)
+
 .PHONY: drill-doctor
 drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestDoctor/$(DRILL)' -args -weir='$(CURDIR)/bin/weir' -doctor

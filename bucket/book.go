@@ -39,7 +39,11 @@ func (c *Charge) opens() uint64 {
 }
 
 func (c *Charge) booking() ledger.Booking {
-	return ledger.Booking{Bucket: c.Bucket(), Rule: c.Rule, Day: c.Day}
+	k := ledger.Booking{Bucket: c.Bucket(), Rule: c.Rule, Day: c.Day}
+	if c.Extra != nil {
+		k.Admitted = c.Extra.Issued
+	}
+	return k
 }
 
 // bookAsked tells the ledger the verdict on a charge that was to be taken. now is the partition's time. A shadow is

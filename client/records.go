@@ -20,6 +20,11 @@ type RecordChange struct {
 	Changes []string
 	// Warnings say what is valid and probably not meant, such as a tier that no policy names.
 	Warnings []string
+	// Period is the billing period of a client that has a month of its own, as 2027-01-17..2027-02-16.
+	Period string
+	// Available is what the client can use after a grant or a withdrawal, by POLICY/LIMIT. A limit is missing if the
+	// client has several keys there, or if its owner did not answer.
+	Available map[string]int64
 }
 
 // SetClient changes some fields of a client's record and keeps the others, or creates the record. fields are those of
@@ -37,7 +42,7 @@ func (c *Client) SetClient(ctx context.Context, domain, id string, fields map[st
 	defer cancel()
 	err = c.once(ctx, "set client", func(ctx context.Context, conn *grpc.ClientConn) error {
 		r, err := weirv1.NewAdminClient(conn).ChangeRecords(ctx, in)
-		change = RecordChange{r.GetCreated(), r.GetChanges(), r.GetWarnings()}
+		change = RecordChange{r.GetCreated(), r.GetChanges(), r.GetWarnings(), r.GetPeriod(), r.GetAvailable()}
 		return err
 	})
 	return change, err
@@ -50,7 +55,7 @@ const changeTimeout = 30 * time.Second
 type Grant struct {
 	// ID identifies the grant, such as the id of a payment. A second grant with the same ID changes nothing.
 	ID string `json:"-"`
-	// Limit is POLICY/LIMIT, and Amount is in its unit.
+	// Limit is POLICY/LIMIT, and Amount is in its unit. A negative amount withdraws credit.
 	Limit  string `json:"limit"`
 	Amount int64  `json:"amount"`
 	// Until is when the credit ends. The zero time is the end of the client's period, or never in a prepaid balance.

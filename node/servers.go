@@ -157,7 +157,7 @@ func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *
 // records returns the clients and lists in force, or nil if there are none: checks then skip their look-up.
 func (n *Node) records() policy.Records {
 	table := n.member.Store.Records()
-	if clients, lists := table.Counts(); clients+lists == 0 {
+	if clients, lists := table.Counts(); clients+lists == 0 && !table.HasHistory() {
 		return nil
 	}
 	return table

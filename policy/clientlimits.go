@@ -147,7 +147,7 @@ func samePeriod(a, b *bucket.Limit) bool { return a.Calendar == b.Calendar && a.
 func (d *domainPolicies) nameSharedIDs() {
 	for i := range d.policies {
 		p := &d.policies[i]
-		if _, isName := d.named[p.spec.ID]; p.spec.Shares && !isName {
+		if _, isName := d.named[p.spec.ID]; !isName {
 			p.sharedID = p.spec.ID
 		}
 	}

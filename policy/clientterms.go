@@ -18,6 +18,8 @@ import (
 // ownTerms are what a client's record changes of the numbers of limits. They are read when the record is applied.
 type ownTerms struct {
 	changes []change
+	// history is nil unless the client's calendar has changed.
+	history terms.History
 	// bound has, for each arm, the limits of the policies that the client has met.
 	bound [2]atomic.Pointer[boundLimits]
 }
@@ -28,7 +30,7 @@ type change struct {
 	// policy is the name or the shared id of a policy. It is the id in a grant.
 	policy, limit string
 	fields        document.Overrides
-	// amount is that of a grant.
+	// amount is that of a grant, and negative in a withdrawal.
 	amount int64
 	// until is when the change ends, in nanoseconds since the Unix epoch.
 	until int64
@@ -94,10 +96,15 @@ func (c *Client) add(one change) {
 // limitsFor returns the limits that a policy has at now for a client, which is nil if it is unknown. The first request
 // under a document joins the record's numbers to the policy's, so that a change of policies walks no records.
 func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client, now int64) []CompiledLimit {
-	switch {
-	case c == nil || !p.OfOneClient():
+	if !p.OfOneClient() {
+		c = nil
+	}
+	switch plain := c == nil || c.own == nil; {
+	case plain && p.moved != nil:
+		c = p.moved.standIn(c)
+	case c == nil:
 		return p.Limits
-	case c.own == nil:
+	case plain:
 		return p.limitsIn(c.month)
 	}
 	first := c.own.bound[p.Arm].Load()
@@ -154,9 +161,19 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 			}
 		}
 	}
-	b.limits = p.limitsIn(c.month)
-	if len(changed) > 0 {
+	for name, numbers := range changed { // only the sum of grants and withdrawals has bounds
+		bounded := min(max(numbers.Count, 0), numbers.MaxCount())
+		granted[name] += bounded - numbers.Count
+		numbers.Count = bounded
+		changed[name] = numbers
+	}
+	switch {
+	case c.own.history != nil || p.moved != nil:
+		b.limits = p.limitsInPeriod(c, changed, granted, time.Unix(0, now), b)
+	case len(changed) > 0:
 		b.limits = p.limitsWith(c.month, changed, granted)
+	default:
+		b.limits = p.limitsIn(c.month)
 	}
 	return b
 }
@@ -184,7 +201,7 @@ func (c *change) apply(l *document.Limit) (numbers bucket.Limit, fits bool) {
 		return c.fields.Apply(l)
 	}
 	numbers = l.Numbers
-	numbers.Count = min(numbers.Count+c.amount, numbers.MaxCount())
+	numbers.Count += c.amount
 	return numbers, bucket.IsQuota(&numbers)
 }
 
@@ -251,6 +268,8 @@ func (s *Snapshot) Quota(domain, name string, c *Client, now int64) (limit strin
 	switch {
 	case numbers == nil:
 		return "", ends, fmt.Errorf("domain %s has no limit %s: weir policy get shows the names", domain, name)
+	case numbers.FirstHit:
+		return "", ends, fmt.Errorf("%s has anchor first_hit, so its periods are not known ahead: override its rate instead", name)
 	case !bucket.IsQuota(numbers):
 		return "", ends, fmt.Errorf("%s is no quota, which is a fixed_window of an hour or more: override its rate instead", name)
 	case numbers.Calendar != bucket.Prepaid:

@@ -25,6 +25,8 @@ type CompiledLimit struct {
 	Cost document.Cost
 	// Zone is that of the days on which the ledger books the limit. It is nil if the limit is not metered.
 	Zone *time.Location
+	// Tag, unless it is 0, tells the ledger the billing period of hits whose day does not.
+	Tag int64
 }
 
 // Hits returns what a request of some hits costs the limit. It is an error if an attribute
@@ -68,6 +70,10 @@ type CompiledPolicy struct {
 	sharedID string
 	// months has the limits for each month that a client has brought. It is nil unless each bucket is of one client.
 	months *sync.Map
+	// periods has the limits of the clients whose calendars have changed. It is nil if months is.
+	periods *sharedLimits
+	// moved is nil unless an edit has changed the month of a metered limit.
+	moved *movedCalendars
 }
 
 // Spec returns the policy as it was written.

@@ -24,7 +24,7 @@ func (sc *choiceScratch) hasSource(name string) bool {
 		return sc.sent(name) == ""
 	case !reserved.OfClient(name):
 		return name == document.DomainAttribute
-	case sc.client != nil:
+	case sc.client != nil && !sc.client.former:
 		return true
 	}
 	if source, ok := sc.facts.Records.(clientSource); ok {

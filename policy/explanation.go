@@ -146,7 +146,7 @@ func (e *Explanation) standing(c Contender) Standing {
 // client tells the client's record.
 func (e *Explanation) client(sc *choiceScratch, attribute string) {
 	c := sc.client
-	if c == nil {
+	if c == nil || c.former {
 		return
 	}
 	e.Client = &ClientFacts{ID: sc.sent(attribute), Tier: c.tier, Access: NoAccess.String(), Limits: c.limits, Labels: map[string]string{}}

@@ -83,8 +83,10 @@ type Client struct {
 	limits ClientLimits
 	// month is the zero handle if the client has no month of its own.
 	month unique.Handle[terms.Month]
-	// own is nil if the client has no limits, overrides or grants.
+	// own is nil if the client has no limits, overrides or grants, and its calendar has never changed.
 	own *ownTerms
+	// former is set if the client's record has expired or was removed.
+	former bool
 }
 
 // NewClient returns a client. Access ends at until, in nanoseconds since the Unix epoch; 0 is

@@ -56,7 +56,7 @@ func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
 // Client returns the tier and the labels in the record of the request's client, or nil if it has none.
 func (r *Reader) Client() (record []Attribute) {
 	tier := r.Value("client.tier") // which looks the record up
-	if r.sc.client == nil {
+	if r.sc.client == nil || r.sc.client.former {
 		return nil
 	}
 	if tier != "" {

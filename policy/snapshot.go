@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -40,15 +41,17 @@ type Snapshot struct {
 
 // domainPolicies are one document in a Snapshot.
 type domainPolicies struct {
-	name     string
-	doc      *document.Document
-	version  bucket.PolicyVersion // of doc, when it was compiled
-	sum      [sha256.Size]byte    // of the document's text
-	warm     int64                // since when the domain was warm then
-	warnings []string
-	signals  []Signal // in the order of their names
-	metered  bool     // one of its policies is
-	digest   uint64   // of its global policies, 0 for none
+	name    string
+	doc     *document.Document
+	version bucket.PolicyVersion // of doc, when it was compiled
+	sum     [sha256.Size]byte    // of the document's text
+	warm    int64                // since when the domain was warm then
+	// calendars is that of doc when it was compiled.
+	calendars string
+	warnings  []string
+	signals   []Signal // in the order of their names
+	metered   bool     // one of its policies is
+	digest    uint64   // of its global policies, 0 for none
 	*index
 	policies []CompiledPolicy // in document order
 	named    map[string]int32 // place in policies by name
@@ -209,7 +212,8 @@ func (s *Snapshot) unchanged(d *document.Document, keys hashKeys, warm Warm) *do
 
 // compiledFrom reports whether d, which may be nil, is the compiled form of a document.
 func (d *domainPolicies) compiledFrom(doc *document.Document, warm Warm) bool {
-	return d != nil && d.version == doc.Version && d.warm == warm.Since(d.name) && (d.doc == doc || bytes.Equal(d.doc.Text, doc.Text))
+	return d != nil && d.version == doc.Version && d.warm == warm.Since(d.name) && d.calendars == doc.Calendars &&
+		(d.doc == doc || bytes.Equal(d.doc.Text, doc.Text))
 }
 
 // compileDomain compiles one document.
@@ -226,15 +230,15 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 	c.warnings = append(append(c.warnings, warnings...), c.hidden(d.File)...)
 	c.policies = make([]CompiledPolicy, len(d.Policies))
 	c.named = make(map[string]int32, len(d.Policies))
-	past, births := d.Past(), d.Births()
-	c.warm = warm.Since(d.Domain)
+	past, births, calendars := d.Past(), d.Births(), terms.ReadCalendars(d.Calendars)
+	c.warm, c.calendars = warm.Since(d.Domain), d.Calendars
 	for i := range d.Policies {
 		p := &d.Policies[i]
 		cp := &c.policies[i]
 		c.named[p.Name] = int32(i)
 		*cp = CompiledPolicy{Domain: d.Domain, Name: p.Name, Mode: p.Mode, Unlimited: p.Unlimited, Ordinal: i, spec: p, leaves: p.LeaveFree != nil}
 		if d.Domain != document.Global && c.countsClients(p) { // records are of a domain
-			cp.months = new(sync.Map)
+			cp.months, cp.periods = new(sync.Map), new(sharedLimits)
 		}
 		cp.Limits = make([]CompiledLimit, len(p.Limits))
 		for j := range p.Limits {
@@ -257,6 +261,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 				cp.Limits[j].Rule.Series = rowname.HeadOf(p.CountName(), l.Name, l.Cost.Attribute, p.Meter.Zone).Series()
 			}
 		}
+		cp.moved = movedCalendarsOf(cp, calendars)
 	}
 	c.nameSharedIDs()
 	c.linkSignals(keys.regional)

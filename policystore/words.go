@@ -152,6 +152,9 @@ func (s *summary) records(was *records.Table, changes []*weirv1.RecordChange) (a
 			domain, id := what.RemoveClient.GetDomain(), what.RemoveClient.GetName()
 			s.client(domain, id, was.GetClient(domain, id), nil)
 			action = "clients.change"
+		case *weirv1.RecordChange_ForgetLabels:
+			s.objects = append(s.objects, what.ForgetLabels.GetDomain()) // the client is to be forgotten
+			action = "clients.change"
 		case *weirv1.RecordChange_List:
 			if l, err := records.ParseList(what.List); err == nil {
 				s.add(l.Domain+"/"+l.Name, listWords(was.GetList(l.Domain, l.Name)), listWords(l))
@@ -194,6 +197,7 @@ func (s *summary) clientWords(c, other *records.Client) string {
 		Domain: c.Domain, ID: s.label(c.Domain, c.ID), Tier: c.Tier,
 		Access: c.Access, AccessUntil: c.AccessUntil, Limits: c.Limits, Expires: c.Expires,
 		Overrides: c.Overrides, Month: c.Month, Grants: grants,
+		Start: c.Start, TierUntil: c.TierUntil, NextTier: c.NextTier, NextAccess: c.NextAccess,
 	})
 	if err != nil || s.terse {
 		return "a record"

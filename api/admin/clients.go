@@ -66,7 +66,7 @@ func mayChange(ctx context.Context, domain string) bool {
 // the hash of that. It returns the name, which is empty for a change of a list. The change is normalized.
 func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position) {
 	stored := func(domain, id string) string {
-		if c := a.customers(known, domain).Stored(id); c != nil {
+		if c := a.customers(known, domain).Known(id); c != nil {
 			id = c.ID
 		}
 		at = records.Position{Domain: domain, Name: id}
@@ -104,18 +104,30 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 	after, tiers := a.cfg.Policies.Records(), map[[2]string]bool{}
 	for _, at := range clients {
 		was, c := a.customers(before, at.Domain).Find(at.Name), after.GetClient(at.Domain, at.Name)
-		if c == nil {
+		if c == nil && was != nil && len(clients) == 1 {
+			out.Warnings = append(out.Warnings, keptGrants(after.KnownClient(at.Domain, at.Name), a.cfg.Clock.Now())...)
+		}
+		if c == nil || (was == nil && c == before.GetClient(at.Domain, at.Name)) {
 			continue
 		}
 		if len(clients) == 1 {
-			out.Created, out.Changes = was == nil, changedFields(was, c)
+			out.Created = was == nil
 		}
 		if was == nil {
-			was = new(records.Client)
+			was = &records.Client{Domain: c.Domain, ID: c.ID}
+			if former := before.KnownClient(c.Domain, c.ID); former != nil {
+				was.Grants, was.Start = former.Grants, former.Start
+			}
+		}
+		if len(clients) == 1 {
+			out.Changes, out.Period = patch.Changes(was, c), a.ownPeriod(c)
 		}
 		var warnings []string
-		if tier := [2]string{c.Domain, c.Tier}; c.Tier != was.Tier && c.Tier != "" && !tiers[tier] {
-			tiers[tier], warnings = true, a.unknownTier(c)
+		for _, name := range []string{c.Tier, c.NextTier} {
+			tier, isNew := [2]string{c.Domain, name}, name != "" && name != was.Tier && name != was.NextTier
+			if isNew && !tiers[tier] {
+				tiers[tier], warnings = true, append(warnings, a.unknownTier(&records.Client{Domain: c.Domain, Tier: name})...)
+			}
 		}
 		if c.Month != was.Month {
 			warnings = append(warnings, a.moveMonth(ctx, c)...)
@@ -205,50 +217,4 @@ func (a *Admin) lastingGrants(table *records.Table, was, c *records.Client) (war
 		}
 	}
 	return warnings
-}
-
-// changedFields returns a line for each field in which two records differ. was is nil for a new client.
-func changedFields(was, c *records.Client) (lines []string) {
-	before, after := fieldsOf(was), fieldsOf(c)
-	all := maps.Clone(before)
-	maps.Copy(all, after)
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		switch old, now := before[path], after[path]; {
-		case old == "":
-			lines = append(lines, fmt.Sprintf("+ %s: %s", path, now))
-		case now == "":
-			lines = append(lines, fmt.Sprintf("- %s: %s", path, old))
-		case old != now:
-			lines = append(lines, fmt.Sprintf("~ %s: %s -> %s", path, old, now))
-		}
-	}
-	return lines
-}
-
-// fieldsOf returns the values that people set in a record, by their paths. c may be nil.
-func fieldsOf(c *records.Client) map[string]string {
-	fields := map[string]string{}
-	if c == nil {
-		return fields
-	}
-	var add func(path string, value any)
-	add = func(path string, value any) {
-		object, isObject := value.(map[string]any)
-		for name, inner := range object {
-			add(strings.TrimPrefix(path+"."+name, "."), inner)
-		}
-		if !isObject {
-			fields[path] = fmt.Sprint(value)
-		}
-	}
-	all, _, _ := patch.Parse(patch.Encode(c))
-	for _, name := range []string{"domain", "id", "version", "updated", "moves", "grants"} {
-		delete(all, name)
-	}
-	add("", map[string]any(all))
-	for id, g := range c.Grants {
-		fields["grants."+id] = g.String()
-	}
-	maps.DeleteFunc(fields, func(path, value string) bool { return path == "access" && value == "none" })
-	return fields
 }

@@ -86,6 +86,11 @@ func allowsMore(table *records.Table, change *weirv1.RecordChange, searched map[
 	case *weirv1.RecordChange_ClientFields:
 		fields, of, _ := patch.Parse(what.ClientFields)
 		was := table.GetClient(of.Domain, of.Name)
+		endsWithTier := was != nil && was.Access == allow && was.NextAccess != ""
+		if endsWithTier && slices.ContainsFunc([]string{"access", "tier", "tier_until", "next_access"}, fields.Has) {
+			return true
+		}
+		delete(fields, "start") // it may depend on the time, and allows nothing
 		c, err := fields.Apply(was, time.Time{})
 		if err != nil { // the leader may have another record, to which the fields fit
 			return slices.ContainsFunc([]string{"access", "access_until", "expires"}, fields.Has)
@@ -110,7 +115,11 @@ func allowsMore(table *records.Table, change *weirv1.RecordChange, searched map[
 // allowsLonger reports whether a client's record allows it where the one before, which may be nil, did not.
 func allowsLonger(c, was *records.Client) bool {
 	allow := policy.Allow.String()
-	return c.Access == allow && (was == nil || was.Access != allow || endsLater(c.AccessUntil, was.AccessUntil) || endsLater(c.Expires, was.Expires))
+	if c.Access != allow || was == nil || was.Access != allow {
+		return c.Access == allow
+	}
+	blockedLater := was.NextAccess != "" && (c.NextAccess == "" || endsLater(c.TierUntil, was.TierUntil))
+	return blockedLater || endsLater(c.AccessUntil, was.AccessUntil) || endsLater(c.Expires, was.Expires)
 }
 
 // endsLater compares two ends, of which nil is never.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
+	"strconv"
+	"strings"
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/file/strictjson"
@@ -206,15 +209,20 @@ func (a *Admin) postEntries(w http.ResponseWriter, r *http.Request) {
 
 // recordsChanged is [weirv1.ChangeRecordsResponse] in JSON.
 type recordsChanged struct {
-	PolicyVersion uint64   `json:"policy_version"`
-	Created       bool     `json:"created,omitempty"`
-	Changes       []string `json:"changes,omitempty"`
-	Warnings      []string `json:"warnings,omitempty"`
+	PolicyVersion uint64           `json:"policy_version"`
+	Created       bool             `json:"created,omitempty"`
+	Changes       []string         `json:"changes,omitempty"`
+	Warnings      []string         `json:"warnings,omitempty"`
+	Period        string           `json:"period,omitempty"`
+	Available     map[string]int64 `json:"available,omitempty"`
 }
 
 // answerRecords makes a change of records; the query says whose it is, and why.
 func (a *Admin) answerRecords(w http.ResponseWriter, r *http.Request, changes ...*weirv1.RecordChange) {
 	_, texts, bad := queryOf(r, nil, []string{"actor", "change_reason"})
+	if bad == nil {
+		bad = readPreconditions(r, changes)
+	}
 	if bad == nil {
 		patient(w)
 		var got *weirv1.ChangeRecordsResponse
@@ -223,10 +231,43 @@ func (a *Admin) answerRecords(w http.ResponseWriter, r *http.Request, changes ..
 			answer := recordsChanged{PolicyVersion: got.GetPolicyVersion()}
 			if r.Method == http.MethodPatch { // programs may read the answers of the other methods as maps of numbers
 				answer.Created, answer.Changes, answer.Warnings = got.GetCreated(), got.GetChanges(), got.GetWarnings()
+				answer.Period, answer.Available = got.GetPeriod(), got.GetAvailable()
 			}
 			problem.WriteJSON(w, http.StatusOK, "application/json", answer)
 			return
 		}
 	}
+	if bad.Code == problem.Stale {
+		problem.WriteStatus(w, http.StatusPreconditionFailed, bad.Message, "")
+		return
+	}
 	problem.Write(w, bad)
+}
+
+// readPreconditions gives the one change of a request the conditions of its If-Match and If-None-Match.
+func readPreconditions(r *http.Request, changes []*weirv1.RecordChange) *limiter.Error {
+	match, noneMatch := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
+	invalid := func(field, message string) *limiter.Error {
+		return &limiter.Error{Code: limiter.InvalidArgument, Field: field, Message: message}
+	}
+	switch {
+	case match == "" && noneMatch == "":
+		return nil
+	case r.PathValue("name") == "":
+		return invalid("If-Match", "this call changes many records, and takes no condition: change them one at a time")
+	case noneMatch != "" && noneMatch != "*":
+		return invalid("If-None-Match", "write * to create a record only if there is none")
+	}
+	change := changes[0]
+	change.IfAbsent = noneMatch != ""
+	if match == "*" {
+		change.IfVersion = math.MaxUint64
+	} else if match != "" {
+		version, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(match, "W/"), `"`), 10, 64)
+		if err != nil || version == 0 {
+			return invalid("If-Match", fmt.Sprintf("%.64q is not an ETag of this record: send that of its GET back", match))
+		}
+		change.IfVersion = version
+	}
+	return nil
 }

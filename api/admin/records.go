@@ -51,6 +51,9 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 			clients = append(clients, at)
 		}
 	}
+	if refused := a.refuseGrantByName(before, in.GetChanges()); refused != nil {
+		return nil, refused
+	}
 	if refused := a.confineExemptions(ctx, in.GetChanges()); refused != nil {
 		return nil, refused
 	}
@@ -59,18 +62,22 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	change := policystore.Change{Origin: policystore.Origin{Actor: in.GetActor(), Reason: in.GetChangeReason()}, Records: in.GetChanges()}
 	result, err := a.cfg.Policies.Apply(bound, change)
 	if err != nil && oldLeader.MatchString(err.Error()) {
-		err = fmt.Errorf("%w: the leader is of release v0.4.0 or earlier, and does not know this: finish the upgrade first", err)
+		err = fmt.Errorf("%w: the leader is of an earlier release, and does not know this: finish the upgrade first", err)
 	}
 	if err != nil {
 		return nil, changeError(ctx, err)
 	}
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
 	a.followUp(bound, before, clients, out)
+	if changes := in.GetChanges(); len(changes) == 1 {
+		a.tellAvailable(bound, before, changes[0], out)
+	}
 	return out, nil
 }
 
 // oldLeader matches what a leader of an earlier release says of a record that this one can read.
-var oldLeader = regexp.MustCompile(`unknown kind of record change|unknown field "(overrides|month|moves|grants)"`)
+var oldLeader = regexp.MustCompile(`unknown kind of record change|unknown field "(overrides|month|moves|grants|start|tier_until)"|` +
+	`"(start|tier_until|next_tier|next_access)" is not a field of a record`)
 
 // keepsEntries refuses a list that says nothing of entries if it would replace one that has some. It leaves
 // other faults of the text to normalize.
@@ -170,6 +177,7 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 
 // wanted reports whether a client passes the filters of a request at now.
 func wanted(in *weirv1.GetRecordsRequest, c *records.Client, now int64) bool {
+	c = c.InForce(now)
 	access := c.Access
 	if access == "" || c.AccessUntil != nil && now >= c.AccessUntil.UnixNano() {
 		access = "none"

@@ -127,6 +127,8 @@ func domainOfRecord(change *weirv1.RecordChange) string {
 		text = what.List
 	case *weirv1.RecordChange_RemoveClient:
 		return what.RemoveClient.GetDomain()
+	case *weirv1.RecordChange_ForgetLabels:
+		return what.ForgetLabels.GetDomain()
 	case *weirv1.RecordChange_RemoveList:
 		return what.RemoveList.GetDomain()
 	case *weirv1.RecordChange_Entries:

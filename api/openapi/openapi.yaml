@@ -212,6 +212,8 @@ paths:
         - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
         - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Approximate maximum number of rows per page: up to 5000, 0 for 1000."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
+        - {name: as_billed, in: query, schema: {type: boolean}, description: "Totals as a bill has them, which /v1/billing adds up."}
+        - {name: with_earlier, in: query, schema: {type: boolean}, description: "With as_billed and the period closed: also the earlier periods of the last two months."}
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: With csv the answer holds all pages.}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Ledger"}}, text/csv: {}}}
@@ -225,13 +227,14 @@ paths:
       parameters:
         - {name: domain, in: query, schema: {type: string}, description: Domain of the policies. A credential with one domain may leave it out.}
         - {name: period, in: query, schema: {type: string}, description: "closed (the default) or current for each customer's billing period, or months or days as for the ledger."}
+        - {name: since, in: query, schema: {type: string}, description: "In place of period: all periods that closed after a time, a date, or an age such as 7d."}
         - {name: key, in: query, schema: {type: string}, description: "Only one customer, as for the ledger."}
         - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
         - {name: account, in: query, schema: {type: string}, description: The label that names accounts; empty if each client is one.}
         - {name: labels, in: query, schema: {type: string}, description: "The labels to show, separated by commas."}
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}}
       responses:
-        "200": {description: "All rows. CSV has the header Weir-Lossy if keys may be missing.", content: {application/json: {schema: {$ref: "#/components/schemas/Billing"}}, text/csv: {}}}
+        "200": {description: "All rows. CSV has the header Weir-Lossy if keys may be missing, and Weir-Next-Since with since.", content: {application/json: {schema: {$ref: "#/components/schemas/Billing"}}, text/csv: {}}}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/violations:
@@ -588,7 +591,7 @@ paths:
       operationId: putClient
       tags: [records]
       summary: Create or replace a client
-      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}, {$ref: "#/components/parameters/recordIfMatch"}, {$ref: "#/components/parameters/If-None-Match"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Client"}}}}
       responses:
         "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
@@ -598,7 +601,7 @@ paths:
       tags: [records]
       summary: Change some fields of a client, or create it
       description: "The body is a JSON merge patch of the record: objects are merged, and null removes a field. It may be repeated."
-      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}, {$ref: "#/components/parameters/recordIfMatch"}, {$ref: "#/components/parameters/If-None-Match"}]
       requestBody: {required: true, content: {application/json: {schema: {type: object}}}}
       responses:
         "200": {description: The policy version and what has changed., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
@@ -607,7 +610,7 @@ paths:
       operationId: deleteClient
       tags: [records]
       summary: Remove a client
-      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}, {$ref: "#/components/parameters/recordIfMatch"}, {$ref: "#/components/parameters/If-None-Match"}]
       responses:
         "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -639,7 +642,7 @@ paths:
       tags: [records]
       summary: Create or replace a list
       description: A body without entries is refused if the list has some. An empty array empties it.
-      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}, {$ref: "#/components/parameters/recordIfMatch"}, {$ref: "#/components/parameters/If-None-Match"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/List"}}}}
       responses:
         "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
@@ -648,7 +651,7 @@ paths:
       operationId: deleteList
       tags: [records]
       summary: Remove a list
-      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}, {$ref: "#/components/parameters/recordIfMatch"}, {$ref: "#/components/parameters/If-None-Match"}]
       responses:
         "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -659,7 +662,7 @@ paths:
       operationId: changeEntries
       tags: [records]
       summary: Add and remove entries of a list
-      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}]
+      parameters: [{$ref: "#/components/parameters/actor"}, {$ref: "#/components/parameters/change_reason"}, {$ref: "#/components/parameters/recordIfMatch"}, {$ref: "#/components/parameters/If-None-Match"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/EntriesChange"}}}}
       responses:
         "200": {description: The policy version that the change created., content: {application/json: {schema: {$ref: "#/components/schemas/Written"}}}}
@@ -863,6 +866,8 @@ components:
       schema: {type: integer, minimum: 0}
       description: Refuse the change if the domain has changed after this version.
     If-Match: {name: If-Match, in: header, schema: {type: string}, description: An ETag; it means the same as if_version.}
+    recordIfMatch: {name: If-Match, in: header, schema: {type: string}, description: "The ETag of the record's GET. The answer is 412 if it has changed since."}
+    If-None-Match: {name: If-None-Match, in: header, schema: {type: string, enum: ["*"]}, description: The answer is 412 if the record exists.}
     usage: {name: usage, in: query, schema: {$ref: "#/components/schemas/Usage"}}
     actor: {name: actor, in: query, schema: {type: string}, description: "Author of the change, for the history."}
     change_reason: {name: change_reason, in: query, schema: {type: string}, description: "Reason for the change, for the history."}
@@ -1318,6 +1323,7 @@ components:
           type: [object, "null"]
           additionalProperties: false
           properties: {first: {type: string}, last: {type: string}}
+        closed_until: {type: string, description: "For the period closed:TIME..: the time up to which the answer has the periods that closed."}
         losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: When and why keys may be missing.}
     Loss:
       description: A span of time of which the ledger may lack hits, settlements or refunds.
@@ -1325,7 +1331,7 @@ components:
       additionalProperties: false
       required: [cause, from, to, seconds]
       properties:
-        cause: {type: string, description: "failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed and pending."}
+        cause: {type: string, description: "failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed, pending and expired."}
         from: {type: string, description: "When it began at the earliest, in RFC 3339; empty if that is not known."}
         to: {type: string, description: When it ended at the latest; empty if a node of an earlier release does not tell.}
         seconds: {type: integer, minimum: 0, description: Its length; 0 if from is empty.}
@@ -1357,9 +1363,19 @@ components:
               marks: {type: array, items: {type: string}, description: Empty if the row is exact.}
               losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
               labels: {type: object, additionalProperties: {type: string}}
+              row_id: {type: string, description: Identifies the row in every export. Empty while the period is open.}
+              closed_at: {type: string, description: When the row became final. Empty while the period is open.}
+              adjusted: {type: integer, description: The part of used that corrects earlier periods.}
+              tiers: {type: array, items: {$ref: "#/components/schemas/TierDays"}}
+        next_since: {type: string, description: "With since: that of the next export."}
         lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
         lossy_periods: {$ref: "#/components/schemas/Ledger/properties/lossy_periods"}
         losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: When and why keys may be missing.}
+    TierDays:
+      description: The days on which a client had a tier.
+      type: object
+      additionalProperties: false
+      properties: {tier: {type: string}, from: {type: string}, to: {type: string}}
     LedgerRow:
       description: What one key has used of one limit in one day or month.
       type: object
@@ -1383,6 +1399,16 @@ components:
         global: {type: boolean, description: "It was counted by a global policy, so the key has this id in all regions."}
         superseded: {type: boolean, description: "The key has another id by now, because global was switched or a global limit began anew. Add up both rows."}
         client_id: {type: string, description: The value in key of the attribute that names clients.}
+        billed:
+          description: Set with as_billed.
+          type: [object, "null"]
+          additionalProperties: false
+          properties:
+            name: {type: string, description: The same for all keys that have the period.}
+            closed_at: {type: string}
+            adjusted: {type: integer}
+            tiers: {type: array, items: {$ref: "#/components/schemas/TierDays"}}
+            earlier: {type: boolean, description: The row is there only because of with_earlier.}
     UsageRows:
       description: "Usage: the busiest value first, or the oldest hour."
       type: object
@@ -1738,9 +1764,11 @@ components:
       required: [policy_version]
       properties:
         policy_version: {type: integer, minimum: 0}
-        created: {type: boolean, description: "Only from PATCH, as are the next two: the client had no record."}
+        created: {type: boolean, description: "Only from PATCH, as are the next four: the client had no record."}
         changes: {type: array, items: {type: string}, description: "A line for each field that was added (+), changed (~) or removed (-)."}
         warnings: {type: array, items: {type: string}, description: "What is valid and probably not meant, such as a tier that no policy names."}
+        period: {type: string, description: "The billing period of a client with a month of its own, as 2027-01-17..2027-02-16."}
+        available: {type: object, additionalProperties: {type: integer}, description: "After a grant: what the client can now use, by POLICY/LIMIT."}
     Grant:
       description: Credit for one limit of a client.
       type: object
@@ -1748,7 +1776,7 @@ components:
       required: [limit, amount]
       properties:
         limit: {type: string, description: "POLICY/LIMIT, by the policy's name or id."}
-        amount: {type: integer, minimum: 1}
+        amount: {type: integer, description: A negative amount withdraws credit.}
         until: {type: string, format: date-time, description: By default the end of the client's period. A prepaid balance has none.}
         of_period: {type: boolean, description: The grant ends with the period; set by the cluster.}
         given: {type: string, format: date-time, description: Set by the cluster.}
@@ -1760,6 +1788,10 @@ components:
         domain: {type: string}
         id: {type: string, description: At most 256 bytes.}
         tier: {type: string}
+        tier_until: {type: string, format: date-time, description: When the tier ends. A PATCH also takes the word period.}
+        next_tier: {type: string, description: The tier from then on.}
+        next_access: {type: string, enum: [block], description: Blocks the client from then on.}
+        start: {type: string, format: date-time, description: When the subscription began. A later time begins a new period. A PATCH also takes the word now.}
         access: {$ref: "#/components/schemas/Access"}
         access_until: {type: string, format: date-time}
         limits: {$ref: "#/components/schemas/ClientLimits"}

@@ -33,6 +33,11 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 		old.Clear(st, &m.Arena)
 		return true
 	}
+	start, spans := l.startAcross(old, st, now)
+	if spans && start < 0 {
+		old.Clear(st, &m.Arena)
+		return true
+	}
 	u := old.used(st, &m.Arena, now)
 	hits := how.keep(u, l.Most(), same)
 	switch {
@@ -50,6 +55,9 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	if !l.adopt(old, &fresh, m, now, u, permit) {
 		return false
 	}
+	if spans && !l.shut() {
+		fresh.A = min(start, fresh.C)
+	}
 	old.Clear(st, &m.Arena)
 	*st = fresh
 	return true
@@ -66,7 +74,7 @@ func sameShape(a, b *Limit) bool {
 	switch a.counter() {
 	case FixedWindow:
 		return a.Period == b.Period && a.Calendar == b.Calendar && a.Anchor == b.Anchor && a.ZoneName() == b.ZoneName() &&
-			a.FirstHit == b.FirstHit
+			a.FirstHit == b.FirstHit && a.Span == b.Span
 	case SlidingWindow:
 		return a.Period == b.Period
 	case TokenBucket, LeakyBucket:

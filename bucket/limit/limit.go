@@ -56,6 +56,8 @@ type Limit struct {
 	// on its last.
 	Anchor int32
 	Block  time.Duration // a refusal refuses the key for so long; 0 = only while there is no room
+	// Span is the present window of a month whose calendar has changed lately. It is zero in all other limits.
+	Span Span
 }
 
 // Most returns the most that can be had of l at once: burst, count or permits.
@@ -96,6 +98,9 @@ func (l *Limit) Validate() error {
 	}
 	if l.FirstHit && (l.Algorithm != FixedWindow || l.Calendar != 0) {
 		return errors.New("only a fixed window with a period can begin with the first hit")
+	}
+	if l.Span != (Span{}) && (l.Calendar != Month || !l.Span.valid()) {
+		return errors.New("only a month can have a span, which lasts for up to a year")
 	}
 	if l.Drain && l.Holds() {
 		return errors.New("a refusal cannot drain a log or permits")

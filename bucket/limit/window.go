@@ -14,6 +14,9 @@ func (l *Limit) window(now int64) (start, end int64) {
 	if l.FirstHit {
 		return now, now + int64(l.Period)
 	}
+	if now < l.Span.To {
+		return l.Span.From, l.Span.To
+	}
 	if l.Calendar != 0 {
 		return l.Calendar.window(l.Zone, l.Anchor, now)
 	}

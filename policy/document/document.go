@@ -52,6 +52,8 @@ type Document struct {
 	LimitHistory []byte
 	// LimitBirths says of each limit when its counts began: see [NextBirths]. Set by the log too.
 	LimitBirths []byte
+	// Calendars has the earlier months of the domain's metered limits. Set by the log too.
+	Calendars string
 	// Detect changes the rules of attack detection. "RULE" is 0 for off and 1 for on, and "RULE.NUMBER" is a number.
 	// "RULE.severity" is 0 for info to 2 for critical, and "exempt.ATTRIBUTE=VALUE" exempts a client.
 	Detect map[string]float64

@@ -21,11 +21,14 @@ var ErrNoRecord = errors.New("there is no such record")
 type Edit struct {
 	clients edit[*Client]
 	limited edit[*Client]
+	former  edit[*Client]
 	domains edit[int]
 	lists   edit[*set]
 	acting  map[string][]policy.ActingList
 	hashed  int
 	copied  bool // whether acting is the edit's own
+
+	hasHistory bool
 }
 
 // Edit begins a change of the table, which itself stays as it is.
@@ -34,12 +37,15 @@ func (t *Table) Edit() *Edit {
 	if t != nil {
 		e.clients.sharded, e.limited.sharded, e.lists.sharded, e.acting = t.clients, t.limited, t.lists, t.acting
 		e.domains.sharded, e.hashed = t.domains, t.hashed
+		e.former.sharded, e.hasHistory = t.former, t.hasHistory
 	}
 	return e
 }
 
 // PutClient adds a client's record, or replaces the one that it has.
 func (e *Edit) PutClient(c *Client) {
+	e.removeFormer(c.name())
+	e.hasHistory = e.hasHistory || len(c.past) > 0
 	if e.clients.get(c.name()) == nil {
 		e.count(c.name(), 1)
 	}
@@ -53,10 +59,10 @@ func (e *Edit) PutClient(c *Client) {
 
 // RemoveClient reports whether there was a record.
 func (e *Edit) RemoveClient(domain, id string) bool {
-	e.limited.remove(name{domain, id})
 	if !e.clients.remove(name{domain, id}) {
 		return false
 	}
+	e.limited.remove(name{domain, id})
 	e.count(name{domain, id}, -1)
 	return true
 }
@@ -237,6 +243,6 @@ func newEntry(e Entry) *entry {
 func (e *Edit) Table() *Table {
 	return &Table{
 		clients: e.clients.done(), limited: e.limited.done(), domains: e.domains.done(), lists: e.lists.done(), acting: e.acting,
-		hashed: e.hashed,
+		hashed: e.hashed, former: e.former.done(), hasHistory: e.hasHistory,
 	}
 }

@@ -27,6 +27,8 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 	var in struct {
 		Client
 		AccessUntil *string `json:"access_until"`
+		TierUntil   *string `json:"tier_until"`
+		Start       *string `json:"start"`
 		Expires     *string `json:"expires"`
 		Updated     *string `json:"updated"` // the log sets it anew
 	}
@@ -35,9 +37,15 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 		return nil, nil, err
 	}
 	c := &in.Client
-	c.Access = strings.ToLower(c.Access)
+	c.Access, c.NextAccess = strings.ToLower(c.Access), strings.ToLower(c.NextAccess)
 	lowerUnits(c)
 	if c.AccessUntil, err = moment("access_until", in.AccessUntil); err != nil {
+		return nil, nil, err
+	}
+	if c.TierUntil, err = moment("tier_until", in.TierUntil); err != nil {
+		return nil, nil, err
+	}
+	if c.Start, err = moment("start", in.Start); err != nil {
 		return nil, nil, err
 	}
 	if c.Expires, err = moment("expires", in.Expires); err != nil {

@@ -9,6 +9,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,6 +43,12 @@ type Client struct {
 	Domain string `json:"domain"`
 	ID     string `json:"id"` // the value of the attribute that names clients
 	Tier   string `json:"tier,omitempty"`
+	// TierUntil is when Tier ends, or nil. NextTier applies from then on, and NextAccess, which is "block" or empty.
+	TierUntil  *time.Time `json:"tier_until,omitempty"`
+	NextTier   string     `json:"next_tier,omitempty"`
+	NextAccess string     `json:"next_access,omitempty"`
+	// Start is when the client's subscription began. A later time than before begins a period with a new allowance.
+	Start *time.Time `json:"start,omitempty"`
 	// Access is "allow" or "block" if policies are not to be asked; "" and "none" mean that
 	// they are.
 	Access      string              `json:"access,omitempty"`
@@ -52,7 +59,7 @@ type Client struct {
 	// Month says when the client's monthly quotas begin. Moves is set by the leader.
 	Month terms.Month `json:"month,omitzero"`
 	Moves terms.Moves `json:"moves,omitempty"`
-	// Grants are by their ids. A record that is put also keeps those of the one that it replaces.
+	// Grants are by their ids. Those with a negative amount are withdrawals. All of them outlive the record.
 	Grants  map[string]terms.Grant `json:"grants,omitzero"`
 	Labels  map[string]string      `json:"labels,omitempty"`
 	Expires *time.Time             `json:"expires,omitempty"` // nil = never; then the record counts as absent
@@ -62,6 +69,11 @@ type Client struct {
 
 	compiled *policy.Client
 	expires  int64 // ns, 0 = never
+	tierEnds int64 // ns, 0 = never
+	// afterTier applies from tierEnds on, and afterRecord from expires on.
+	afterTier, afterRecord *policy.Client
+	// past has the terms of the client's earlier records.
+	past terms.History
 }
 
 // Expired reports whether the record counts as absent at now, in nanoseconds since the Unix epoch.
@@ -210,8 +222,7 @@ func (c *Client) check() error {
 	if err := c.Limits.Check(); err != nil {
 		return fmt.Errorf("limits.%w", err)
 	}
-	until, err := nanoseconds("access_until", c.AccessUntil)
-	if err != nil {
+	if _, err = nanoseconds("access_until", c.AccessUntil); err != nil {
 		return err
 	}
 	if c.expires, err = nanoseconds("expires", c.Expires); err != nil {
@@ -219,8 +230,11 @@ func (c *Client) check() error {
 	}
 	// Many records name the same few domains and tiers: they share the memory of these.
 	c.Domain, c.Tier = unique.Make(c.Domain).Value(), unique.Make(c.Tier).Value()
-	c.compiled = policy.NewClient(c.Tier, c.Labels, access, until, c.Limits)
-	return c.checkTerms()
+	if err := cmp.Or(c.checkEnds(), c.checkTerms()); err != nil {
+		return err
+	}
+	c.compile()
+	return nil
 }
 
 func (l *List) check() error {

@@ -17,11 +17,14 @@ import (
 type Table struct {
 	clients sharded[*Client]
 	limited sharded[*Client] // those of clients that have limits of their own
+	former  sharded[*Client] // what stays of removed records
 	domains sharded[int]     // how many clients each domain has, under an empty name
 	lists   sharded[*set]
 	acting  map[string][]policy.ActingList // lists with an action by domain, blocking ones first
 	// hashed is the number of clients whose ids are hashes.
 	hashed int
+	// hasHistory is set once the past of a client was kept.
+	hasHistory bool
 
 	sorted atomic.Pointer[[]*Client] // all clients by domain and id; nil until they are listed
 }
@@ -47,14 +50,14 @@ func (e *entry) ended(now int64) bool { return e.until != 0 && now >= e.until }
 
 // Client implements [policy.Records].
 func (t *Table) Client(domain, id string, now int64) *policy.Client {
-	if t == nil || t.clients.size == 0 {
+	if t == nil || t.clients.size+t.former.size == 0 {
 		return nil
 	}
-	c := t.clients.get(name{domain, id})
-	if c == nil || c.Expired(now) {
+	c := known(&t.clients, &t.former, name{domain, id})
+	if c == nil {
 		return nil
 	}
-	return c.compiled
+	return c.Compiled(now)
 }
 
 // HasClients reports whether a domain has a client's record. One that has expired counts while it is
@@ -200,7 +203,7 @@ func (t *Table) sortedClients() []*Client {
 }
 
 // ClientsWithLimits returns the clients of a domain that have limits of their own, by id. It
-// visits no client without limits.
+// visits no client without limits. Former clients that have grants are among them.
 func (t *Table) ClientsWithLimits(domain string) iter.Seq[*Client] {
 	var all []*Client
 	if t != nil {

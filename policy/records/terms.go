@@ -18,7 +18,7 @@ func IsHash(id string) bool {
 	return len(id) == len("#0123456789ab") && id[0] == '#' && strings.Trim(id[1:], "0123456789abcdef") == ""
 }
 
-// checkTerms checks the overrides, the month and the grants of a client, and adds them to its compiled form.
+// checkTerms checks the overrides, the month and the grants of a client.
 func (c *Client) checkTerms() error {
 	if err := c.Overrides.Check(); err != nil {
 		return fmt.Errorf("overrides.%w", err)
@@ -43,14 +43,13 @@ func (c *Client) checkTerms() error {
 			len(c.Grants), terms.MaxGrants)
 	}
 	for id, g := range c.Grants {
-		if id == "" || len(id) > terms.MaxID {
+		if own := strings.TrimPrefix(id, terms.Withdrawn); own == "" || len(own) > terms.MaxID {
 			return fmt.Errorf("grants: an id has %d bytes: give it 1 to %d", len(id), terms.MaxID)
 		}
 		if err := g.Check(); err != nil {
 			return fmt.Errorf("grants.%.64s.%w", id, err)
 		}
 	}
-	c.compiled.SetTerms(c.Overrides, c.Month, c.Grants)
 	return nil
 }
 

@@ -124,6 +124,7 @@ func (cp *Compiler) parsed(domain string, v *state.Version) (*document.Document,
 		}
 	}
 	doc.LimitHistory, doc.LimitBirths = []byte(v.LimitHistory), []byte(v.LimitBirths)
+	doc.Calendars = v.Calendars
 	doc.Version, doc.File = v.Version, v.File // a draft has a name for messages where it came without one
 	return doc, nil
 }

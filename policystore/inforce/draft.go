@@ -220,6 +220,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		in.Domain = doc.Domain
 		in.LimitHistory = string(document.NextHistory(documentIn(was.Docs, doc.Domain), doc, change.Usage))
 		in.LimitBirths = string(document.NextBirths(documentIn(was.Docs, doc.Domain), doc, change.Usage, change.Time))
+		in.Calendars = cp.nextCalendars(st, documentIn(was.Docs, doc.Domain), doc, change.Time)
 		if len(doc.Policies) == 0 {
 			in.Text = "" // in the log, no text empties a domain: the state machine parses nothing
 		}

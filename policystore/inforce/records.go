@@ -2,6 +2,7 @@ package inforce
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -20,8 +21,12 @@ import (
 // knows.
 func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
 	w := clientWriter{policies: was.Snapshot, known: st.Records, upgraded: cp.speak(format.Plans), largeBalances: cp.speak(format.Bills)}
+	w.history = cp.keepsHistory(st)
 	w.now, w.nanos = time.Unix(0, change.Time).UTC(), change.Time
-	var err error
+	err := checkPreconditions(st.Records, change.Records, change.Time)
+	if err != nil {
+		return st.Refuse(state.ErrStale, "%v", err)
+	}
 	if change.Records, err = w.resolve(change.Records); err != nil {
 		return st.Refuse(state.ErrInvalid, "%v", err)
 	}
@@ -38,6 +43,13 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 				return st.Refuse(state.ErrInvalid, "list %s of domain %s is in use by the policies of domain %s: change these first", gone.GetName(), gone.GetDomain(), user)
 			}
 		}
+	}
+	if len(w.written) > 0 && w.history {
+		domains := map[string]bool{}
+		for at := range w.written {
+			domains[at.Domain] = true
+		}
+		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.now)
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)
@@ -157,6 +169,8 @@ func recordPlan(changes []*weirv1.RecordChange) []string {
 			}
 		case *weirv1.RecordChange_RemoveClient:
 			line = "- client " + what.RemoveClient.GetDomain() + "/" + what.RemoveClient.GetName()
+		case *weirv1.RecordChange_ForgetLabels:
+			line = "~ a client of domain " + what.ForgetLabels.GetDomain() + ": earlier labels erased"
 		case *weirv1.RecordChange_RemoveList:
 			line = "- list " + what.RemoveList.GetDomain() + "/" + what.RemoveList.GetName()
 		case *weirv1.RecordChange_Entries:

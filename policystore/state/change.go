@@ -41,6 +41,8 @@ type Change struct {
 
 	// Records, in place of documents, change clients or lists.
 	Records []*weirv1.RecordChange
+	// History says what Records keep of the past of clients. The leader sets it.
+	History *weirv1.KeepHistory
 	// Emergency, in place of documents, starts or ends one.
 	Emergency *weirv1.ChangeEmergency
 	// Rollout makes the documents candidates that are rolled out on these terms.
@@ -75,6 +77,8 @@ type Document struct {
 	AbortHistory string
 	// LimitBirths is that of document.Document. The leader sets it, the state only keeps it.
 	LimitBirths string
+	// Calendars is that of document.Document. The leader sets it.
+	Calendars string
 }
 
 // An Identity is what the first entry of a log gives its cluster.
@@ -116,13 +120,14 @@ func (c *Change) command() *weirv1.Command {
 		return &weirv1.Command{Kind: &weirv1.Command_MoveRollout{MoveRollout: c.Move}, Origin: c.proto()}
 	}
 	if len(c.Records) > 0 {
-		return &weirv1.Command{Kind: &weirv1.Command_Records{Records: &weirv1.ChangeRecords{Changes: c.Records}}, Origin: c.proto()}
+		changes := &weirv1.ChangeRecords{Changes: c.Records, History: c.History}
+		return &weirv1.Command{Kind: &weirv1.Command_Records{Records: changes}, Origin: c.proto()}
 	}
 	m := &weirv1.ChangePolicies{Seed: c.Seed, RollbackTo: uint64(c.RollbackTo), Usage: uint32(c.Usage), Force: c.Force}
 	for _, d := range c.Documents {
 		m.Documents = append(m.Documents, &weirv1.StoredDocument{
 			Domain: d.Domain, Packed: []byte(Pack(d.Text).packed), File: d.File, LimitHistory: []byte(d.LimitHistory), AbortHistory: []byte(d.AbortHistory),
-			LimitBirths: []byte(d.LimitBirths),
+			LimitBirths: []byte(d.LimitBirths), Calendars: d.Calendars,
 		})
 	}
 	if c.Rollout != nil {

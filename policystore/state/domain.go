@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/terms"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -36,6 +37,7 @@ type Version struct {
 
 	LimitHistory string // that of Document
 	LimitBirths  string // likewise
+	Calendars    string // likewise
 	// Untracked marks an empty text that was migrated from release 0215ba2, whose snapshots kept no trace
 	// of emptied domains. Only some nodes may have it, so it counts for neither if_version nor the hash.
 	Untracked bool
@@ -65,7 +67,15 @@ func (v *Version) Document(domain string) (*Document, error) {
 		return nil, err
 	}
 	return &Document{Domain: domain, Text: text, File: v.File, Version: v.Version, Actor: v.Actor, Reason: v.Reason, Time: v.Time, LimitHistory: v.LimitHistory,
-		LimitBirths: v.LimitBirths}, nil
+		LimitBirths: v.LimitBirths, Calendars: v.Calendars}, nil
+}
+
+// Calendars returns the earlier months of a domain's metered limits, also if it was emptied.
+func (st *State) Calendars(domain string) terms.Calendars {
+	if d := st.Domain(domain); d != nil {
+		return terms.ReadCalendars(d.Newest().Calendars)
+	}
+	return terms.Calendars{}
 }
 
 // Domain returns what is known of a domain, nil if it never had a document.
@@ -136,6 +146,7 @@ func (st *State) put(texts []*weirv1.StoredDocument, version bucket.PolicyVersio
 		made := &Version{
 			Text: text, File: in.GetFile(), Version: version, Actor: o.Actor, Reason: o.Reason, Time: o.Time,
 			LimitHistory: string(in.GetLimitHistory()), LimitBirths: string(in.GetLimitBirths()), Untracked: in.GetUntracked(),
+			Calendars: in.GetCalendars(),
 		}
 		i, there := next.find(in.GetDomain())
 		if there {

@@ -28,7 +28,7 @@ func (st *State) changeRecords(o Origin, c *weirv1.ChangeRecords) Result {
 	if refused := st.check(&o, false, nil); refused.Err() != nil {
 		return refused
 	}
-	after, about, err := st.editRecords(c.GetChanges(), st.Version+1, o.Time)
+	after, about, err := st.editRecords(c.GetChanges(), c.GetHistory(), st.Version+1, o.Time)
 	if err != nil {
 		return st.Refuse(ErrInvalid, "%v", err)
 	}
@@ -44,18 +44,23 @@ func (st *State) changeRecords(o Origin, c *weirv1.ChangeRecords) Result {
 // EditRecords returns the records after changes that take a policy version, at a time in
 // nanoseconds since the Unix epoch. The error says which change cannot be made; then none is.
 func (st *State) EditRecords(changes []*weirv1.RecordChange, version bucket.PolicyVersion, at int64) (*records.Table, error) {
-	after, _, err := st.editRecords(changes, version, at)
+	after, _, err := st.editRecords(changes, nil, version, at)
 	return after, err
 }
 
-func (st *State) editRecords(changes []*weirv1.RecordChange, version bucket.PolicyVersion, at int64) (*records.Table, outline, error) {
-	e := st.Records.Edit()
+func (st *State) editRecords(
+	changes []*weirv1.RecordChange, keep *weirv1.KeepHistory, version bucket.PolicyVersion, at int64,
+) (*records.Table, outline, error) {
+	e := &clientEdit{Edit: st.Records.Edit(), at: time.Unix(0, at).UTC(), keep: keep}
+	if keep != nil && st.firstOfDay(e.at) {
+		e.DropFormer(e.oldest())
+	}
 	var about outline
 	if len(changes) == 0 {
 		return nil, about, errors.New("there is no record to change")
 	}
 	for i, change := range changes {
-		domain, list, err := editRecord(e, change, version, time.Unix(0, at).UTC())
+		domain, list, err := editRecord(e, change, version, e.at)
 		if err == nil && i > 0 && list != about.lists {
 			err = errors.New("clients and lists are changed apart")
 		}
@@ -67,7 +72,7 @@ func (st *State) editRecords(changes []*weirv1.RecordChange, version bucket.Poli
 			about.domains = append(about.domains, domain)
 		}
 	}
-	e.MakeRoom(maxRecords, at)
+	e.makeRoom(st.Records, len(changes))
 	after := e.Table()
 	if clients, lists := after.Counts(); clients > maxRecords || lists > maxRecords {
 		return nil, about, fmt.Errorf("there would be %d clients and %d lists: at most %d of each are kept", clients, lists, maxRecords)
@@ -76,7 +81,7 @@ func (st *State) editRecords(changes []*weirv1.RecordChange, version bucket.Poli
 }
 
 // editRecord makes one change and says in which domain, and whether it is of a list.
-func editRecord(e *records.Edit, change *weirv1.RecordChange, version bucket.PolicyVersion, at time.Time) (domain string, list bool, err error) {
+func editRecord(e *clientEdit, change *weirv1.RecordChange, version bucket.PolicyVersion, at time.Time) (domain string, list bool, err error) {
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
 		c, err := records.ParseClient(what.Client)
@@ -84,7 +89,7 @@ func editRecord(e *records.Edit, change *weirv1.RecordChange, version bucket.Pol
 			return "", false, err
 		}
 		c.Version, c.Updated = version, at
-		e.PutClient(c)
+		e.put(c)
 		return c.Domain, false, nil
 	case *weirv1.RecordChange_List:
 		l, err := records.ParseList(what.List)
@@ -96,9 +101,10 @@ func editRecord(e *records.Edit, change *weirv1.RecordChange, version bucket.Pol
 		return l.Domain, true, nil
 	case *weirv1.RecordChange_RemoveClient:
 		name := what.RemoveClient
-		if !e.RemoveClient(name.GetDomain(), name.GetName()) {
-			return "", false, fmt.Errorf("%w: client %q of domain %s", ErrNoRecord, name.GetName(), name.GetDomain())
-		}
+		return name.GetDomain(), false, e.remove(name.GetDomain(), name.GetName())
+	case *weirv1.RecordChange_ForgetLabels:
+		name := what.ForgetLabels
+		e.forgetLabels(name.GetDomain(), name.GetName())
 		return name.GetDomain(), false, nil
 	case *weirv1.RecordChange_RemoveList:
 		name := what.RemoveList
@@ -107,7 +113,7 @@ func editRecord(e *records.Edit, change *weirv1.RecordChange, version bucket.Pol
 		}
 		return name.GetDomain(), true, nil
 	case *weirv1.RecordChange_Entries:
-		return what.Entries.GetList().GetDomain(), true, editEntries(e, what.Entries, version, at)
+		return what.Entries.GetList().GetDomain(), true, editEntries(e.Edit, what.Entries, version, at)
 	default:
 		return "", false, errors.New("unknown kind of record change")
 	}

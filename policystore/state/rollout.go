@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -138,7 +140,10 @@ func (st *State) moveRollout(o Origin, c *weirv1.MoveRollout) Result {
 		o.Plan = []string{fmt.Sprintf("step rollout %d to stage %s", r.GetVersion(), r.GetStage())}
 	default:
 		o.Reason = cmp.Or(o.Reason, r.GetWhy())
-		st.put([]*weirv1.StoredDocument{was.GetCandidate()}, st.Version+1, &o)
+		promoted := proto.CloneOf(was.GetCandidate())
+		calendars := terms.ReadCalendars(promoted.GetCalendars())
+		promoted.Calendars = calendars.Postpone(st.Calendars(r.GetDomain()), time.Unix(0, o.Time).UTC()).Encode()
+		st.put([]*weirv1.StoredDocument{promoted}, st.Version+1, &o)
 		r.State, r.Percent, r.Why = weirv1.Rollout_STATE_PROMOTED, 100, o.Reason
 		o.Plan = append([]string{fmt.Sprintf("promote rollout %d", r.GetVersion())}, was.GetPlan()...)
 	}
@@ -155,6 +160,6 @@ func (st *State) restore(r *weirv1.StoredRollout, o *Origin) {
 		return
 	}
 	current := &weirv1.StoredDocument{Domain: d.Name, Packed: d.Newest().Text.Bytes(), File: d.Newest().File, LimitHistory: r.GetCandidate().GetAbortHistory()}
-	current.LimitBirths = []byte(d.Newest().LimitBirths)
+	current.LimitBirths, current.Calendars = []byte(d.Newest().LimitBirths), d.Newest().Calendars
 	st.put([]*weirv1.StoredDocument{current}, st.Version+1, o)
 }

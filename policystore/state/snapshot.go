@@ -45,6 +45,7 @@ const (
 	recordAudit     = 19 // a StoredAudit
 	recordCallers   = 20 // a StoredPrincipals, unless there never were any
 	recordRegions   = 21 // a StoredRegions, unless there never were any
+	recordPast      = 30 // a storedPast as JSON, behind all clients
 	recordSpending  = 50 // the entries of all checkpoints, unless there never was one
 )
 
@@ -88,6 +89,7 @@ func (st *State) Encode() ([]byte, error) {
 	for c := range st.Records.Clients("") {
 		text(recordClient, c)
 	}
+	st.eachPast(text)
 	for l := range st.Records.Lists("") {
 		text(recordList, l)
 	}
@@ -147,7 +149,7 @@ func (d *Domain) proto() *weirv1.StoredDomain {
 	for i, t := range d.Texts {
 		m.Texts[i] = &weirv1.StoredDocument{
 			Domain: d.Name, Packed: []byte(t.Text.packed), File: t.File, Version: uint64(t.Version), Actor: t.Actor, ChangeReason: t.Reason, TimeNanos: t.Time, LimitHistory: []byte(t.LimitHistory),
-			LimitBirths: []byte(t.LimitBirths), Untracked: t.Untracked,
+			LimitBirths: []byte(t.LimitBirths), Untracked: t.Untracked, Calendars: t.Calendars,
 		}
 	}
 	return m
@@ -172,7 +174,7 @@ func (st *State) addDomain(m *weirv1.StoredDomain) error {
 func versionOf(t *weirv1.StoredDocument) *Version {
 	return &Version{
 		Text: TextOf(t), File: t.GetFile(), Version: bucket.PolicyVersion(t.GetVersion()), Actor: t.GetActor(), Reason: t.GetChangeReason(), Time: t.GetTimeNanos(), LimitHistory: string(t.GetLimitHistory()),
-		LimitBirths: string(t.GetLimitBirths()), Untracked: t.GetUntracked(),
+		LimitBirths: string(t.GetLimitBirths()), Untracked: t.GetUntracked(), Calendars: t.GetCalendars(),
 	}
 }
 
@@ -207,7 +209,7 @@ func Decode(b []byte) (*State, error) {
 		}
 	}
 	if n := known.Table(); n != nil {
-		if clients, lists := n.Counts(); clients+lists > 0 {
+		if clients, lists := n.Counts(); clients+lists > 0 || n.HasHistory() {
 			st.Records = n
 		}
 	}
@@ -260,6 +262,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 			return err
 		}
 		known.PutClient(c)
+	case recordPast:
+		return addPast(payload, known)
 	case recordList:
 		l, err := records.ParseList(payload)
 		if err != nil {

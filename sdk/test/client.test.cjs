@@ -114,6 +114,7 @@ test("records and grants", async () => {
   const made = await weir.setClient(client, { tier: "gold", labels: { name: "Ünal" }, month: { day: 17 } });
   assert(made.created && made.changes.includes("+ labels.name: Ünal") && made.warnings[0].includes("gold"));
   assert.deepEqual((await weir.setClient(client, { tier: null })).changes, ["- tier: gold"]);
+  assert.match(made.period, /-17\.\..*-16$/);
   for (const lines of [1, 0]) {
     assert.equal((await weir.grant(client, "plan/budget", 20, { id: "pay" })).changes.length, lines);
   }

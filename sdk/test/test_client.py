@@ -112,6 +112,8 @@ def test_records_and_grants(connect, node):
     assert made.created and "+ labels.name: Ünal" in made.changes and "gold" in made.warnings[0]
     assert weir.set_client(client, tier=None).changes == ["- tier: gold"]
     assert [len(weir.grant(client, "plan/budget", 20, id="pay").changes) for _ in range(2)] == [1, 0]
+    assert made.period.endswith("-16")
+    assert weir.grant(client, "plan/budget", 20, id="pay").available == {"plan/budget": 120}
     weir.grant(client, "plan/budget", 3, id="gift", until=datetime.now(timezone.utc) + timedelta(hours=1))
     assert weir.check({"client": client}).limit == 123
     with pytest.raises(BadRequest, match="no limit"):

@@ -78,6 +78,8 @@ type Booking struct {
 	Rule   *rules.Rule
 	// Day is counted from 1970-01-01. It is 0 if the charge is not metered.
 	Day int32
+	// Admitted is a time no later than that of the request, if the booking may come long after that. Otherwise it is 0.
+	Admitted int64
 }
 
 // Taken books hits that were served, and records the notices that are due.
@@ -142,6 +144,7 @@ func (b *Books) Yielded(status *limit.Status, now int64, k *Booking) {
 
 // Deferred books what another node has decided without the owner.
 func (b *Books) Deferred(now int64, k *Booking, used, denied int64) {
+	k.Admitted = unknownTime
 	b.book(now, k, record.Used, max(used, 0)) // a stranger gets the other records only while it has hits
 	b.book(now, k, record.Denied, denied)
 	b.doubt(now, k)
@@ -182,6 +185,9 @@ func (b *Books) book(now int64, k *Booking, m record.Measure, n int64) (unnamed 
 		room = day.Make(b.table, a, m, k.Rule.Domain, now)
 	}
 	room = month.Make(b.table, a, m, k.Rule.Domain, now) && room
+	if k.Admitted != 0 && m == record.Used {
+		room = b.bookLate(now, k, a, n, 0) && room
+	}
 	if !room {
 		b.lose(now, k, knownKeys)
 	}

@@ -118,9 +118,10 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 		return record.Estimate{}
 	}
 	b.close(&r, now)
+	b.settledLate(now, k, &e)
 	b.apply(now, k, givenBack(id))
 	if e.Day != 0 {
-		taken := Booking{k.Bucket, k.Rule.With(k.Rule.Limit), e.Day}
+		taken := Booking{k.Bucket, k.Rule.With(k.Rule.Limit), e.Day, e.At}
 		taken.Rule.Series = e.Account.Series
 		b.Refunded(now, &taken, e.Hits)
 	}
@@ -205,7 +206,11 @@ func (b *Books) applyUntracked(now int64, k *Booking, c Claim) bool {
 	}
 	a := record.AppliedOf(b.table, k.Bucket, c.Number)
 	bytes, memory := b.table.Share(meteredReservations)
-	return bytes < memory/32 && a.Keep(meteredReservations, now, now+record.ReservationTime)
+	kept := bytes < memory/32 && a.Keep(meteredReservations, now, now+record.ReservationTime)
+	if !kept {
+		b.recent.crowded.Store(now)
+	}
+	return kept
 }
 
 // settle closes the reservation of a charge that has no applied record, and reports whether the charge is the first one.
@@ -213,11 +218,14 @@ func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 	age := now - c.Issued
 	young := c.Issued == 0 || age < shortestApplied-lossMargin // its applied record would still exist
 	if c.Reservation == 0 {
-		return true, young || age < longestApplied-lossMargin && b.recent.shortened.Load() < c.Issued-lossMargin
+		keptForADay := age < longestApplied-lossMargin && b.recent.shortened.Load() < c.Issued-lossMargin
+		keptLonger := k.Day != 0 && age < record.ReservationTime-lossMargin && b.recent.crowded.Load() < c.Issued-lossMargin
+		return true, young || keptForADay || keptLonger
 	}
 	r := record.ReservationOf(b.table, k.Bucket, c.Reservation)
-	if _, open := r.Estimate(now); open {
+	if e, open := r.Estimate(now); open {
 		b.close(&r, now)
+		b.settledLate(now, k, &e)
 		return true, true
 	}
 	if b.table.Cold().Lost() >= c.Issued-lossMargin && !r.Holds(now) {

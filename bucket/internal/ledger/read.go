@@ -17,6 +17,8 @@ type LedgerQuery struct { //nolint:revive // package bucket has released the typ
 	From, To int32
 	// Match selects buckets by their names. It is called while the partition is locked.
 	Match func(name string) bool
+	// Late also selects an entry for each late booking that was made in those periods, or for one of them.
+	Late bool
 }
 
 // A LedgerEntry is what one bucket used in one day or month, under one name.
@@ -34,6 +36,9 @@ type LedgerEntry struct { //nolint:revive // package bucket has released the typ
 	Keyed bool
 	// Unsettled is the part of Used that open reservations have estimated.
 	Unsettled int64
+	// LateDay, unless it is 0, makes the entry that of late bookings: Used is the part of the period's figure that was
+	// booked only on that day, and Unsettled has the estimates that were settled then.
+	LateDay int32
 
 	// series tells apart the entries of one bucket and period.
 	series uint32
@@ -48,12 +53,16 @@ func (b *Books) Read(now int64, q LedgerQuery) (parts []LedgerEntry, losses []Lo
 		period  int32
 	}
 	unsettled := map[place]int64{}
+	var lateParts []LedgerEntry
 	for r := range record.All(b.table, now) {
 		if loss, ok := b.lossOf(r, q.Domain, now); ok {
 			losses = append(losses, loss)
 		}
 		if counter, ok := r.Counter(); ok {
 			parts = b.appendCounts(parts, &counter, &q)
+		}
+		if late, ok := r.Late(); ok && q.Late {
+			lateParts = b.appendLate(lateParts, &late, &q)
 		}
 		if e, ok := openEstimate(r, now); ok {
 			unsettled[place{e.Account, q.periodOf(e.Day)}] += e.Hits
@@ -64,7 +73,7 @@ func (b *Books) Read(now int64, q LedgerQuery) (parts []LedgerEntry, losses []Lo
 		parts[i].Unsettled = unsettled[at]
 		delete(unsettled, at)
 	}
-	return parts, losses
+	return append(parts, lateParts...), losses
 }
 
 func (q *LedgerQuery) periodOf(day int32) int32 {
@@ -141,7 +150,8 @@ func Join(parts []LedgerEntry) []LedgerEntry {
 }
 
 func compare(a, b *LedgerEntry) int {
-	return cmp.Or(a.Bucket.Compare(b.Bucket), cmp.Compare(a.Period, b.Period), cmp.Compare(a.series, b.series))
+	return cmp.Or(a.Bucket.Compare(b.Bucket), cmp.Compare(a.Period, b.Period), cmp.Compare(a.series, b.series),
+		cmp.Compare(a.LateDay, b.LateDay))
 }
 
 // Purge deletes the counters, names and reservations of the buckets whose entries a query finds and selects accepts.

@@ -14,6 +14,8 @@ const recentGeneration = 25_000
 type Recent struct {
 	// shortened is when a record of a charge was last kept for less than a day.
 	shortened atomic.Int64
+	// crowded is when a metered settlement without a reservation's record could last not be remembered for 35 days.
+	crowded atomic.Int64
 
 	mu           sync.RWMutex
 	newer, older map[rules.Hash]struct{}

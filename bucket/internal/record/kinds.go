@@ -44,6 +44,7 @@ const (
 	creditKind
 	givenKind
 	acceptanceKind
+	lateKind
 	senderKind
 )
 
@@ -74,6 +75,8 @@ var kinds = [...]kind{
 	monthlyUsedKind:     {tag: firstTag + 3, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
 	monthlyDeniedKind:   {tag: firstTag + 4, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
 	monthlyDegradedKind: {tag: firstTag + 5, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
+	// A late booking is needed for as long as the counters of the day on which it was made.
+	lateKind: {tag: firstTag + 18, merge: mergeCounter, outlasts: counterOutlasts, adds: true},
 	// A name is needed for as long as the counters of the day on which it was written.
 	nameKind: {tag: firstTag + 6, merge: takeNewer, outlasts: Day},
 	// The caller says how long a charge may be repeated.

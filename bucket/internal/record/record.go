@@ -137,8 +137,8 @@ func anyOf(t *slots.Table, name rules.Hash, rule *rules.Rule) Any {
 	return Any{record{t, kindOf(rule), name.Xor(rule.Hash), rule.Hash.Lo}}
 }
 
-// OfAccount reports whether the record is a counter or a part of a name.
-func (a *Any) OfAccount() bool { return a.kind.tag-firstTag <= nameKind }
+// OfAccount reports whether the record is a counter, a late booking or a part of a name.
+func (a *Any) OfAccount() bool { return a.kind.tag-firstTag <= nameKind || a.kind == &kinds[lateKind] }
 
 // Delete empties the record, and lets the next sweep free it.
 func (a *Any) Delete() {

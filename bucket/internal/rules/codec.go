@@ -55,6 +55,13 @@ const (
 	fieldSeries
 )
 
+// The fields of a limit's span.
+const (
+	fieldSpanFrom protowire.Number = 35 + iota
+	fieldSpanTo
+	fieldSpanInherits
+)
+
 // Further fields of LimitNumbers.
 const (
 	fieldGranted protowire.Number = 50 + iota
@@ -79,6 +86,11 @@ func AppendRule(b []byte, r *Rule) []byte {
 	}
 	if r.Global {
 		b = appendNumber(b, fieldGlobal, 1)
+	}
+	span := &r.Limit.Span
+	b = appendNumber(appendNumber(b, fieldSpanFrom, uint64(span.From)), fieldSpanTo, uint64(span.To))
+	if span.Inherits {
+		b = appendNumber(b, fieldSpanInherits, 1)
 	}
 	m := &r.Meter
 	b = appendNumber(b, fieldMeter, uint64(m.Days)|uint64(m.Months)<<16|uint64(binary.LittleEndian.Uint32(m.Notices[:]))<<32)
@@ -252,7 +264,8 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 	case fieldAssumedSpent:
 		r.assumed.Spent, most = int64(n), 2*limit.MaxBalance
 	case fieldGranted:
-		r.Terms.Granted, most = int64(n), limit.MaxBalance
+		r.Terms.Granted = int64(n) // withdrawals can make it negative
+		return r.Terms.Granted >= -limit.MaxBalance && r.Terms.Granted <= limit.MaxBalance
 	case fieldTerms:
 		r.Terms.Plan, r.Terms.Own, r.Terms.Known = uint32(n>>2), n&2 != 0, n&1 != 0
 	case fieldAssumedAt:
@@ -269,6 +282,12 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 		r.Global = n != 0
 	case fieldSeries:
 		r.Series, most = uint32(n), 1<<rowname.SeriesBits-1
+	case fieldSpanFrom:
+		l.Span.From = int64(n)
+	case fieldSpanTo:
+		l.Span.To = int64(n)
+	case fieldSpanInherits:
+		l.Span.Inherits = n != 0
 	case fieldDrain:
 		l.Drain = n != 0
 	default:

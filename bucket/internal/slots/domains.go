@@ -101,6 +101,8 @@ func (t *Table) ample(a *rules.Account) bool {
 // Known tells the keys that a store knows although they have no bucket.
 type Known interface {
 	Knows(bucket rules.Hash, rule *rules.Rule, now int64) bool
+	// UsedInSpan returns what a bucket has used under two rules since the beginning of the second one's span.
+	UsedInSpan(bucket rules.Hash, was, rule *rules.Rule, now int64) int64
 }
 
 // SetKnown says which buckets without a slot are not those of new keys.

@@ -59,7 +59,7 @@ const (
 	Reservations  = 6 // they close the record of a reservation when they settle it
 	Severities    = 6 // they read severities and exemptions in the field detect
 	Plans         = 6 // they know overrides, months, grants, ids that are hashes or shared, and prepaid balances
-	Bills         = 7 // they know balances above 10^12, and reservations that are opened after a failover
+	Bills         = 7 // they know histories of clients, withdrawals, balances above 10^12, and reservations opened after a failover
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

@@ -7,6 +7,7 @@ package rowname
 import (
 	"hash/fnv"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -16,7 +17,12 @@ type Head struct {
 	Policy, Limit string
 	// Unit is empty for hits, and Zone is empty for UTC.
 	Unit, Zone string
+	// Tag, unless it is 0, tells the billing period of hits whose date does not. It is stored behind the zone.
+	Tag int64
 }
+
+// tagMark precedes a tag. No zone has it in its name.
+const tagMark = "@"
 
 // HeadOf returns the head of a limit whose periods are those of a zone.
 func HeadOf(policy, limit, unit string, zone *time.Location) Head {
@@ -44,6 +50,9 @@ func CutText(s string) (text, rest string) {
 
 // Append appends the beginning of a name.
 func (h Head) Append(b []byte) []byte {
+	if h.Tag != 0 {
+		h.Zone += tagMark + strconv.FormatInt(h.Tag, 10)
+	}
 	return AppendText(AppendText(AppendText(AppendText(b, h.Policy), h.Limit), h.Unit), h.Zone)
 }
 
@@ -53,13 +62,17 @@ func CutHead(name string) (h Head, rest string) {
 	for _, text := range [...]*string{&h.Policy, &h.Limit, &h.Unit, &h.Zone} {
 		*text, rest = CutText(rest)
 	}
+	if zone, tag, tagged := strings.Cut(h.Zone, tagMark); tagged {
+		h.Zone = zone
+		h.Tag, _ = strconv.ParseInt(tag, 10, 64) // Append wrote it
+	}
 	return h, rest
 }
 
 // SeriesBits is the width of a series.
 const SeriesBits = 28
 
-// Series returns a number that changes with the policy's name, the unit and the zone. It is never 0. The ledger keeps
+// Series returns a number that changes with the policy's name, the unit, the zone and the tag. It is never 0. The ledger keeps
 // the figures of each series apart, so an edit of these leaves the past alone. The limit is left out: its name is a
 // part of the bucket's.
 func (h Head) Series() uint32 {

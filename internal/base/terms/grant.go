@@ -3,6 +3,7 @@ package terms
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 )
@@ -16,12 +17,15 @@ const (
 	// Remembered is for how long after it was given the id of a grant is known at least.
 	Remembered = 35 * 24 * time.Hour
 
+	// Withdrawn, followed by the id of a grant, is the id of the withdrawal that takes the whole grant back.
+	Withdrawn = "withdrawn:"
+
 	maxAmount = 1_000_000_000_000
 	maxTotal  = 1_000_000_000_000_000 // of a balance, whose old grants are added up to one
 	maxLimit  = 129                   // bytes of two names and a slash
 )
 
-// A Grant adds an amount to one limit of a client.
+// A Grant adds an amount to one limit of a client. One with a negative amount is a withdrawal.
 type Grant struct {
 	// Limit is POLICY/LIMIT. The leader replaces the name of the policy by its id.
 	Limit  string `json:"limit"`
@@ -36,11 +40,12 @@ type Grant struct {
 
 // Check returns an error that begins with the name of a wrong field.
 func (g *Grant) Check() error {
+	size := max(g.Amount, -max(g.Amount, -math.MaxInt64))
 	switch {
 	case !strings.Contains(g.Limit, "/") || len(g.Limit) > maxLimit:
 		return fmt.Errorf("limit: %.64q is not a limit: write POLICY/LIMIT, as plan/budget", g.Limit)
-	case g.Amount < 1 || g.Amount > maxTotal || (g.Amount > maxAmount && g.Given.IsZero()):
-		return fmt.Errorf("amount: %d is not in 1 to 10^12: give it in the unit of the limit", g.Amount)
+	case size == 0 || size > maxTotal || (size > maxAmount && g.Given.IsZero()):
+		return fmt.Errorf("amount: %d is not in 1 to 10^12, or the negative of that: give it in the unit of the limit", g.Amount)
 	case !g.Until.IsZero() && (g.Until.Year() < 1971 || g.Until.Year() > 2261):
 		return errors.New("until: the year is not in 1971 to 2261")
 	}

@@ -1,9 +1,8 @@
-// Package terms has what a client's record says of its subscription: when its month begins, and which credit it was
-// granted. It is pure.
+// Package terms has what a client's record says of its subscription: when its month begins, which credit it was
+// granted, and which terms it had before. It divides time into billing periods by those. It is pure.
 package terms
 
 import (
-	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -45,39 +44,4 @@ func (m Month) In(usual *time.Location) *time.Location {
 		zone, _ = zones.LoadOrStore(m.Zone, loaded)
 	}
 	return zone.(*time.Location)
-}
-
-// Moves has the dates on which the day of a client's month was moved, each with the day that it had until then.
-type Moves map[string]int
-
-// A Calendar divides dates into the billing periods of one client. The period in which its day is moved keeps its
-// beginning and ends before the new day, so every date is in exactly one period.
-type Calendar struct {
-	// Day is the client's own day, and Usual is that of the policy, which applies if Day is 0.
-	Day, Usual int
-	Moves      Moves
-}
-
-// Period returns the first and the last date of the period that has a date. Dates are midnights of UTC.
-func (c Calendar) Period(date time.Time) (first, last time.Time) {
-	first, last = date, date
-	for !c.begins(first) {
-		first = first.AddDate(0, 0, -1)
-	}
-	for !c.begins(last.AddDate(0, 0, 1)) {
-		last = last.AddDate(0, 0, 1)
-	}
-	return first, last
-}
-
-// begins reports whether a period begins on a date, by the day that was in force at its midnight.
-func (c Calendar) begins(date time.Time) bool {
-	day, next := c.Day, ""
-	for moved, before := range c.Moves {
-		if moved >= date.Format(time.DateOnly) && (next == "" || moved < next) {
-			day, next = before, moved
-		}
-	}
-	day = cmp.Or(day, c.Usual, 1)
-	return date.Day() == day || date.Day() < day && date.AddDate(0, 0, 1).Day() == 1
 }

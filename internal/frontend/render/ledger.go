@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,10 +47,15 @@ func LedgerCSV(w io.Writer, page *weirv1.GetLedgerResponse, next func(cursor str
 func BillingCSV(w io.Writer, all *weirv1.Billing, labels []string) error {
 	out := csv.NewWriter(w)
 	row := []string{"account", "policy", "limit", "from", "to", "used", "unit", "denied", "unsettled", "marks"}
+	last := []string{"row_id", "closed_at", "adjusted", "tiers", "losses"} // behind the labels, where programs expect those
+	own := slices.Concat(row, last)
 	for _, name := range labels {
+		if slices.Contains(own, name) {
+			name = "label." + name
+		}
 		row = append(row, Cell(name))
 	}
-	row = append(row, "losses")
+	row = append(row, last...)
 	_ = out.Write(row) // Error returns what has failed
 	for _, r := range all.GetRows() {
 		row = append(row[:0], Cell(r.GetAccount()), Cell(r.GetPolicy()), Cell(r.GetLimitName()), r.GetFrom(), r.GetTo(),
@@ -58,6 +64,7 @@ func BillingCSV(w io.Writer, all *weirv1.Billing, labels []string) error {
 		for _, name := range labels {
 			row = append(row, Cell(r.GetLabels()[name]))
 		}
+		row = append(row, r.GetRowId(), r.GetClosedAt(), strconv.FormatInt(r.GetAdjusted(), 10), Cell(Tiers(r.GetTiers())))
 		row = append(row, Losses(r.GetLosses()))
 		_ = out.Write(row)
 	}
@@ -77,6 +84,15 @@ func Losses(losses []*weirv1.Loss) string {
 		default:
 			texts[i] = fmt.Sprintf("%s %s %ds", l.GetCause(), l.GetFrom(), l.GetSeconds())
 		}
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Tiers returns the tiers of a bill's row, as "pro 2027-01-17..2027-02-03; team 2027-02-03..2027-02-16".
+func Tiers(all []*weirv1.TierDays) string {
+	texts := make([]string, len(all))
+	for i, t := range all {
+		texts[i] = t.GetTier() + " " + t.GetFrom() + ".." + t.GetTo()
 	}
 	return strings.Join(texts, "; ")
 }

@@ -32,7 +32,12 @@ type plan struct {
 
 func planOf(q *request, domain, id string) *plan {
 	clients, snapshot, facts := q.clients(domain), q.cfg.Policies(), q.cfg.Limiter.Facts()
-	p := &plan{record: cmp.Or(clients.Find(id), &records.Client{Domain: domain, ID: id}), tracked: id != "" && clients.Table.HasClients(domain)}
+	p := &plan{record: &records.Client{Domain: domain, ID: id}, tracked: id != "" && clients.Table.HasClients(domain)}
+	if record := clients.Find(id); record != nil {
+		p.record = record.InForce(facts.Now)
+	} else if former := clients.Known(id); former != nil {
+		p.record.ID, p.record.Grants = former.ID, former.Grants
+	}
 	request := []policy.Attribute{{Key: clients.Attribute, Value: p.record.ID}}
 	p.values.Load(snapshot, facts, domain, request)
 	facts.Records = withoutAccess{facts.Records, policy.NewClient(p.record.Tier, p.record.Labels, policy.NoAccess, 0, nil)}
@@ -75,6 +80,9 @@ type account struct {
 	Labels                      map[string]string
 	Access                      string
 	AccessUntil, Expires        *time.Time
+	// TierUntil is when the tier ends, or nil. AfterTier says what follows.
+	TierUntil *time.Time
+	AfterTier string
 	// From and To are the first and the last day of the present period in Zone. They are zero if nothing is monthly.
 	From, To time.Time
 	Zone     *time.Location
@@ -93,6 +101,7 @@ type term struct {
 	// Kind is the field of the record.
 	Kind, Limit, What, ID string
 	Until                 time.Time
+	Withdrawal            bool
 }
 
 func accountOf(q *request, domain, id string) *account {
@@ -105,7 +114,7 @@ func accountOf(q *request, domain, id string) *account {
 	if r.AccessUntil == nil || r.AccessUntil.After(q.Now()) {
 		a.Access, a.AccessUntil = r.Access, r.AccessUntil
 	}
-	calendar := terms.Calendar{Day: r.Month.Day, Moves: r.Moves}
+	monthly := r.Month.Day != 0
 	units, present := map[string]string{}, map[string]document.Limit{}
 	for _, c := range q.cfg.Policies().Policies {
 		if c.Domain != domain || !c.OfOneClient() || c.Arm == policy.Candidate {
@@ -122,24 +131,35 @@ func accountOf(q *request, domain, id string) *account {
 			if len(a.Limits) < maxPlanLimits {
 				a.Limits = append(a.Limits, planLimit{contract, c.Name})
 			}
-			if l.Numbers.Calendar == bucket.Month && calendar.Usual == 0 {
-				calendar.Usual, a.Zone = int(l.Numbers.Anchor)+1, r.Month.In(cmp.Or(l.Numbers.Zone, time.UTC))
-			}
+			monthly = monthly || l.Numbers.Calendar == bucket.Month
 		}
 	}
-	if calendar.Day+calendar.Usual > 0 {
-		year, month, day := q.Now().In(a.Zone).Date()
-		a.From, a.To = calendar.Period(time.Date(year, month, day, 0, 0, 0, 0, time.UTC))
+	now := q.Now().UnixNano()
+	if period, ok := q.cfg.Policies().Period(domain, clients.Table.Client(domain, r.ID, now), now); ok && monthly {
+		a.From, a.To, a.Zone = terms.Midnight(period.First, time.UTC), terms.Midnight(period.Last, time.UTC), period.Zone
 	}
+	a.TierUntil, a.AfterTier = r.TierUntil, afterTier(r)
 	a.addLimits("limits", r.Limits, present)
 	a.addLimits("overrides", r.OverridesAt(q.Now()), present)
 	newestFirst := func(x, y string) int { return cmp.Or(r.Grants[y].Given.Compare(r.Grants[x].Given), cmp.Compare(x, y)) }
 	for _, id := range slices.SortedFunc(maps.Keys(r.Grants), newestFirst) {
 		if g := r.Grants[id]; !g.Ended(q.Now()) {
-			a.Terms = append(a.Terms, term{"grants", g.Limit, "+" + amount(g.Amount, units[g.Limit]), id, g.Until})
+			what := "+" + amount(g.Amount, units[g.Limit])
+			if g.Amount < 0 {
+				what = "−" + amount(-g.Amount, units[g.Limit])
+			}
+			a.Terms = append(a.Terms, term{"grants", g.Limit, what, id, g.Until, g.Amount < 0})
 		}
 	}
 	return a
+}
+
+// afterTier says what follows the tier of a record.
+func afterTier(r *records.Client) string {
+	if r.NextAccess != "" {
+		return "then blocked"
+	}
+	return "then " + cmp.Or(r.NextTier, "no tier")
 }
 
 func (a *account) addLimits(kind string, all policy.ClientLimits, present map[string]document.Limit) {

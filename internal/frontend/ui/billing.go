@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -74,7 +75,24 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 
 // exportBilling, like exportLedger, may take longer than the load of a page.
 func exportBilling(_ context.Context, q *request) (any, error) {
-	return nil, q.cfg.Watch.WriteBilling(q.context(q.r.Context()), q.w, billingRequest(q, q.Query.Get("domain")), true)
+	in := billingRequest(q, q.Query.Get("domain"))
+	in.Labels = strings.Join(labelNames(q.clients(in.GetDomain())), ",")
+	return nil, q.cfg.Watch.WriteBilling(q.context(q.r.Context()), q.w, in, true)
+}
+
+// labelNames returns the names of the labels that the clients of a domain have or had, as many as an export takes.
+func labelNames(clients *directory.Clients) []string {
+	usual, others := []string{"name", "account", directory.Tier}, map[string]bool{}
+	for record := range clients.All {
+		for _, e := range record.History() {
+			for name := range e.Labels {
+				others[name] = true
+			}
+		}
+	}
+	maps.DeleteFunc(others, func(name string, _ bool) bool { return slices.Contains(usual, name) })
+	names := append(usual, slices.Sorted(maps.Keys(others))...)
+	return names[:min(len(names), ledger.MaxBillingLabels)]
 }
 
 func exportLedger(_ context.Context, q *request) (any, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
@@ -14,6 +15,7 @@ import (
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -50,13 +52,36 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 		for _, n := range erased.Of {
 			out.Erased += uint64(n)
 		}
-		return nil
+		return s.forgetLabels(ctx, domains, in)
 	})
 	if errors.Is(err, audit.ErrUnrecorded) {
 		return nil, &limiter.Error{Code: limiter.Shed, Message: err.Error()}
 	}
 	return out, err
 }
+
+// forgetLabels erases the labels in the history of the clients that a request names.
+func (s *Service) forgetLabels(ctx context.Context, domains []string, in *weirv1.ForgetRequest) error {
+	var change policystore.Change
+	for _, c := range s.cfg.Ledger.Named(domains, in.GetAttribute(), in.GetValue()) {
+		if c.WithoutPastLabels(s.cfg.Clock.Now()) != nil {
+			name := &weirv1.RecordName{Domain: c.Domain, Name: c.ID}
+			change.Records = append(change.Records, &weirv1.RecordChange{What: &weirv1.RecordChange_ForgetLabels{ForgetLabels: name}})
+		}
+	}
+	if len(change.Records) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
+	defer cancel()
+	if _, err := s.cfg.Log.Apply(ctx, change); err != nil {
+		return &limiter.Error{Code: limiter.Shed, Message: "the client's earlier labels are not erased yet: try again: " + err.Error()}
+	}
+	return nil
+}
+
+// forgetTimeout bounds that change, which may wait for an election.
+const forgetTimeout = 30 * time.Second
 
 // answerForget erases a value at this node. The value may be plain text, or a label as it is shown.
 func (s *Service) answerForget(_ context.Context, q forgetting) (uint32, error) {

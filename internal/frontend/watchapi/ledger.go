@@ -110,6 +110,9 @@ func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *w
 	if lossy := all.GetLossyPeriods(); all.GetLossy() { // a remark in the file would be read as a row
 		w.Header().Set("Weir-Lossy", lossy.GetFirst()+".."+lossy.GetLast())
 	}
+	if all.GetNextSince() != "" {
+		w.Header().Set("Weir-Next-Since", all.GetNextSince())
+	}
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 	w.Header().Set("Content-Disposition", `attachment; filename="billing.csv"`)
 	_ = render.BillingCSV(w, all, bill.Labels) // only the connection can fail
@@ -143,7 +146,9 @@ func (s *Service) WriteLedgerCSV(ctx context.Context, w http.ResponseWriter, in 
 	next := func(cursor string) (*weirv1.GetLedgerResponse, error) {
 		_ = control.SetWriteDeadline(time.Now().Add(pageTime)) // it fails if the connection is gone, and so does the write
 		in.Cursor = cursor
-		return s.GetLedger(ctx, in)
+		page, err := s.GetLedger(ctx, in)
+		ledger.Continue(in, page)
+		return page, err
 	}
 	first, err := next(in.GetCursor())
 	if err != nil {

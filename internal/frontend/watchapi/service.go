@@ -31,6 +31,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/usage"
 	"github.com/weir-io/weir/internal/watch/violations"
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -48,6 +49,8 @@ type Config struct {
 	Alerts     *alert.Alerter // also if watching is off
 	Ledger     *ledger.Ledger // likewise
 	Doctor     DoctorConfig
+	// Log makes the changes that erase the earlier labels of clients.
+	Log *policystore.Store
 }
 
 // maxQuestions is how many questions are answered at a time; others wait. Each holds the answers of all members.

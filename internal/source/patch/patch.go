@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,18 @@ import (
 // removes a field, and any other value replaces it.
 type Patch map[string]any
 
-var clientFields = strings.Fields("domain id tier labels limits overrides month grants access access_until expires note moves version updated")
+// clientFields are the names of a record's fields in JSON.
+var clientFields = func() (names []string) {
+	for field := range reflect.TypeFor[records.Client]().Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}()
+
+// EndOfPeriod is the tier_until that [Patch.Apply] gives a record for the word period. The caller replaces it.
+var EndOfPeriod = time.Date(2261, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Parse reads a patch, which has the fields domain and id too.
 func Parse(text []byte) (p Patch, of records.Position, err error) {
@@ -53,6 +65,24 @@ func (p Patch) Has(field string) bool {
 	return has
 }
 
+// Value returns the value that the patch has at a path, or nil.
+func (p Patch) Value(path ...string) (value any) {
+	value = map[string]any(p)
+	for _, name := range path {
+		object, _ := value.(map[string]any)
+		value = object[name]
+	}
+	return value
+}
+
+func (p Patch) hasWord(field, word string) bool {
+	text, _ := p[field].(string)
+	return strings.EqualFold(text, word)
+}
+
+// EndsWithPeriod reports whether the patch lets the tier end with the client's period.
+func (p Patch) EndsWithPeriod() bool { return p.hasWord("tier_until", "period") }
+
 // fieldsOf reads a JSON object, and keeps its numbers as they are written.
 func fieldsOf(text []byte) (fields map[string]any, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -70,16 +100,32 @@ func Encode(record any) []byte {
 	return bytes.TrimSpace(b.Bytes())
 }
 
-// Apply returns a record with the fields of the patch. was is nil for a new client. A new access has no end unless the
-// patch gives one.
+// Apply returns a record with the fields of the patch. was is nil for a new client. A new access or tier has no end unless
+// the patch gives one. A tier that has ended gets no new end unless the patch names the tier again, so a cancellation
+// that is repeated late changes nothing.
 func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error) {
 	var base records.Client
 	if was != nil {
 		base = *was
 		base.Overrides = was.OverridesAt(now)
 	}
+	p = maps.Clone(p)
+	if p.EndsWithPeriod() {
+		p["tier_until"] = EndOfPeriod
+	}
+	if p.hasWord("start", "now") {
+		p["start"] = now.Truncate(time.Millisecond)
+	}
 	if p.Has("access") {
 		base.AccessUntil = nil
+	}
+	switch ended := base.TierUntil != nil && !base.TierUntil.After(now); {
+	case ended && !p.Has("tier") && p["tier_until"] != nil:
+		maps.DeleteFunc(p, func(name string, _ any) bool { return name == "tier_until" || strings.HasPrefix(name, "next_") })
+	case ended && !p.Has("tier") && p.Has("access"):
+		base.NextAccess = ""
+	case p.Has("tier") || p.Has("tier_until"):
+		base.TierUntil, base.NextTier, base.NextAccess = nil, "", ""
 	}
 	fields, err := fieldsOf(Encode(&base))
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/frontend/watchapi"
 	"github.com/weir-io/weir/internal/security/audit"
@@ -110,6 +111,13 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
 	w.ledger = ledger.New(ledger.Config{
+		Calendars: func(domain string) terms.Calendars { return m.Store.State().Calendars(domain) },
+		Domains: func() (names []string) {
+			for _, d := range m.Store.State().Domains {
+				names = append(names, d.Name)
+			}
+			return names
+		},
 		Customers: w.Customers,
 		Config:    w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
 		UnsentSince: func() int64 { since, _ := m.Cluster.Copies().Unsent(); return since },
@@ -119,6 +127,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 	w.API = watchapi.New(watchapi.Config{
 		Config: w.partConfig(0), Stats: w.stats, Usage: w.usage, Violations: w.violations, Cost: w.cost,
 		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes, Ledger: w.ledger,
+		Log: m.Store,
 		Doctor: watchapi.DoctorConfig{
 			Member: m.Cluster, Quorum: w.quorum, Regions: w.cfg.Regions,
 			Version: w.cfg.Version, Settings: w.cfg.Settings, Metrics: w.cfg.Metrics,

@@ -129,6 +129,7 @@ func (s *seller) has(id string, hits uint32, left, limit uint64, ends string) {
 func (s *seller) bills(query string, want ...string) {
 	s.Helper()
 	_, text, _ := strings.Cut(s.visit("/v1/billing?domain=api&format=csv&"+query, "", http.StatusOK), "\n")
+	text = regexp.MustCompile(`(?m),(\w{24})?,([0-9TZ:-]{20})?,-?\d+,.*$`).ReplaceAllString(text, "") // the columns from row_id on
 	if got := strings.Fields(regexp.MustCompile(`#\w{12}`).ReplaceAllString(text, "#")); strings.Join(got, " ") != strings.Join(want, " ") {
 		s.Fatalf("%s: got %q, want %q", query, got, want)
 	}
@@ -201,6 +202,8 @@ func TestAMonthOfTheCustomersOwn(t *testing.T) {
 	s.has("sk-1", 1, 89, 100, "02-27 15:00")
 	s.skipTo("2031-02-27 15:01:00")
 	s.has("sk-1", 20, 80, 100, "03-30 15:00")
+	s.bills("") // the period has ended, and closes in some minutes
+	s.skipTo("2031-02-27 15:05:00")
 	s.bills("", "#,plan,budget,2031-01-31,2031-02-27,11,hits,0,0,")
 
 	s.skipTo("2031-03-10")

@@ -2,6 +2,7 @@
 package directory
 
 import (
+	"iter"
 	"sync"
 
 	"github.com/weir-io/weir/internal/watch/label"
@@ -43,6 +44,13 @@ func (d *Directory) Of(s *policy.Snapshot, table *records.Table, domain string, 
 	return &Clients{Table: table, Domain: domain, Attribute: s.ClientAttribute(domain), directory: d, policies: s, now: now}
 }
 
+// By returns the same clients as another attribute names them.
+func (c *Clients) By(attribute string) *Clients {
+	named := *c
+	named.Attribute = attribute
+	return &named
+}
+
 // Find returns the record that has not expired of the client with an id, or with an id that is shown so. It returns nil
 // if there is none.
 func (c *Clients) Find(id string) *records.Client {
@@ -54,17 +62,33 @@ func (c *Clients) Find(id string) *records.Client {
 }
 
 // Stored is Find that also returns a record that has expired.
-func (c *Clients) Stored(id string) *records.Client {
-	record := c.Table.GetClient(c.Domain, id)
+func (c *Clients) Stored(id string) *records.Client { return c.lookUp(id, c.Table.GetClient) }
+
+// Known is Stored that also returns what stays of a record that was removed.
+func (c *Clients) Known(id string) *records.Client { return c.lookUp(id, c.Table.KnownClient) }
+
+func (c *Clients) lookUp(id string, get func(domain, id string) *records.Client) *records.Client {
+	record := get(c.Domain, id)
 	switch {
 	case record != nil || id == "":
 		return record
 	case label.Hashed(id):
-		return c.Table.GetClient(c.Domain, c.byLabel()[id])
+		return get(c.Domain, c.byLabel()[id])
 	case c.Table.HasHashedClients():
-		return c.Table.GetClient(c.Domain, string(c.policies.AppendValueHash([]byte(id), 0, 0)))
+		return get(c.Domain, string(c.policies.AppendValueHash([]byte(id), 0, 0)))
 	}
 	return nil
+}
+
+// All yields the records of the domain, and then what stays of those that were removed.
+func (c *Clients) All(yield func(*records.Client) bool) {
+	for _, some := range []func(string) iter.Seq[*records.Client]{c.Table.Clients, c.Table.FormerClients} {
+		for record := range some(c.Domain) {
+			if !yield(record) {
+				return
+			}
+		}
+	}
 }
 
 // byLabel returns the ids of the clients whose labels are hashes. The caller must not change the map.
@@ -75,9 +99,9 @@ func (c *Clients) byLabel() map[string]string {
 	if d.table != c.Table || d.ids == nil {
 		d.table, d.ids = c.Table, map[[2]string]map[string]string{}
 	}
-	if d.ids[at] == nil && c.Table.HasClients(c.Domain) {
+	if d.ids[at] == nil && (c.Table.HasClients(c.Domain) || c.Table.HasHistory()) {
 		d.ids[at] = map[string]string{}
-		for record := range c.Table.Clients(c.Domain) {
+		for record := range c.All {
 			if shown := c.ShowID(record.ID); shown != record.ID {
 				d.ids[at][shown] = record.ID
 			}
@@ -102,8 +126,14 @@ func (c *Clients) ShowID(id string) string {
 	return c.Show(c.Attribute, id)
 }
 
+// Link returns a keyed hash of a client's id that is shown nowhere.
+func (c *Clients) Link(record *records.Client) string {
+	return string(c.policies.AppendValueHash([]byte("link\x00"+record.ID), 0, 0))
+}
+
 // Labels returns the tier and the labels of a record as they are shown.
 func (c *Clients) Labels(record *records.Client) map[string]string {
+	record = record.InForce(c.now)
 	shown := make(map[string]string, len(record.Labels)+1)
 	if record.Tier != "" {
 		shown[Tier] = c.Show(Tier, record.Tier)

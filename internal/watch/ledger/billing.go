@@ -2,6 +2,9 @@ package ledger
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -16,7 +19,8 @@ import (
 
 // Bounds of an export for billing.
 const (
-	maxBillingLabels = 17 // a record's labels and its tier
+	// MaxBillingLabels allows for a record's labels and its tier.
+	MaxBillingLabels = 17
 	maxBillingRows   = 2_000_000
 )
 
@@ -27,13 +31,21 @@ type Bill struct {
 	// Totals asks the ledger for the rows to add.
 	Totals *weirv1.GetLedgerRequest
 
-	account string
-	rows    map[billed]*billedRow
-	losses  weirv1.GetLedgerResponse
+	domain, account string
+	rows            map[billed]*billedRow
+	losses          weirv1.GetLedgerResponse
+	// nextSince is the time up to which the bill has all closed periods, if it was asked for those since a time.
+	nextSince string
 }
 
 // billed names a row of a bill.
 type billed struct{ account, policy, limit, unit, period string }
+
+// id returns what identifies the row in every export of a domain.
+func (b billed) id(domain string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{domain, b.account, b.policy, b.limit, b.unit, b.period}))
+	return hex.EncodeToString(sum[:12])
+}
 
 type billedRow struct {
 	sum *weirv1.LedgerRow
@@ -41,19 +53,28 @@ type billedRow struct {
 	labels [][]string
 	// oneKey is set if the account can have no other key.
 	oneKey bool
+	// first and last are the days or months of all its keys.
+	first, last string
 }
 
 // NewBill returns an empty Bill for a request.
 func NewBill(in *weirv1.GetBillingRequest) (*Bill, error) {
-	b := &Bill{account: in.GetAccount(), rows: map[billed]*billedRow{}, Totals: &weirv1.GetLedgerRequest{
+	b := &Bill{domain: in.GetDomain(), account: in.GetAccount(), rows: map[billed]*billedRow{}, Totals: &weirv1.GetLedgerRequest{
 		Domain: in.GetDomain(), Period: cmp.Or(in.GetPeriod(), Closed), By: Total, Key: in.GetKey(), Policy: in.GetPolicy(), Limit: MaxRows,
+		AsBilled: true, WithEarlier: in.GetAccount() != "",
 	}}
+	if in.GetSince() != "" {
+		if b.Totals.GetPeriod() != Closed {
+			return nil, watch.Invalid("since", "selects closed periods: leave period out")
+		}
+		b.Totals.Period = ClosedSince(in.GetSince())
+	}
 	if b.account != "" && !bounds.IsName(b.account) {
 		return nil, watch.Invalid("account", "%.64q is not the name of a label: %s", b.account, bounds.NameRule)
 	}
 	for name := range strings.FieldsFuncSeq(in.GetLabels(), func(r rune) bool { return r == ',' || r == ' ' }) {
-		if !bounds.IsName(name) || len(b.Labels) == maxBillingLabels {
-			return nil, watch.Invalid("labels", "%.64q: name up to %d labels, separated by commas", name, maxBillingLabels)
+		if !bounds.IsName(name) || len(b.Labels) == MaxBillingLabels {
+			return nil, watch.Invalid("labels", "%.64q: name up to %d labels, separated by commas", name, MaxBillingLabels)
 		}
 		b.Labels = append(b.Labels, name)
 	}
@@ -68,6 +89,8 @@ func labelOf(row *weirv1.LedgerRow, name string) string {
 // Add adds a page of totals. It reuses the rows.
 func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 	AddLosses(&b.losses, page)
+	Continue(b.Totals, page)
+	b.nextSince = page.GetClosedUntil()
 	for _, row := range page.GetRows() {
 		account, oneKey := row.GetClientId(), len(row.GetKey()) == 1
 		if b.account != "" {
@@ -76,15 +99,17 @@ func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 		if account == "" { // the pairs tell it apart from an account that has the key's value as its name
 			account, oneKey = cmp.Or(printable.Pairs(row.GetKey()), "id="+row.GetId()), true
 		}
-		at := billed{account, row.GetPolicy(), row.GetLimitName(), row.GetUnit(), row.GetPeriod()}
+		at := billed{account, row.GetPolicy(), row.GetLimitName(), row.GetUnit(), cmp.Or(row.GetBilled().GetName(), row.GetPeriod())}
+		first, last := ends(row.GetPeriod())
 		sum := b.rows[at]
 		switch {
 		case sum != nil:
 			addRow(sum.sum, row)
+			sum.first, sum.last = min(sum.first, first), max(sum.last, last)
 		case len(b.rows) == maxBillingRows:
 			return watch.Invalid("policy", "the export has more than %d rows: export one policy at a time", maxBillingRows)
 		default:
-			sum = &billedRow{sum: row, labels: make([][]string, len(b.Labels)), oneKey: oneKey}
+			sum = &billedRow{sum: row, labels: make([][]string, len(b.Labels)), oneKey: oneKey, first: first, last: last}
 			b.rows[at] = sum
 		}
 		for i, name := range b.Labels {
@@ -99,9 +124,13 @@ func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 
 // Rows returns the sums. An account of several keys is marked as lost if the ledger may lack a whole key in its period.
 func (b *Bill) Rows() *weirv1.Billing {
-	out := &weirv1.Billing{Lossy: b.losses.GetLossy(), LossyPeriods: b.losses.GetLossyPeriods(), Losses: b.losses.GetLosses()}
+	out := &weirv1.Billing{Lossy: b.losses.GetLossy(), LossyPeriods: b.losses.GetLossyPeriods(), Losses: b.losses.GetLosses(), NextSince: b.nextSince}
 	for _, at := range slices.SortedFunc(maps.Keys(b.rows), compareBilled) {
 		sum := b.rows[at].sum
+		if sum.GetBilled().GetEarlier() {
+			continue
+		}
+		sum.Period = b.rows[at].first + ".." + b.rows[at].last
 		if !b.rows[at].oneKey {
 			markIncomplete(sum, &b.losses)
 		}
@@ -109,7 +138,11 @@ func (b *Bill) Rows() *weirv1.Billing {
 			Account: at.account, Policy: at.policy, LimitName: at.limit, Unit: at.unit, Labels: map[string]string{},
 			Used: sum.GetUsed(), Denied: sum.GetDenied(), Unsettled: sum.GetUnsettled(), Marks: Marks(sum), Losses: sum.GetLosses(),
 		}
-		row.From, row.To = ends(at.period)
+		row.From, row.To = ends(sum.GetPeriod())
+		row.ClosedAt, row.Adjusted, row.Tiers = sum.GetBilled().GetClosedAt(), sum.GetBilled().GetAdjusted(), sum.GetBilled().GetTiers()
+		if row.GetClosedAt() != "" {
+			row.RowId = at.id(b.domain)
+		}
 		if month, err := time.Parse(monthLayout, row.GetTo()); err == nil {
 			row.From, row.To = row.GetFrom()+"-01", month.AddDate(0, 1, -1).Format(dayLayout)
 		}

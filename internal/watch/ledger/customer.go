@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -77,18 +78,23 @@ func (c *customer) mayHave(stored string) bool {
 	return false
 }
 
-// findLabelled looks through the clients' records. It is called before mayHave, which runs while a partition is locked.
-func (c *customer) findLabelled() {
+// findLabelled looks through the clients' records, and for a bill through their history. It is called before mayHave,
+// which runs while a partition is locked.
+func (c *customer) findLabelled(withHistory bool) {
 	if c == nil {
 		return
 	}
 	c.labelled = map[string]bool{}
-	for record := range c.clients.Table.Clients(c.clients.Domain) {
-		has := record.Tier != "" && c.inLabel(tier, c.clients.Show(tier, record.Tier))
-		for attribute, value := range record.Labels {
+	hasValue := func(e terms.Entry) bool {
+		has := e.Tier != "" && c.inLabel(tier, c.clients.Show(tier, e.Tier))
+		for attribute, value := range e.Labels {
 			has = has || c.inLabel(attribute, c.clients.Show(attribute, value))
 		}
-		if has {
+		return has
+	}
+	for record := range c.clients.All {
+		has := hasValue(terms.Entry{Tier: record.Tier, Labels: record.Labels}) || hasValue(terms.Entry{Tier: record.NextTier})
+		if has || (withHistory && slices.ContainsFunc(record.Past(), hasValue)) {
 			c.labelled[c.clients.ShowID(record.ID)] = true
 		}
 	}

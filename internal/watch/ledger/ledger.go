@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
@@ -37,6 +38,10 @@ type Config struct {
 	InSync func() bool
 	// Records returns the clients' records in force.
 	Records func() *records.Table
+	// Calendars returns the earlier months of a domain's limits.
+	Calendars func(domain string) terms.Calendars
+	// Domains returns those that have or had policies.
+	Domains func() []string
 	// Customers finds those records by the hashes of their ids.
 	Customers *directory.Directory
 	// UnsentSince returns from when on this node may have hits that their owners lack, or 0. AbsentSince returns the same
@@ -104,7 +109,15 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 	if err != nil {
 		return nil, err
 	}
+	closedUntil := q.until.Format(time.RFC3339)
+	Continue(in, &weirv1.GetLedgerResponse{ClosedUntil: closedUntil})
 	page, err := l.gather(ctx, q, in)
+	if err == nil && q.own == closedPrefix {
+		if dropped := q.periods(q.From, q.oldestKept()-1); dropped != nil {
+			addLosses(page, []*weirv1.Loss{{Cause: Expired, Periods: dropped}})
+		}
+		page.ClosedUntil = closedUntil
+	}
 	if page.GetNextCursor() != "" && attribute != "" {
 		page.NextCursor += cursorAttribute + attribute
 	}
@@ -219,7 +232,7 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 	if err != nil {
 		return nil, err
 	}
-	q.customer.findLabelled()
+	q.customer.findLabelled(q.billed)
 	part, began, rows, size := new(weirv1.LedgerPart), time.Now(), 0, 0
 	defer func() { part.UnsentSinceNanos = l.cfg.UnsentSince() }() // last, so that it covers the time of reading
 	for n := q.partition; n < bucket.Partitions && ctx.Err() == nil; n++ {
@@ -302,6 +315,7 @@ func KeyHash(p *policy.CompiledPolicy, row *weirv1.LedgerRow) *bucket.Hash {
 // Forget erases, at this node, the keys and the clients' records from the names in which an attribute has a label.
 // domains is nil for all. It returns how many names it has changed, and an error if a partition was moving.
 func (l *Ledger) Forget(domains []string, attribute, label string) (erased int, err error) {
+	links := l.linksOf(domains, attribute, label)
 	covered := func(id uint64) bool {
 		return domains == nil || slices.ContainsFunc(domains, func(d string) bool { return bucket.DomainID(d) == id })
 	}
@@ -311,7 +325,7 @@ func (l *Ledger) Forget(domains []string, attribute, label string) (erased int, 
 				return text
 			}
 			if name := parseName(text); name.key[attribute] == label {
-				return string(name.appendID(name.appendHead(nil)))
+				return string(name.appendID(appendLink(name.appendHead(nil), links[domain])))
 			}
 			return text
 		})

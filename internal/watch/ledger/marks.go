@@ -149,6 +149,8 @@ func markIncomplete(sum *weirv1.LedgerRow, page *weirv1.GetLedgerResponse) {
 		case last < l.GetPeriods().GetFirst() || first > l.GetPeriods().GetLast():
 		case l.GetCause() == losscause.Pending.String():
 			mark(sum, Pending)
+		case l.GetCause() == Expired:
+			mark(sum, Expired)
 		default:
 			markLost(sum, l)
 		}

@@ -20,11 +20,14 @@ type name struct {
 	key, client map[string]string
 	// id is that of the policy. It is empty if it equals the name, and in the names of release v0.4.0.
 	id string
+	// link finds the calendar of a client whose key was forgotten. It is empty in other names.
+	link string
 }
 
 const (
 	keyTag    = "k"
 	clientTag = "c"
+	linkTag   = "l"
 )
 
 // globalSuffix tells the hashes apart that a global limit has had. It is empty for a regional limit.
@@ -53,6 +56,7 @@ func (n *name) appendID(b []byte) []byte {
 func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limiter.LimitStatus) string {
 	spec := s.Policy.Spec()
 	n := name{Head: rowname.HeadOf(spec.CountName(), s.Limit.Name, s.Limit.Cost.Attribute, s.Limit.Zone), suffix: globalSuffix(s.Limit.Rule)}
+	n.Tag = s.Limit.Tag
 	if spec.ID != n.Policy {
 		n.id = spec.ID
 	}
@@ -101,6 +105,8 @@ func parseName(stored string) name {
 	for tagged, label := range pairsOf(stored) {
 		if attribute, ok := strings.CutPrefix(tagged, keyTag); ok {
 			n.key[attribute] = label
+		} else if tagged == linkTag {
+			n.link = label
 		} else if tagged != "" {
 			n.client[strings.TrimPrefix(tagged, clientTag)] = label
 		} else {

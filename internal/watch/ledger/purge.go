@@ -50,13 +50,13 @@ func (l *Ledger) purgeOwn(ctx context.Context, in *weirv1.PurgeLedgerRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	q.customer.findLabelled()
+	q.customer.findLabelled(false)
 	out := new(weirv1.PurgeLedgerResponse)
 	// The bounds apply to all that is deleted of a key, also under other names and units than those that were asked for.
 	all := *q
 	all.policy, all.customer, all.Match = "", nil, func(string) bool { return true }
 	mayHaveRecord := func(row *weirv1.LedgerRow) bool {
-		return len(row.GetKey()) == 0 || q.clients.Find(row.GetClientId()) != nil
+		return len(row.GetKey()) == 0 || q.clients.Known(row.GetClientId()) != nil
 	}
 	selects := func(entries []bucket.LedgerEntry) bool {
 		if len(q.rowsOf(entries, nil)) == 0 {

@@ -8,8 +8,10 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -29,6 +31,15 @@ type query struct {
 	// total is set if each key has one row for the whole period, and own is closed or current if that is its billing period.
 	total bool
 	own   string
+	// since and until bound when the billing periods have closed, if own is closedPrefix.
+	since, until time.Time
+	// billed is set if totals are to be as a bill has them.
+	billed    bool
+	// withEarlier is set if the periods before the last closed one are wanted too.
+	withEarlier bool
+	calendars terms.Calendars
+	// linked has the records by the links that forgotten keys keep. It is nil until one is needed.
+	linked map[string]*records.Client
 }
 
 // cursorAttribute precedes the attribute that a bare value of the first page was found under, at the end of a cursor.
@@ -40,7 +51,7 @@ func (l *Ledger) parse(in *weirv1.GetLedgerRequest) (q *query, err error) {
 	snapshot := l.cfg.Policies()
 	q = &query{zones: map[string]*time.Location{}, policy: in.GetPolicy(), policies: policiesOf(snapshot, in.GetDomain())}
 	q.clients = l.cfg.Customers.Of(snapshot, l.cfg.Records(), in.GetDomain(), l.cfg.Clock.Now())
-	q.now = time.Unix(0, l.cfg.Clock.Now())
+	q.now, q.calendars = time.Unix(0, l.cfg.Clock.Now()), l.cfg.Calendars(in.GetDomain())
 	q.customer = newCustomer(in.GetKey(), q.policies, q.clients)
 	if d := in.GetDomain(); d != "*" && !bounds.IsName(d) {
 		return nil, watch.Invalid("domain", "%.80q is not a domain: name the one whose policies are metered", d)
@@ -60,7 +71,10 @@ func (l *Ledger) parse(in *weirv1.GetLedgerRequest) (q *query, err error) {
 		return nil, err
 	}
 	q.Domain, q.Match = bucket.DomainID(in.GetDomain()), q.customer.mayHave
-	return q, q.setPeriod(in.GetPeriod(), strings.ToLower(in.GetBy()))
+	err = q.setPeriod(in.GetPeriod(), strings.ToLower(in.GetBy()))
+	q.billed = q.total && in.GetAsBilled()
+	q.Late, q.withEarlier = q.billed, q.billed && q.own == Closed && in.GetWithEarlier()
+	return q, err
 }
 
 const (
@@ -72,7 +86,7 @@ func (q *query) setPeriod(period, by string) error {
 	if by != "" && by != "day" && by != "month" && by != Total {
 		return watch.Invalid("by", "%.32q is not day, month or total", by)
 	}
-	if period == Closed || period == current {
+	if period == Closed || period == current || strings.HasPrefix(period, closedPrefix) {
 		return q.setOwnPeriod(period, by)
 	}
 	q.total = by == Total

@@ -48,7 +48,7 @@ func Sum(regions ...*weirv1.GetLedgerResponse) (sums []*weirv1.LedgerRow) {
 				if len(regions) > 1 && !shared && (!a.first.GetGlobal() || a.first.GetSuperseded()) {
 					mark(row, Partial)
 				}
-				at := [3]string{row.GetId(), row.GetPeriod(), row.GetUnit()}
+				at := [3]string{row.GetId(), row.GetPeriod() + row.GetBilled().GetName(), row.GetUnit()}
 				if cells[at] == nil {
 					cells[at], sums = &cell{sum: row}, append(sums, row)
 				} else {

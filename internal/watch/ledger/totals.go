@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -28,6 +30,9 @@ const longestMonth = 31
 func (q *query) setOwnPeriod(period, by string) error {
 	if by != "" && by != Total {
 		return watch.Invalid("by", "a billing period has one row for each key: leave it out, or write the period as a range of days")
+	}
+	if times, between := strings.CutPrefix(period, closedPrefix); between {
+		return q.setClosedBetween(times)
 	}
 	today := bucket.DayOf(q.now.UTC())
 	q.total, q.own, q.From, q.To = true, period, today-2*longestMonth+1, today+1
@@ -54,75 +59,225 @@ func (q *query) oldest(m bucket.Meter, zone *time.Location) int32 {
 	return today - int32(m.Days)
 }
 
-// checkKept refuses a total if no metered policy keeps its beginning, since whole keys would be missing then.
-func (q *query) checkKept() error {
+// oldestKept returns the first day or month that some metered policy keeps, or 0 if there is no such policy.
+func (q *query) oldestKept() int32 {
 	oldest := int32(bucket.MaxDay)
 	for _, l := range q.policies.limits {
 		if l.Zone != nil {
 			oldest = min(oldest, q.oldest(l.Rule.Meter, l.Zone))
 		}
 	}
-	if q.total && oldest != bucket.MaxDay && q.From < oldest {
+	return oldest % bucket.MaxDay
+}
+
+// checkKept refuses a total if no metered policy keeps its beginning, since whole keys would be missing then.
+func (q *query) checkKept() error {
+	if oldest := q.oldestKept(); q.total && q.From < oldest {
 		return watch.Invalid("period", "may begin before %s, which is the oldest that the ledger keeps: ask for whole months, "+
 			"or raise days and months of the meter", q.text(oldest))
 	}
 	return nil
 }
 
-// periodFor returns the first and the last day or month of the total of the bucket that has a name.
-func (q *query) periodFor(n *name) (first, last int32) {
-	if q.own == "" {
-		return q.From, q.To
-	}
-	var calendar terms.Calendar
-	zone := q.zone(n.Zone)
-	if p := q.policies.of(n); p != nil {
-		for _, l := range p.Limits {
-			if l.Rule.Limit.Calendar == bucket.Month && (calendar.Usual == 0 || l.Name == n.Limit) {
-				calendar.Usual = int(l.Rule.Limit.Anchor) + 1
-			}
-			zone = cmp.Or(l.Zone, zone)
-		}
-	}
-	if c := q.clients.Find(n.key[q.clients.Attribute]); c != nil {
-		calendar.Day, calendar.Moves, zone = c.Month.Day, c.Moves, c.Month.In(zone)
-	}
-	from, to := calendar.Period(q.start(bucket.DayOf(q.now.In(zone)), time.UTC))
-	if q.own == Closed {
-		from, to = calendar.Period(from.AddDate(0, 0, -1))
-	}
-	return bucket.DayOf(from), bucket.DayOf(to)
+// A total is what one bucket has used in one period.
+type total struct {
+	// sums has an entry for each name.
+	sums []bucket.LedgerEntry
+	// first and last are the days or months that the row shows.
+	first, last int32
+	// period has the times. Its Began is the first day or month that has hits of the total.
+	period terms.Period
+	// adjusted has the part of each unit that corrects earlier periods.
+	adjusted map[string]int64
+	// corrected is set if a later period corrects this one.
+	corrected bool
+	// earlier is set if the period closed before the one that was asked for.
+	earlier bool
 }
 
-// totals adds up the entries of one bucket that lie in its period, to one for each name, if the query asks for that. It
-// also returns what completes their rows.
-func (q *query) totals(entries []bucket.LedgerEntry, losses []bucket.Loss) (sums []bucket.LedgerEntry, finish func(*weirv1.LedgerRow)) {
-	if !q.total {
-		return entries, func(*weirv1.LedgerRow) {}
+func (t *total) add(e bucket.LedgerEntry) {
+	at := slices.IndexFunc(t.sums, func(sum bucket.LedgerEntry) bool { return sum.Name == e.Name })
+	if at < 0 {
+		at, t.sums = len(t.sums), append(t.sums, bucket.LedgerEntry{Bucket: e.Bucket, Name: e.Name, Period: t.period.Began})
 	}
-	n := parseName(entries[max(slices.IndexFunc(entries, func(e bucket.LedgerEntry) bool { return e.Name != "" }), 0)].Name)
-	first, last := q.periodFor(&n)
-	for _, e := range entries {
-		if e.Period < first || e.Period > last {
+	sum := &t.sums[at]
+	sum.Used, sum.Denied, sum.Unsettled = sum.Used+e.Used, sum.Denied+e.Denied, sum.Unsettled+e.Unsettled
+	sum.Lost, sum.Degraded = sum.Lost || e.Lost, sum.Degraded || e.Degraded
+}
+
+// bookIn adds an entry to the total of its period. Late bookings move from there to the total of the period in which
+// they came, with the marks of their day among all entries. Either total may be nil.
+func bookIn(own, later *total, e *bucket.LedgerEntry, all []bucket.LedgerEntry) {
+	switch {
+	case e.LateDay == 0 && own != nil:
+		own.add(*e)
+	case e.LateDay == 0 || own == later:
+	default:
+		if own != nil {
+			own.add(bucket.LedgerEntry{Bucket: e.Bucket, Name: e.Name, Used: -e.Used, Unsettled: e.Unsettled})
+			own.corrected = true
+		}
+		if later != nil && e.Used != 0 {
+			degraded := slices.ContainsFunc(all, func(o bucket.LedgerEntry) bool { return o.Period == e.Period && o.Degraded })
+			later.add(bucket.LedgerEntry{Bucket: e.Bucket, Name: e.Name, Used: e.Used, Degraded: degraded})
+			head, _ := rowname.CutHead(e.Name)
+			later.adjusted[cmp.Or(head.Unit, hitsUnit)] += e.Used
+		}
+	}
+}
+
+func newTotal(p *terms.Period) *total {
+	return &total{first: p.First, last: p.Last, period: *p, adjusted: map[string]int64{}}
+}
+
+// rangeTotal adds up the entries of one bucket that lie in the query's range.
+func (q *query) rangeTotal(entries []bucket.LedgerEntry, calendar terms.Calendar) *total {
+	end := q.start(q.To+1, time.UTC)
+	zone := calendar.At(end.Add(-furthestZone)).Zone
+	p := terms.Period{First: q.From, Last: q.To, Began: q.From, Zone: zone, Start: q.start(q.From, zone), End: q.start(q.To+1, zone)}
+	p.Closes = p.End.Add(terms.CloseTime)
+	t := newTotal(&p)
+	having := func(period int32) *total {
+		if period < q.From || period > q.To {
+			return nil
+		}
+		return t
+	}
+	for i := range entries {
+		bookIn(having(entries[i].Period), having(q.periodOf(entries[i].LateDay)), &entries[i], entries)
+	}
+	return t
+}
+
+// ownTotals adds up the entries of one bucket by the billing periods that the query asks for.
+func (q *query) ownTotals(entries []bucket.LedgerEntry, calendar terms.Calendar) []*total {
+	periods := q.periodsOf(calendar)
+	totals, wanted := make([]*total, len(periods)), q.wanted(periods)
+	for i := range periods {
+		p := &periods[i]
+		if asked := wanted(p); asked || (q.withEarlier && !p.Closes.After(q.now) && p.Began >= q.From) {
+			totals[i] = newTotal(p)
+			totals[i].earlier = !asked
+		}
+	}
+	type dayOfPeriod struct {
+		place int
+		day int32
+	}
+	billed := map[dayOfPeriod]int64{}
+	for i := range entries {
+		e := &entries[i]
+		head, _ := rowname.CutHead(e.Name)
+		own := placeOf(periods, e.Period, head.Tag)
+		if own < 0 {
 			continue
 		}
-		at := slices.IndexFunc(sums, func(sum bucket.LedgerEntry) bool { return sum.Name == e.Name })
-		if at < 0 {
-			at, sums = len(sums), append(sums, bucket.LedgerEntry{Bucket: e.Bucket, Name: e.Name, Period: first})
+		later := own
+		if e.LateDay != 0 {
+			later += firstOpen(periods[own:], e.LateDay, q.zone(head.Zone))
 		}
-		sum := &sums[at]
-		sum.Used, sum.Denied, sum.Unsettled = sum.Used+e.Used, sum.Denied+e.Denied, sum.Unsettled+e.Unsettled
-		sum.Lost, sum.Degraded = sum.Lost || e.Lost, sum.Degraded || e.Degraded
+		bookIn(totals[own], totals[later], e, entries)
+		switch at := (dayOfPeriod{own, e.Period}); {
+		case e.LateDay == 0:
+			billed[at] += e.Used
+		case later != own:
+			billed[at] -= e.Used
+		}
 	}
-	return sums, func(row *weirv1.LedgerRow) {
-		row.Period = q.text(first) + ".." + q.text(last)
-		zone := q.zone(n.Zone)
-		if c := q.clients.Find(row.GetClientId()); c != nil {
-			zone = c.Month.In(zone)
+	for at, used := range billed {
+		if used != 0 {
+			showDay(totals[at.place:], at.day)
 		}
-		q.markTotal(row, entries, losses, first, last, zone)
-		if l := q.policies.limit(&n); l != nil && l.Zone != nil && first < max(q.oldest(l.Rule.Meter, zone), q.firstRead()) {
-			mark(row, Expired)
+	}
+	return slices.DeleteFunc(totals, func(t *total) bool { return t == nil })
+}
+
+// showDay corrects the dates of some totals, any of which may be nil, if the first one bills a day. A period that a
+// subscription has ended reaches into that day, and a later one does not claim a day that was billed before it began.
+func showDay(totals []*total, day int32) {
+	if t := totals[0]; t != nil {
+		t.last = max(t.last, min(day, t.period.Last+1))
+	}
+	for _, t := range totals[1:] {
+		if t != nil && day >= t.period.First {
+			t.first = t.period.Began
+		}
+	}
+}
+
+// totalRows returns the rows of one bucket for a query that asks for totals.
+func (q *query) totalRows(entries []bucket.LedgerEntry, losses []bucket.Loss) (rows []*weirv1.LedgerRow) {
+	n := parseName(entries[max(slices.IndexFunc(entries, func(e bucket.LedgerEntry) bool { return e.Name != "" }), 0)].Name)
+	record := q.recordOf(&n)
+	history := record.History()
+	calendar := q.calendarOf(&n, history)
+	var totals []*total
+	if q.own == "" {
+		totals = []*total{q.rangeTotal(entries, calendar)}
+	} else {
+		totals = q.ownTotals(entries, calendar)
+	}
+	for _, t := range totals {
+		merged := q.merge(t.sums, losses, func(row *weirv1.LedgerRow) {
+			q.finish(row, t, &n, entries, losses)
+			if q.billed {
+				q.bill(row, t, history, record != nil && n.link == "")
+			}
+		})
+		onlyCorrected := func(row *weirv1.LedgerRow) bool {
+			return t.corrected && row.GetUsed() == 0 && row.GetDenied() == 0 && row.GetUnsettled() == 0 && row.GetBilled().GetAdjusted() == 0
+		}
+		rows = append(rows, slices.DeleteFunc(merged, onlyCorrected)...)
+	}
+	return rows
+}
+
+// finish gives the row of a total its period and its marks.
+func (q *query) finish(row *weirv1.LedgerRow, t *total, n *name, entries []bucket.LedgerEntry, losses []bucket.Loss) {
+	row.Period = q.text(t.first) + ".." + q.text(t.last)
+	first, last, zone := t.period.Began, t.last, t.period.Zone
+	q.markTotal(row, entries, losses, first, last, zone)
+	meter := usualMeter
+	if l := q.policies.limit(n); l != nil && l.Zone != nil {
+		meter = l.Rule.Meter
+	}
+	if first < max(q.oldest(meter, zone), q.firstRead()) {
+		mark(row, Expired)
+	}
+}
+
+// usualMeter is what a limit that was removed is assumed to have kept.
+var usualMeter = bucket.Meter{Days: 62, Months: 13}
+
+// bill gives the row of a total what only a bill has. If the client is named, it gets the tier and the labels of its time.
+func (q *query) bill(row *weirv1.LedgerRow, t *total, history terms.History, named bool) {
+	p := &t.period
+	row.Billed = &weirv1.BilledPeriod{Name: row.GetPeriod(), Adjusted: t.adjusted[row.GetUnit()], Earlier: t.earlier}
+	closes := p.Closes.UTC().Format(time.RFC3339)
+	if q.own != "" {
+		row.Billed.Name = q.text(p.First) + " " + closes
+	}
+	if !p.Closes.After(q.now) || q.own == closedPrefix {
+		row.Billed.ClosedAt = closes
+	}
+	if !named {
+		return
+	}
+	until := p.End
+	if until.After(q.now) {
+		until = q.now.Add(time.Second) // the leader's clock may be ahead
+	}
+	tiers, last := history.During(p.Start, until)
+	row.Client = q.clients.Labels(&records.Client{Tier: last.Tier, Labels: last.Labels})
+	for _, span := range tiers {
+		if span.Until.Equal(until) {
+			span.Until = p.End
+		}
+		if span.Tier != "" {
+			row.Billed.Tiers = append(row.Billed.Tiers, &weirv1.TierDays{
+				Tier: q.clients.Show(tier, span.Tier),
+				From: terms.Format(terms.DateOf(span.From, p.Zone)), To: terms.Format(terms.DateOf(span.Until.Add(-1), p.Zone)),
+			})
 		}
 	}
 }

@@ -1452,7 +1452,12 @@ type RecordChange struct {
 	//	*RecordChange_RemoveList
 	//	*RecordChange_Entries
 	//	*RecordChange_ClientFields
-	What          isRecordChange_What `protobuf_oneof:"what"`
+	//	*RecordChange_ForgetLabels
+	What isRecordChange_What `protobuf_oneof:"what"`
+	// Unless it is 0, the change is refused if the record is absent or has changed after this policy version.
+	IfVersion uint64 `protobuf:"varint,8,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	// The change is refused if the record exists.
+	IfAbsent      bool `protobuf:"varint,9,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1548,6 +1553,29 @@ func (x *RecordChange) GetClientFields() []byte {
 	return nil
 }
 
+func (x *RecordChange) GetForgetLabels() *RecordName {
+	if x != nil {
+		if x, ok := x.What.(*RecordChange_ForgetLabels); ok {
+			return x.ForgetLabels
+		}
+	}
+	return nil
+}
+
+func (x *RecordChange) GetIfVersion() uint64 {
+	if x != nil {
+		return x.IfVersion
+	}
+	return 0
+}
+
+func (x *RecordChange) GetIfAbsent() bool {
+	if x != nil {
+		return x.IfAbsent
+	}
+	return false
+}
+
 type isRecordChange_What interface {
 	isRecordChange_What()
 }
@@ -1582,6 +1610,11 @@ type RecordChange_ClientFields struct {
 	ClientFields []byte `protobuf:"bytes,6,opt,name=client_fields,json=clientFields,proto3,oneof"`
 }
 
+type RecordChange_ForgetLabels struct {
+	// Erases the labels that a client has had, and those of its record if that has expired or was removed.
+	ForgetLabels *RecordName `protobuf:"bytes,7,opt,name=forget_labels,json=forgetLabels,proto3,oneof"`
+}
+
 func (*RecordChange_Client) isRecordChange_What() {}
 
 func (*RecordChange_List) isRecordChange_What() {}
@@ -1593,6 +1626,8 @@ func (*RecordChange_RemoveList) isRecordChange_What() {}
 func (*RecordChange_Entries) isRecordChange_What() {}
 
 func (*RecordChange_ClientFields) isRecordChange_What() {}
+
+func (*RecordChange_ForgetLabels) isRecordChange_What() {}
 
 // Names a record.
 type RecordName struct {
@@ -1787,7 +1822,12 @@ type ChangeRecordsResponse struct {
 	// Of a change of one client: a line for each field that was added (+), changed (~) or removed (-).
 	Changes []string `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
 	// What is valid and probably not meant, such as a tier that no policy names. At most 20.
-	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Of a change of one client that has a month of its own: its billing period, as 2027-01-17..2027-02-16.
+	Period string `protobuf:"bytes,5,opt,name=period,proto3" json:"period,omitempty"`
+	// Of a grant or a withdrawal for one client: what it can now use, by POLICY/LIMIT. A limit is missing if the client
+	// has several keys there, or if the owner did not answer.
+	Available     map[string]int64 `protobuf:"bytes,6,rep,name=available,proto3" json:"available,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1846,6 +1886,20 @@ func (x *ChangeRecordsResponse) GetChanges() []string {
 func (x *ChangeRecordsResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ChangeRecordsResponse) GetPeriod() string {
+	if x != nil {
+		return x.Period
+	}
+	return ""
+}
+
+func (x *ChangeRecordsResponse) GetAvailable() map[string]int64 {
+	if x != nil {
+		return x.Available
 	}
 	return nil
 }
@@ -4495,7 +4549,7 @@ type ExplainResponse_Client struct {
 
 func (x *ExplainResponse_Client) Reset() {
 	*x = ExplainResponse_Client{}
-	mi := &file_weir_v1_admin_proto_msgTypes[56]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4561,7 @@ func (x *ExplainResponse_Client) String() string {
 func (*ExplainResponse_Client) ProtoMessage() {}
 
 func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[56]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4627,7 @@ type ExplainResponse_ListValue struct {
 
 func (x *ExplainResponse_ListValue) Reset() {
 	*x = ExplainResponse_ListValue{}
-	mi := &file_weir_v1_admin_proto_msgTypes[57]
+	mi := &file_weir_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4639,7 @@ func (x *ExplainResponse_ListValue) String() string {
 func (*ExplainResponse_ListValue) ProtoMessage() {}
 
 func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[57]
+	mi := &file_weir_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4693,7 @@ type ExplainResponse_Contender struct {
 
 func (x *ExplainResponse_Contender) Reset() {
 	*x = ExplainResponse_Contender{}
-	mi := &file_weir_v1_admin_proto_msgTypes[58]
+	mi := &file_weir_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4705,7 @@ func (x *ExplainResponse_Contender) String() string {
 func (*ExplainResponse_Contender) ProtoMessage() {}
 
 func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[58]
+	mi := &file_weir_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4710,7 +4764,7 @@ type ExplainResponse_Group struct {
 
 func (x *ExplainResponse_Group) Reset() {
 	*x = ExplainResponse_Group{}
-	mi := &file_weir_v1_admin_proto_msgTypes[59]
+	mi := &file_weir_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +4776,7 @@ func (x *ExplainResponse_Group) String() string {
 func (*ExplainResponse_Group) ProtoMessage() {}
 
 func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[59]
+	mi := &file_weir_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4842,7 @@ type ExplainResponse_Charge struct {
 
 func (x *ExplainResponse_Charge) Reset() {
 	*x = ExplainResponse_Charge{}
-	mi := &file_weir_v1_admin_proto_msgTypes[60]
+	mi := &file_weir_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +4854,7 @@ func (x *ExplainResponse_Charge) String() string {
 func (*ExplainResponse_Charge) ProtoMessage() {}
 
 func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[60]
+	mi := &file_weir_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5044,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x06bypass\x18\x04 \x03(\tR\x06bypass\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05actor\x18\x06 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\a \x01(\tR\fchangeReason\"\x95\x02\n" +
+	"\rchange_reason\x18\a \x01(\tR\fchangeReason\"\x8d\x03\n" +
 	"\fRecordChange\x12\x18\n" +
 	"\x06client\x18\x01 \x01(\fH\x00R\x06client\x12\x14\n" +
 	"\x04list\x18\x02 \x01(\fH\x00R\x04list\x12:\n" +
@@ -4998,7 +5052,11 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\vremove_list\x18\x04 \x01(\v2\x13.weir.v1.RecordNameH\x00R\n" +
 	"removeList\x122\n" +
 	"\aentries\x18\x05 \x01(\v2\x16.weir.v1.EntriesChangeH\x00R\aentries\x12%\n" +
-	"\rclient_fields\x18\x06 \x01(\fH\x00R\fclientFieldsB\x06\n" +
+	"\rclient_fields\x18\x06 \x01(\fH\x00R\fclientFields\x12:\n" +
+	"\rforget_labels\x18\a \x01(\v2\x13.weir.v1.RecordNameH\x00R\fforgetLabels\x12\x1d\n" +
+	"\n" +
+	"if_version\x18\b \x01(\x04R\tifVersion\x12\x1b\n" +
+	"\tif_absent\x18\t \x01(\bR\bifAbsentB\x06\n" +
 	"\x04what\"8\n" +
 	"\n" +
 	"RecordName\x12\x16\n" +
@@ -5011,12 +5069,17 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x14ChangeRecordsRequest\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"\x8e\x01\n" +
+	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"\xb1\x02\n" +
 	"\x15ChangeRecordsResponse\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\bR\acreated\x12\x18\n" +
 	"\achanges\x18\x03 \x03(\tR\achanges\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xcc\x01\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x16\n" +
+	"\x06period\x18\x05 \x01(\tR\x06period\x12K\n" +
+	"\tavailable\x18\x06 \x03(\v2-.weir.v1.ChangeRecordsResponse.AvailableEntryR\tavailable\x1a<\n" +
+	"\x0eAvailableEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xcc\x01\n" +
 	"\x11GetRecordsRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -5331,7 +5394,7 @@ func file_weir_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_weir_v1_admin_proto_goTypes = []any{
 	(ChangeKind)(0),                   // 0: weir.v1.ChangeKind
 	(PlanEntry_Action)(0),             // 1: weir.v1.PlanEntry.Action
@@ -5393,24 +5456,25 @@ var file_weir_v1_admin_proto_goTypes = []any{
 	(*RotateGossipKeysResponse)(nil),  // 57: weir.v1.RotateGossipKeysResponse
 	(*AddCountsRequest)(nil),          // 58: weir.v1.AddCountsRequest
 	(*AddCountsResponse)(nil),         // 59: weir.v1.AddCountsResponse
-	(*ExplainResponse_Client)(nil),    // 60: weir.v1.ExplainResponse.Client
-	(*ExplainResponse_ListValue)(nil), // 61: weir.v1.ExplainResponse.ListValue
-	(*ExplainResponse_Contender)(nil), // 62: weir.v1.ExplainResponse.Contender
-	(*ExplainResponse_Group)(nil),     // 63: weir.v1.ExplainResponse.Group
-	(*ExplainResponse_Charge)(nil),    // 64: weir.v1.ExplainResponse.Charge
-	nil,                               // 65: weir.v1.ExplainResponse.DerivedEntry
-	nil,                               // 66: weir.v1.ExplainResponse.Client.LabelsEntry
-	nil,                               // 67: weir.v1.ExplainResponse.Contender.LabelsEntry
-	nil,                               // 68: weir.v1.ExplainResponse.Charge.KeyEntry
-	(*Attribute)(nil),                 // 69: weir.v1.Attribute
-	(*LimitStatus)(nil),               // 70: weir.v1.LimitStatus
-	(*timestamppb.Timestamp)(nil),     // 71: google.protobuf.Timestamp
-	(*CheckResponse)(nil),             // 72: weir.v1.CheckResponse
-	(*structpb.Struct)(nil),           // 73: google.protobuf.Struct
-	(*MoveRolloutRequest)(nil),        // 74: weir.v1.MoveRolloutRequest
-	(*ListRolloutsRequest)(nil),       // 75: weir.v1.ListRolloutsRequest
-	(*MoveRolloutResponse)(nil),       // 76: weir.v1.MoveRolloutResponse
-	(*ListRolloutsResponse)(nil),      // 77: weir.v1.ListRolloutsResponse
+	nil,                               // 60: weir.v1.ChangeRecordsResponse.AvailableEntry
+	(*ExplainResponse_Client)(nil),    // 61: weir.v1.ExplainResponse.Client
+	(*ExplainResponse_ListValue)(nil), // 62: weir.v1.ExplainResponse.ListValue
+	(*ExplainResponse_Contender)(nil), // 63: weir.v1.ExplainResponse.Contender
+	(*ExplainResponse_Group)(nil),     // 64: weir.v1.ExplainResponse.Group
+	(*ExplainResponse_Charge)(nil),    // 65: weir.v1.ExplainResponse.Charge
+	nil,                               // 66: weir.v1.ExplainResponse.DerivedEntry
+	nil,                               // 67: weir.v1.ExplainResponse.Client.LabelsEntry
+	nil,                               // 68: weir.v1.ExplainResponse.Contender.LabelsEntry
+	nil,                               // 69: weir.v1.ExplainResponse.Charge.KeyEntry
+	(*Attribute)(nil),                 // 70: weir.v1.Attribute
+	(*LimitStatus)(nil),               // 71: weir.v1.LimitStatus
+	(*timestamppb.Timestamp)(nil),     // 72: google.protobuf.Timestamp
+	(*CheckResponse)(nil),             // 73: weir.v1.CheckResponse
+	(*structpb.Struct)(nil),           // 74: google.protobuf.Struct
+	(*MoveRolloutRequest)(nil),        // 75: weir.v1.MoveRolloutRequest
+	(*ListRolloutsRequest)(nil),       // 76: weir.v1.ListRolloutsRequest
+	(*MoveRolloutResponse)(nil),       // 77: weir.v1.MoveRolloutResponse
+	(*ListRolloutsResponse)(nil),      // 78: weir.v1.ListRolloutsResponse
 }
 var file_weir_v1_admin_proto_depIdxs = []int32{
 	6,  // 0: weir.v1.ApplyPoliciesRequest.documents:type_name -> weir.v1.Document
@@ -5422,97 +5486,99 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	21, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
 	21, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
 	22, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
-	21, // 9: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
-	20, // 10: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
-	9,  // 11: weir.v1.Conflict.theirs:type_name -> weir.v1.PlanEntry
-	9,  // 12: weir.v1.Conflict.yours:type_name -> weir.v1.PlanEntry
-	6,  // 13: weir.v1.GetPoliciesResponse.documents:type_name -> weir.v1.Document
-	31, // 14: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
-	0,  // 15: weir.v1.Revision.kind:type_name -> weir.v1.ChangeKind
-	32, // 16: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
-	9,  // 17: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
-	69, // 18: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
-	40, // 19: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
-	70, // 20: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
-	69, // 21: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
-	71, // 22: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
-	6,  // 23: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
-	71, // 24: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
-	72, // 25: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
-	65, // 26: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
-	60, // 27: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
-	61, // 28: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
-	63, // 29: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
-	64, // 30: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
-	45, // 31: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
-	48, // 32: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
-	48, // 33: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
-	2,  // 34: weir.v1.Member.state:type_name -> weir.v1.Member.State
-	48, // 35: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
-	51, // 36: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
-	3,  // 37: weir.v1.Row.state:type_name -> weir.v1.Row.State
-	66, // 38: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
-	73, // 39: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
-	67, // 40: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
-	62, // 41: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
-	68, // 42: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
-	7,  // 43: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
-	7,  // 44: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
-	29, // 45: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
-	33, // 46: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
-	35, // 47: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
-	37, // 48: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
-	10, // 49: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
-	74, // 50: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
-	75, // 51: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
-	23, // 52: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
-	25, // 53: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
-	25, // 54: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
-	11, // 55: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
-	13, // 56: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
-	17, // 57: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
-	15, // 58: weir.v1.Admin.Warm:input_type -> weir.v1.WarmRequest
-	38, // 59: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
-	41, // 60: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
-	43, // 61: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
-	46, // 62: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
-	49, // 63: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
-	52, // 64: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
-	54, // 65: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
-	56, // 66: weir.v1.Admin.RotateGossipKeys:input_type -> weir.v1.RotateGossipKeysRequest
-	58, // 67: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
-	4,  // 68: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
-	8,  // 69: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 70: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
-	30, // 71: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
-	34, // 72: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
-	36, // 73: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
-	8,  // 74: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 75: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
-	76, // 76: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
-	77, // 77: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
-	24, // 78: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
-	26, // 79: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
-	26, // 80: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
-	12, // 81: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
-	14, // 82: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
-	18, // 83: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
-	16, // 84: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
-	39, // 85: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
-	42, // 86: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
-	44, // 87: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
-	47, // 88: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
-	50, // 89: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
-	53, // 90: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
-	55, // 91: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
-	57, // 92: weir.v1.Admin.RotateGossipKeys:output_type -> weir.v1.RotateGossipKeysResponse
-	59, // 93: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
-	5,  // 94: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
-	69, // [69:95] is the sub-list for method output_type
-	43, // [43:69] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	21, // 9: weir.v1.RecordChange.forget_labels:type_name -> weir.v1.RecordName
+	21, // 10: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
+	20, // 11: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
+	60, // 12: weir.v1.ChangeRecordsResponse.available:type_name -> weir.v1.ChangeRecordsResponse.AvailableEntry
+	9,  // 13: weir.v1.Conflict.theirs:type_name -> weir.v1.PlanEntry
+	9,  // 14: weir.v1.Conflict.yours:type_name -> weir.v1.PlanEntry
+	6,  // 15: weir.v1.GetPoliciesResponse.documents:type_name -> weir.v1.Document
+	31, // 16: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
+	0,  // 17: weir.v1.Revision.kind:type_name -> weir.v1.ChangeKind
+	32, // 18: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
+	9,  // 19: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
+	70, // 20: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
+	40, // 21: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
+	71, // 22: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
+	70, // 23: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
+	72, // 24: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
+	6,  // 25: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
+	72, // 26: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
+	73, // 27: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
+	66, // 28: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
+	61, // 29: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
+	62, // 30: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
+	64, // 31: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
+	65, // 32: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
+	45, // 33: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
+	48, // 34: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
+	48, // 35: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
+	2,  // 36: weir.v1.Member.state:type_name -> weir.v1.Member.State
+	48, // 37: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
+	51, // 38: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
+	3,  // 39: weir.v1.Row.state:type_name -> weir.v1.Row.State
+	67, // 40: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
+	74, // 41: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
+	68, // 42: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
+	63, // 43: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
+	69, // 44: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
+	7,  // 45: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
+	7,  // 46: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
+	29, // 47: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
+	33, // 48: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
+	35, // 49: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
+	37, // 50: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
+	10, // 51: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
+	75, // 52: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
+	76, // 53: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
+	23, // 54: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
+	25, // 55: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
+	25, // 56: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
+	11, // 57: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
+	13, // 58: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
+	17, // 59: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
+	15, // 60: weir.v1.Admin.Warm:input_type -> weir.v1.WarmRequest
+	38, // 61: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
+	41, // 62: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
+	43, // 63: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
+	46, // 64: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
+	49, // 65: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
+	52, // 66: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
+	54, // 67: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
+	56, // 68: weir.v1.Admin.RotateGossipKeys:input_type -> weir.v1.RotateGossipKeysRequest
+	58, // 69: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
+	4,  // 70: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
+	8,  // 71: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 72: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
+	30, // 73: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
+	34, // 74: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
+	36, // 75: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
+	8,  // 76: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 77: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
+	77, // 78: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
+	78, // 79: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
+	24, // 80: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
+	26, // 81: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
+	26, // 82: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
+	12, // 83: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
+	14, // 84: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
+	18, // 85: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
+	16, // 86: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
+	39, // 87: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
+	42, // 88: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
+	44, // 89: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
+	47, // 90: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
+	50, // 91: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
+	53, // 92: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
+	55, // 93: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
+	57, // 94: weir.v1.Admin.RotateGossipKeys:output_type -> weir.v1.RotateGossipKeysResponse
+	59, // 95: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
+	5,  // 96: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
+	71, // [71:97] is the sub-list for method output_type
+	45, // [45:71] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_admin_proto_init() }
@@ -5532,6 +5598,7 @@ func file_weir_v1_admin_proto_init() {
 		(*RecordChange_RemoveList)(nil),
 		(*RecordChange_Entries)(nil),
 		(*RecordChange_ClientFields)(nil),
+		(*RecordChange_ForgetLabels)(nil),
 	}
 	file_weir_v1_admin_proto_msgTypes[25].OneofWrappers = []any{}
 	file_weir_v1_admin_proto_msgTypes[33].OneofWrappers = []any{}
@@ -5542,7 +5609,7 @@ func file_weir_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_admin_proto_rawDesc), len(file_weir_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   65,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,7 +27,8 @@ type GetLedgerRequest struct {
 	// Domain of the policies. A credential with one domain may leave it out.
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
 	// A month (2027-01), a day (2027-01-31), a range of either (2027-01..2027-03), or all. Empty is all. The words closed
-	// and current mean each customer's last closed billing period, and its present one.
+	// and current mean each customer's last closed billing period, and its present one. closed:TIME..TIME means the periods
+	// that closed after the first time and up to the second one; without the second, the answer has it in closed_until.
 	Period string `protobuf:"bytes,2,opt,name=period,proto3" json:"period,omitempty"`
 	// day or month; total for one row for the whole period; empty for the unit in which period is written, or month.
 	By string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
@@ -39,7 +40,12 @@ type GetLedgerRequest struct {
 	// About the most rows of the answer: up to 5000, 0 for 1000. The rows of one key and limit stay together.
 	Limit uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The next_cursor of the previous answer.
-	Cursor        string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Totals as a bill has them: a settlement counts in the period in which it came, and the labels are those of the time.
+	AsBilled bool `protobuf:"varint,20,opt,name=as_billed,json=asBilled,proto3" json:"as_billed,omitempty"`
+	// With as_billed and the period closed: also the earlier periods of the last two months. One of them may be the last
+	// closed period of another key of the same account.
+	WithEarlier   bool `protobuf:"varint,21,opt,name=with_earlier,json=withEarlier,proto3" json:"with_earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -123,6 +129,20 @@ func (x *GetLedgerRequest) GetCursor() string {
 	return ""
 }
 
+func (x *GetLedgerRequest) GetAsBilled() bool {
+	if x != nil {
+		return x.AsBilled
+	}
+	return false
+}
+
+func (x *GetLedgerRequest) GetWithEarlier() bool {
+	if x != nil {
+		return x.WithEarlier
+	}
+	return false
+}
+
 // One page of the ledger.
 type GetLedgerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -134,6 +154,8 @@ type GetLedgerResponse struct {
 	Lossy bool `protobuf:"varint,3,opt,name=lossy,proto3" json:"lossy,omitempty"`
 	// With lossy: the periods in which keys may be missing.
 	LossyPeriods *PeriodRange `protobuf:"bytes,4,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	// For the periods that closed since a time: the time up to which the answer has them, in RFC 3339.
+	ClosedUntil string `protobuf:"bytes,20,opt,name=closed_until,json=closedUntil,proto3" json:"closed_until,omitempty"`
 	// With lossy: when and why, with the periods of each.
 	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -198,6 +220,13 @@ func (x *GetLedgerResponse) GetLossyPeriods() *PeriodRange {
 	return nil
 }
 
+func (x *GetLedgerResponse) GetClosedUntil() string {
+	if x != nil {
+		return x.ClosedUntil
+	}
+	return ""
+}
+
 func (x *GetLedgerResponse) GetLosses() []*Loss {
 	if x != nil {
 		return x.Losses
@@ -208,7 +237,7 @@ func (x *GetLedgerResponse) GetLosses() []*Loss {
 // A span of time of which the ledger may lack hits, settlements or refunds.
 type Loss struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed and pending.
+	// failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed, pending and expired.
 	Cause string `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
 	// When it began at the earliest, in RFC 3339; empty if that is not known.
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
@@ -508,7 +537,9 @@ type LedgerRow struct {
 	// The cluster has other regions, and the row has a call with an idempotency key. A sum of two such rows is marked keyed.
 	Keyed bool `protobuf:"varint,16,opt,name=keyed,proto3" json:"keyed,omitempty"`
 	// The losses for which the row is marked lost, the oldest first.
-	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
+	Losses []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
+	// Set in the totals that were asked for as billed.
+	Billed        *BilledPeriod `protobuf:"bytes,20,opt,name=billed,proto3" json:"billed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,6 +693,159 @@ func (x *LedgerRow) GetLosses() []*Loss {
 	return nil
 }
 
+func (x *LedgerRow) GetBilled() *BilledPeriod {
+	if x != nil {
+		return x.Billed
+	}
+	return nil
+}
+
+// What a bill knows of the period of a row.
+type BilledPeriod struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The same for all keys that have the period.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// When the period closed, in RFC 3339; empty while it is open.
+	ClosedAt string `protobuf:"bytes,2,opt,name=closed_at,json=closedAt,proto3" json:"closed_at,omitempty"`
+	// As in BillingRow.
+	Adjusted int64 `protobuf:"varint,3,opt,name=adjusted,proto3" json:"adjusted,omitempty"`
+	// As in BillingRow.
+	Tiers []*TierDays `protobuf:"bytes,4,rep,name=tiers,proto3" json:"tiers,omitempty"`
+	// The row is there only because of with_earlier.
+	Earlier       bool `protobuf:"varint,5,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BilledPeriod) Reset() {
+	*x = BilledPeriod{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BilledPeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BilledPeriod) ProtoMessage() {}
+
+func (x *BilledPeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BilledPeriod.ProtoReflect.Descriptor instead.
+func (*BilledPeriod) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BilledPeriod) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BilledPeriod) GetClosedAt() string {
+	if x != nil {
+		return x.ClosedAt
+	}
+	return ""
+}
+
+func (x *BilledPeriod) GetAdjusted() int64 {
+	if x != nil {
+		return x.Adjusted
+	}
+	return 0
+}
+
+func (x *BilledPeriod) GetTiers() []*TierDays {
+	if x != nil {
+		return x.Tiers
+	}
+	return nil
+}
+
+func (x *BilledPeriod) GetEarlier() bool {
+	if x != nil {
+		return x.Earlier
+	}
+	return false
+}
+
+// The days on which a client had a tier. The day of a change belongs to both tiers.
+type TierDays struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if it had none.
+	Tier string `protobuf:"bytes,1,opt,name=tier,proto3" json:"tier,omitempty"`
+	// The first day.
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// The last day.
+	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TierDays) Reset() {
+	*x = TierDays{}
+	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TierDays) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TierDays) ProtoMessage() {}
+
+func (x *TierDays) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TierDays.ProtoReflect.Descriptor instead.
+func (*TierDays) Descriptor() ([]byte, []int) {
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *TierDays) GetTier() string {
+	if x != nil {
+		return x.Tier
+	}
+	return ""
+}
+
+func (x *TierDays) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *TierDays) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
 // A member's rows for a GetLedgerRequest.
 type LedgerPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -677,7 +861,7 @@ type LedgerPart struct {
 
 func (x *LedgerPart) Reset() {
 	*x = LedgerPart{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	mi := &file_weir_v1_ledger_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +873,7 @@ func (x *LedgerPart) String() string {
 func (*LedgerPart) ProtoMessage() {}
 
 func (x *LedgerPart) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[8]
+	mi := &file_weir_v1_ledger_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +886,7 @@ func (x *LedgerPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerPart.ProtoReflect.Descriptor instead.
 func (*LedgerPart) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LedgerPart) GetPartitions() []*LedgerPartition {
@@ -745,7 +929,7 @@ type LedgerPartition struct {
 
 func (x *LedgerPartition) Reset() {
 	*x = LedgerPartition{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	mi := &file_weir_v1_ledger_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +941,7 @@ func (x *LedgerPartition) String() string {
 func (*LedgerPartition) ProtoMessage() {}
 
 func (x *LedgerPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[9]
+	mi := &file_weir_v1_ledger_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +954,7 @@ func (x *LedgerPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerPartition.ProtoReflect.Descriptor instead.
 func (*LedgerPartition) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LedgerPartition) GetPartition() uint32 {
@@ -831,7 +1015,7 @@ type NoticeSent struct {
 
 func (x *NoticeSent) Reset() {
 	*x = NoticeSent{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[10]
+	mi := &file_weir_v1_ledger_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +1027,7 @@ func (x *NoticeSent) String() string {
 func (*NoticeSent) ProtoMessage() {}
 
 func (x *NoticeSent) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[10]
+	mi := &file_weir_v1_ledger_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +1040,7 @@ func (x *NoticeSent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeSent.ProtoReflect.Descriptor instead.
 func (*NoticeSent) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NoticeSent) GetPartition() uint32 {
@@ -929,7 +1113,7 @@ type PurgeLedgerRequest struct {
 
 func (x *PurgeLedgerRequest) Reset() {
 	*x = PurgeLedgerRequest{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[11]
+	mi := &file_weir_v1_ledger_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1125,7 @@ func (x *PurgeLedgerRequest) String() string {
 func (*PurgeLedgerRequest) ProtoMessage() {}
 
 func (x *PurgeLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[11]
+	mi := &file_weir_v1_ledger_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1138,7 @@ func (x *PurgeLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeLedgerRequest.ProtoReflect.Descriptor instead.
 func (*PurgeLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PurgeLedgerRequest) GetDomain() string {
@@ -1014,7 +1198,7 @@ type PurgeLedgerResponse struct {
 
 func (x *PurgeLedgerResponse) Reset() {
 	*x = PurgeLedgerResponse{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[12]
+	mi := &file_weir_v1_ledger_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1210,7 @@ func (x *PurgeLedgerResponse) String() string {
 func (*PurgeLedgerResponse) ProtoMessage() {}
 
 func (x *PurgeLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[12]
+	mi := &file_weir_v1_ledger_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1223,7 @@ func (x *PurgeLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeLedgerResponse.ProtoReflect.Descriptor instead.
 func (*PurgeLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PurgeLedgerResponse) GetKeys() uint64 {
@@ -1072,6 +1256,8 @@ type Billing struct {
 	Lossy bool `protobuf:"varint,2,opt,name=lossy,proto3" json:"lossy,omitempty"`
 	// As in GetLedgerResponse.
 	LossyPeriods *PeriodRange `protobuf:"bytes,3,opt,name=lossy_periods,json=lossyPeriods,proto3" json:"lossy_periods,omitempty"`
+	// With since: the since of the next export, which then has every period that closes after this one.
+	NextSince string `protobuf:"bytes,20,opt,name=next_since,json=nextSince,proto3" json:"next_since,omitempty"`
 	// As in GetLedgerResponse.
 	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1080,7 +1266,7 @@ type Billing struct {
 
 func (x *Billing) Reset() {
 	*x = Billing{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[13]
+	mi := &file_weir_v1_ledger_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1278,7 @@ func (x *Billing) String() string {
 func (*Billing) ProtoMessage() {}
 
 func (x *Billing) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[13]
+	mi := &file_weir_v1_ledger_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1291,7 @@ func (x *Billing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Billing.ProtoReflect.Descriptor instead.
 func (*Billing) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Billing) GetRows() []*BillingRow {
@@ -1127,6 +1313,13 @@ func (x *Billing) GetLossyPeriods() *PeriodRange {
 		return x.LossyPeriods
 	}
 	return nil
+}
+
+func (x *Billing) GetNextSince() string {
+	if x != nil {
+		return x.NextSince
+	}
+	return ""
 }
 
 func (x *Billing) GetLosses() []*Loss {
@@ -1161,6 +1354,14 @@ type BillingRow struct {
 	Marks []string `protobuf:"bytes,10,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The labels that were asked for. If the keys have different values, these are joined by commas.
 	Labels map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Identifies the row in every export. It is empty while the period is open.
+	RowId string `protobuf:"bytes,20,opt,name=row_id,json=rowId,proto3" json:"row_id,omitempty"`
+	// When the period closed, in RFC 3339. The row is final from then on. It is empty while the period is open.
+	ClosedAt string `protobuf:"bytes,21,opt,name=closed_at,json=closedAt,proto3" json:"closed_at,omitempty"`
+	// The part of used that corrects earlier periods, because their settlements came after they had closed.
+	Adjusted int64 `protobuf:"varint,22,opt,name=adjusted,proto3" json:"adjusted,omitempty"`
+	// The tiers of the period, in the order of time. It is empty if the account had none.
+	Tiers []*TierDays `protobuf:"bytes,23,rep,name=tiers,proto3" json:"tiers,omitempty"`
 	// The losses for which the row is marked lost, the oldest first.
 	Losses        []*Loss `protobuf:"bytes,30,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1169,7 +1370,7 @@ type BillingRow struct {
 
 func (x *BillingRow) Reset() {
 	*x = BillingRow{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[14]
+	mi := &file_weir_v1_ledger_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1382,7 @@ func (x *BillingRow) String() string {
 func (*BillingRow) ProtoMessage() {}
 
 func (x *BillingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[14]
+	mi := &file_weir_v1_ledger_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1395,7 @@ func (x *BillingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BillingRow.ProtoReflect.Descriptor instead.
 func (*BillingRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BillingRow) GetAccount() string {
@@ -1274,6 +1475,34 @@ func (x *BillingRow) GetLabels() map[string]string {
 	return nil
 }
 
+func (x *BillingRow) GetRowId() string {
+	if x != nil {
+		return x.RowId
+	}
+	return ""
+}
+
+func (x *BillingRow) GetClosedAt() string {
+	if x != nil {
+		return x.ClosedAt
+	}
+	return ""
+}
+
+func (x *BillingRow) GetAdjusted() int64 {
+	if x != nil {
+		return x.Adjusted
+	}
+	return 0
+}
+
+func (x *BillingRow) GetTiers() []*TierDays {
+	if x != nil {
+		return x.Tiers
+	}
+	return nil
+}
+
 func (x *BillingRow) GetLosses() []*Loss {
 	if x != nil {
 		return x.Losses
@@ -1295,14 +1524,17 @@ type GetBillingRequest struct {
 	// The label of records that names accounts; empty if each client is one.
 	Account string `protobuf:"bytes,5,opt,name=account,proto3" json:"account,omitempty"`
 	// The labels to show, separated by commas. tier is one of them.
-	Labels        string `protobuf:"bytes,6,opt,name=labels,proto3" json:"labels,omitempty"`
+	Labels string `protobuf:"bytes,6,opt,name=labels,proto3" json:"labels,omitempty"`
+	// In place of period: all periods that closed after this time, which is the next_since of the last export. It also
+	// takes a date, or an age such as 7d.
+	Since         string `protobuf:"bytes,20,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBillingRequest) Reset() {
 	*x = GetBillingRequest{}
-	mi := &file_weir_v1_ledger_proto_msgTypes[15]
+	mi := &file_weir_v1_ledger_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1546,7 @@ func (x *GetBillingRequest) String() string {
 func (*GetBillingRequest) ProtoMessage() {}
 
 func (x *GetBillingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_ledger_proto_msgTypes[15]
+	mi := &file_weir_v1_ledger_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1559,7 @@ func (x *GetBillingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBillingRequest.ProtoReflect.Descriptor instead.
 func (*GetBillingRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_ledger_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetBillingRequest) GetDomain() string {
@@ -1372,11 +1604,18 @@ func (x *GetBillingRequest) GetLabels() string {
 	return ""
 }
 
+func (x *GetBillingRequest) GetSince() string {
+	if x != nil {
+		return x.Since
+	}
+	return ""
+}
+
 var File_weir_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x14weir/v1/ledger.proto\x12\aweir.v1\"\xaa\x01\n" +
+	"\x14weir/v1/ledger.proto\x12\aweir.v1\"\xea\x01\n" +
 	"\x10GetLedgerRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06period\x18\x02 \x01(\tR\x06period\x12\x0e\n" +
@@ -1384,13 +1623,16 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x16\n" +
 	"\x06policy\x18\x05 \x01(\tR\x06policy\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06cursor\x18\a \x01(\tR\x06cursor\"\xd4\x01\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\x12\x1b\n" +
+	"\tas_billed\x18\x14 \x01(\bR\basBilled\x12!\n" +
+	"\fwith_earlier\x18\x15 \x01(\bR\vwithEarlier\"\xf7\x01\n" +
 	"\x11GetLedgerResponse\x12&\n" +
 	"\x04rows\x18\x01 \x03(\v2\x12.weir.v1.LedgerRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
 	"nextCursor\x12\x14\n" +
 	"\x05lossy\x18\x03 \x01(\bR\x05lossy\x129\n" +
-	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\x12%\n" +
+	"\rlossy_periods\x18\x04 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\x12!\n" +
+	"\fclosed_until\x18\x14 \x01(\tR\vclosedUntil\x12%\n" +
 	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\"\xc9\x01\n" +
 	"\x04Loss\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x12\n" +
@@ -1408,7 +1650,7 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x06losses\x18\x01 \x03(\v2\r.weir.v1.LossR\x06losses\"7\n" +
 	"\vPeriodRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\tR\x04last\"\xde\x04\n" +
+	"\x04last\x18\x02 \x01(\tR\x04last\"\x8d\x05\n" +
 	"\tLedgerRow\x12\x16\n" +
 	"\x06period\x18\x01 \x01(\tR\x06period\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
@@ -1430,13 +1672,24 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\tunsettled\x18\x0e \x01(\x03R\tunsettled\x12\x1b\n" +
 	"\tclient_id\x18\x0f \x01(\tR\bclientId\x12\x14\n" +
 	"\x05keyed\x18\x10 \x01(\bR\x05keyed\x12%\n" +
-	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\x1a6\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\x12-\n" +
+	"\x06billed\x18\x14 \x01(\v2\x15.weir.v1.BilledPeriodR\x06billed\x1a6\n" +
 	"\bKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x01\n" +
+	"\fBilledPeriod\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\tclosed_at\x18\x02 \x01(\tR\bclosedAt\x12\x1a\n" +
+	"\badjusted\x18\x03 \x01(\x03R\badjusted\x12'\n" +
+	"\x05tiers\x18\x04 \x03(\v2\x11.weir.v1.TierDaysR\x05tiers\x12\x18\n" +
+	"\aearlier\x18\x05 \x01(\bR\aearlier\"B\n" +
+	"\bTierDays\x12\x12\n" +
+	"\x04tier\x18\x01 \x01(\tR\x04tier\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\x9b\x01\n" +
 	"\n" +
 	"LedgerPart\x128\n" +
 	"\n" +
@@ -1472,12 +1725,14 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x13PurgeLedgerResponse\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x18\n" +
-	"\amissing\x18\x03 \x03(\tR\amissing\"\xaa\x01\n" +
+	"\amissing\x18\x03 \x03(\tR\amissing\"\xc9\x01\n" +
 	"\aBilling\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.weir.v1.BillingRowR\x04rows\x12\x14\n" +
 	"\x05lossy\x18\x02 \x01(\bR\x05lossy\x129\n" +
-	"\rlossy_periods\x18\x03 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\x12%\n" +
-	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\"\x90\x03\n" +
+	"\rlossy_periods\x18\x03 \x01(\v2\x14.weir.v1.PeriodRangeR\flossyPeriods\x12\x1d\n" +
+	"\n" +
+	"next_since\x18\x14 \x01(\tR\tnextSince\x12%\n" +
+	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\"\x89\x04\n" +
 	"\n" +
 	"BillingRow\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
@@ -1492,18 +1747,23 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\tunsettled\x18\t \x01(\x03R\tunsettled\x12\x14\n" +
 	"\x05marks\x18\n" +
 	" \x03(\tR\x05marks\x127\n" +
-	"\x06labels\x18\v \x03(\v2\x1f.weir.v1.BillingRow.LabelsEntryR\x06labels\x12%\n" +
+	"\x06labels\x18\v \x03(\v2\x1f.weir.v1.BillingRow.LabelsEntryR\x06labels\x12\x15\n" +
+	"\x06row_id\x18\x14 \x01(\tR\x05rowId\x12\x1b\n" +
+	"\tclosed_at\x18\x15 \x01(\tR\bclosedAt\x12\x1a\n" +
+	"\badjusted\x18\x16 \x01(\x03R\badjusted\x12'\n" +
+	"\x05tiers\x18\x17 \x03(\v2\x11.weir.v1.TierDaysR\x05tiers\x12%\n" +
 	"\x06losses\x18\x1e \x03(\v2\r.weir.v1.LossR\x06losses\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\x01\n" +
 	"\x11GetBillingRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06period\x18\x02 \x01(\tR\x06period\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x16\n" +
 	"\x06policy\x18\x04 \x01(\tR\x06policy\x12\x18\n" +
 	"\aaccount\x18\x05 \x01(\tR\aaccount\x12\x16\n" +
-	"\x06labels\x18\x06 \x01(\tR\x06labelsB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\x06labels\x18\x06 \x01(\tR\x06labels\x12\x14\n" +
+	"\x05since\x18\x14 \x01(\tR\x05sinceB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_ledger_proto_rawDescOnce sync.Once
@@ -1517,7 +1777,7 @@ func file_weir_v1_ledger_proto_rawDescGZIP() []byte {
 	return file_weir_v1_ledger_proto_rawDescData
 }
 
-var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_weir_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_weir_v1_ledger_proto_goTypes = []any{
 	(*GetLedgerRequest)(nil),    // 0: weir.v1.GetLedgerRequest
 	(*GetLedgerResponse)(nil),   // 1: weir.v1.GetLedgerResponse
@@ -1527,17 +1787,19 @@ var file_weir_v1_ledger_proto_goTypes = []any{
 	(*Losses)(nil),              // 5: weir.v1.Losses
 	(*PeriodRange)(nil),         // 6: weir.v1.PeriodRange
 	(*LedgerRow)(nil),           // 7: weir.v1.LedgerRow
-	(*LedgerPart)(nil),          // 8: weir.v1.LedgerPart
-	(*LedgerPartition)(nil),     // 9: weir.v1.LedgerPartition
-	(*NoticeSent)(nil),          // 10: weir.v1.NoticeSent
-	(*PurgeLedgerRequest)(nil),  // 11: weir.v1.PurgeLedgerRequest
-	(*PurgeLedgerResponse)(nil), // 12: weir.v1.PurgeLedgerResponse
-	(*Billing)(nil),             // 13: weir.v1.Billing
-	(*BillingRow)(nil),          // 14: weir.v1.BillingRow
-	(*GetBillingRequest)(nil),   // 15: weir.v1.GetBillingRequest
-	nil,                         // 16: weir.v1.LedgerRow.KeyEntry
-	nil,                         // 17: weir.v1.LedgerRow.ClientEntry
-	nil,                         // 18: weir.v1.BillingRow.LabelsEntry
+	(*BilledPeriod)(nil),        // 8: weir.v1.BilledPeriod
+	(*TierDays)(nil),            // 9: weir.v1.TierDays
+	(*LedgerPart)(nil),          // 10: weir.v1.LedgerPart
+	(*LedgerPartition)(nil),     // 11: weir.v1.LedgerPartition
+	(*NoticeSent)(nil),          // 12: weir.v1.NoticeSent
+	(*PurgeLedgerRequest)(nil),  // 13: weir.v1.PurgeLedgerRequest
+	(*PurgeLedgerResponse)(nil), // 14: weir.v1.PurgeLedgerResponse
+	(*Billing)(nil),             // 15: weir.v1.Billing
+	(*BillingRow)(nil),          // 16: weir.v1.BillingRow
+	(*GetBillingRequest)(nil),   // 17: weir.v1.GetBillingRequest
+	nil,                         // 18: weir.v1.LedgerRow.KeyEntry
+	nil,                         // 19: weir.v1.LedgerRow.ClientEntry
+	nil,                         // 20: weir.v1.BillingRow.LabelsEntry
 }
 var file_weir_v1_ledger_proto_depIdxs = []int32{
 	7,  // 0: weir.v1.GetLedgerResponse.rows:type_name -> weir.v1.LedgerRow
@@ -1545,23 +1807,26 @@ var file_weir_v1_ledger_proto_depIdxs = []int32{
 	2,  // 2: weir.v1.GetLedgerResponse.losses:type_name -> weir.v1.Loss
 	6,  // 3: weir.v1.Loss.periods:type_name -> weir.v1.PeriodRange
 	2,  // 4: weir.v1.Losses.losses:type_name -> weir.v1.Loss
-	16, // 5: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
-	17, // 6: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
+	18, // 5: weir.v1.LedgerRow.key:type_name -> weir.v1.LedgerRow.KeyEntry
+	19, // 6: weir.v1.LedgerRow.client:type_name -> weir.v1.LedgerRow.ClientEntry
 	2,  // 7: weir.v1.LedgerRow.losses:type_name -> weir.v1.Loss
-	9,  // 8: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
-	2,  // 9: weir.v1.LedgerPart.losses:type_name -> weir.v1.Loss
-	7,  // 10: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
-	6,  // 11: weir.v1.LedgerPartition.lossy_periods:type_name -> weir.v1.PeriodRange
-	14, // 12: weir.v1.Billing.rows:type_name -> weir.v1.BillingRow
-	6,  // 13: weir.v1.Billing.lossy_periods:type_name -> weir.v1.PeriodRange
-	2,  // 14: weir.v1.Billing.losses:type_name -> weir.v1.Loss
-	18, // 15: weir.v1.BillingRow.labels:type_name -> weir.v1.BillingRow.LabelsEntry
-	2,  // 16: weir.v1.BillingRow.losses:type_name -> weir.v1.Loss
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	8,  // 8: weir.v1.LedgerRow.billed:type_name -> weir.v1.BilledPeriod
+	9,  // 9: weir.v1.BilledPeriod.tiers:type_name -> weir.v1.TierDays
+	11, // 10: weir.v1.LedgerPart.partitions:type_name -> weir.v1.LedgerPartition
+	2,  // 11: weir.v1.LedgerPart.losses:type_name -> weir.v1.Loss
+	7,  // 12: weir.v1.LedgerPartition.rows:type_name -> weir.v1.LedgerRow
+	6,  // 13: weir.v1.LedgerPartition.lossy_periods:type_name -> weir.v1.PeriodRange
+	16, // 14: weir.v1.Billing.rows:type_name -> weir.v1.BillingRow
+	6,  // 15: weir.v1.Billing.lossy_periods:type_name -> weir.v1.PeriodRange
+	2,  // 16: weir.v1.Billing.losses:type_name -> weir.v1.Loss
+	20, // 17: weir.v1.BillingRow.labels:type_name -> weir.v1.BillingRow.LabelsEntry
+	9,  // 18: weir.v1.BillingRow.tiers:type_name -> weir.v1.TierDays
+	2,  // 19: weir.v1.BillingRow.losses:type_name -> weir.v1.Loss
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_ledger_proto_init() }
@@ -1570,14 +1835,14 @@ func file_weir_v1_ledger_proto_init() {
 		return
 	}
 	file_weir_v1_ledger_proto_msgTypes[2].OneofWrappers = []any{}
-	file_weir_v1_ledger_proto_msgTypes[11].OneofWrappers = []any{}
+	file_weir_v1_ledger_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_ledger_proto_rawDesc), len(file_weir_v1_ledger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -111,7 +111,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{24, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25, 0}
 }
 
 // One entry of the replicated log.
@@ -1061,7 +1061,9 @@ func (x *StoredEmergency) GetDocuments() []*StoredDocument {
 type ChangeRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In order.
-	Changes       []*RecordChange `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Changes []*RecordChange `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	// Unset until all members keep the history of clients.
+	History       *KeepHistory `protobuf:"bytes,2,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1103,6 +1105,68 @@ func (x *ChangeRecords) GetChanges() []*RecordChange {
 	return nil
 }
 
+func (x *ChangeRecords) GetHistory() *KeepHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// What a change of records keeps of the past of clients.
+type KeepHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Terms that ended before this time may be dropped. It is in nanoseconds since the Unix epoch.
+	SinceNanos int64 `protobuf:"varint,1,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"`
+	// The domains of the change whose bills show tiers and labels.
+	MeteredDomains []string `protobuf:"bytes,2,rep,name=metered_domains,json=meteredDomains,proto3" json:"metered_domains,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *KeepHistory) Reset() {
+	*x = KeepHistory{}
+	mi := &file_weir_v1_log_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepHistory) ProtoMessage() {}
+
+func (x *KeepHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepHistory.ProtoReflect.Descriptor instead.
+func (*KeepHistory) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *KeepHistory) GetSinceNanos() int64 {
+	if x != nil {
+		return x.SinceNanos
+	}
+	return 0
+}
+
+func (x *KeepHistory) GetMeteredDomains() []string {
+	if x != nil {
+		return x.MeteredDomains
+	}
+	return nil
+}
+
 // Changes one principal. It takes no policy version.
 type ChangePrincipals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1130,7 +1194,7 @@ type ChangePrincipals struct {
 
 func (x *ChangePrincipals) Reset() {
 	*x = ChangePrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1206,7 @@ func (x *ChangePrincipals) String() string {
 func (*ChangePrincipals) ProtoMessage() {}
 
 func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1219,7 @@ func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePrincipals.ProtoReflect.Descriptor instead.
 func (*ChangePrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangePrincipals) GetOrigin() *Origin {
@@ -1236,7 +1300,7 @@ type ChangeRegions struct {
 
 func (x *ChangeRegions) Reset() {
 	*x = ChangeRegions{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1312,7 @@ func (x *ChangeRegions) String() string {
 func (*ChangeRegions) ProtoMessage() {}
 
 func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1325,7 @@ func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRegions.ProtoReflect.Descriptor instead.
 func (*ChangeRegions) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeRegions) GetOrigin() *Origin {
@@ -1304,7 +1368,7 @@ type StoredPrincipals struct {
 
 func (x *StoredPrincipals) Reset() {
 	*x = StoredPrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1380,7 @@ func (x *StoredPrincipals) String() string {
 func (*StoredPrincipals) ProtoMessage() {}
 
 func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1393,7 @@ func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipals.ProtoReflect.Descriptor instead.
 func (*StoredPrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoredPrincipals) GetVersion() uint64 {
@@ -1388,7 +1452,7 @@ type StoredPrincipal struct {
 
 func (x *StoredPrincipal) Reset() {
 	*x = StoredPrincipal{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1464,7 @@ func (x *StoredPrincipal) String() string {
 func (*StoredPrincipal) ProtoMessage() {}
 
 func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1477,7 @@ func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipal.ProtoReflect.Descriptor instead.
 func (*StoredPrincipal) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StoredPrincipal) GetName() string {
@@ -1477,7 +1541,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1553,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1566,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StoredKey) GetId() string {
@@ -1565,14 +1629,16 @@ type StoredDocument struct {
 	// a domain. Only some nodes know of it, so it counts for neither if_version nor the policy hash.
 	Untracked bool `protobuf:"varint,10,opt,name=untracked,proto3" json:"untracked,omitempty"`
 	// When the counts of the limits began: written and read by package policy/document.
-	LimitBirths   []byte `protobuf:"bytes,16,opt,name=limit_births,json=limitBirths,proto3" json:"limit_births,omitempty"`
+	LimitBirths []byte `protobuf:"bytes,16,opt,name=limit_births,json=limitBirths,proto3" json:"limit_births,omitempty"`
+	// The earlier months of the domain's metered limits, as JSON.
+	Calendars     string `protobuf:"bytes,20,opt,name=calendars,proto3" json:"calendars,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +1650,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +1663,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -1677,6 +1743,13 @@ func (x *StoredDocument) GetLimitBirths() []byte {
 	return nil
 }
 
+func (x *StoredDocument) GetCalendars() string {
+	if x != nil {
+		return x.Calendars
+	}
+	return ""
+}
+
 // A domain, as a snapshot of the log holds it.
 type StoredDomain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1690,7 +1763,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1775,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1788,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -1747,7 +1820,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1832,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1845,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -1809,7 +1882,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1894,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1907,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -1868,7 +1941,7 @@ type StoredTable struct {
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1953,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +1966,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -1945,7 +2018,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2030,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2043,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -2027,7 +2100,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2112,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2125,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -2111,7 +2184,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2196,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2209,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -2190,7 +2263,7 @@ type AuditNote struct {
 
 func (x *AuditNote) Reset() {
 	*x = AuditNote{}
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2275,7 @@ func (x *AuditNote) String() string {
 func (*AuditNote) ProtoMessage() {}
 
 func (x *AuditNote) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2288,7 @@ func (x *AuditNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditNote.ProtoReflect.Descriptor instead.
 func (*AuditNote) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 // The audit record of an entry, in the leader's words. The state machine adds index, outcome and hashes.
@@ -2251,7 +2324,7 @@ type AuditWords struct {
 
 func (x *AuditWords) Reset() {
 	*x = AuditWords{}
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2336,7 @@ func (x *AuditWords) String() string {
 func (*AuditWords) ProtoMessage() {}
 
 func (x *AuditWords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2349,7 @@ func (x *AuditWords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditWords.ProtoReflect.Descriptor instead.
 func (*AuditWords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AuditWords) GetChangeId() []byte {
@@ -2380,7 +2453,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2465,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2478,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AuditHead) GetAsOf() uint64 {
@@ -2451,7 +2524,7 @@ type StoredAudit struct {
 
 func (x *StoredAudit) Reset() {
 	*x = StoredAudit{}
-	mi := &file_weir_v1_log_proto_msgTypes[28]
+	mi := &file_weir_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2536,7 @@ func (x *StoredAudit) String() string {
 func (*StoredAudit) ProtoMessage() {}
 
 func (x *StoredAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[28]
+	mi := &file_weir_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2549,7 @@ func (x *StoredAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAudit.ProtoReflect.Descriptor instead.
 func (*StoredAudit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StoredAudit) GetHead() *AuditHead {
@@ -2511,7 +2584,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_weir_v1_log_proto_msgTypes[29]
+	mi := &file_weir_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2596,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[29]
+	mi := &file_weir_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2609,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Checkpoint) GetEntries() []byte {
@@ -2557,7 +2630,7 @@ type CheckpointQuery struct {
 
 func (x *CheckpointQuery) Reset() {
 	*x = CheckpointQuery{}
-	mi := &file_weir_v1_log_proto_msgTypes[30]
+	mi := &file_weir_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2569,7 +2642,7 @@ func (x *CheckpointQuery) String() string {
 func (*CheckpointQuery) ProtoMessage() {}
 
 func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[30]
+	mi := &file_weir_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2582,7 +2655,7 @@ func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointQuery.ProtoReflect.Descriptor instead.
 func (*CheckpointQuery) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckpointQuery) GetMaxEntries() uint32 {
@@ -2666,9 +2739,14 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x06bypass\x18\x04 \x03(\tR\x06bypass\"z\n" +
 	"\x0fStoredEmergency\x120\n" +
 	"\temergency\x18\x01 \x01(\v2\x12.weir.v1.EmergencyR\temergency\x125\n" +
-	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"@\n" +
+	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"p\n" +
 	"\rChangeRecords\x12/\n" +
-	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\"\x95\x02\n" +
+	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12.\n" +
+	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"W\n" +
+	"\vKeepHistory\x12\x1f\n" +
+	"\vsince_nanos\x18\x01 \x01(\x03R\n" +
+	"sinceNanos\x12'\n" +
+	"\x0fmetered_domains\x18\x02 \x03(\tR\x0emeteredDomains\"\x95\x02\n" +
 	"\x10ChangePrincipals\x12'\n" +
 	"\x06origin\x18\x01 \x01(\v2\x0f.weir.v1.OriginR\x06origin\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\rR\x06action\x12\x12\n" +
@@ -2704,7 +2782,7 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12#\n" +
 	"\rcreated_nanos\x18\x03 \x01(\x03R\fcreatedNanos\x12#\n" +
 	"\rexpires_nanos\x18\x04 \x01(\x03R\fexpiresNanos\x12\x18\n" +
-	"\arevoked\x18\x05 \x01(\bR\arevoked\"\xd3\x02\n" +
+	"\arevoked\x18\x05 \x01(\bR\arevoked\"\xf1\x02\n" +
 	"\x0eStoredDocument\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06packed\x18\x02 \x01(\fR\x06packed\x12\x12\n" +
@@ -2718,7 +2796,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\rabort_history\x18\t \x01(\fR\fabortHistory\x12\x1c\n" +
 	"\tuntracked\x18\n" +
 	" \x01(\bR\tuntracked\x12!\n" +
-	"\flimit_births\x18\x10 \x01(\fR\vlimitBirths\"W\n" +
+	"\flimit_births\x18\x10 \x01(\fR\vlimitBirths\x12\x1c\n" +
+	"\tcalendars\x18\x14 \x01(\tR\tcalendars\"W\n" +
 	"\fStoredDomain\x12-\n" +
 	"\x05texts\x18\x01 \x03(\v2\x17.weir.v1.StoredDocumentR\x05texts\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\x04R\adropped\"S\n" +
@@ -2816,7 +2895,7 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
@@ -2831,82 +2910,84 @@ var file_weir_v1_log_proto_goTypes = []any{
 	(*ChangeEmergency)(nil),    // 10: weir.v1.ChangeEmergency
 	(*StoredEmergency)(nil),    // 11: weir.v1.StoredEmergency
 	(*ChangeRecords)(nil),      // 12: weir.v1.ChangeRecords
-	(*ChangePrincipals)(nil),   // 13: weir.v1.ChangePrincipals
-	(*ChangeRegions)(nil),      // 14: weir.v1.ChangeRegions
-	(*StoredPrincipals)(nil),   // 15: weir.v1.StoredPrincipals
-	(*StoredPrincipal)(nil),    // 16: weir.v1.StoredPrincipal
-	(*StoredKey)(nil),          // 17: weir.v1.StoredKey
-	(*StoredDocument)(nil),     // 18: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 19: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 20: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 21: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 22: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 23: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 24: weir.v1.RowChange
-	(*CommandResult)(nil),      // 25: weir.v1.CommandResult
-	(*AuditNote)(nil),          // 26: weir.v1.AuditNote
-	(*AuditWords)(nil),         // 27: weir.v1.AuditWords
-	(*AuditHead)(nil),          // 28: weir.v1.AuditHead
-	(*StoredAudit)(nil),        // 29: weir.v1.StoredAudit
-	(*Checkpoint)(nil),         // 30: weir.v1.Checkpoint
-	(*CheckpointQuery)(nil),    // 31: weir.v1.CheckpointQuery
-	(*RolloutTerms)(nil),       // 32: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 33: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 34: weir.v1.Rollout
-	(*Emergency)(nil),          // 35: weir.v1.Emergency
-	(*RecordChange)(nil),       // 36: weir.v1.RecordChange
-	(*StoredRegions)(nil),      // 37: weir.v1.StoredRegions
-	(*Revision)(nil),           // 38: weir.v1.Revision
-	(*Member)(nil),             // 39: weir.v1.Member
-	(*Row)(nil),                // 40: weir.v1.Row
+	(*KeepHistory)(nil),        // 13: weir.v1.KeepHistory
+	(*ChangePrincipals)(nil),   // 14: weir.v1.ChangePrincipals
+	(*ChangeRegions)(nil),      // 15: weir.v1.ChangeRegions
+	(*StoredPrincipals)(nil),   // 16: weir.v1.StoredPrincipals
+	(*StoredPrincipal)(nil),    // 17: weir.v1.StoredPrincipal
+	(*StoredKey)(nil),          // 18: weir.v1.StoredKey
+	(*StoredDocument)(nil),     // 19: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 20: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 21: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 22: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 23: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 24: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 25: weir.v1.RowChange
+	(*CommandResult)(nil),      // 26: weir.v1.CommandResult
+	(*AuditNote)(nil),          // 27: weir.v1.AuditNote
+	(*AuditWords)(nil),         // 28: weir.v1.AuditWords
+	(*AuditHead)(nil),          // 29: weir.v1.AuditHead
+	(*StoredAudit)(nil),        // 30: weir.v1.StoredAudit
+	(*Checkpoint)(nil),         // 31: weir.v1.Checkpoint
+	(*CheckpointQuery)(nil),    // 32: weir.v1.CheckpointQuery
+	(*RolloutTerms)(nil),       // 33: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 34: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 35: weir.v1.Rollout
+	(*Emergency)(nil),          // 36: weir.v1.Emergency
+	(*RecordChange)(nil),       // 37: weir.v1.RecordChange
+	(*StoredRegions)(nil),      // 38: weir.v1.StoredRegions
+	(*Revision)(nil),           // 39: weir.v1.Revision
+	(*Member)(nil),             // 40: weir.v1.Member
+	(*Row)(nil),                // 41: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
 	5,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	23, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	24, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
 	12, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
 	10, // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
 	7,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
 	8,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
-	13, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
+	14, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
 	6,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
 	3,  // 9: weir.v1.Command.pin_inline_hash:type_name -> weir.v1.PinInlineHash
-	26, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
-	14, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
-	30, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
-	27, // 13: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	27, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
+	15, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
+	31, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
+	28, // 13: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
 	2,  // 14: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	18, // 15: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	19, // 15: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
 	5,  // 16: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	32, // 17: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	33, // 18: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	34, // 19: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	34, // 20: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	18, // 21: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	18, // 22: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	35, // 23: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	18, // 24: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	36, // 25: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	2,  // 26: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	2,  // 27: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
-	37, // 28: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
-	16, // 29: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	17, // 30: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	17, // 31: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	18, // 32: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	38, // 33: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	39, // 34: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	40, // 35: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	39, // 36: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	24, // 37: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 38: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	28, // 39: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
-	28, // 40: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	33, // 17: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	34, // 18: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	35, // 19: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	35, // 20: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	19, // 21: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	19, // 22: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	36, // 23: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	19, // 24: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	37, // 25: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	13, // 26: weir.v1.ChangeRecords.history:type_name -> weir.v1.KeepHistory
+	2,  // 27: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	2,  // 28: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
+	38, // 29: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
+	17, // 30: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	18, // 31: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	18, // 32: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	19, // 33: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	39, // 34: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	40, // 35: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	41, // 36: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	40, // 37: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	25, // 38: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 39: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	29, // 40: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	29, // 41: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -2939,7 +3020,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1058,8 +1058,14 @@ type LimitNumbers struct {
 	Global bool `protobuf:"varint,31,opt,name=global,proto3" json:"global,omitempty"`
 	// Changes with the name and the unit under which the ledger books the limit; 0 = it is not known.
 	Series uint32 `protobuf:"varint,32,opt,name=series,proto3" json:"series,omitempty"`
+	// Of a month whose calendar has changed lately: when its present window began, in nanoseconds since the Unix epoch.
+	SpanFromNanos uint64 `protobuf:"varint,35,opt,name=span_from_nanos,json=spanFromNanos,proto3" json:"span_from_nanos,omitempty"`
+	// When that window ends.
+	SpanToNanos uint64 `protobuf:"varint,36,opt,name=span_to_nanos,json=spanToNanos,proto3" json:"span_to_nanos,omitempty"`
+	// Hits of that window may have been counted in one that began earlier.
+	SpanInherits bool `protobuf:"varint,37,opt,name=span_inherits,json=spanInherits,proto3" json:"span_inherits,omitempty"`
 	// The part of count that comes from a client's grants.
-	Granted uint64 `protobuf:"varint,50,opt,name=granted,proto3" json:"granted,omitempty"`
+	Granted int64 `protobuf:"varint,50,opt,name=granted,proto3" json:"granted,omitempty"`
 	// Bit 0: the client has a record. Bit 1: it replaces the policy's numbers. Higher bits tell apart policies with one id.
 	Terms uint64 `protobuf:"varint,51,opt,name=terms,proto3" json:"terms,omitempty"`
 	// The part of supposed_hits that comes from the checkpoint of a balance.
@@ -1322,7 +1328,28 @@ func (x *LimitNumbers) GetSeries() uint32 {
 	return 0
 }
 
-func (x *LimitNumbers) GetGranted() uint64 {
+func (x *LimitNumbers) GetSpanFromNanos() uint64 {
+	if x != nil {
+		return x.SpanFromNanos
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetSpanToNanos() uint64 {
+	if x != nil {
+		return x.SpanToNanos
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetSpanInherits() bool {
+	if x != nil {
+		return x.SpanInherits
+	}
+	return false
+}
+
+func (x *LimitNumbers) GetGranted() int64 {
 	if x != nil {
 		return x.Granted
 	}
@@ -2294,7 +2321,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\x9d\b\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\x8e\t\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2333,8 +2360,11 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x05drain\x18\x1d \x01(\bR\x05drain\x12\x14\n" +
 	"\x05meter\x18\x1e \x01(\x04R\x05meter\x12\x16\n" +
 	"\x06global\x18\x1f \x01(\bR\x06global\x12\x16\n" +
-	"\x06series\x18  \x01(\rR\x06series\x12\x18\n" +
-	"\agranted\x182 \x01(\x04R\agranted\x12\x14\n" +
+	"\x06series\x18  \x01(\rR\x06series\x12&\n" +
+	"\x0fspan_from_nanos\x18# \x01(\x04R\rspanFromNanos\x12\"\n" +
+	"\rspan_to_nanos\x18$ \x01(\x04R\vspanToNanos\x12#\n" +
+	"\rspan_inherits\x18% \x01(\bR\fspanInherits\x12\x18\n" +
+	"\agranted\x182 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05terms\x183 \x01(\x04R\x05terms\x12%\n" +
 	"\x0esupposed_spent\x184 \x01(\x04R\rsupposedSpent\"\xec\x02\n" +
 	"\x04Item\x12&\n" +

@@ -211,7 +211,8 @@ export class BaseClient {
     const route = `PATCH /v1/clients/${encodeURIComponent(this.domain)}/${encodeURIComponent(client)}`;
     const [body, deadline] = [JSON.stringify(fields), performance.now() + 30_000];
     const answer = await abortable(options.signal, () => this.cluster.call({ route, body, again: body }, deadline));
-    return { created: answer.created ?? false, changes: answer.changes ?? [], warnings: answer.warnings ?? [] };
+    const { created = false, changes = [], warnings = [], period, available } = answer;
+    return { created, changes, warnings, ...(period && { period }), ...(available && { available }) };
   }
 
   /** Adds credit to a limit such as "plan/budget", by default until the period ends. An id counts only once. */

@@ -58,6 +58,10 @@ export interface RecordChange {
   created: boolean;
   changes: string[];
   warnings: string[];
+  /** The billing period of a client that has a month of its own, as "2027-01-17..2027-02-16". */
+  period?: string;
+  /** What the client can use after a grant or a withdrawal, by "POLICY/LIMIT". */
+  available?: Record<string, number>;
 }
 
 export const readStatus = (j: Json): LimitStatus => ({

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/strictjson"
+	fieldpatch "github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/files"
@@ -29,13 +30,14 @@ import (
 
 // Clients is the command weir clients.
 type Clients struct {
-	Set    clientSetCmd    `cmd:"" set:"timeout=60s" help:"Change some fields of a client's record, or create it."`
-	Grant  clientGrantCmd  `cmd:"" set:"timeout=60s" help:"Add credit to a quota of a client."`
-	Put    clientPutCmd    `cmd:"" set:"timeout=60s" help:"Write the whole record of a client."`
-	Get    clientGetCmd    `cmd:"" help:"Print the record of a client."`
-	List   clientListCmd   `cmd:"" help:"List clients that have a record."`
-	Remove clientRemoveCmd `cmd:"" set:"timeout=60s" help:"Remove the record of a client."`
-	Apply  clientApplyCmd  `cmd:"" set:"timeout=60s" help:"Write many records, one JSON object per line."`
+	Set      clientSetCmd      `cmd:"" set:"timeout=60s" help:"Change some fields of a client's record, or create it."`
+	Grant    clientGrantCmd    `cmd:"" set:"timeout=60s" help:"Add credit to a quota of a client."`
+	Withdraw clientWithdrawCmd `cmd:"" set:"timeout=60s" help:"Take credit back from a client."`
+	Put      clientPutCmd      `cmd:"" set:"timeout=60s" help:"Write the whole record of a client."`
+	Get      clientGetCmd      `cmd:"" help:"Print the record of a client."`
+	List     clientListCmd     `cmd:"" help:"List clients that have a record."`
+	Remove   clientRemoveCmd   `cmd:"" set:"timeout=60s" help:"Remove the record of a client."`
+	Apply    clientApplyCmd    `cmd:"" set:"timeout=60s" help:"Write many records, one JSON object per line."`
 }
 
 // recordName is the domain and the name of a record, as DOMAIN NAME or with --domain.
@@ -82,6 +84,12 @@ func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, 
 		if r.GetCreated() || len(r.GetChanges()) > 0 {
 			answer["created"], answer["changes"] = r.GetCreated(), append([]string{}, r.GetChanges()...)
 		}
+		if r.GetPeriod() != "" {
+			answer["period"] = r.GetPeriod()
+		}
+		if len(r.GetAvailable()) > 0 {
+			answer["available"] = r.GetAvailable()
+		}
 		return s.PrintJSON(answer)
 	}
 	outcome := "applied"
@@ -94,6 +102,12 @@ func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, 
 	}
 	for _, line := range r.GetChanges() {
 		s.Printf("%s\n", line)
+	}
+	if r.GetPeriod() != "" {
+		s.Printf("period: %s\n", r.GetPeriod())
+	}
+	for _, limit := range slices.Sorted(maps.Keys(r.GetAvailable())) {
+		s.Printf("available: %d of %s\n", r.GetAvailable()[limit], limit)
 	}
 	return nil
 }
@@ -251,11 +265,16 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 		if err != nil {
 			return err
 		}
+		record = record.InForce(time.Now().UnixNano())
+		tier := cmp.Or(record.Tier, "-")
+		if record.TierUntil != nil {
+			tier += " until " + record.TierUntil.Format(time.RFC3339)
+		}
 		access := cmp.Or(record.Access, "none")
 		if record.AccessUntil != nil {
 			access += " until " + record.AccessUntil.Format(time.RFC3339)
 		}
-		table.Add(record.Domain, record.ID, cmp.Or(record.Tier, "-"), access, fmt.Sprint(len(record.Limits)), fmt.Sprint(record.Version),
+		table.Add(record.Domain, record.ID, tier, access, fmt.Sprint(len(record.Limits)), fmt.Sprint(record.Version),
 			directory.Name(record.Labels, "-"))
 		return nil
 	})
@@ -273,7 +292,7 @@ type clientRemoveCmd struct {
 
 // Help is shown by --help.
 func (clientRemoveCmd) Help() string {
-	return `Afterwards, policies decide only by the attributes that the client's requests have.
+	return `Afterwards, policies decide only by the attributes that the client's requests have. The client keeps its grants, its open period ends as it would have, and its bills keep their labels.
 
 Example:
 
@@ -294,16 +313,19 @@ type clientApplyCmd struct {
 	nodes.EachRegion
 	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object per line; - for standard input."`
 	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that are not in the files."`
+	Merge      bool     `help:"Change only the fields that the files have, and keep the others."`
+	DryRun     bool     `help:"Print what would change, and change nothing."`
 	AllowEmpty bool     `help:"Let --replace remove records even if a file is empty, or the files have no record of that domain."`
 	Reason     string   `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (clientApplyCmd) Help() string {
-	return `Checks all records first, then writes them in changes of up to 1 MiB. With --replace, removals come last.
+	return `Checks all records first, then writes them in changes of up to 1 MiB. With --replace, removals come last. Without --merge, each record replaces the client's whole record, and the command names the fields that this drops. Grants stay in any case. A dry run does not compare limits and grants with the policies.
 
-Example:
+Examples:
 
+  weir clients apply -f customers.ndjson --merge --dry-run
   weir clients list shop-api -o json > clients.ndjson
   weir clients apply -f clients.ndjson --replace shop-api`
 }
@@ -323,21 +345,21 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 		before := len(changes)
 		for o, err := range strictjson.Objects(text) {
-			var record *records.Client
+			var change *weirv1.RecordChange
+			var at records.Position
 			if err == nil {
-				record, o.Text, err = records.NormalClient(o.Text)
+				change, at, err = c.changeOf(o.Text)
 			}
 			if err != nil {
 				return fmt.Errorf("%s:%d: %w", input.Name(path), o.Line, err)
 			}
-			at := records.Position{Domain: record.Domain, Name: record.ID}
 			if given[at] {
-				s.Warn("%s:%d: client %q is given again: the later record counts", input.Name(path), o.Line, record.ID)
+				s.Warn("%s:%d: client %q is given again: the later record counts", input.Name(path), o.Line, at.Name)
 			}
-			if given[at] = true; record.Domain != c.Replace {
+			if given[at] = true; at.Domain != c.Replace {
 				foreign++
 			}
-			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: o.Text}})
+			changes = append(changes, change)
 		}
 		if len(changes) == before {
 			empty = append(empty, input.Name(path))
@@ -365,7 +387,41 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 			s.Warn("the files also have %s of other domains than %s", console.Counted(foreign, "record"), c.Replace)
 		}
 	}
-	return Write(ctx, s, &c.Flags, changes, c.Reason)
+	return c.write(ctx, s, changes, given)
+}
+
+// changeOf returns the change that one record of a file asks for.
+func (c *clientApplyCmd) changeOf(text []byte) (*weirv1.RecordChange, records.Position, error) {
+	if c.Merge {
+		_, at, err := fieldpatch.Parse(text)
+		return &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}, at, err
+	}
+	record, text, err := records.NormalClient(text)
+	if err != nil {
+		return nil, records.Position{}, err
+	}
+	return &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: text}}, records.Position{Domain: record.Domain, Name: record.ID}, nil
+}
+
+// write makes the changes and says what they drop, or prints them in a dry run.
+func (c *clientApplyCmd) write(ctx context.Context, s *console.Streams, changes []*weirv1.RecordChange, given map[records.Position]bool) error {
+	differences, err := c.compare(ctx, changes, given)
+	switch {
+	case c.DryRun && err == nil:
+		return printDifferences(s, differences)
+	case (c.DryRun || c.Merge) && err != nil:
+		return err
+	}
+	if err := Write(ctx, s, &c.Flags, changes, c.Reason); err != nil {
+		return err
+	}
+	if err != nil {
+		s.Warn("the files may have dropped fields of records: %v", err)
+	}
+	if !c.Merge {
+		warnOfDropped(s, differences)
+	}
+	return nil
 }
 
 // stale returns the ids of the records that --replace removes. The files may name a record by the hash of its id, or the

@@ -54,20 +54,27 @@ type clientSetCmd struct {
 	Limit  []string          `sep:"none" placeholder:"POLICY/LIMIT:FIELD=VALUE" help:"Change a field of a limit for this client; repeat it for more."`
 	Access string            `enum:"none,allow,block," default:"" placeholder:"WORD" help:"allow: no policy limits or meters it; block: all its requests are denied; none: policies decide."`
 	ending
+	Then      string `xor:"then" placeholder:"TIER" help:"The tier that follows when this one ends."`
+	ThenBlock bool   `xor:"then" help:"Block the client when its tier ends."`
+	Start     string `placeholder:"MOMENT" help:"Begin a subscription with a new allowance: the time of its payment, or now. Repeating a time changes nothing."`
 	monthFlags
 	Expires string   `placeholder:"MOMENT" help:"When the whole record expires, such as 2027-01-31T00:00:00Z."`
 	Note    string   `placeholder:"TEXT" help:"A free-text note."`
-	Unset   []string `sep:"none" placeholder:"FIELD" help:"Remove a field, such as tier, labels.account, limits.plan/budget, overrides or grants.ID."`
+	Unset   []string `sep:"none" placeholder:"FIELD" help:"Remove a field, such as tier, labels.account, limits.plan/budget or overrides. grants.ID withdraws that grant."`
 	Reason  string   `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (clientSetCmd) Help() string {
-	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again.
+	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again. Without those two, or with --then or --then-block, the tier ends, and --until also takes the word period. A later --tier cancels that end.
+
+--start begins a period now. --month-day alone keeps what was used, and the period ends before that day. If the day is today, it begins a period too.
 
 Examples:
 
-  weir clients set llm acme --tier pro --label stripe=cus_Q1x9 --month-day 17
+  weir clients set llm acme --tier pro --label stripe=cus_Q1x9 --start now
+  weir clients set llm acme --tier pro --for 14d --then starter
+  weir clients set llm acme --until period --then-block
   weir clients set llm acme --limit pro/budget:rate=40_000_000/month --for 1d
   weir clients set llm acme --unset overrides`
 }
@@ -78,12 +85,18 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	until, err := c.end()
+	until := endOfPeriod
+	if !strings.EqualFold(c.Until, endOfPeriod) {
+		until, err = c.end()
+	}
 	if err != nil {
 		return err
 	}
 	fields := patch{}
-	for name, value := range map[string]string{"tier": c.Tier, "access": c.Access, "expires": c.Expires, "note": c.Note, "month.zone": c.Zone} {
+	texts := map[string]string{
+		"tier": c.Tier, "access": c.Access, "expires": c.Expires, "note": c.Note, "month.zone": c.Zone, "start": c.Start, "next_tier": c.Then,
+	}
+	for name, value := range texts {
 		if value != "" {
 			fields.put(value, splitPath(name)...)
 		}
@@ -109,14 +122,29 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 	return fields.send(ctx, s, &c.Flags, domain, id, c.Reason)
 }
 
-// putEnding adds the limits, and gives them and the access their end, which is empty if they have none.
+// endOfPeriod is the word of --until for the end of the client's period.
+const endOfPeriod = "period"
+
+// putEnding adds the limits, and gives them, the access or the tier their end, which is empty if they have none.
 func (c *clientSetCmd) putEnding(fields patch, until string) error {
 	hasAccess := c.Access != "" && c.Access != "none"
+	endsOthers, namesSuccessor := hasAccess || len(c.Limit) > 0, c.Then != "" || c.ThenBlock
 	switch {
-	case until != "" && hasAccess:
+	case until == "" && namesSuccessor:
+		return console.Usage("--then and --then-block follow the end of the tier: give --for, or --until with a time or period")
+	case until == "":
+	case until == endOfPeriod && endsOthers:
+		return console.Usage("--until period ends a tier: give --limit and --access a time")
+	case namesSuccessor || (c.Tier != "" && !endsOthers) || until == endOfPeriod:
+		fields["tier_until"] = until
+	case !endsOthers:
+		return console.Usage("--for and --until end --tier, --limit, or --access allow or block: give one of them, or --then")
+	}
+	if until != "" && hasAccess {
 		fields["access_until"] = until
-	case until != "" && len(c.Limit) == 0:
-		return console.Usage("--for and --until end --limit, or --access allow or block: give one of them")
+	}
+	if c.ThenBlock {
+		fields["next_access"] = "block"
 	}
 	var record records.Client
 	for _, text := range c.Limit {
@@ -205,16 +233,11 @@ Example:
 
 // Run adds the grant.
 func (c *clientGrantCmd) Run(ctx context.Context, s *console.Streams) error {
-	domain, id, rest, err := c.split()
-	if err != nil || len(rest) != 2 {
-		return console.Usage("name the domain, the client, the limit and the amount, as: llm acme plan/budget 5_000_000")
-	}
-	amount, err := strconv.ParseInt(strings.ReplaceAll(rest[1], "_", ""), 10, 64)
-	if err != nil {
-		return console.Usage("the amount %q is not a whole number: give it in the unit of the limit, as 5_000_000", rest[1])
-	}
-	grant := patch{"limit": rest[0], "amount": amount}
 	until, err := c.end()
+	if err != nil {
+		return err
+	}
+	domain, id, grant, err := c.credit(1)
 	if err != nil {
 		return err
 	}
@@ -222,4 +245,42 @@ func (c *clientGrantCmd) Run(ctx context.Context, s *console.Streams) error {
 		grant["until"] = until
 	}
 	return patch{"grants": patch{c.ID: grant}}.send(ctx, s, &c.Flags, domain, id, c.Reason)
+}
+
+// credit reads the domain, the client, the limit and the amount of a grant. sign is -1 for a withdrawal, and otherwise 1.
+func (n *recordName) credit(sign int64) (domain, id string, grant patch, err error) {
+	domain, id, rest, err := n.split()
+	if err != nil || len(rest) != 2 {
+		return "", "", nil, console.Usage("name the domain, the client, the limit and the amount, as: llm acme plan/budget 5_000_000")
+	}
+	amount, err := strconv.ParseInt(strings.ReplaceAll(rest[1], "_", ""), 10, 64)
+	if err != nil || amount < 1 {
+		return "", "", nil, console.Usage("the amount %q is not a whole number above 0: give it in the unit of the limit, as 5_000_000", rest[1])
+	}
+	return domain, id, patch{"limit": rest[0], "amount": sign * amount}, nil
+}
+
+type clientWithdrawCmd struct {
+	nodes.EachRegion
+	recordName
+	ID     string `required:"" placeholder:"TEXT" help:"Identifies the withdrawal, such as the id of a refund. Repeating it changes nothing."`
+	Reason string `placeholder:"TEXT" help:"Reason to record in the history."`
+}
+
+// Help is shown by --help.
+func (clientWithdrawCmd) Help() string {
+	return `Takes DOMAIN, ID, POLICY/LIMIT and an amount in the unit of that limit. Lowers a prepaid balance for good, or a quota until the end of its period. It may come before the grant that it takes back. If the client has spent the credit, later grants pay that debt first.
+
+Example:
+
+  weir clients withdraw llm acme wallet/credit 5_000_000 --id re_8Kq2`
+}
+
+// Run adds the withdrawal.
+func (c *clientWithdrawCmd) Run(ctx context.Context, s *console.Streams) error {
+	domain, id, withdrawal, err := c.credit(-1)
+	if err != nil {
+		return err
+	}
+	return patch{"grants": patch{c.ID: withdrawal}}.send(ctx, s, &c.Flags, domain, id, c.Reason)
 }

@@ -71,9 +71,14 @@ var markWarnings = [][2]string{
 
 // explainMarks warns of what a ledger lacks.
 func explainMarks(s *console.Streams, all *weirv1.GetLedgerResponse) {
-	if all.GetLossy() {
+	losses := slices.DeleteFunc(slices.Clone(all.GetLosses()), func(l *weirv1.Loss) bool { return l.GetCause() == ledger.Expired })
+	if len(losses) < len(all.GetLosses()) {
+		s.Warn("the oldest of these periods may begin before the days that the ledger keeps, so keys may be missing: " +
+			"export more often, or raise days of the meter")
+	}
+	if len(losses) > 0 {
 		s.Warn("rows marked lost may lack hits or settlements, and a key with no other hits may be missing; check your own logs for these times: %s",
-			render.Losses(all.GetLosses()))
+			render.Losses(losses))
 	}
 	for _, w := range markWarnings {
 		if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return slices.Contains(ledger.Marks(r), w[0]) }) {
@@ -85,6 +90,7 @@ func explainMarks(s *console.Streams, all *weirv1.GetLedgerResponse) {
 // readLedger returns all pages of one cluster as one. With an error, it returns those before it.
 func (c *Usage) readLedger(ctx context.Context, flags *nodes.Flags) (*weirv1.GetLedgerResponse, error) {
 	in := &weirv1.GetLedgerRequest{Domain: c.Domain, Period: c.Period, Key: c.Customer, Policy: c.Policy, Limit: ledger.MaxRows}
+	in.AsBilled, in.WithEarlier = c.bill.GetAsBilled(), c.bill.GetWithEarlier()
 	if c.By != "domain" { // which is the default
 		in.By = c.By
 	}
@@ -96,6 +102,7 @@ func (c *Usage) readLedger(ctx context.Context, flags *nodes.Flags) (*weirv1.Get
 		}
 		all.Rows = append(all.Rows, page.GetRows()...)
 		ledger.AddLosses(all, page)
+		ledger.Continue(in, page)
 		all.NextCursor, in.Cursor = page.GetNextCursor(), page.GetNextCursor()
 		if in.GetCursor() == "" {
 			return all, nil

@@ -26,6 +26,9 @@ type Usage struct {
 	Customer string `placeholder:"VALUE" help:"Metered usage of the keys with this value, such as acme or client=acme."`
 	Policy   string `placeholder:"NAME" help:"Metered usage of this policy."`
 	Format   string `enum:"text,json,csv" default:"text" placeholder:"FORMAT" help:"text, json or csv (default ${default})."`
+
+	// bill is the request of weir billing, or nil.
+	bill *weirv1.GetLedgerRequest
 }
 
 // Help is shown by --help.

@@ -86,6 +86,10 @@ class RecordChange(Record):
     created: bool = False
     changes: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    # The billing period of a client that has a month of its own, as "2027-01-17..2027-02-16".
+    period: str = ""
+    # What the client can use after a grant or a withdrawal, by "POLICY/LIMIT".
+    available: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/metermonth"
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/source/patch"
+	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// ownPeriod returns the billing period of a client that has a month of its own or a tier that ends, or "".
+func (a *Admin) ownPeriod(c *records.Client) string {
+	now := a.cfg.Clock.Now()
+	period, ok := a.cfg.Snapshot().Period(c.Domain, c.Compiled(now), now)
+	if !ok || (c.Month == terms.Month{} && c.TierUntil == nil) {
+		return ""
+	}
+	return terms.Format(period.First) + ".." + terms.Format(period.Last)
+}
+
+// keptGrants tells that a client keeps credit although its record is gone. former may be nil.
+func keptGrants(former *records.Client, now int64) []string {
+	if former == nil {
+		return nil
+	}
+	for _, g := range former.Grants {
+		if !g.Ended(time.Unix(0, now)) {
+			return []string{"the client keeps its grants, and can spend what is left of them: withdraw that, or block the client"}
+		}
+	}
+	return nil
+}
+
+// refuseGrantByName refuses a grant that would create a record under the name of another client. Commands and pages show
+// that name, but no request has it as its id.
+func (a *Admin) refuseGrantByName(known *records.Table, changes []*weirv1.RecordChange) *limiter.Error {
+	p, at, err := patch.Parse(changes[0].GetClientFields())
+	onlyGrants := err == nil && len(changes) == 1 && p.Has("grants") && len(p) == len([]string{"domain", "id", "grants"})
+	clients := a.customers(known, at.Domain)
+	if !onlyGrants || clients.Known(at.Name) != nil {
+		return nil
+	}
+	for c := range known.Clients(at.Domain) {
+		if directory.Name(c.Labels, "") == at.Name {
+			return &limiter.Error{Code: limiter.InvalidArgument, Field: "id", Message: fmt.Sprintf(
+				"no client has that id, but client %q has it as its name: give that id, or create the record first", clients.ShowID(c.ID))}
+		}
+	}
+	return nil
+}
+
+// tellAvailable adds to the answer of a grant or a withdrawal what its client can now use, and warns if a new grant has
+// not raised that by its amount.
+func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change *weirv1.RecordChange, out *weirv1.ChangeRecordsResponse) {
+	p, at, err := patch.Parse(change.GetClientFields())
+	named, _ := p.Value("grants").(map[string]any)
+	c := a.cfg.Policies.Records().KnownClient(at.Domain, at.Name)
+	if err != nil || len(named) == 0 || c == nil || a.cfg.Limiter == nil {
+		return
+	}
+	var had map[string]terms.Grant
+	if was := before.KnownClient(at.Domain, at.Name); was != nil {
+		had = was.Grants
+	}
+	left, known := a.remaining(ctx, c)
+	warn := func(format string, args ...any) {
+		if len(out.Warnings) < maxWarnings {
+			out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...))
+		}
+	}
+	out.Available = map[string]int64{}
+	for _, id := range slices.Sorted(maps.Keys(named)) {
+		g, exists := c.Grants[id]
+		_, repeated := had[id]
+		available, met := left[g.Limit]
+		if exists && met {
+			out.Available[g.Limit] = available
+		}
+		switch {
+		case !exists && named[id] == nil && !repeated:
+			warn("the client has no grant %.64q, so nothing was withdrawn: withdraw the amount under an id of its own", id)
+		case !exists || repeated || g.Amount < 0:
+		case met && available < g.Amount:
+			warn("the client had used more than it had, so only %d of grant %.64q can be used", available, id)
+		case !met && a.hasSeveralKeys(c.Domain, g.Limit):
+			warn("the key of %s has further attributes, so each of the client's keys gets the whole amount", g.Limit)
+		case !met && known && c.Access != "block" && !a.needsAttributes(c.Domain, g.Limit):
+			warn("the client's requests do not meet %s now, so it cannot use grant %.64q: check its tier", g.Limit, id)
+		}
+	}
+}
+
+// remaining returns what is left of the limits that a request with only the client's id meets, by POLICY/LIMIT.
+func (a *Admin) remaining(ctx context.Context, c *records.Client) (left map[string]int64, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, touchTime)
+	defer cancel()
+	id := policy.Attribute{Key: a.cfg.Snapshot().ClientAttribute(c.Domain), Value: c.ID}
+	found, err := a.cfg.Limiter.Inspect(ctx, limiter.Request{Domain: c.Domain, Attributes: []policy.Attribute{id}}, "")
+	if err != nil || records.IsHash(c.ID) { // the keys of such a client are not known
+		return nil, false
+	}
+	left, known = map[string]int64{}, true
+	for _, s := range found.Limits {
+		if s.Degraded != 0 {
+			known = false
+			continue
+		}
+		left[metermonth.Name(s.Policy.Spec().ID, s.Limit.Name)] = s.Remaining
+	}
+	return left, known
+}
+
+// anyPolicyOf reports whether a policy that has the limit of a grant passes a test.
+func (a *Admin) anyPolicyOf(domain, limit string, test func(*policy.CompiledPolicy) bool) bool {
+	return slices.ContainsFunc(a.cfg.Snapshot().Policies, func(p *policy.CompiledPolicy) bool {
+		named := func(l policy.CompiledLimit) bool { return metermonth.Name(p.Spec().ID, l.Name) == limit }
+		return p.Domain == domain && slices.ContainsFunc(p.Limits, named) && test(p)
+	})
+}
+
+func (a *Admin) hasSeveralKeys(domain, limit string) bool {
+	return a.anyPolicyOf(domain, limit, func(p *policy.CompiledPolicy) bool { return len(p.Spec().Key) > 1 })
+}
+
+// needsAttributes reports whether more than the client's record may decide if a request meets a limit.
+func (a *Admin) needsAttributes(domain, limit string) bool {
+	return a.anyPolicyOf(domain, limit, func(p *policy.CompiledPolicy) bool {
+		ofRequest := func(m document.Condition) bool { return !reserved.OfClient(m.Attribute) }
+		return p.Spec().When != nil || slices.ContainsFunc(p.Spec().Match, ofRequest)
+	})
+}

@@ -1,0 +1,138 @@
+package recordcmd
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	fieldpatch "github.com/weir-io/weir/internal/source/patch"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// maxDropped is how many clients a warning about dropped fields names.
+const maxDropped = 20
+
+// A difference is what a file changes in the record of one client.
+type difference struct {
+	Domain  string   `json:"domain"`
+	ID      string   `json:"id"`
+	Created bool     `json:"created,omitempty"`
+	Removed bool     `json:"removed,omitempty"`
+	Changes []string `json:"changes,omitempty"`
+}
+
+// compare returns how some changes would alter the records that the cluster has now.
+func (c *clientApplyCmd) compare(ctx context.Context, changes []*weirv1.RecordChange, given map[records.Position]bool) ([]difference, error) {
+	present, err := c.presentRecords(ctx, given)
+	if err != nil {
+		return nil, err
+	}
+	var all []difference
+	for _, change := range changes {
+		if name := change.GetRemoveClient(); name != nil {
+			all = append(all, difference{Domain: name.GetDomain(), ID: name.GetName(), Removed: true})
+			continue
+		}
+		at, next, err := recordAfter(change, present)
+		if err != nil {
+			return nil, fmt.Errorf("client %q: %w", at.Name, err)
+		}
+		d := difference{Domain: at.Domain, ID: at.Name, Created: present[at] == nil, Changes: fieldpatch.Changes(present[at], next)}
+		if d.Created || len(d.Changes) > 0 {
+			all = append(all, d)
+		}
+		present[at] = next
+	}
+	return all, nil
+}
+
+// presentRecords returns the records of the domains that the files name.
+func (c *clientApplyCmd) presentRecords(ctx context.Context, given map[records.Position]bool) (map[records.Position]*records.Client, error) {
+	present, domains := map[records.Position]*records.Client{}, map[string]bool{}
+	for at := range given {
+		domains[at.Domain] = true
+	}
+	for domain := range domains {
+		err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: domain}, func(raw []byte) error {
+			record, err := records.ParseClient(raw)
+			if err == nil && given[records.Position{Domain: domain, Name: record.ID}] {
+				present[records.Position{Domain: domain, Name: record.ID}] = record
+			}
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("read the present records: %w", err)
+		}
+	}
+	return present, nil
+}
+
+// recordAfter returns the record that a client has after a change, as far as that does not depend on the policies.
+func recordAfter(change *weirv1.RecordChange, present map[records.Position]*records.Client) (records.Position, *records.Client, error) {
+	if text := change.GetClientFields(); text != nil {
+		fields, at, err := fieldpatch.Parse(text)
+		if err != nil {
+			return at, nil, err
+		}
+		next, err := fields.Apply(present[at], time.Now())
+		return at, next, err
+	}
+	next, err := records.ParseClient(change.GetClient())
+	if err != nil {
+		return records.Position{}, nil, err
+	}
+	at := records.Position{Domain: next.Domain, Name: next.ID}
+	if was := present[at]; was != nil { // these stay in a record that is replaced
+		grants := maps.Collect(maps.All(next.Grants))
+		maps.Copy(grants, was.Grants)
+		next.Grants = grants
+		if next.Start == nil {
+			next.Start = was.Start
+		}
+	}
+	return at, next, nil
+}
+
+// printDifferences prints the result of a dry run.
+func printDifferences(s *console.Streams, all []difference) error {
+	if s.JSON {
+		return s.PrintJSON(map[string]any{"dry_run": true, "clients": append([]difference{}, all...)})
+	}
+	for _, d := range all {
+		outcome := "changed"
+		if d.Created {
+			outcome = "created"
+		} else if d.Removed {
+			outcome = "removed"
+		}
+		s.Printf("%s/%s: %s\n", d.Domain, d.ID, outcome)
+		for _, line := range d.Changes {
+			s.Printf("  %s\n", line)
+		}
+	}
+	s.Printf("dry run: %s would change\n", console.Counted(len(all), "record"))
+	return nil
+}
+
+// warnOfDropped names the fields that the records had and the files lack.
+func warnOfDropped(s *console.Streams, all []difference) {
+	clients := 0
+	for _, d := range all {
+		dropped := slices.DeleteFunc(slices.Clone(d.Changes), func(line string) bool { return !strings.HasPrefix(line, "- ") })
+		if len(dropped) == 0 {
+			continue
+		}
+		if clients++; clients <= maxDropped {
+			s.Warn("%s/%s loses %s", d.Domain, d.ID, strings.ReplaceAll(strings.Join(dropped, ", "), "- ", ""))
+		}
+	}
+	if clients > 0 {
+		s.Warn("the files drop fields of %s: --merge keeps those, and --dry-run lists all changes", console.Counted(clients, "client"))
+	}
+}

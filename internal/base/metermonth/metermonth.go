@@ -1,0 +1,47 @@
+// Package metermonth reads from a policy document when the billing month of a metered limit begins for a client that
+// has no month of its own. It is pure.
+package metermonth
+
+import (
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/policy/document"
+)
+
+// Name returns the name of a limit in [terms.Calendars].
+func Name(policyID, limit string) string { return policyID + "/" + limit }
+
+// Of returns the month of a policy's limit. Its day is the limit's anchor, or else that of the policy's first monthly
+// limit. Its zone is that of the meter.
+func Of(p *document.Policy, limit string) terms.Month {
+	day, zone := 0, time.UTC
+	for i := range p.Limits {
+		l := &p.Limits[i]
+		if l.Numbers.Calendar == bucket.Month && (day == 0 || l.Name == limit) {
+			day, zone = int(l.Numbers.Anchor)+1, l.Numbers.Zone
+		}
+	}
+	if p.Meter != nil {
+		zone = p.Meter.Zone
+	}
+	return terms.Month{Day: max(day, 1), Zone: zone.String()}
+}
+
+// All returns the months of a document's metered limits by their names. doc may be nil.
+func All(doc *document.Document) map[string]terms.Month {
+	all := map[string]terms.Month{}
+	if doc == nil {
+		return all
+	}
+	for i := range doc.Policies {
+		p := &doc.Policies[i]
+		for j := range p.Limits {
+			if p.Meter != nil {
+				all[Name(p.ID, p.Limits[j].Name)] = Of(p, p.Limits[j].Name)
+			}
+		}
+	}
+	return all
+}

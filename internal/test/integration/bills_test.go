@@ -1,0 +1,248 @@
+package integration
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/api/apitest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// export returns the rows of a bill without the hashes of their accounts and without their ids.
+func (s *seller) export(query string) []string {
+	s.Helper()
+	text := s.visit("/v1/billing?domain=api&format=csv&"+query, "", http.StatusOK)
+	text = regexp.MustCompile(`#\w{12}|id=\w{32}|\b[0-9a-f]{24}\b`).ReplaceAllString(text, "#")
+	text = strings.ReplaceAll(text, ",\n", "\n") // a row without losses
+	return strings.Split(strings.TrimSpace(text), "\n")[1:]
+}
+
+func (s *seller) exports(query string, want ...string) {
+	s.Helper()
+	if got := s.export(query); !slices.Equal(got, want) {
+		s.Fatalf("%s: got\n%s\nwant\n%s", query, strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func (s *seller) restartAll() {
+	for _, n := range slices.Clone(s.cluster.Nodes) {
+		s.cluster.Leave(n)
+		s.cluster.Restart(n)
+		s.cluster.WaitReady()
+	}
+	s.cluster.Nodes = s.cluster.Running()
+}
+
+func TestACustomerWhoLeavesIsBilledOnce(t *testing.T) {
+	s := newSeller(t, "2031-02-18")
+	s.set("sk-1", `{"tier":"pro","month":{"day":17},"labels":{"stripe":"cus_1"}}`, `"period":"2031-02-17..2031-03-16"`)
+	s.has("sk-1", 100, 900, 1000, "03-17 00:00")
+	s.skipTo("2031-03-15")
+	s.has("sk-1", 20, 880, 1000, "03-17 00:00")
+	s.send(http.MethodDelete, "sk-1", "", http.StatusOK)
+	s.has("sk-1", 0, 0, 100, "03-17 00:00")
+	s.skipTo("2031-03-20")
+	s.has("sk-1", 5, 95, 100, "04-01 00:00")
+	s.restartAll()
+	s.skipTo("2031-04-01")
+	s.exports("since=2031-03-01&labels=tier,stripe",
+		"#,plan,budget,2031-02-17,2031-03-16,120,hits,0,0,,pro,cus_1,#,2031-03-17T00:05:00Z,0,pro 2031-02-18..2031-03-15",
+		"#,plan,budget,2031-03-17,2031-03-31,5,hits,0,0,,,cus_1,#,2031-04-01T00:05:00Z,0,")
+
+	s.visit("/v1/keys/forget", `{"attribute":"api_key","value":"sk-1"}`, http.StatusOK)
+	s.agree()
+	s.exports("since=2031-03-01&labels=stripe",
+		"#,plan,budget,2031-02-17,2031-03-16,120,hits,0,0,,,#,2031-03-17T00:05:00Z,0,",
+		"#,plan,budget,2031-03-17,2031-03-31,5,hits,0,0,,,#,2031-04-01T00:05:00Z,0,")
+	s.visit("/ui/billing.csv?domain=api", "", http.StatusOK, "label.account", "!stripe")
+}
+
+func TestAZoneThatChangesOnTheDayOfRenewal(t *testing.T) {
+	s := newSeller(t, "2031-02-18")
+	s.set("sk-1", `{"month":{"day":15}}`)
+	s.has("sk-1", 15, 85, 100, "03-15 00:00")
+	s.skipTo("2031-03-15 03:00:00")
+	s.set("sk-1", `{"month":{"zone":"America/Los_Angeles"}}`, `"period":"2031-03-15..2031-04-14"`)
+	s.has("sk-1", 60, 40, 100, "04-15 07:00")
+	s.bills("", "#,plan,budget,2031-02-15,2031-03-14,15,hits,0,0,")
+	s.bills("period=current", "#,plan,budget,2031-03-15,2031-04-14,60,hits,0,0,")
+}
+
+func TestAStartLeavesEarlierUseBehind(t *testing.T) {
+	s := newSeller(t, "2031-01-20")
+	s.has("sk-1", 100, 0, 100, "02-01 00:00")
+	const signUp = `{"tier":"pro","labels":{"stripe":"cus_1"},"start":"2031-01-20T11:59:00Z"}`
+	s.set("sk-1", signUp, `"period":"2031-01-20..2031-02-19"`, "+ month.day: 20")
+	s.has("sk-1", 7, 993, 1000, "02-20 00:00")
+	s.skipTo("2031-01-22")
+	s.set("sk-1", signUp, "!changes")
+	s.has("sk-1", 1, 992, 1000, "02-20 00:00")
+	s.exports("labels=tier,stripe", "#,plan,budget,2031-01-01,2031-01-20,100,hits,0,0,,,,#,2031-01-21T00:05:00Z,0,")
+
+	s.skipTo("2031-01-28")
+	s.set("sk-1", `{"month":{"day":28}}`, `"period":"2031-01-28..2031-02-27"`)
+	s.has("sk-1", 10, 990, 1000, "02-28 00:00")
+	s.set("sk-1", signUp, "!changes")
+	s.skipTo("2031-01-29")
+	s.bills("", "#,plan,budget,2031-01-20,2031-01-27,8,hits,0,0,")
+	s.send(http.MethodPatch, "sk-1", `{"start":"2031-02-01T00:00:00Z"}`, http.StatusBadRequest, "in the future")
+}
+
+func TestAFirstDayKeepsTheUseSinceThen(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	s.has("sk-1", 30, 70, 100, "")
+	s.has("sk-2", 1, 99, 100, "")
+	s.skipTo("2031-01-18")
+	s.has("sk-1", 20, 50, 100, "")
+	s.skipTo("2031-01-25")
+	s.set("sk-1", `{"month":{"day":17}}`, `"period":"2031-01-17..2031-02-16"`)
+	s.has("sk-1", 0, 80, 100, "02-17 00:00")
+	s.bills("period=current&key=sk-1", "#,plan,budget,2031-01-17,2031-02-16,20,hits,0,0,")
+	s.skipTo("2031-02-03")
+	s.bills("key=sk-1", "#,plan,budget,2031-01-01,2031-01-16,30,hits,0,0,")
+
+	s.set("sk-2", `{"month":{"day":9}}`) // January was billed already
+	s.has("sk-2", 2, 98, 100, "02-09 00:00")
+	s.bills("key=sk-2", "#,plan,budget,2031-01-01,2031-01-31,1,hits,0,0,")
+	s.bills("period=current&key=sk-2", "#,plan,budget,2031-02-01,2031-02-08,2,hits,0,0,")
+}
+
+func TestALateSettlementIsAnAdjustment(t *testing.T) {
+	s := newSeller(t, "2031-01-31 23:58:00")
+	reserve := apitest.Request("api", "api_key", "sk-1")
+	reserve.Reserve, reserve.Hits = true, 40
+	var open [2][]byte
+	for i := range open {
+		v, err := s.cluster.Nodes[0].Limiter.Check(t.Context(), reserve)
+		if err != nil {
+			t.Fatal(err)
+		}
+		open[i] = v.GetReservation()
+	}
+	settle := func(reservation []byte) {
+		if _, err := s.cluster.Nodes[1].Limiter.Settle(t.Context(), &weirv1.SettleRequest{Reservation: reservation, Hits: 3}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.skipTo("2031-02-01 00:03:00")
+	settle(open[0])
+	s.skipTo("2031-02-01 00:06:00")
+	const january = "#,plan,budget,2031-01-01,2031-01-31,43,hits,0,40,,#,2031-02-01T00:05:00Z,0,"
+	s.exports("", january)
+	settle(open[1])
+	s.restartAll()
+	s.exports("", january)
+	s.exports("period=2031-01", january)
+	s.exports("period=current", "#,plan,budget,2031-02-01,2031-02-28,-37,hits,0,0,,,,-37,")
+	s.visit("/v1/ledger?domain=api&format=csv&period=2031-01", "", http.StatusOK, ",6,hits,")
+}
+
+func TestAnEditOfTheAnchorLeavesClosedPeriodsAlone(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	anchored := func(day int) string {
+		return strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", fmt.Sprintf("/month, anchor: {day: %d}}", day))
+	}
+	s.cluster.Apply(s.cluster.Nodes[0], anchored(28))
+	s.set("sk-2", `{"month":{"day":3}}`)
+	s.has("sk-1", 10, 90, 100, "01-28 00:00")
+	s.has("sk-2", 20, 80, 100, "02-03 00:00")
+	s.skipTo("2031-02-05")
+	closed := s.export("")
+	s.cluster.Apply(s.cluster.Nodes[0], anchored(20))
+	s.has("sk-1", 1, 99, 100, "02-20 00:00")
+	s.exports("", closed...)
+	s.cluster.Apply(s.cluster.Nodes[0], "domain: api\npolicies: []")
+	s.restartAll()
+	s.exports("", closed...)
+	s.bills("period=current", "#,plan,budget,2031-01-28,2031-02-19,1,hits,0,0,")
+}
+
+func TestATierThatEnds(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	s.set("sk-1", `{"tier":"pro","tier_until":"2031-01-24 00:00:00Z"}`)
+	s.has("sk-1", 50, 950, 1000, "")
+	s.skipTo("2031-01-24")
+	s.has("sk-1", 0, 50, 100, "")
+	s.visit("/v1/clients/api?tier=pro", "", http.StatusOK, `"clients":[]`)
+
+	const cancel = `{"tier_until":"period","next_access":"block"}`
+	s.set("sk-1", `{"tier":"pro"}`, "- tier_until")
+	s.set("sk-1", cancel, "+ tier_until: 2031-02-01T00:00:00Z")
+	s.has("sk-1", 1, 949, 1000, "")
+	s.skipTo("2031-02-01")
+	s.set("sk-1", cancel, "!changes")
+	if s.ask(0, "sk-1", 1).GetAllowed() {
+		t.Fatal("a customer that has cancelled is served")
+	}
+	s.exports("labels=tier",
+		"#,plan,budget,2031-01-01,2031-01-31,51,hits,0,0,,pro,#,2031-02-01T00:05:00Z,0,pro 2031-01-10..2031-01-23; pro 2031-01-24..2031-01-31")
+	s.set("sk-1", `{"tier":"pro"}`)
+	s.has("sk-1", 1, 999, 1000, "")
+	s.send(http.MethodPatch, "sk-1", `{"next_tier":"free"}`, http.StatusBadRequest, "tier_until: missing")
+}
+
+func TestABalanceOutlivesTheRecord(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	credit := func(id string, amount int) string {
+		return fmt.Sprintf(`{"grants":{%q:{"limit":"wallet/credit","amount":%d}}}`, id, amount)
+	}
+	s.set("sk-1", `{"tier":"prepaid","labels":{"name":"Zebra"}}`)
+	s.set("sk-1", credit("re_2", -200), `"available":{"wallet/credit":0}`) // before its grant
+	s.set("sk-1", credit("pi_1", 1000), `"available":{"wallet/credit":800}`)
+	s.set("sk-1", credit("pi_2", 500), `"available":{"wallet/credit":1300}`)
+	s.has("sk-1", 900, 400, 1300, "")
+	s.send(http.MethodPatch, "Zebra", credit("pi_3", 1), http.StatusBadRequest, "has it as its name")
+
+	s.send(http.MethodDelete, "sk-1", "", http.StatusOK)
+	s.restartAll()
+	s.set("sk-1", credit("pi_2", 500), "!created")
+	s.send(http.MethodGet, "sk-1", "", http.StatusNotFound)
+	s.send(http.MethodPut, "sk-1", `{"tier":"prepaid"}`, http.StatusOK)
+	s.has("sk-1", 0, 400, 1300, "")
+
+	s.set("sk-1", `{"grants":{"pi_2":null}}`, "+ grants.withdrawn:pi_2: -500", `"available":{"wallet/credit":0}`)
+	s.set("sk-1", `{"grants":{"pi_9":null}}`, "nothing was withdrawn")
+	s.send(http.MethodPatch, "sk-1", `{"grants":{"re_2":null}}`, http.StatusBadRequest, "cannot be removed")
+	s.skipTo("2031-06-01")
+	s.set("sk-1", credit("pi_3", 150), "only 50 of grant")
+	s.set("sk-1", credit("pi_2", 500), "!changes", `"available":{"wallet/credit":50}`)
+	s.send(http.MethodGet, "sk-1", "", http.StatusOK, "re_2", "withdrawn:pi_2")
+	s.set("sk-1", `{"grants":{"pi_4":{"limit":"plan/budget","amount":5}}}`, "do not meet plan/budget")
+}
+
+func TestConditionalChangesOfRecords(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	send := func(method, path, header, value string, want int) (etag string) {
+		t.Helper()
+		body := `{"note":"n"}`
+		if strings.Contains(path, "lists") {
+			body = `{"attribute":"user","entries":[]}`
+		}
+		request, _ := http.NewRequestWithContext(t.Context(), method, "http://"+s.cluster.Nodes[1].Addresses().HTTP+path, strings.NewReader(body))
+		request.Header.Set(header, value)
+		r, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = r.Body.Close(); r.StatusCode != want {
+			t.Fatalf("%s %s with %s: %s: got %d, want %d", method, path, header, value, r.StatusCode, want)
+		}
+		return r.Header.Get("ETag")
+	}
+	for _, path := range []string{"/v1/clients/api/sk-1", "/v1/lists/api/bots"} {
+		send(http.MethodPut, path, "If-Match", "*", http.StatusPreconditionFailed)
+		send(http.MethodPut, path, "If-None-Match", "*", http.StatusOK)
+		send(http.MethodPut, path, "If-None-Match", "*", http.StatusPreconditionFailed)
+		read := send(http.MethodGet, path, "Accept", "*/*", http.StatusOK)
+		s.set("sk-2", fmt.Sprintf(`{"note":%q}`, path))
+		send(http.MethodPut, path, "If-Match", read, http.StatusOK)
+		send(http.MethodPut, path, "If-Match", read, http.StatusPreconditionFailed)
+		send(http.MethodDelete, path, "If-Match", read, http.StatusPreconditionFailed)
+		send(http.MethodDelete, path, "If-Match", "yesterday", http.StatusBadRequest)
+	}
+	send(http.MethodPatch, "/v1/clients/api/sk-1", "If-Match", `"2"`, http.StatusPreconditionFailed)
+}

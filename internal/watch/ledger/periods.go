@@ -1,0 +1,150 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/metermonth"
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// closedPrefix begins a period that asks for all billing periods that closed between two times.
+const closedPrefix = Closed + ":"
+
+// ClosedSince returns the period of a request for all billing periods that have closed after a time. since is a time, a
+// date or an age such as 7d.
+func ClosedSince(since string) string { return closedPrefix + since + ".." }
+
+// Continue makes a request ask for the periods that one of its pages has. Further pages and other regions then have the
+// same ones, also if more close meanwhile.
+func Continue(in *weirv1.GetLedgerRequest, page *weirv1.GetLedgerResponse) {
+	if strings.HasPrefix(in.GetPeriod(), closedPrefix) && strings.HasSuffix(in.GetPeriod(), "..") {
+		in.Period += page.GetClosedUntil()
+	}
+}
+
+// setClosedBetween selects the billing periods that closed between two times. The second one is now if it is left out.
+func (q *query) setClosedBetween(times string) (err error) {
+	since, until, _ := strings.Cut(times, "..")
+	q.until = q.now.UTC().Truncate(time.Second)
+	if until != "" {
+		if q.until, err = filetext.Time(until); err != nil || q.until.After(q.now.Add(terms.CloseTime-terms.SettleTime)) {
+			return watch.Invalid("period", "%.48q is not a time that has passed: leave it out, or compare the clocks of the nodes", until)
+		}
+	}
+	if q.since, err = sinceOf(since, q.until); err != nil || q.since.Year() < 1971 || q.since.After(q.until) {
+		return watch.Invalid("since", "%.48q is not a time that has passed: write next_since of the last export, a date, or an age such as 7d", since)
+	}
+	q.total, q.own = true, closedPrefix
+	q.From, q.To = bucket.DayOf(q.since)-longestMonth, bucket.DayOf(q.now.UTC())+1
+	return nil
+}
+
+func sinceOf(text string, now time.Time) (time.Time, error) {
+	if date, err := time.Parse(time.DateOnly, text); err == nil {
+		return date, nil
+	}
+	if age, err := document.ParseDuration(text); err == nil {
+		return now.Add(-age), nil
+	}
+	return filetext.Time(text)
+}
+
+// clientAttribute returns the attribute that names the client of a key. That may be one that named clients earlier.
+func (q *query) clientAttribute(n *name) string {
+	inKey := func(attribute string) bool { return n.key[attribute] != "" }
+	if at := slices.IndexFunc(q.calendars.Attributes, inKey); at >= 0 && !inKey(q.clients.Attribute) {
+		return q.calendars.Attributes[at]
+	}
+	return q.clients.Attribute
+}
+
+// recordOf returns the record that the client of a key has or had last, or nil.
+func (q *query) recordOf(n *name) *records.Client {
+	if n.link == "" {
+		attribute := q.clientAttribute(n)
+		return q.clients.By(attribute).Known(n.key[attribute])
+	}
+	if q.linked == nil {
+		q.linked = map[string]*records.Client{}
+		for record := range q.clients.All {
+			q.linked[q.clients.Link(record)] = record
+		}
+	}
+	return q.linked[n.link]
+}
+
+// calendarOf returns the calendar of a key whose client has a history.
+func (q *query) calendarOf(n *name, own terms.History) terms.Calendar {
+	id, usual := cmp.Or(n.id, n.Policy), terms.Month{Day: 1, Zone: n.Zone}
+	if p := q.policies.of(n); p != nil {
+		id, usual = p.Spec().ID, metermonth.Of(p.Spec(), n.Limit)
+	}
+	limit := metermonth.Name(id, n.Limit)
+	if l := q.policies.limit(n); l == nil || l.Zone == nil {
+		if removed := q.calendars.Removed(limit); removed != nil {
+			return terms.Calendar{Own: own, Usual: removed}
+		}
+	}
+	return terms.Calendar{Own: own, Usual: q.calendars.Of(limit, usual)}
+}
+
+// periodsOf returns the periods of a calendar that the query may have read days of, up to the one after the present one.
+func (q *query) periodsOf(calendar terms.Calendar) (periods []terms.Period) {
+	for p := range calendar.Periods(terms.Midnight(max(q.firstRead()-1, 1), time.UTC)) {
+		if periods = append(periods, p); p.Start.After(q.now) {
+			break
+		}
+	}
+	return periods
+}
+
+// wanted returns a test for the periods that the query asks for.
+func (q *query) wanted(periods []terms.Period) func(*terms.Period) bool {
+	switch q.own {
+	case current:
+		return func(p *terms.Period) bool { return !p.Start.After(q.now) && p.End.After(q.now) }
+	case closedPrefix:
+		return func(p *terms.Period) bool { return p.Closes.After(q.since) && !p.Closes.After(q.until) }
+	}
+	// The last period that has ended is of use to a reader of the ledger, but a bill waits until it is final.
+	over := func(p *terms.Period) time.Time {
+		if q.billed {
+			return p.Closes
+		}
+		return p.End
+	}
+	var latest time.Time
+	for i := range periods {
+		if at := over(&periods[i]); !at.After(q.now) && at.After(latest) {
+			latest = at
+		}
+	}
+	return func(p *terms.Period) bool { return over(p).Equal(latest) }
+}
+
+// placeOf returns the place among some periods of the one that has the hits of a day with a tag.
+func placeOf(periods []terms.Period, day int32, tag terms.Tag) int {
+	after := slices.IndexFunc(periods, func(p terms.Period) bool { return !p.Reached(day, tag) })
+	if after < 0 {
+		return len(periods) - 1
+	}
+	return after - 1
+}
+
+// firstOpen returns the place of the first of some periods that is still open when a day ends in a zone.
+func firstOpen(periods []terms.Period, day int32, zone *time.Location) int {
+	closes := terms.Midnight(day+1, zone).Add(terms.CloseTime)
+	if at := slices.IndexFunc(periods, func(p terms.Period) bool { return !p.Closes.Before(closes) }); at >= 0 {
+		return at
+	}
+	return len(periods) - 1
+}

@@ -1,0 +1,49 @@
+package inforce
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/metermonth"
+	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// leastMonthsKept covers the days that any meter keeps, and the period that begins before them.
+const leastMonthsKept = 16
+
+// keepsHistory reports whether all members keep the past of clients and calendars. Once they all have, one that is down
+// does not interrupt it.
+func (cp *Compiler) keepsHistory(st *state.State) bool {
+	return st.Records.HasHistory() || cp.speak(format.Bills)
+}
+
+// historyFor returns what a change of the records of some domains is to keep: as much as any meter does.
+func historyFor(policies *policy.Snapshot, st *state.State, domains []string, now time.Time) *weirv1.KeepHistory {
+	months, metered := leastMonthsKept, map[string]bool{}
+	for _, p := range policies.Policies {
+		if meter := p.Spec().Meter; meter != nil {
+			months, metered[p.Domain] = max(months, int(meter.Months)+1), true
+		}
+	}
+	unbilled := func(domain string) bool { return !metered[domain] && len(st.Calendars(domain).Limits) == 0 }
+	return &weirv1.KeepHistory{SinceNanos: now.AddDate(0, -months, 0).UnixNano(), MeteredDomains: slices.DeleteFunc(domains, unbilled)}
+}
+
+// nextCalendars returns the calendars of a document that replaces another at now. before is nil for an empty domain.
+func (cp *Compiler) nextCalendars(st *state.State, before, doc *document.Document, now int64) string {
+	past := st.Calendars(doc.Domain)
+	if !cp.keepsHistory(st) {
+		return past.Encode()
+	}
+	was := metermonth.All(before)
+	next := past.Next(was, metermonth.All(doc), time.Unix(0, now).UTC())
+	if len(was) > 0 && (before.ClientAttribute != doc.ClientAttribute || len(doc.Policies) == 0) {
+		next = next.WithAttribute(cmp.Or(before.ClientAttribute, document.DefaultClientAttribute))
+	}
+	return next.Encode()
+}

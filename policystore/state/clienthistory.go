@@ -1,0 +1,124 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// A clientEdit makes the changes of one log entry to clients. It derives their history from those changes, so the log
+// does not carry it, and a release that knows no history reads the same entries.
+type clientEdit struct {
+	*records.Edit
+	at time.Time
+	// keep is nil in the entries from before all members knew histories.
+	keep *weirv1.KeepHistory
+}
+
+func (e *clientEdit) oldest() time.Time { return time.Unix(0, e.keep.GetSinceNanos()) }
+
+// needsHistory reports whether a bill or a balance depends on a record, which may be nil.
+func (e *clientEdit) needsHistory(c *records.Client) bool {
+	if e.keep == nil || c == nil {
+		return false
+	}
+	subscribes := c.Month != terms.Month{} || c.Start != nil || len(c.Grants)+len(c.Moves)+len(c.Past()) > 0
+	shownOnBills := c.Tier+c.NextTier != "" || len(c.Labels) > 0
+	return subscribes || (shownOnBills && slices.Contains(e.keep.GetMeteredDomains(), c.Domain))
+}
+
+func (e *clientEdit) put(c *records.Client) {
+	if was := e.KnownClient(c.Domain, c.ID); e.needsHistory(c) || e.needsHistory(was) {
+		c = c.After(was, e.at, e.oldest())
+	}
+	e.PutClient(c)
+}
+
+func (e *clientEdit) remove(domain, id string) error {
+	was := e.KnownClient(domain, id)
+	if !e.RemoveClient(domain, id) {
+		return fmt.Errorf("%w: client %q of domain %s", ErrNoRecord, id, domain)
+	}
+	if !e.needsHistory(was) {
+		return nil
+	}
+	if former := e.PutFormer(was.Removed(e.at)); former > maxRecords {
+		return fmt.Errorf("the bills or balances of %d removed clients are kept, which is the most: block the client instead", maxRecords)
+	}
+	return nil
+}
+
+func (e *clientEdit) forgetLabels(domain, id string) {
+	c := e.KnownClient(domain, id)
+	if c == nil {
+		return
+	}
+	if c = c.WithoutPastLabels(e.at.UnixNano()); c != nil {
+		e.Replace(c)
+	}
+}
+
+// makeRoom removes the records that have expired, if there would be too many. before has those of the last entry.
+func (e *clientEdit) makeRoom(before *records.Table, changes int) {
+	if clients, _ := before.Counts(); e.keep == nil || clients+changes <= maxRecords {
+		e.MakeRoom(maxRecords, e.at.UnixNano())
+		return
+	}
+	for c := range before.Clients("") {
+		if present := e.KnownClient(c.Domain, c.ID); present != nil && present.Expired(e.at.UnixNano()) {
+			_ = e.remove(c.Domain, c.ID) // it may be gone already, and its balance is kept in any case
+		}
+	}
+}
+
+// firstOfDay reports whether a change at a time is the first one of its day.
+func (st *State) firstOfDay(at time.Time) bool {
+	return len(st.History) == 0 || terms.DateOf(time.Unix(0, st.History[len(st.History)-1].Time), time.UTC) != terms.DateOf(at, time.UTC)
+}
+
+// A storedPast is the payload of a recordPast.
+type storedPast struct {
+	Domain string        `json:"domain"`
+	ID     string        `json:"id"`
+	Past   terms.History `json:"past,omitempty"`
+	// Former is what stays of a record that was removed.
+	Former json.RawMessage `json:"former,omitempty"`
+}
+
+// eachPast calls write for the past of each client that has one.
+func (st *State) eachPast(write func(kind byte, payload any)) {
+	for c := range st.Records.Clients("") {
+		if len(c.Past()) > 0 {
+			write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past()})
+		}
+	}
+	for c := range st.Records.FormerClients("") {
+		former, _ := json.Marshal(c) // its times were checked
+		write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Former: former})
+	}
+}
+
+// addPast reads a recordPast. If an earlier release has changed the records meanwhile, those win.
+func addPast(payload []byte, known *records.Edit) error {
+	var stored storedPast
+	if err := json.Unmarshal(payload, &stored); err != nil {
+		return err
+	}
+	if c := known.KnownClient(stored.Domain, stored.ID); c != nil {
+		known.Replace(c.WithPast(stored.Past))
+		return nil
+	}
+	if stored.Former == nil {
+		return nil
+	}
+	former, err := records.ParseClient(stored.Former)
+	if err == nil {
+		known.PutFormer(former.WithPast(stored.Past))
+	}
+	return err
+}
