@@ -21,6 +21,7 @@ func TestAReservationWithoutTheOwnerEndsOnce(t *testing.T) {
 		"deliver cancel settle":           {0, 0},
 		"deliver settle cancel settle":    {30, 0},
 		"settle deliver cancel settle":    {30, 0},
+		"settle cancel deliver":           {30, 0},
 		"withdraw deliver cancel":         {0, 0},
 		"deliverDue withdraw cancel":      {0, 0},
 		"deliverDue cancel":               {0, 0},

@@ -20,7 +20,7 @@ type Books struct {
 	// recent is what the store remembers of charges that were applied once. All partitions share it.
 	recent *Recent
 	owner
-	calendar    calendar
+	calendar calendar
 }
 
 // owner is what an owner knows of a partition's ledger apart from its records.

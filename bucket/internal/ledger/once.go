@@ -66,7 +66,7 @@ func (b *Books) ReserveDeferred(now int64, k *Booking, id uint64, hits int64, co
 	earlier, open := r.Estimate(now)
 	if open {
 		hits += earlier.Hits
-	} else if r.Holds(now) && !b.Cancelled(now, k, id) {
+	} else if r.Holds(now) && !b.applied(now, k, givenBack(id)) {
 		return
 	}
 	var status limit.Status

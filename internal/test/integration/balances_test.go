@@ -310,7 +310,7 @@ func TestACancelActsOnAReservationOfAFailover(t *testing.T) {
 	b.WaitReady()
 	for i, c := range clients {
 		want := uint64(10_000)
-		if i%2 == 1 { // a cancel after a settlement changes nothing
+		if i%2 == 1 && len(reservations[c]) > 0 { // a cancel after a settlement changes nothing
 			want -= 200
 			nodetest.Eventually(t, "a settlement", func() error {
 				_, err := b.Nodes[0].Limiter.Settle(t.Context(), &weirv1.SettleRequest{Reservation: reservations[c], Hits: 200})

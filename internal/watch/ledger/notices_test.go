@@ -21,3 +21,13 @@ func TestTheNoticeOfABalanceHasNoEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNoticeOfABalanceSaysWhatIsLeft(t *testing.T) {
+	l := new(Ledger)
+	l.cfg.Policies = func() *policy.Snapshot { return new(policy.Snapshot) }
+	balance := bucket.Limit{Algorithm: bucket.FixedWindow, Calendar: bucket.Prepaid, Zone: time.UTC}
+	got := l.alertOf(&bucket.Notice{Percent: 80, Used: 1079, Limit: 1100, At: 1, Ends: balance.Forgets(1), Settled: true})
+	if got.Labels["left"] != "21" || got.Labels["settled"] != "true" || !strings.Contains(got.Summary, "top-up: 21 hits are left") {
+		t.Errorf("got %q with the labels %v, want 21 left of settled use", got.Summary, got.Labels)
+	}
+}
