@@ -122,3 +122,23 @@ func TestRestoreRecords(t *testing.T) {
 	run(exitOK, "1 records written", "snapshot", "restore", "--from", from, "--yes", "--records=clients")
 	run(exitOK, `"remaining": 6`, "check", "shop", "client=b", "-o", "json")
 }
+
+func TestARestoreSaysFromWhenToRepeatPayments(t *testing.T) {
+	t.Parallel()
+	dir := volume.InMemory(t)
+	n := serve(t, "--data-dir", filepath.Join(dir, "a"))
+	n.ready(t)
+	wallet := file(t, "pay.yaml", "domain: pay\npolicies: [{name: wallet, key: [client], limits: [{name: credit, algorithm: fixed_window, rate: prepaid}]}]\n")
+	weir(t, "policy", "apply", wallet, "--yes", "--addr", n.grpc).want(t, exitOK)
+	weir(t, "clients", "grant", "pay", "acme", "wallet/credit", "1000", "--id", "a", "--addr", n.grpc).want(t, exitOK)
+	weir(t, "check", "pay", "client=acme", "--hits", "900", "--addr", n.grpc).want(t, exitOK)
+	backup := "file:" + filepath.Join(dir, "backup")
+	weir(t, "snapshot", "save", "--to", backup, "--addr", n.grpc).want(t, exitOK)
+	weir(t, "snapshot", "restore", "--from", backup, "--data-dir", filepath.Join(dir, "b"), "--node-id", "b").
+		want(t, exitOK, "no grant or withdrawal that was made after 20", "send all payments")
+
+	weir(t, "keys", "reset", "pay", "client=acme", "--policy", "wallet", "--addr", n.grpc).want(t, exitUsage, "the 900 hits")
+	weir(t, "keys", "reset", "pay", "client=acme", "--policy", "wallet", "--force", "--addr", n.grpc).want(t, exitOK, "reset wallet/credit")
+	weir(t, "policy", "delete", "pay", "--yes", "--addr", n.grpc).want(t, exitError, "were granted 1000 hits")
+	weir(t, "policy", "delete", "pay", "--yes", "--force", "--addr", n.grpc).want(t, exitOK, "applied")
+}
