@@ -244,3 +244,13 @@ func TestAnOlderCopyDoesNotReplaceACheckpoint(t *testing.T) {
 		w.hasLeft("after the newest copy", 120)
 	}
 }
+
+func TestTheTermsOfARuleReachOtherNodes(t *testing.T) {
+	for _, granted := range []int64{300, -300} { // a withdrawal can lower a quota
+		sent := rule(1, bucket.Limit{Algorithm: bucket.FixedWindow, Calendar: bucket.Month, Zone: time.UTC, Count: 700}, 1, bucket.FailLocal)
+		sent.Terms.Granted, sent.Terms.Plan, sent.Terms.Own, sent.Terms.Known = granted, 1<<32-1, true, true
+		if got, err := bucket.ReadRule(bucket.AppendRule(nil, sent)); err != nil || got.Terms != sent.Terms {
+			t.Errorf("got %+v, %v, want the terms %+v", got, err, sent.Terms)
+		}
+	}
+}

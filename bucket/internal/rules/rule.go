@@ -78,7 +78,7 @@ type Rule struct {
 // Terms say what a client's record has to do with the numbers of a rule. By them an owner tells an edit of a policy, to
 // which the rule's Carry applies, from a change of the record, which leaves what was used alone.
 type Terms struct {
-	// Granted is the part of the limit's Count that comes from grants.
+	// Granted is the part of the limit's Count that comes from grants. Withdrawals can make it negative.
 	Granted int64
 	// Plan tells apart the policies that share an id. It is 0 in any other policy.
 	Plan uint32
