@@ -76,9 +76,10 @@ func reservedSize(l *policy.CompiledLimit, peek bool) int {
 		seriesSize(l.Rule.Series) - termsSize(l.Rule)
 }
 
+// termsSize returns the bytes of what a client's record adds to a rule: its terms and the span of its limit.
 func termsSize(rule *bucket.Rule) int {
-	var buf [32]byte
-	return len(rule.Terms.Append(buf[:0]))
+	var buf [64]byte
+	return len(rule.AppendTerms(buf[:0]))
 }
 
 func seriesSize(series uint32) int {
@@ -167,7 +168,8 @@ func (i *issuer) fitted(rule *bucket.Rule) *bucket.Rule {
 		return rule
 	}
 	short := rule.With(rule.Limit)
-	short.Series, short.Terms = 0, new(bucket.Rule).Terms
+	var plain bucket.Rule
+	short.Series, short.Terms, short.Limit.Span = 0, plain.Terms, plain.Limit.Span
 	return short
 }
 

@@ -87,23 +87,21 @@ func AppendRule(b []byte, r *Rule) []byte {
 	if r.Global {
 		b = appendNumber(b, fieldGlobal, 1)
 	}
-	span := &r.Limit.Span
-	b = appendNumber(appendNumber(b, fieldSpanFrom, uint64(span.From)), fieldSpanTo, uint64(span.To))
-	if span.Inherits {
-		b = appendNumber(b, fieldSpanInherits, 1)
-	}
 	m := &r.Meter
 	b = appendNumber(b, fieldMeter, uint64(m.Days)|uint64(m.Months)<<16|uint64(binary.LittleEndian.Uint32(m.Notices[:]))<<32)
 	b = appendNumber(b, fieldSeries, uint64(r.Series))
-	b = r.Terms.Append(b)
+	b = r.AppendTerms(b)
 	b = appendNumber(b, fieldAssumedSpent, uint64(r.assumed.Spent))
 	b = appendNumber(b, fieldWarmSince, uint64(r.WarmSince))
 	b = appendNumber(b, fieldAssumedHits, uint64(r.assumed.Hits))
 	return appendNumber(b, fieldAssumedAt, uint64(r.assumed.At))
 }
 
-// Append appends the fields of an encoded rule that hold the terms.
-func (t *Terms) Append(b []byte) []byte {
+// AppendTerms appends the fields of an encoded rule that hold its terms and the span of its limit.
+func (r *Rule) AppendTerms(b []byte) []byte {
+	t, span := &r.Terms, &r.Limit.Span
+	b = appendNumber(appendNumber(b, fieldSpanFrom, uint64(span.From)), fieldSpanTo, uint64(span.To))
+	b = appendNumber(b, fieldSpanInherits, protowire.EncodeBool(span.Inherits))
 	packed := uint64(t.Plan)<<2 | protowire.EncodeBool(t.Own)<<1 | protowire.EncodeBool(t.Known)
 	return appendNumber(appendNumber(b, fieldGranted, uint64(t.Granted)), fieldTerms, packed)
 }

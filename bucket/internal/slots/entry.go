@@ -29,7 +29,7 @@ func (e *Entry) Cells(all []limit.Cell) []limit.Cell { return all[e.first:e.end]
 const (
 	entryMost = 100
 	cellMost  = 20
-	ruleMost  = 272
+	ruleMost  = 300
 )
 
 // CopyOut makes a zero entry that of a slot as of a time, and appends its cells to cells.
