@@ -70,7 +70,7 @@ type ledgerMarks struct {
 }
 
 // ledgerMarked reports whether the ledger has a recent loss that nobody has accepted. A reading serves for a hundred
-// times as long as it took, and for a minute at most.
+// times as long as it took, and for 20 s at most: one that waited for a failed owner is followed by its loss.
 func (s *Service) ledgerMarked(ctx context.Context) bool {
 	m, began := &s.marks, time.Now()
 	if !s.cfg.Policies().Metered() {
@@ -84,7 +84,7 @@ func (s *Service) ledgerMarked(ctx context.Context) bool {
 		today := time.Unix(0, s.cfg.Clock.Now()).UTC().Format(time.DateOnly)
 		if losses, err := s.cfg.Ledger.Losses(ctx, today); err == nil {
 			m.marked.Store(len(ledger.Unaccepted(losses)) > 0)
-			m.due = began.Add(min(100*time.Since(began), time.Minute))
+			m.due = began.Add(min(100*time.Since(began), 20*time.Second))
 		}
 	}
 	return m.marked.Load()
