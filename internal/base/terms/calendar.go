@@ -161,6 +161,8 @@ type walk struct {
 	following month
 	// changed is the time of the last change.
 	changed time.Time
+	// reached is the latest date on which hits may have been booked, in any zone, up to the last change.
+	reached Date
 	// zones are those that the client has left.
 	zones []pastZone
 }
@@ -236,6 +238,7 @@ func (w *walk) apply(c *change) (ended Period, over bool) {
 	w.following = c.next
 	today, todayThere := DateOf(c.at, p.Zone), DateOf(c.at, c.next.zone)
 	day := lastDay(todayThere, c.next.day)
+	w.reached = max(w.reached, today)
 	switch c.how {
 	case Leave:
 		return ended, false
@@ -245,8 +248,8 @@ func (w *walk) apply(c *change) (ended Period, over bool) {
 		return ended, false
 	case Begin:
 		p.End, p.Last = c.at, max(p.Began, today-1)
-		ended, w.changed = w.ended(today), c.at
-		w.begin(c.at, todayThere, today+1)
+		ended, w.changed = w.ended(w.reached), c.at
+		w.begin(c.at, todayThere, w.reached+1)
 		p.First, p.subscription = day, p.tag
 		p.WindowStart = later(Midnight(todayThere, p.Zone), ended.WindowStart.Add(time.Second))
 		return ended, true

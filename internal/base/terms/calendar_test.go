@@ -109,6 +109,15 @@ func TestThePastStays(t *testing.T) {
 	}
 }
 
+func TestASubscriptionHasNoHitsOfAZoneFurtherEast(t *testing.T) {
+	at := date("2027-01-20").Add(19 * time.Hour) // it is the 21st in Tokyo
+	own := History{{Month: Month{Zone: "Asia/Tokyo"}}}.Before(at, Move).Append(Entry{})
+	own = own.Before(at.Add(time.Minute), Begin).Append(Entry{Month: Month{Day: 20}})
+	if p := (Calendar{Own: own, Usual: History{{}}}).At(at.Add(time.Hour)); p.Reached(DateOf(date("2027-01-21"), time.UTC), 0) {
+		t.Errorf("the hits that were booked in Tokyo's time belong to %+v", p)
+	}
+}
+
 func TestALongHistoryDropsLabelsFirst(t *testing.T) {
 	h, now := History{{Tier: "free"}}, date("2027-01-01")
 	h = h.Before(now, Begin).Append(Entry{Tier: "pro"})
