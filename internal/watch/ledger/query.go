@@ -34,10 +34,10 @@ type query struct {
 	// since and until bound when the billing periods have closed, if own is closedPrefix.
 	since, until time.Time
 	// billed is set if totals are to be as a bill has them.
-	billed    bool
+	billed bool
 	// withEarlier is set if the periods before the last closed one are wanted too.
 	withEarlier bool
-	calendars terms.Calendars
+	calendars   terms.Calendars
 	// linked has the records by the links that forgotten keys keep. It is nil until one is needed.
 	linked map[string]*records.Client
 }

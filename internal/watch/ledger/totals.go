@@ -162,7 +162,7 @@ func (q *query) ownTotals(entries []bucket.LedgerEntry, calendar terms.Calendar)
 	}
 	type dayOfPeriod struct {
 		place int
-		day int32
+		day   int32
 	}
 	billed := map[dayOfPeriod]int64{}
 	for i := range entries {
@@ -241,7 +241,7 @@ func (q *query) finish(row *weirv1.LedgerRow, t *total, n *name, entries []bucke
 	if l := q.policies.limit(n); l != nil && l.Zone != nil {
 		meter = l.Rule.Meter
 	}
-	if first < max(q.oldest(meter, zone), q.firstRead()) {
+	if t.first < max(q.oldest(meter, zone), q.firstRead()) {
 		mark(row, Expired)
 	}
 }
