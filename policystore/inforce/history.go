@@ -13,8 +13,11 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// leastMonthsKept covers the days that any meter keeps, and the period that begins before them.
-const leastMonthsKept = 16
+const (
+	// leastMonthsKept covers the days that any meter keeps, and the period that begins before them.
+	leastMonthsKept = 16
+	longestMonth    = 31 * 24 * time.Hour
+)
 
 // keepsHistory reports whether all members keep the past of clients and calendars. Once they all have, one that is down
 // does not interrupt it.
@@ -23,7 +26,7 @@ func (cp *Compiler) keepsHistory(st *state.State) bool {
 }
 
 // historyFor returns what a change of the records of some domains is to keep: as much as any meter does.
-func historyFor(policies *policy.Snapshot, st *state.State, domains []string, now time.Time) *weirv1.KeepHistory {
+func historyFor(policies *policy.Snapshot, st *state.State, domains []string, now int64) *weirv1.KeepHistory {
 	months, metered := leastMonthsKept, map[string]bool{}
 	for _, p := range policies.Policies {
 		if meter := p.Spec().Meter; meter != nil {
@@ -31,7 +34,7 @@ func historyFor(policies *policy.Snapshot, st *state.State, domains []string, no
 		}
 	}
 	unbilled := func(domain string) bool { return !metered[domain] && len(st.Calendars(domain).Limits) == 0 }
-	return &weirv1.KeepHistory{SinceNanos: now.AddDate(0, -months, 0).UnixNano(), MeteredDomains: slices.DeleteFunc(domains, unbilled)}
+	return &weirv1.KeepHistory{SinceNanos: now - int64(months)*int64(longestMonth), MeteredDomains: slices.DeleteFunc(domains, unbilled)}
 }
 
 // nextCalendars returns the calendars of a document that replaces another at now. before is nil for an empty domain.

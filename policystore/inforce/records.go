@@ -49,7 +49,7 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 		for at := range w.written {
 			domains[at.Domain] = true
 		}
-		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.now)
+		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.nanos)
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)

@@ -43,7 +43,7 @@ func (w *clientWriter) completeStart(c, was *records.Client, namesDay bool) erro
 		return fmt.Errorf("start: %s is in the future: send it when the subscription begins, or write now", c.Start.Format(time.RFC3339))
 	case !namesDay:
 		zone := c.Month.In(time.UTC)
-		nextYear := w.now.AddDate(1, 0, 0).UnixNano() // the open period may still have the policy's earlier zone
+		nextYear := w.nanos + 12*int64(longestMonth) // the open period may still have the policy's earlier zone
 		if usual, ok := w.policies.Period(c.Domain, nil, nextYear); ok {
 			zone = c.Month.In(usual.Zone)
 		}

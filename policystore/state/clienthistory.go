@@ -15,7 +15,9 @@ import (
 // does not carry it, and a release that knows no history reads the same entries.
 type clientEdit struct {
 	*records.Edit
-	at time.Time
+	// at is the time of the entry, and nanos is the same since the Unix epoch.
+	at    time.Time
+	nanos int64
 	// keep is nil in the entries from before all members knew histories.
 	keep *weirv1.KeepHistory
 }
@@ -58,7 +60,7 @@ func (e *clientEdit) forgetLabels(domain, id string) {
 	if c == nil {
 		return
 	}
-	if c = c.WithoutPastLabels(e.at.UnixNano()); c != nil {
+	if c = c.WithoutPastLabels(e.nanos); c != nil {
 		e.Replace(c)
 	}
 }
@@ -66,11 +68,11 @@ func (e *clientEdit) forgetLabels(domain, id string) {
 // makeRoom removes the records that have expired, if there would be too many. before has those of the last entry.
 func (e *clientEdit) makeRoom(before *records.Table, changes int) {
 	if clients, _ := before.Counts(); e.keep == nil || clients+changes <= maxRecords {
-		e.MakeRoom(maxRecords, e.at.UnixNano())
+		e.MakeRoom(maxRecords, e.nanos)
 		return
 	}
 	for c := range before.Clients("") {
-		if present := e.KnownClient(c.Domain, c.ID); present != nil && present.Expired(e.at.UnixNano()) {
+		if present := e.KnownClient(c.Domain, c.ID); present != nil && present.Expired(e.nanos) {
 			_ = e.remove(c.Domain, c.ID) // it may be gone already, and its balance is kept in any case
 		}
 	}

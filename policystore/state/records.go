@@ -51,7 +51,7 @@ func (st *State) EditRecords(changes []*weirv1.RecordChange, version bucket.Poli
 func (st *State) editRecords(
 	changes []*weirv1.RecordChange, keep *weirv1.KeepHistory, version bucket.PolicyVersion, at int64,
 ) (*records.Table, outline, error) {
-	e := &clientEdit{Edit: st.Records.Edit(), at: time.Unix(0, at).UTC(), keep: keep}
+	e := &clientEdit{Edit: st.Records.Edit(), at: time.Unix(0, at).UTC(), nanos: at, keep: keep}
 	if keep != nil && st.firstOfDay(e.at) {
 		e.DropFormer(e.oldest())
 	}

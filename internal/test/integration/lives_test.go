@@ -166,8 +166,8 @@ func (c *company) step(l *life) {
 	if !l.tierEnds.IsZero() && !c.now.Before(l.tierEnds) {
 		l.tier = l.nextTier
 	}
-	for i := len(c.open) - 1; i >= 0; i-- {
-		if c.now.Sub(c.open[i].at) > 25*oneDay || c.random.IntN(8) == 0 {
+	for i, call := range slices.Backward(c.open) {
+		if c.now.Sub(call.at) > 25*oneDay || c.random.IntN(8) == 0 {
 			c.settle(i)
 		}
 	}
