@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/dirfiles"
 )
 
 // The files of a data directory.
@@ -44,6 +45,8 @@ type Dir struct {
 	path string
 	lock *os.File
 	keys *seal.Keys // nil = nothing is encrypted
+	// owner gets the files that root makes in another user's directory.
+	owner dirfiles.Owner
 
 	mu   sync.Mutex
 	meta meta // guarded by mu; as it is on disk
@@ -82,8 +85,12 @@ func (m meta) current() meta {
 func Open(path, nodeID string) (*Dir, error) { return OpenSealed(path, nodeID, nil) }
 
 // OpenSealed is Open with data keys, which may be nil. A directory that needs another key is refused before
-// anything is written to it.
+// anything is written to it. If root opens another user's directory, that user owns its files again after Close.
 func OpenSealed(path, nodeID string, keys *seal.Keys) (*Dir, error) {
+	if err := dirfiles.CheckAccess(path, true); err != nil {
+		return nil, err
+	}
+	owner := dirfiles.OwnerOf(path)
 	if err := checkFormat(path); err != nil {
 		return nil, fmt.Errorf("data dir %s: %w", path, err)
 	}
@@ -97,9 +104,12 @@ func OpenSealed(path, nodeID string, keys *seal.Keys) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{path: path, lock: lock, keys: keys}
+	d := &Dir{path: path, lock: lock, keys: keys, owner: owner}
 	if err := d.open(nodeID); err != nil {
 		return nil, errors.Join(fmt.Errorf("data dir %s%w", path, err), d.Close())
+	}
+	if err := owner.Restore(path); err != nil { // a command may be killed while it asks for confirmation
+		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
@@ -119,10 +129,10 @@ func lockDir(path string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data dir %s: take its lock: %w: give --data-dir a folder that this process may write", path, err)
 	}
-	if err := tryLock(f); err != nil {
+	if err := dirfiles.TryLock(f); err != nil {
 		holder, _ := io.ReadAll(io.LimitReader(f, 32)) // empty if it cannot be read
 		_ = f.Close()
-		if errors.Is(err, errLocked) {
+		if errors.Is(err, dirfiles.ErrLocked) {
 			return nil, fmt.Errorf("data dir %s is in use by process %s: stop it or give another --data-dir", path, strings.TrimSpace(string(holder)))
 		}
 		return nil, fmt.Errorf("data dir %s: take its lock: %w", path, err)
@@ -149,7 +159,7 @@ func (d *Dir) open(nodeID string) error {
 		}
 		d.meta = d.meta.current()
 	case err != nil:
-		return fmt.Errorf(": read %s: %w: give another --data-dir", metaFile, err)
+		return fmt.Errorf(": read %s: %w: repair that file, or check --data-dir", metaFile, err)
 	default:
 		if err := json.Unmarshal(raw, &d.meta); err != nil {
 			return fmt.Errorf(": %s is damaged: %w: restore it or give another --data-dir", metaFile, err)
@@ -301,9 +311,10 @@ func (d *Dir) SaveBundle(content []byte) error { return d.writeSealed(bundleFile
 
 // Close releases the lock.
 func (d *Dir) Close() error {
-	unlock(d.lock)
+	restored := d.owner.Restore(d.path)
+	dirfiles.Unlock(d.lock)
 	if err := d.lock.Close(); err != nil {
 		return fmt.Errorf("data dir %s: release its lock: %w", d.path, err)
 	}
-	return nil
+	return restored
 }

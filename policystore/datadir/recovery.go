@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/dirfiles"
 )
 
 // The files that the recovery of a cluster leaves in data directories.
@@ -26,6 +27,9 @@ func OpenExisting(path string) (*Dir, error) { return OpenExistingSealed(path, n
 
 // OpenExistingSealed is OpenSealed for a directory that a node has used. It makes none.
 func OpenExistingSealed(path string, keys *seal.Keys) (*Dir, error) {
+	if err := dirfiles.CheckAccess(path, true); err != nil {
+		return nil, err
+	}
 	if _, err := os.Stat(filepath.Join(path, metaFile)); err != nil {
 		return nil, fmt.Errorf("%s is no data dir of a node: %w: give the --data-dir that the node ran with", path, err)
 	}

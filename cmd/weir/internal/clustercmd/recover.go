@@ -3,6 +3,8 @@ package clustercmd
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/policystore"
 )
 
@@ -17,7 +20,7 @@ type recoverCmd struct {
 	DataDir string `required:"" placeholder:"DIR" help:"Data directory of the stopped survivor."`
 	DataKey string `env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Data keys of that node; default: data_key of the --config file (${env})."`
 	Yes     bool   `short:"y" help:"Do not ask for confirmation."`
-	DryRun  bool   `help:"Only show what would happen."`
+	DryRun  bool   `help:"Only show what would happen; the directory is not written to."`
 }
 
 // Help is shown by --help.
@@ -68,9 +71,19 @@ func (c *recoverCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if err != nil {
 		return err
 	}
-	from, err := policystore.OpenSealedSurvivor(c.DataDir, keys)
+	path := c.DataDir
+	if c.DryRun { // reading a directory may migrate it, so a dry run reads a copy
+		if path, err = os.MkdirTemp("", "weir-dry-run-"); err != nil {
+			return fmt.Errorf("a dry run reads a copy of the data dir: %w: set TMPDIR to a folder for it", err)
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(path)) }()
+		if err := dirfiles.CopyState(c.DataDir, path); err != nil {
+			return err
+		}
+	}
+	from, err := policystore.OpenSealedSurvivor(path, keys)
 	if err != nil {
-		return err
+		return errors.New(strings.ReplaceAll(err.Error(), path, c.DataDir))
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
 	r := recoveryOf(from)
