@@ -34,6 +34,14 @@ func (d *domainLog) unknown(domain string, global bool, now int64) {
 	}
 }
 
+// UnknownDomains returns some domains without policies that checks have named in the last minute or two.
+func (l *Limiter) UnknownDomains() []string {
+	if last := l.unknownLog.logged.Load(); last != nil && l.clock.Now() < last.until+int64(time.Minute) {
+		return slices.Clone(last.names)
+	}
+	return nil
+}
+
 // overridden logs a derived attribute for which a check sent a value that does not count.
 func (d *domainLog) overridden(domain, attribute string, now int64) {
 	if name, due := d.due(domain, now); due {

@@ -250,6 +250,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		if b.choice.Failed > 0 && !b.load.repeated {
 			l.metrics.unevaluated(snapshot, r.Domain, b.choice.Failed)
 		}
+		if b.choice.Missed != nil && !b.load.repeated {
+			l.metrics.missed(&b.choice)
+		}
 		if len(b.choice.Trials) > 0 {
 			b.noteTrials(i)
 		}

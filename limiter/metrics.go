@@ -66,6 +66,7 @@ type metrics struct {
 	forwarded   prometheus.Observer
 	degraded    [len(degradedNames)]prometheus.Counter
 	when        *prometheus.CounterVec
+	lacking     *prometheus.CounterVec
 	unavailable prometheus.Counter
 	shed        *shed.Counts
 
@@ -101,6 +102,10 @@ func newMetrics(r prometheus.Registerer, policies func() *policy.Snapshot) *metr
 		Name: "weir_when_errors_total",
 		Help: "Conditions of policies (when) that could not be evaluated for a request, by domain; their policies did not match.",
 	}, []string{"domain"})
+	m.lacking = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "weir_key_attribute_missing_total",
+		Help: "Checks to which a policy did not apply because they lack an attribute of its key; limited says whether another policy did.",
+	}, []string{"domain", "policy", "attribute", "limited"})
 	m.unavailable = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "weir_unavailable_total", Help: "Checks that were denied because no node could count them. They are not violations.",
 	})
@@ -110,7 +115,7 @@ func newMetrics(r prometheus.Registerer, policies func() *policy.Snapshot) *metr
 		}
 	}
 	if r != nil {
-		r.MustRegister(policyCounters{m, policies}, durations, degradedTotal, m.when, m.unavailable, limitGauges(policies))
+		r.MustRegister(policyCounters{m, policies}, durations, degradedTotal, m.when, m.lacking, m.unavailable, limitGauges(policies))
 	}
 	return m
 }
@@ -122,6 +127,18 @@ func (m *metrics) unevaluated(snapshot *policy.Snapshot, domain string, n int) {
 		domain = "*"
 	}
 	m.when.WithLabelValues(domain).Add(float64(n))
+}
+
+// missed counts a check that lacks an attribute of a policy's key.
+func (m *metrics) missed(c *policy.Choice) {
+	if c.Missed.Ordinal >= maxLabelled {
+		return
+	}
+	limited := "no"
+	if len(c.Winners) > 0 {
+		limited = "yes"
+	}
+	m.lacking.WithLabelValues(c.Missed.Domain, c.Missed.Name, c.MissedAttribute, limited).Inc()
 }
 
 // observe notes how long a call took.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -49,6 +50,7 @@ type Node struct {
 	admin    *admin.Admin
 	servers  []server
 	shed     shed.Counts
+	started  atomic.Bool // all of the above are set
 
 	stop    context.CancelFunc // ends the goroutines of Start
 	wg      sync.WaitGroup     // the goroutines of Start

@@ -22,7 +22,7 @@ func (c *Config) reported() map[string]string {
 		case name == "" || name == "-":
 		case plain || slices.Contains(harmlessTexts, name):
 			all[name] = fmt.Sprint(value)
-		case value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0:
+		case unset(value):
 			all[name] = ""
 		default:
 			all[name] = "(set)"

@@ -48,6 +48,7 @@ func (n *Node) start(ctx context.Context, system *clock.System) (err error) {
 	if err := n.makeServers(&bound); err != nil {
 		return err
 	}
+	n.started.Store(true)
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("start: %w", err)
 	}

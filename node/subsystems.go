@@ -74,7 +74,7 @@ func (n *Node) watchingConfig(id string) watching.Config {
 		DataDir: c.DataDir, DataKeys: n.storage.Keys,
 		DecisionLog: c.DecisionLog, DecisionLogAllowed: c.DecisionLogAllowed,
 		Notify: c.Notify, OTLPEndpoint: c.OTLPEndpoint, TraceShare: c.TraceShare, RootCAs: n.security.RootCAs,
-		Settings: c.reported(),
+		Settings: c.reported(), Notes: n.notes,
 		Regions: func(ctx context.Context, in *weirv1.ListRegionsRequest) (*weirv1.ListRegionsResponse, error) {
 			return n.regions.Links.ListRegions(ctx, in) // they are attached later
 		},

@@ -64,7 +64,7 @@ func (c *Choice) SetFacts(f Facts) { c.scratch.facts = f }
 // ChooseNext is Choose by the facts that c was given last. It spares a batch a copy for each request.
 func (s *Snapshot) ChooseNext(domain string, attributes []Attribute, c *Choice) {
 	c.Winners, c.Exempt, c.Known = c.Winners[:0], false, s.global != nil
-	c.Unlimited, c.Trials = c.Unlimited[:0], c.Trials[:0]
+	c.Unlimited, c.Trials, c.Missed = c.Unlimited[:0], c.Trials[:0], nil
 	sc := &c.scratch
 	own := s.own(domain, &sc.memo[0])
 	sc.begin(domain, attributes)
@@ -121,6 +121,9 @@ func (d *domainPolicies) choose(c *Choice, m *memo) {
 		d.win(c, &d.entries[sc.matched[0]])
 	} else if len(sc.matched) > 1 {
 		d.decide(c)
+	}
+	if keyed := len(sc.matched) > 0 && len(x.entries[sc.matched[0]].keyer.parts) > 0; !keyed && d.name != document.Global {
+		d.findLacking(c)
 	}
 	sc.forget()
 }

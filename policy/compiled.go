@@ -116,6 +116,10 @@ type Choice struct {
 	// Overridden is a derived attribute that a policy reads, and for which the request sent another value
 	// than its source has; "" for none.
 	Overridden string
+	// Missed is a policy of the request's domain that does not apply only because the request lacks MissedAttribute, which
+	// is part of its key. It is nil if another policy of that domain applies by a key, or in the same group.
+	Missed          *CompiledPolicy
+	MissedAttribute string
 	// Unlimited are the unlimited policies that won a group and are enforced.
 	Unlimited []*CompiledPolicy
 	// Trials are the rollouts that the request met: that of its own domain, then that of "*".

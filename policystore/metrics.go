@@ -1,6 +1,8 @@
 package policystore
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -17,6 +19,7 @@ var (
 	heldBackDesc    = prometheus.NewDesc("weir_policy_quarantined", "Domains whose newest document this node cannot put in force: it decides by an earlier one.", nil, nil)
 	clientsDesc     = prometheus.NewDesc("weir_clients", "Records of clients.", nil, nil)
 	emergenciesDesc = prometheus.NewDesc("weir_emergencies", "Emergencies that are in force.", nil, nil)
+	bypassDesc      = prometheus.NewDesc("weir_bypass_seconds", "The whole length of an emergency in force that bypasses policies.", []string{"emergency"}, nil)
 	listsDesc       = prometheus.NewDesc("weir_lists", "Lists of values.", nil, nil)
 	quarantinedDesc = prometheus.NewDesc("weir_quarantined_entries", "Entries of the log that broke the state machine and were skipped.", nil, nil)
 )
@@ -39,7 +42,7 @@ func (s *Store) Describe(ch chan<- *prometheus.Desc) {
 	s.changes.Describe(ch)
 	for _, d := range []*prometheus.Desc{
 		versionDesc, raftStateDesc, raftIndexDesc, contactDesc, diskDesc, heldBackDesc, clientsDesc, listsDesc, quarantinedDesc,
-		emergenciesDesc,
+		emergenciesDesc, bypassDesc,
 	} {
 		ch <- d
 	}
@@ -65,10 +68,26 @@ func (s *Store) Collect(ch chan<- prometheus.Metric) {
 	gauge(diskDesc, truth(now.Disk == nil))
 	gauge(heldBackDesc, float64(len(s.Quarantined())))
 	gauge(emergenciesDesc, float64(len(s.force.Load().Emergencies)))
+	for _, e := range s.force.Load().Emergencies {
+		if e := e.GetEmergency(); len(e.GetBypass()) > 0 {
+			gauge(bypassDesc, s.lengthOf(e).Seconds(), e.GetName())
+		}
+	}
 	clients, lists := s.Records().Counts()
 	gauge(clientsDesc, float64(clients))
 	gauge(listsDesc, float64(lists))
 	gauge(quarantinedDesc, float64(now.Quarantined))
+}
+
+// lengthOf returns how long an emergency lasts in all, or what is left of it if the history no longer has its start.
+func (s *Store) lengthOf(e *weirv1.Emergency) time.Duration {
+	began := s.cfg.Clock.Now()
+	for _, change := range s.force.Load().State.History {
+		if uint64(change.Version) == e.GetVersion() {
+			began = change.Time
+		}
+	}
+	return time.Duration(e.GetUntilNanos() - began).Round(time.Minute)
 }
 
 // truth returns 1 for true and 0 for false.

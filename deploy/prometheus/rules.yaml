@@ -391,6 +391,121 @@ groups:
           description: "The command `weir security list --open` shows the evidence beside its baseline."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirsuspicion
 
+      - alert: WeirDataDirUnusable
+        expr: weir_data_dir_usable{job="weir"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the data directory of {{ $labels.instance }} is unusable"
+          description: "The node goes on, but would not get its vote, policies and counts back after a restart. Its log says why."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirdatadirunusable
+
+      - alert: WeirCallerRefused
+        expr: |
+          sum by (job, principal, reason) (increase(weir_caller_refusals_total{job="weir", principal!="_unknown"}[1m])) > 0
+          and
+          sum by (job, principal, reason) (increase(weir_caller_refusals_total{job="weir"}[10m])) >= 3
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "calls of {{ $labels.principal }} are refused ({{ $labels.reason }})"
+          description: "Its key has expired or was revoked, or it lacks a right. Its requests may pass without a limit."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weircallerrefused
+
+      - alert: WeirChecksUnauthenticated
+        expr: sum by (job, reason) (rate(weir_caller_refusals_total{job="weir", principal="_unknown"}[2m])) >= 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "checks of an unknown caller are refused ({{ $labels.reason }})"
+          description: "A service has no key, or a wrong one. access.jsonl of each node has its address."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirchecksunauthenticated
+
+      - alert: WeirKeyExpires
+        expr: min by (job, principal) (weir_key_not_after_seconds{job="weir"}) - time() < 7 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "a key that {{ $labels.principal }} uses has less than 7 days left"
+          description: "Give the service a new key. Once this one has expired, its requests may pass without a limit."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirkeyexpires
+
+      - alert: WeirKeyExpires
+        expr: min by (job, principal) (weir_key_not_after_seconds{job="weir"}) - time() < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: "a key that {{ $labels.principal }} uses has less than an hour left"
+          description: "Give the service a new key now. Once this one has expired, its requests may pass without a limit."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirkeyexpires
+
+      - alert: WeirNodeMissing
+        expr: min by (job, member) (weir_node_up{job="weir"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} has stopped or has not joined"
+          description: "Its start may have failed. If it is gone for good, add another node and run `weir cluster remove`."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnodemissing
+
+      - alert: WeirQuorumAtRisk
+        expr: min by (job) (weir_spare_voters{job="weir"}) < 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "one more failure would lose the quorum"
+          description: "A cluster needs three voters with data directories to survive the loss of one."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirquorumatrisk
+
+      - alert: WeirNotReady
+        expr: weir_ready{job="weir"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: "Its /readyz says what is missing."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnotready
+
+      - alert: WeirUnknownDomain
+        expr: sum by (job) (rate(weir_checks_total{job="weir", domain="_unknown", outcome="allowed"}[2m])) >= 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "checks go to a domain without policies"
+          description: "Their requests are not limited. The nodes' logs name the domain."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirunknowndomain
+
+      - alert: WeirAttributeMissing
+        expr: |
+          sum by (job, domain) (rate(weir_key_attribute_missing_total{job="weir"}[2m])) >= 0.1
+          and
+          sum by (job, domain) (rate(weir_key_attribute_missing_total{job="weir"}[2m]))
+            / sum by (job, domain) (rate(weir_checks_total{job="weir", policy!="_none"}[2m])
+              or rate(weir_key_attribute_missing_total{job="weir", limited="no"}[2m])) > 0.95
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "checks of {{ $labels.domain }} lack the attribute of a policy's key"
+          description: "The policy does not apply to them. weir_key_attribute_missing_total names the policy and the attribute."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattributemissing
+
+      - alert: WeirLongBypass
+        expr: max by (job, emergency) (weir_bypass_seconds{job="weir"}) > 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the emergency {{ $labels.emergency }} bypasses policies for {{ $value | humanizeDuration }}"
+          description: "The bypassed policies deny nothing. Correct them, and end the emergency."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirlongbypass
+
+      - alert: WeirSettingsDiffer
+        expr: |
+          max by (job, setting) (weir_setting_digest{job="weir"})
+            - min by (job, setting) (weir_setting_digest{job="weir"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the nodes differ in {{ $labels.setting }}"
+          description: "The command `weir doctor` names the nodes."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirsettingsdiffer
+
       - alert: WeirPolicyChanged
         expr: |
           max by (job) (weir_policy_version{job="weir"})

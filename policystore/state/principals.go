@@ -94,7 +94,7 @@ func (st *State) principalsProto() *weirv1.StoredPrincipals {
 		m.Principals = append(m.Principals, stored)
 	}
 	for _, k := range t.Ended {
-		m.Ended = append(m.Ended, &weirv1.StoredKey{Id: k.ID, Hash: k.Hash[:], Revoked: k.Revoked})
+		m.Ended = append(m.Ended, &weirv1.StoredKey{Id: k.ID, Hash: k.Hash[:], Revoked: k.Revoked, Principal: k.Principal})
 	}
 	for _, id := range st.principalChanges {
 		m.ChangeIds = append(m.ChangeIds, id[:])
@@ -123,7 +123,9 @@ func (st *State) addPrincipals(payload []byte) error {
 		c.Principals = append(c.Principals, p)
 	}
 	for _, k := range m.GetEnded() {
-		c.Ended = append(c.Ended, auth.EndedKey{ID: k.GetId(), Hash: keyHashOf(k.GetHash()), Revoked: k.GetRevoked()})
+		c.Ended = append(c.Ended, auth.EndedKey{
+			ID: k.GetId(), Hash: keyHashOf(k.GetHash()), Revoked: k.GetRevoked(), Principal: k.GetPrincipal(),
+		})
 	}
 	st.Principals, st.principalChanges = auth.NewTable(c), make([]ID, len(m.GetChangeIds()))
 	for i, id := range m.GetChangeIds() {

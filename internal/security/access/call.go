@@ -140,8 +140,12 @@ func (g *Guard) Login(ctx context.Context, method string, r Request) (auth.Calle
 	caller, failure := g.cfg.Authenticator.Authenticate(ctx, credentials)
 	if failure == nil {
 		caller.Address = r.Address
+		if caller.EndsSoon {
+			g.callers.used(method, &caller)
+		}
 		return caller, nil
 	}
+	g.callers.failed(method, r.Bearer, failure)
 	if failure.Reason == auth.Unavailable {
 		return auth.Caller{}, &limiter.Error{Code: limiter.Shed, Message: failure.Message}
 	}
@@ -180,6 +184,9 @@ func (c *Call) outOfScope(caller *auth.Caller, domain string) {
 
 func (c *Call) deny(caller *auth.Caller, domain, why string) {
 	c.guard.failures.WithLabelValues(string(forbidden)).Inc()
+	if c.rule.Roles == checking { // people try what they may not, but a service that checks needs its verdicts
+		c.guard.callers.refused(caller.Name, forbidden)
+	}
 	c.record(caller, domain, "denied", why)
 }
 

@@ -23,6 +23,9 @@ type Config struct {
 	Authenticator Authenticator    // nil = auth is off
 	MetricsOpen   bool             // /metrics needs no credential
 	Record        func(auth.Event) // takes the entries of the access log; it must not block
+	// Principals and Now serve to tell which credentials in use end soon. Both may be nil.
+	Principals func() (t *auth.Table, known bool)
+	Now        func() int64
 }
 
 // A Guard admits the calls of all front ends of a node. The nil Guard admits every call.
@@ -30,6 +33,7 @@ type Guard struct {
 	cfg      Config
 	throttle throttle
 	failures *prometheus.CounterVec
+	callers  *callers
 	unknown  []string // methods that were looked up and have no rule
 }
 
@@ -38,6 +42,7 @@ func New(cfg Config) *Guard {
 	g := &Guard{cfg: cfg, throttle: newThrottle(), failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_auth_failures_total", Help: "Calls that were refused for their credentials, role or domain.",
 	}, []string{"reason"})}
+	g.callers = newCallers(&g.cfg)
 	for _, reason := range []auth.Reason{auth.Missing, auth.Malformed, auth.Unknown, auth.Expired, auth.Revoked, forbidden} {
 		g.failures.WithLabelValues(string(reason)) // a rate needs the zero before the first failure
 	}

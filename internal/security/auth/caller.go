@@ -29,6 +29,8 @@ type Caller struct {
 	// it to the domains in which the caller may make the call.
 	Grants []*Grant
 	NoRole string // why a valid token has no role
+	// EndsSoon is set if the key or the principal expires within a week.
+	EndsSoon bool
 	// Reading, if set, is told of each domain that the caller is allowed to use; "" stands for its whole scope.
 	Reading func(domain string)
 	// Refusing, if set, is told of each domain that is refused to the caller.
@@ -142,6 +144,7 @@ type Failure struct {
 	Reason     Reason
 	Message    string // for the caller: what is wrong and what to do; never holds a secret
 	Credential string // as in Caller, if that much could be read
+	Principal  string // set only if the credential is genuine, although it is refused
 }
 
 func (f *Failure) Error() string { return f.Message }

@@ -101,7 +101,7 @@ func (e *edit) addKey(p *Principal, c *Change, expires int64) error {
 func (e *edit) endKeys(p *Principal, ends func(Key) bool) {
 	for _, k := range p.Keys {
 		if ends(k) {
-			e.Ended = append(e.Ended, EndedKey{ID: k.ID, Hash: k.Hash, Revoked: !over(p.End(&k), e.now)})
+			e.Ended = append(e.Ended, EndedKey{ID: k.ID, Hash: k.Hash, Revoked: !over(p.End(&k), e.now), Principal: p.Name})
 		}
 	}
 	p.Keys = slices.DeleteFunc(p.Keys, ends)

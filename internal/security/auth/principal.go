@@ -55,6 +55,9 @@ func (p *Principal) canLogIn(now int64) bool {
 // over reports whether an end has come. An end of 0 never does.
 func over(end, now int64) bool { return end != 0 && now >= end }
 
+// EndsSoon reports whether an end is still to come, and less than a week away.
+func EndsSoon(end, now int64) bool { return end > now && time.Duration(end-now) < 7*24*time.Hour }
+
 // earlier returns the first of two ends, of which 0 is never.
 func earlier(a, b int64) int64 {
 	if a == 0 || b == 0 {

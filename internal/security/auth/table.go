@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ type EndedKey struct {
 	ID      string
 	Hash    Hash
 	Revoked bool // else it has expired
+	// Principal had the key. It is empty if an earlier release has stored the key.
+	Principal string
 }
 
 // Contents are what is stored of a [Table].
@@ -34,17 +37,18 @@ type knownKey struct {
 	owner      *Principal // nil if the key has ended
 	end        int64
 	revoked    bool
+	principal  string // the name of the owner, or of the former one
 }
 
 // NewTable returns the table of some contents, which it keeps.
 func NewTable(c Contents) *Table {
 	t := &Table{Contents: c, keys: make(map[string]*knownKey, len(c.Principals)+len(c.Ended))}
 	for _, k := range c.Ended {
-		t.keys[k.ID] = &knownKey{hash: k.Hash, revoked: k.Revoked}
+		t.keys[k.ID] = &knownKey{hash: k.Hash, revoked: k.Revoked, principal: k.Principal}
 	}
 	for _, p := range c.Principals {
 		for _, k := range p.Keys {
-			t.keys[k.ID] = &knownKey{hash: k.Hash, credential: "key:" + k.ID, owner: p, end: p.End(&k)}
+			t.keys[k.ID] = &knownKey{hash: k.Hash, credential: "key:" + k.ID, owner: p, end: p.End(&k), principal: p.Name}
 		}
 	}
 	return t
@@ -90,9 +94,10 @@ func (t *Table) ByKey(text string, now int64) (Caller, *Failure) {
 		return Caller{}, unknownKey(text)
 	}
 	if p := k.owner; p != nil && !over(k.end, now) {
-		return Caller{Name: p.Name, Credential: k.credential, Roles: p.Roles, Scope: p.Scope}, nil
+		return Caller{Name: p.Name, Credential: k.credential, Roles: p.Roles, Scope: p.Scope, EndsSoon: EndsSoon(k.end, now)}, nil
 	}
 	f := &Failure{Reason: Expired, Message: "the API key has expired: ask an admin for a new one", Credential: "key:" + idOf(text)}
+	f.Principal = cmp.Or(k.principal, f.Credential)
 	if k.revoked {
 		f.Reason, f.Message = Revoked, "the API key was revoked: ask an admin for a new one"
 	}
@@ -112,10 +117,16 @@ func unknownKey(text string) *Failure {
 func (t *Table) ByName(name, credential string, now int64) (Caller, *Failure) {
 	switch p := t.Principal(name); {
 	case p == nil:
-		return Caller{}, &Failure{Reason: Unknown, Credential: credential, Message: "there is no principal " + name + ": an admin makes it with weir auth put"}
+		return Caller{}, &Failure{
+			Reason: Unknown, Credential: credential, Principal: name,
+			Message: "there is no principal " + name + ": an admin makes it with weir auth put",
+		}
 	case p.Expired(now):
-		return Caller{}, &Failure{Reason: Expired, Credential: credential, Message: "principal " + name + " has expired: an admin renews it with weir auth put"}
+		return Caller{}, &Failure{
+			Reason: Expired, Credential: credential, Principal: name,
+			Message: "principal " + name + " has expired: an admin renews it with weir auth put",
+		}
 	default:
-		return Caller{Name: p.Name, Credential: credential, Roles: p.Roles, Scope: p.Scope}, nil
+		return Caller{Name: p.Name, Credential: credential, Roles: p.Roles, Scope: p.Scope, EndsSoon: EndsSoon(p.Expires, now)}, nil
 	}
 }

@@ -183,7 +183,11 @@ func (s *Store) serve(raw net.Conn, alpn []string) (*Conn, error) {
 			if id, _ := IdentityOf(s.cfg.SPIFFE.named(state.PeerCertificates[0])); id.Kind == Node {
 				return nil
 			}
-			return c.accept(state.PeerCertificates, s.clientCAs, x509.ExtKeyUsageClientAuth)
+			err := c.accept(state.PeerCertificates, s.clientCAs, x509.ExtKeyUsageClientAuth)
+			if err != nil && s.ClientRefused != nil {
+				s.ClientRefused()
+			}
+			return err
 		},
 	})
 	return c.handshake()

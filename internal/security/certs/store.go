@@ -32,6 +32,9 @@ type Config struct {
 
 // A Store holds the certificates of a node, and the connections that rest on its authorities.
 type Store struct {
+	// ClientRefused, if it is set before Listen, is called for each client whose certificate is not valid.
+	ClientRefused func()
+
 	cfg     Config
 	nodeID  string
 	sources []*source // authorities first, since a certificate is judged by them

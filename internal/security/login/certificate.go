@@ -25,11 +25,14 @@ func (a *Authenticator) byCertificate(c *x509.Certificate) (auth.Caller, *auth.F
 	}
 	credential, now := a.serials.credential(c), a.cfg.Clock.Now()
 	if time.Unix(0, now).After(c.NotAfter) { // a connection may outlive its certificate
-		return auth.Caller{}, &auth.Failure{Reason: auth.Expired, Credential: credential, Message: "the client certificate has expired: connect with a new one"}
+		return auth.Caller{}, &auth.Failure{
+			Reason: auth.Expired, Credential: credential, Principal: name,
+			Message: "the client certificate has expired: connect with a new one",
+		}
 	}
 	principals, known := a.cfg.Principals()
 	if !known {
-		return auth.Caller{}, uninformed(credential)
+		return auth.Caller{}, a.uninformed(credential)
 	}
 	return principals.ByName(name, credential, now)
 }

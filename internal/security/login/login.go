@@ -18,9 +18,11 @@ import (
 type Config struct {
 	// Principals returns the newest principals, and whether they can be trusted yet. It must not block.
 	Principals func() (t *auth.Table, known bool)
-	OIDC       OIDC // without an issuer, tokens are no credentials
-	Clock      clock.Clock
-	Logger     *slog.Logger // nil = none
+	// Joined returns why the node is no member of its cluster, nil if it is one. It may be nil.
+	Joined func() error
+	OIDC   OIDC // without an issuer, tokens are no credentials
+	Clock  clock.Clock
+	Logger *slog.Logger // nil = none
 }
 
 // An Authenticator turns credentials into callers.
@@ -61,16 +63,22 @@ func (a *Authenticator) byKey(key string) (auth.Caller, *auth.Failure) {
 	principals, known := a.cfg.Principals()
 	if !known {
 		if id, ok := auth.ParseKey(key); ok { // a malformed key is refused as that by any table
-			return auth.Caller{}, uninformed("key:" + id)
+			return auth.Caller{}, a.uninformed("key:" + id)
 		}
 	}
 	return principals.ByKey(key, a.cfg.Clock.Now())
 }
 
-func uninformed(credential string) *auth.Failure {
+// uninformed returns the refusal of a node that knows no principals yet. Its reason is no secret: /readyz shows it too.
+func (a *Authenticator) uninformed(credential string) *auth.Failure {
+	why := "try again, or ask another"
+	if a.cfg.Joined != nil {
+		if err := a.cfg.Joined(); err != nil {
+			why = err.Error()
+		}
+	}
 	return &auth.Failure{
-		Reason: auth.Unavailable, Credential: credential,
-		Message: "this node has not read the cluster's principals yet: try again, or ask another",
+		Reason: auth.Unavailable, Credential: credential, Message: "this node has not read the cluster's principals yet: " + why,
 	}
 }
 

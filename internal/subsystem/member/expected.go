@@ -54,6 +54,7 @@ func (m *Member) removeUnexpected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.expected.Store(&expected)
 	if !slices.Contains(expected, m.Self.ID) { // the file may be wrong, or the whole cluster is being stopped
 		return fmt.Errorf("%s does not name the leader, %s", m.cfg.ExpectedMembers, m.Self.ID)
 	}

@@ -64,7 +64,8 @@ type Member struct {
 	former   atomic.Pointer[error] // set if the cluster was recovered without this node
 	waiting  rate.Sometimes        // logs whose counts are waited for
 	absent   absences
-	marking  sync.WaitGroup // the goroutine of met
+	expected atomic.Pointer[[]string] // the ids in ExpectedMembers, as this node last read them while it led
+	marking  sync.WaitGroup           // the goroutine of met
 }
 
 // Open reads the log and builds the cluster on it. The listener of cfg.Cluster is bound and not started. It belongs
@@ -142,7 +143,8 @@ func (m *Member) Start() error {
 		return err
 	}
 	m.cfg.Cluster.Listener.Start()
-	return errors.Join(m.cfg.Metrics.Register(m.Store), m.cfg.Metrics.Register(m.Regulator))
+	register := m.cfg.Metrics.Register
+	return errors.Join(register(m.Store), register(m.Regulator), register(voterMetrics{m}))
 }
 
 // Run adjusts adaptive limits, the clock and raft's timeouts, and frees expired buckets, until ctx ends.

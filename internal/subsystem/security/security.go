@@ -100,17 +100,23 @@ func (s *Security) Attach(m *member.Member) error {
 		s.accessLog = audit.NewAccessLog(s.cfg.AccessFile, s.cfg.Clock, s.cfg.Log)
 	}
 	s.Recorder = &audit.Recorder{Store: m.Store, Access: s.accessLog}
-	guard := access.Config{MetricsOpen: s.cfg.MetricsOpen, Record: s.accessLog.Record}
+	guard := access.Config{
+		MetricsOpen: s.cfg.MetricsOpen, Record: s.accessLog.Record, Principals: m.Store.Principals, Now: s.cfg.Clock.Now,
+	}
 	if s.cfg.Auth {
 		logins := login.New(login.Config{
-			Principals: m.Store.Principals, OIDC: s.cfg.OIDC, Clock: s.cfg.Clock, Logger: s.cfg.Log,
+			Principals: m.Store.Principals, Joined: m.Cluster.Ready, OIDC: s.cfg.OIDC, Clock: s.cfg.Clock, Logger: s.cfg.Log,
 		})
 		guard.Authenticator, s.CodeFlow = logins, login.NewCodeFlow(logins)
 	}
 	s.Guard = access.New(guard)
+	if s.Certs != nil {
+		s.Certs.ClientRefused = s.Guard.CertificateRefused
+	}
 	m.Cluster.Handle(audit.Topic, s.Audit.Answer)
 	m.Cluster.Handle(gossipKeysTopic, s.answerGossipKeys)
-	return errors.Join(s.cfg.Metrics.Register(s.Guard.Metrics()), s.cfg.Metrics.Register(s.Audit))
+	register := s.cfg.Metrics.Register
+	return errors.Join(register(s.Guard.Metrics()), register(s.Guard.CallerMetrics()), register(s.Audit))
 }
 
 // askAudit asks the other members for lines of the audit log.

@@ -40,7 +40,8 @@ type Sources struct {
 	feeds  *reputation.Follower // nil if there are no feeds
 	places *geo.Database        // nil without GeoDB
 
-	firstFeeds   []reputation.Feed // as Open has read them
+	firstFeeds   []reputation.Feed      // as Open has read them
+	feedsText    atomic.Pointer[string] // see Feeds
 	seedDocs     []policystore.Document
 	seedWarnings []string
 	seeded       atomic.Bool // the log has taken or refused seedDocs
@@ -74,7 +75,16 @@ func (s *Sources) readFeeds() ([]reputation.Feed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--feeds: %w", err)
 	}
+	s.feedsText.Store(new(subsystem.SortedText(feeds)))
 	return feeds, nil
+}
+
+// Feeds returns a text that is equal at nodes with the same feeds. It may hold secrets.
+func (s *Sources) Feeds() string {
+	if text := s.feedsText.Load(); text != nil {
+		return *text
+	}
+	return ""
 }
 
 // Reload reads the file of feeds again, unless it is a pipe. After an error the feeds stay as they were.

@@ -43,6 +43,7 @@ type Storage struct {
 	snapshots *snapshot.Copier  // nil if none are written
 	localCopy *localcopy.Writer // nil if none is kept
 	unsent    *unsentFile       // nil without a data directory
+	health    dirHealth
 
 	checkpoints *checkpoint.Writer // set by Attach
 }
@@ -99,6 +100,9 @@ func (s *Storage) Attach(m *member.Member) error {
 	if s.Dir == nil {
 		return nil
 	}
+	if err := s.watchDir(); err != nil {
+		return err
+	}
 	state := statefile.Dir{Path: s.cfg.DataDir, Keys: s.Keys, Logger: s.cfg.Log}
 	s.unsent = &unsentFile{
 		file: state.File("unsent", format.Unsent), heartbeatFile: state.File("heartbeat", format.Heartbeat),
@@ -139,8 +143,8 @@ func (s *Storage) Start() {
 // reserveEvery is how often a node looks whether raft has used its reserve of disk space.
 const reserveEvery = time.Minute
 
-// Run writes the checkpoints of balances, and keeps disk space reserved for raft's log and a warning of unsent hits on
-// disk, until ctx ends.
+// Run writes the checkpoints of balances, checks the data directory, and keeps disk space reserved for raft's log and a
+// warning of unsent hits on disk, until ctx ends.
 func (s *Storage) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -150,6 +154,7 @@ func (s *Storage) Run(ctx context.Context) {
 		return
 	}
 	wg.Go(func() { s.unsent.run(ctx) })
+	wg.Go(func() { s.checkDir(ctx) })
 	reserve := func() {
 		if err := s.Dir.Reserve(); err != nil {
 			s.cfg.Log.Warn("no disk space is reserved for raft's log: make room in the data directory", "err", err)

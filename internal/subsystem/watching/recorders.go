@@ -64,14 +64,14 @@ func (r *recorders) all() []recorder {
 	return []recorder{r.stats, r.usage, r.violations, r.cost, r.accuracy, r.incidents}
 }
 
-func newNamer(names label.Config) *label.Namer {
+func withDefaults(names label.Config) label.Config {
 	if len(names.Attributes) == 0 {
 		names.Attributes = defaultAttributes
 	}
 	if len(names.Secrets) == 0 {
 		names.Secrets = defaultSecrets
 	}
-	return label.New(names)
+	return names
 }
 
 // partConfig returns the configuration of a part that has a share of the memory.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/shed"
@@ -55,6 +56,8 @@ type Config struct {
 	TraceShare         float64
 
 	Shed *shed.Counts
+	// Notes returns what a diagnosis says about the node besides its metrics.
+	Notes func() alert.Notes
 
 	// Settings are those that a bug report may show, and Regions lists the other regions.
 	Settings map[string]string
@@ -68,26 +71,28 @@ type Watching struct {
 	Tracer    *tracing.Tracer   // nil if tracing is off
 	API       *watchapi.Service // answers the questions of clients; Attach sets it
 
-	cfg       Config
-	member    *member.Member
-	names     *label.Namer
-	receivers []notify.Receiver
-	alerts    *alert.Alerter
-	ledger    *ledger.Ledger
-	decisions *decisionlog.Log // nil without a decision log
-	observer  limiter.Observer // nil if nothing records checks
+	cfg           Config
+	member        *member.Member
+	names         *label.Namer
+	receivers     []notify.Receiver
+	receiversText atomic.Pointer[string] // see Receivers
+	alerts        *alert.Alerter
+	ledger        *ledger.Ledger
+	decisions     *decisionlog.Log // nil without a decision log
+	observer      limiter.Observer // nil if nothing records checks
 	recorders
 }
 
 // Open reads the receivers of alerts, and opens the decision log and the exporter of traces.
 func Open(ctx context.Context, cfg Config) (w *Watching, err error) {
-	w = &Watching{cfg: cfg, names: newNamer(cfg.Names)}
+	w = &Watching{cfg: cfg, names: label.New(withDefaults(cfg.Names))}
 	w.Customers = directory.New(w.names)
 	if cfg.Notify != "" {
 		if w.receivers, err = notify.ReadReceivers(cfg.Notify); err != nil {
 			return nil, fmt.Errorf("--notify: %w", err)
 		}
 	}
+	w.receiversText.Store(new(subsystem.SortedText(w.receivers)))
 	if err := w.openDecisionLog(); err != nil {
 		return nil, err
 	}
@@ -106,9 +111,9 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 	}
 	w.alerts = alert.New(alert.Config{
 		NodeID: w.cfg.NodeID, Members: m.Cluster, Table: w.alertMembers, Cluster: m.Store.ClusterName, Receivers: w.receivers, Transport: w.transport(),
-		Leader:   func() string { id, _ := m.Store.Leader(); return id },
-		Dir:      statefile.Dir{Path: w.cfg.DataDir, Keys: w.cfg.DataKeys, Logger: w.cfg.Log},
-		Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
+		Leader: func() string { id, _ := m.Store.Leader(); return id },
+		Dir:    statefile.Dir{Path: w.cfg.DataDir, Keys: w.cfg.DataKeys, Logger: w.cfg.Log},
+		Notes:  w.cfg.Notes, Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
 	})
 	w.ledger = ledger.New(ledger.Config{
 		Calendars: func(domain string) terms.Calendars { return m.Store.State().Calendars(domain) },
@@ -146,7 +151,17 @@ func (w *Watching) Reload() error {
 		return fmt.Errorf("--notify: %w", err)
 	}
 	w.alerts.SetReceivers(receivers)
+	w.receiversText.Store(new(subsystem.SortedText(receivers)))
 	return nil
+}
+
+// Receivers returns a text that is equal at nodes with the same receivers. It holds their secrets.
+func (w *Watching) Receivers() string { return *w.receiversText.Load() }
+
+// Names returns texts that are equal at nodes which count by the same attributes, and which hash the same ones.
+func (w *Watching) Names() (attributes, secrets string) {
+	names := withDefaults(w.cfg.Names)
+	return subsystem.SortedText(names.Attributes), subsystem.SortedText(names.Secrets)
 }
 
 // quorum says why there is no leader, or that one more failure would lose the quorum. A node without a table says

@@ -25,6 +25,7 @@ type Config struct {
 	Table     func() []Member
 	Leader    func() string // returns the id of the leader, "" if this node knows none
 	Cluster   func() string // returns the id of the cluster
+	Notes     func() Notes  // returns this node's notes for a diagnosis; nil = it has none
 	Receivers []notify.Receiver
 	Transport http.RoundTripper // to the receivers; nil = the network
 	Dir       statefile.Dir
@@ -155,7 +156,11 @@ func (a *Alerter) due() bool {
 // answer answers a question.
 func (a *Alerter) answer(_ context.Context, q *question) (*answer, error) {
 	if q.Fresh {
-		return &answer{Leads: a.leads(), Readings: a.readFresh()}, nil
+		out := &answer{Leads: a.leads(), Readings: a.readFresh(), Notes: &Notes{}}
+		if a.cfg.Notes != nil {
+			*out.Notes = a.cfg.Notes()
+		}
+		return out, nil
 	}
 	out := answer{Leads: a.leads(), Readings: a.read(), Listeners: a.notifier.ListenerStatuses()}
 	a.mu.Lock()

@@ -15,7 +15,7 @@ var criticalRules = []rule{
 			"counts. Find out why it stopped before more nodes do. Without a majority of voters, policies and " +
 			"the partition table cannot change.",
 		remedy: remedy{
-			atOnce: true, detail: riskDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow SlowNode",
+			atOnce: true, detail: riskDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow SlowNode NodeMissing QuorumAtRisk",
 			effect: "Replicas decide for its keys while most voters are up. Each further failure may lose counts.",
 			next:   "Read the end of its log and start it again. `weir cluster members` shows when it is back.",
 		},
@@ -29,7 +29,7 @@ var criticalRules = []rule{
 		description: "The node gives up its partitions and does not lead. It returns by itself once its data directory " +
 			"takes writes.",
 		remedy: remedy{
-			atOnce: true, explains: "AuditStopped LocalCopyStale NodesDisagree Degraded SlowNode",
+			atOnce: true, explains: "AuditStopped LocalCopyStale NodesDisagree Degraded SlowNode NotReady DataDirUnusable",
 			effect: "Other nodes decide for its keys. It cannot vote for changes.",
 			next:   "Free space in its data directory, or repair the disk. `weir healthcheck` there shows the error.",
 		},
@@ -44,7 +44,7 @@ var criticalRules = []rule{
 		description: "Checks continue, but policies and the partition table cannot change. If a node dies now, its " +
 			"partitions get no new owner. The errors of admin writes name the missing voters.",
 		remedy: remedy{
-			atOnce: true, detail: quorumDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow NodeDown",
+			atOnce: true, detail: quorumDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow NodeDown NotReady",
 			cause:  "there is no leader",
 			effect: "Checks go on, but are degraded. Policies cannot be changed.",
 			next:   "Start the missing voters or repair their network. `weir cluster members` shows who answers.",
@@ -107,7 +107,7 @@ var criticalRules = []rule{
 			"disagree with the majority say so at /readyz. Move the data directory of each of them away and " +
 			"start it again.",
 		remedy: remedy{
-			atOnce: true,
+			atOnce: true, explains: "NotReady",
 			effect: "The answer to a check depends on the node that is asked.",
 			next:   "`weir healthcheck` warns at the nodes in the minority. Start each with an empty data directory.",
 		},

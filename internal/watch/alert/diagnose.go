@@ -46,11 +46,15 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	s, silenced := a.state, a.silences
 	a.mu.Unlock()
 	r := &round{now: a.now(), readings: map[string]readings{}, led: leader != "", facts: known, receivers: s.Receivers}
+	r.notes = map[string]*Notes{}
 	for id, said := range answers.Of {
 		r.readings[id] = said.Readings
+		if said.Notes != nil {
+			r.notes[id] = said.Notes
+		}
 	}
 	s.Roll.next(r, a.cfg.Table())
-	problems := r.problems(s.Verdict)
+	problems, pending := r.problems(s.Verdict)
 	for _, p := range problems {
 		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(r.now)
 	}
@@ -67,6 +71,7 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	}
 	return &weirv1.DiagnoseResponse{
 		Problems: ranked(problems), Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
+		Promises: r.promises(problems, pending, answers.Missing()),
 	}, nil
 }
 
@@ -106,13 +111,16 @@ func remedyOf(p *weirv1.ClusterProblem) remedy {
 	return diagnosed[slices.IndexFunc(diagnosed, func(r rule) bool { return r.name == p.GetName() })].remedy
 }
 
-// problems returns the instances whose conditions hold, if they name a cause or fire in the last verdict.
-func (r *round) problems(last verdict) (all []*weirv1.ClusterProblem) {
+// problems returns the instances whose conditions hold, if they name a cause, have become steady or fire in the last
+// verdict. pending are the announced ones that are not steady yet.
+func (r *round) problems(last verdict) (all, pending []*weirv1.ClusterProblem) {
 	for _, rl := range diagnosed {
 		values := rl.when.eval(r)
 		for _, l := range slices.Sorted(maps.Keys(values))[:min(len(values), maxInstances)] {
 			seen, known := last.Active[rl.id()][l]
-			if !rl.remedy.atOnce && !seen.Firing {
+			steady := rl.remedy.steady && known && r.now.Sub(seen.Since) >= steadyAfter
+			due := rl.remedy.atOnce || steady || seen.Firing
+			if !due && !rl.remedy.announced {
 				continue
 			}
 			pairs := l.pairs()
@@ -129,10 +137,14 @@ func (r *round) problems(last verdict) (all []*weirv1.ClusterProblem) {
 			if known {
 				p.Since = timestamppb.New(seen.Since)
 			}
-			all = append(all, p)
+			if due {
+				all = append(all, p)
+			} else {
+				pending = append(pending, p)
+			}
 		}
 	}
-	return all
+	return all, pending
 }
 
 // ranked leaves out the problems that others explain, and sorts the rest: critical ones first, and among equals causes
@@ -178,6 +190,13 @@ func quorumDetail(r *round, _ map[string]string) string { return r.facts.Quorum 
 func riskDetail(r *round, _ map[string]string) string {
 	risk, _, _ := strings.Cut(r.facts.Quorum, ":")
 	return risk
+}
+
+// votersDetail says which voters there are, without the advice.
+func votersDetail(r *round, _ map[string]string) string {
+	_, voters, _ := strings.Cut(r.facts.Quorum, ": ")
+	voters, _, _ = strings.Cut(voters, "; start ")
+	return cmp.Or(voters, "the cluster has fewer nodes than bootstrap_expect")
 }
 
 func regionDetail(r *round, pairs map[string]string) string {

@@ -69,6 +69,16 @@ func (e expr) minus(other expr) expr {
 	})
 }
 
+// plus adds. A series that one side lacks counts as 0.
+func (e expr) plus(other expr) expr {
+	return e.with(other, func(a, b vector) vector {
+		for l := range b {
+			a[l] += b[l]
+		}
+		return a
+	})
+}
+
 // and keeps the series that other has too.
 func (e expr) and(other expr) expr {
 	return e.with(other, func(a, b vector) vector {

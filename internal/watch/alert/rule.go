@@ -60,14 +60,18 @@ type remedy struct {
 	// atOnce is set if the condition names a cause, which is a problem before its alert fires. Other conditions are
 	// symptoms, or also hold for a moment in a healthy cluster.
 	atOnce bool
+	// steady is set if the condition is about traffic, and is a problem once it has held for steadyAfter. With announced,
+	// its promise is pending until then. Strangers must not be able to cause that.
+	steady, announced bool
 	// explains has the rules whose conditions follow from this one, without the prefix Weir.
 	explains string
 	// detail returns more about the cause of an instance, or "". It may be nil.
 	detail func(r *round, pairs map[string]string) string
 }
 
-// queries are those of all rules, each once.
+// queries are those of all rules and of their details, each once.
 var queries = func() (all []query) {
+	all = slices.Clone(lackingByPolicy.queries)
 	for _, r := range rules {
 		for _, q := range r.when.queries {
 			if !slices.ContainsFunc(all, func(other query) bool { return other.name() == q.name() }) {

@@ -6,7 +6,7 @@ import "slices"
 
 // rules are all alerts. deploy/prometheus/rules.yaml is generated from them. The cases beside that file test both
 // forms of each condition.
-var rules = slices.Concat(criticalRules, warningRules, infoRules)
+var rules = slices.Concat(criticalRules, warningRules, promiseRules, infoRules)
 
 // doctorRules are evaluated only by [Alerter.Diagnose], because they read too much to be read every few seconds.
 var doctorRules = []rule{{

@@ -17,7 +17,8 @@ type round struct {
 	partial  bool                // readings are missing that may come back at once: nothing is resolved
 	marks    map[string]mark     // those of the verdict
 
-	// facts and receivers are set only for a diagnosis.
+	// facts, notes and receivers are set only for a diagnosis. Nodes of v0.5.0 and earlier have no notes.
+	notes     map[string]*Notes
 	facts     Facts
 	receivers []notify.Status
 }

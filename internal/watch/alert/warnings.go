@@ -274,7 +274,7 @@ var warningRules = []rule{
 		summary:     "{{ $labels.instance }} cannot put the newest policies of a domain in force",
 		description: "It decides by an earlier document. The command `weir cluster members` names the domain.",
 		remedy: remedy{
-			atOnce: true,
+			atOnce: true, explains: "NotReady",
 			effect: "It decides by an earlier document of that domain, or refuses its checks.",
 			next:   "`weir cluster members` names the domain. Apply a corrected document.",
 		},

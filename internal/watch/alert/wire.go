@@ -30,6 +30,8 @@ type answer struct {
 	Leads    bool     `json:"leads"`
 	Readings readings `json:"readings"`
 	Silences silences `json:"silences,omitempty"`
+	// Notes are sent with fresh readings.
+	Notes *Notes `json:"notes,omitempty"`
 	// State is sent if it is newer than the asker's, or if the member has made it.
 	State *state `json:"state,omitempty"`
 	// Listeners are the receivers that fail to take this member's notices of quotas.

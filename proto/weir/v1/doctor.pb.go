@@ -69,7 +69,9 @@ type DiagnoseResponse struct {
 	// The ids of the members that did not answer, sorted.
 	Missing []string `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"`
 	// The id of the leader; empty if the asked node knows none.
-	Leader        string `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
+	Leader string `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
+	// What holds in a healthy cluster, and whether it was seen to hold. Nodes of v0.5.0 send none.
+	Promises      []*ClusterPromise `protobuf:"bytes,40,rep,name=promises,proto3" json:"promises,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,6 +134,78 @@ func (x *DiagnoseResponse) GetLeader() string {
 	return ""
 }
 
+func (x *DiagnoseResponse) GetPromises() []*ClusterPromise {
+	if x != nil {
+		return x.Promises
+	}
+	return nil
+}
+
+// One thing that holds in a healthy cluster.
+type ClusterPromise struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What holds, as a sentence.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// holds; broken; pending, if the traffic that breaks it has only just begun; skipped, if it does not apply to this
+	// cluster; or unknown, if a node did not report on it.
+	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	// Why the state is not holds.
+	Note          string `protobuf:"bytes,3,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterPromise) Reset() {
+	*x = ClusterPromise{}
+	mi := &file_weir_v1_doctor_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterPromise) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterPromise) ProtoMessage() {}
+
+func (x *ClusterPromise) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_doctor_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterPromise.ProtoReflect.Descriptor instead.
+func (*ClusterPromise) Descriptor() ([]byte, []int) {
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ClusterPromise) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *ClusterPromise) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *ClusterPromise) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
 // One thing that is wrong.
 type ClusterProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -159,7 +233,7 @@ type ClusterProblem struct {
 
 func (x *ClusterProblem) Reset() {
 	*x = ClusterProblem{}
-	mi := &file_weir_v1_doctor_proto_msgTypes[2]
+	mi := &file_weir_v1_doctor_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +245,7 @@ func (x *ClusterProblem) String() string {
 func (*ClusterProblem) ProtoMessage() {}
 
 func (x *ClusterProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_doctor_proto_msgTypes[2]
+	mi := &file_weir_v1_doctor_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +258,7 @@ func (x *ClusterProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProblem.ProtoReflect.Descriptor instead.
 func (*ClusterProblem) Descriptor() ([]byte, []int) {
-	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ClusterProblem) GetName() string {
@@ -261,7 +335,7 @@ type GetNodeReportRequest struct {
 
 func (x *GetNodeReportRequest) Reset() {
 	*x = GetNodeReportRequest{}
-	mi := &file_weir_v1_doctor_proto_msgTypes[3]
+	mi := &file_weir_v1_doctor_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -273,7 +347,7 @@ func (x *GetNodeReportRequest) String() string {
 func (*GetNodeReportRequest) ProtoMessage() {}
 
 func (x *GetNodeReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_doctor_proto_msgTypes[3]
+	mi := &file_weir_v1_doctor_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -286,7 +360,7 @@ func (x *GetNodeReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeReportRequest.ProtoReflect.Descriptor instead.
 func (*GetNodeReportRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetNodeReportRequest) GetNodeId() string {
@@ -313,7 +387,7 @@ type GetNodeReportResponse struct {
 
 func (x *GetNodeReportResponse) Reset() {
 	*x = GetNodeReportResponse{}
-	mi := &file_weir_v1_doctor_proto_msgTypes[4]
+	mi := &file_weir_v1_doctor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +399,7 @@ func (x *GetNodeReportResponse) String() string {
 func (*GetNodeReportResponse) ProtoMessage() {}
 
 func (x *GetNodeReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_doctor_proto_msgTypes[4]
+	mi := &file_weir_v1_doctor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +412,7 @@ func (x *GetNodeReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeReportResponse.ProtoReflect.Descriptor instead.
 func (*GetNodeReportResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetNodeReportResponse) GetVersion() string {
@@ -374,12 +448,17 @@ var File_weir_v1_doctor_proto protoreflect.FileDescriptor
 const file_weir_v1_doctor_proto_rawDesc = "" +
 	"\n" +
 	"\x14weir/v1/doctor.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x11\n" +
-	"\x0fDiagnoseRequest\"\x8f\x01\n" +
+	"\x0fDiagnoseRequest\"\xc4\x01\n" +
 	"\x10DiagnoseResponse\x123\n" +
 	"\bproblems\x18\x01 \x03(\v2\x17.weir.v1.ClusterProblemR\bproblems\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x03 \x03(\tR\amissing\x12\x16\n" +
-	"\x06leader\x18\x04 \x01(\tR\x06leader\"\xe9\x02\n" +
+	"\x06leader\x18\x04 \x01(\tR\x06leader\x123\n" +
+	"\bpromises\x18( \x03(\v2\x17.weir.v1.ClusterPromiseR\bpromises\"N\n" +
+	"\x0eClusterPromise\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
+	"\x04note\x18\x03 \x01(\tR\x04note\"\xe9\x02\n" +
 	"\x0eClusterProblem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12;\n" +
@@ -422,31 +501,33 @@ func file_weir_v1_doctor_proto_rawDescGZIP() []byte {
 	return file_weir_v1_doctor_proto_rawDescData
 }
 
-var file_weir_v1_doctor_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_weir_v1_doctor_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_weir_v1_doctor_proto_goTypes = []any{
 	(*DiagnoseRequest)(nil),       // 0: weir.v1.DiagnoseRequest
 	(*DiagnoseResponse)(nil),      // 1: weir.v1.DiagnoseResponse
-	(*ClusterProblem)(nil),        // 2: weir.v1.ClusterProblem
-	(*GetNodeReportRequest)(nil),  // 3: weir.v1.GetNodeReportRequest
-	(*GetNodeReportResponse)(nil), // 4: weir.v1.GetNodeReportResponse
-	nil,                           // 5: weir.v1.ClusterProblem.LabelsEntry
-	nil,                           // 6: weir.v1.GetNodeReportResponse.SettingsEntry
-	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
+	(*ClusterPromise)(nil),        // 2: weir.v1.ClusterPromise
+	(*ClusterProblem)(nil),        // 3: weir.v1.ClusterProblem
+	(*GetNodeReportRequest)(nil),  // 4: weir.v1.GetNodeReportRequest
+	(*GetNodeReportResponse)(nil), // 5: weir.v1.GetNodeReportResponse
+	nil,                           // 6: weir.v1.ClusterProblem.LabelsEntry
+	nil,                           // 7: weir.v1.GetNodeReportResponse.SettingsEntry
+	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 }
 var file_weir_v1_doctor_proto_depIdxs = []int32{
-	2, // 0: weir.v1.DiagnoseResponse.problems:type_name -> weir.v1.ClusterProblem
-	5, // 1: weir.v1.ClusterProblem.labels:type_name -> weir.v1.ClusterProblem.LabelsEntry
-	7, // 2: weir.v1.ClusterProblem.since:type_name -> google.protobuf.Timestamp
-	6, // 3: weir.v1.GetNodeReportResponse.settings:type_name -> weir.v1.GetNodeReportResponse.SettingsEntry
-	0, // 4: weir.v1.Doctor.Diagnose:input_type -> weir.v1.DiagnoseRequest
-	3, // 5: weir.v1.Doctor.GetNodeReport:input_type -> weir.v1.GetNodeReportRequest
-	1, // 6: weir.v1.Doctor.Diagnose:output_type -> weir.v1.DiagnoseResponse
-	4, // 7: weir.v1.Doctor.GetNodeReport:output_type -> weir.v1.GetNodeReportResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 0: weir.v1.DiagnoseResponse.problems:type_name -> weir.v1.ClusterProblem
+	2, // 1: weir.v1.DiagnoseResponse.promises:type_name -> weir.v1.ClusterPromise
+	6, // 2: weir.v1.ClusterProblem.labels:type_name -> weir.v1.ClusterProblem.LabelsEntry
+	8, // 3: weir.v1.ClusterProblem.since:type_name -> google.protobuf.Timestamp
+	7, // 4: weir.v1.GetNodeReportResponse.settings:type_name -> weir.v1.GetNodeReportResponse.SettingsEntry
+	0, // 5: weir.v1.Doctor.Diagnose:input_type -> weir.v1.DiagnoseRequest
+	4, // 6: weir.v1.Doctor.GetNodeReport:input_type -> weir.v1.GetNodeReportRequest
+	1, // 7: weir.v1.Doctor.Diagnose:output_type -> weir.v1.DiagnoseResponse
+	5, // 8: weir.v1.Doctor.GetNodeReport:output_type -> weir.v1.GetNodeReportResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_doctor_proto_init() }
@@ -460,7 +541,7 @@ func file_weir_v1_doctor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_doctor_proto_rawDesc), len(file_weir_v1_doctor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1534,7 +1534,9 @@ type StoredKey struct {
 	// When it expires; 0 = with its principal.
 	ExpiresNanos int64 `protobuf:"varint,4,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"`
 	// Of a key that has ended: it was revoked, and did not expire.
-	Revoked       bool `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Revoked bool `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	// Of a key that has ended: the name of its principal. Nodes of v0.5.0 and earlier do not keep it.
+	Principal     string `protobuf:"bytes,40,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1602,6 +1604,13 @@ func (x *StoredKey) GetRevoked() bool {
 		return x.Revoked
 	}
 	return false
+}
+
+func (x *StoredKey) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 // The text of a domain at one version.
@@ -2776,13 +2785,14 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\adomains\x18\x03 \x03(\tR\adomains\x12#\n" +
 	"\rexpires_nanos\x18\x04 \x01(\x03R\fexpiresNanos\x12&\n" +
 	"\x04keys\x18\x05 \x03(\v2\x12.weir.v1.StoredKeyR\x04keys\x12\x17\n" +
-	"\ahad_key\x18\x06 \x01(\bR\x06hadKey\"\x93\x01\n" +
+	"\ahad_key\x18\x06 \x01(\bR\x06hadKey\"\xb1\x01\n" +
 	"\tStoredKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12#\n" +
 	"\rcreated_nanos\x18\x03 \x01(\x03R\fcreatedNanos\x12#\n" +
 	"\rexpires_nanos\x18\x04 \x01(\x03R\fexpiresNanos\x12\x18\n" +
-	"\arevoked\x18\x05 \x01(\bR\arevoked\"\xf1\x02\n" +
+	"\arevoked\x18\x05 \x01(\bR\arevoked\x12\x1c\n" +
+	"\tprincipal\x18( \x01(\tR\tprincipal\"\xf1\x02\n" +
 	"\x0eStoredDocument\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06packed\x18\x02 \x01(\fR\x06packed\x12\x12\n" +

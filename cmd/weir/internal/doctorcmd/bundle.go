@@ -102,8 +102,8 @@ func saveBundle(ctx context.Context, s *console.Streams, via *nodes.Flags, found
 }
 
 // ownLabels are the labels whose values are weir's own words, numbers, or the ids of nodes. All others get aliases.
-var ownLabels = strings.Fields(`action entry how instance kind le member mode now op outcome path peer quantile reason
-	result severity state use version what where why`)
+var ownLabels = strings.Fields(`action entry how instance kind le limited member mode now op outcome path peer quantile reason
+	result setting severity state use version what where why`)
 
 // aliases numbers the values of each label, so that a name has the same alias in all of a bundle.
 type aliases map[string]map[string]int

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -23,7 +25,8 @@ import (
 // Doctor is the command weir doctor.
 type Doctor struct {
 	nodes.Flags
-	Bundle string `placeholder:"FILE" help:"Also save what a bug report needs from all nodes, as JSON."`
+	Verbose bool   `short:"v" help:"Also list what was checked, and whether it holds."`
+	Bundle  string `placeholder:"FILE" help:"Also save what a bug report needs from all nodes, as JSON."`
 }
 
 // Help is shown by --help.
@@ -35,6 +38,7 @@ The bundle has versions, settings, members, alerts, metrics and goroutines. It h
 Examples:
 
   weir doctor --addr n1:7070,n2:7070,n3:7070
+  weir doctor --verbose
   weir doctor --bundle weir.json`
 }
 
@@ -47,6 +51,9 @@ func (c *Doctor) Run(ctx context.Context, s *console.Streams) error {
 	if s.JSON {
 		err = s.PrintJSON(json.RawMessage(render.JSON(found)))
 	} else {
+		if c.Verbose {
+			printPromises(s, found)
+		}
 		printProblems(s, found)
 	}
 	if err == nil && c.Bundle != "" {
@@ -76,12 +83,13 @@ func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, v
 	}
 	asking.Wait()
 	for i, answer := range answers {
-		if errs[i] == nil && (best == nil || len(answer.GetNodes()) > len(best.GetNodes())) {
+		if errs[i] == nil && (best == nil || better(answer, best)) {
 			best, via = answer, &each[i]
 		}
 	}
 	if best != nil {
 		best.Problems = append(best.Problems, unreached(errs, best)...)
+		best.Problems = append(best.Problems, strangers(c.Addr, answers, best)...)
 		return best, via, nil
 	}
 	all := errors.Join(errs...)
@@ -102,6 +110,12 @@ func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, v
 	}}}, nil, nil
 }
 
+// better reports whether an answer is of more nodes than another, or of as many with a leader that the other lacks.
+func better(a, b *weirv1.DiagnoseResponse) bool {
+	more := len(a.GetNodes()) - len(b.GetNodes())
+	return more > 0 || (more == 0 && a.GetLeader() != "" && b.GetLeader() == "")
+}
+
 // unreached returns a problem for each address that gave no answer, unless members that are missing may explain them
 // all. Members ask each other at their peer addresses, so they do not notice that clients cannot reach one of them.
 func unreached(errs []error, found *weirv1.DiagnoseResponse) (problems []*weirv1.ClusterProblem) {
@@ -118,6 +132,56 @@ func unreached(errs []error, found *weirv1.DiagnoseResponse) (problems []*weirv1
 		return nil
 	}
 	return problems
+}
+
+// strangers returns a problem for each address whose node shares no member with the best answer. The members do not know
+// of a node that could not join, or that has founded a cluster of its own.
+func strangers(addrs []string, answers []*weirv1.DiagnoseResponse, best *weirv1.DiagnoseResponse) (problems []*weirv1.ClusterProblem) {
+	isMember := func(id string) bool { return slices.Contains(best.GetNodes(), id) }
+	for i, answer := range answers {
+		if len(answer.GetNodes()) == 0 || slices.ContainsFunc(answer.GetNodes(), isMember) {
+			continue
+		}
+		why := "it belongs to a cluster that " + answer.GetLeader() + " leads"
+		if answer.GetLeader() == "" && len(answer.GetProblems()) > 0 {
+			why = answer.GetProblems()[0].GetCause()
+		}
+		problems = append(problems, &weirv1.ClusterProblem{
+			Name: "WeirNodeMissing", Severity: "critical",
+			Cause:  fmt.Sprintf("the node at %s is apart from %s: %s", addrs[i], strings.Join(best.GetNodes(), ", "), why),
+			Effect: "Clients that ask it get no verdicts, or verdicts by other policies and counts.",
+			Next: "Compare its join, keys and certificates with the members', and run `weir doctor --addr " + addrs[i] + "`. " +
+				"A node that has founded its own cluster needs an empty data directory to join.",
+		})
+	}
+	return problems
+}
+
+// printPromises lists what was checked.
+func printPromises(s *console.Streams, found *weirv1.DiagnoseResponse) {
+	for _, p := range found.GetPromises() {
+		line := p.GetText()
+		if p.GetNote() != "" {
+			line += " (" + p.GetNote() + ")"
+		}
+		s.Printf("%-8s %s\n", printable.Text(p.GetState()), printable.Text(line))
+	}
+	if len(found.GetPromises()) > 0 {
+		s.Printf("\n")
+	}
+}
+
+// unconfirmed returns why a promise was not seen to hold although there is no problem, or "".
+func unconfirmed(found *weirv1.DiagnoseResponse) string {
+	for _, p := range found.GetPromises() {
+		switch p.GetState() {
+		case alert.Pending:
+			return p.GetNote() + "; that is a problem if it goes on for a minute"
+		case alert.Unknown:
+			return "some checks are " + p.GetNote()
+		}
+	}
+	return ""
 }
 
 func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
@@ -147,6 +211,8 @@ func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 	case len(found.GetProblems()) > 0:
 	case len(found.GetNodes()) == 0:
 		s.Printf("no problem in your domains; your credential does not show the rest of the cluster\n")
+	case unconfirmed(found) != "":
+		s.Printf("no problem so far, but %s\n", printable.Text(unconfirmed(found)))
 	default:
 		s.Printf("all is well: %s, led by %s\n", console.Counted(len(found.GetNodes()), "node"), printable.Text(found.GetLeader()))
 	}

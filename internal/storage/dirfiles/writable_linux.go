@@ -1,0 +1,28 @@
+package dirfiles
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// minFree is the space in bytes below which a file system counts as full.
+const minFree = 1 << 20
+
+// writable returns why no file can be made in a folder.
+func writable(folder string) error {
+	if err := unix.Access(folder, unix.W_OK); err != nil {
+		return fmt.Errorf("%s cannot be written: %w", folder, err)
+	}
+	var disk unix.Statfs_t
+	if err := unix.Statfs(folder, &disk); err != nil {
+		return fmt.Errorf("%s: %w", folder, err)
+	}
+	// A file system that has no fixed number of blocks or inodes reports 0 of them.
+	noSpace := disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < minFree //nolint:gosec // a size is not negative
+	noInodes := disk.Files > 0 && disk.Ffree == 0
+	if noSpace || noInodes {
+		return fmt.Errorf("the file system of %s is full", folder)
+	}
+	return nil
+}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package dirfiles
+
+// writable returns nil: on this system, only a write that fails shows such a fault.
+func writable(string) error { return nil }

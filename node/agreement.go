@@ -1,0 +1,101 @@
+package node
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weir-io/weir/internal/watch/alert"
+)
+
+// The values of the tag "nodes", which every setting of [Config] has.
+const (
+	nodesOwn   = "own"   // each node may have its own value
+	nodesEqual = "equal" // all nodes must have the same value
+	nodesSet   = "set"   // all nodes must have the setting, or none
+)
+
+// sharedSettings returns, by name, what the node runs with for the settings in which all nodes must agree. The values may
+// hold secrets.
+func (n *Node) sharedSettings() map[string]string {
+	all := map[string]string{}
+	for field, value := range reflect.ValueOf(n.cfg).Fields() {
+		switch name := field.Tag.Get("yaml"); field.Tag.Get("nodes") {
+		case nodesEqual:
+			all[name] = fmt.Sprint(value)
+		case nodesSet:
+			all[name] = strconv.FormatBool(!unset(value))
+		}
+	}
+	// For these, the effect counts and not the spelling: a default, or the content of a file.
+	all["auth"] = strconv.FormatBool(n.cfg.authOn())
+	all["data_key"] = n.storage.Keys.First()
+	all["notify"], all["feeds"] = n.watching.Receivers(), n.sources.Feeds()
+	all["watch_attributes"], all["watch_secrets"] = n.watching.Names()
+	return all
+}
+
+func unset(value reflect.Value) bool {
+	return value.IsZero() || (value.Kind() == reflect.Slice && value.Len() == 0)
+}
+
+// notes returns what a diagnosis says about this node besides its metrics. They hold no secret.
+func (n *Node) notes() alert.Notes {
+	if !n.started.Load() { // peers are answered before the limiter exists
+		return alert.Notes{}
+	}
+	notes := alert.Notes{DataDir: n.storage.DirFault(), UnknownDomains: n.limiter.UnknownDomains(), Settings: map[string]string{}}
+	if err := n.Ready(); err != nil {
+		notes.NotReady = err.Error()
+	}
+	shown := n.cfg.reported()
+	shown["auth"] = authOff
+	if n.cfg.authOn() {
+		shown["auth"] = authOn
+	}
+	for name := range n.sharedSettings() {
+		notes.Settings[name] = strings.Trim(shown[name], "()")
+	}
+	return notes
+}
+
+var (
+	digestDesc = prometheus.NewDesc("weir_setting_digest",
+		"A keyed hash of a setting in which all nodes must agree.", []string{"setting"}, nil)
+	readyDesc = prometheus.NewDesc("weir_ready", "Whether /readyz succeeds.", nil, nil)
+)
+
+// stateMetrics collects whether a node is ready, and the digests of its shared settings.
+type stateMetrics struct{ node *Node }
+
+// Describe implements [prometheus.Collector].
+func (stateMetrics) Describe(ch chan<- *prometheus.Desc) {
+	ch <- digestDesc
+	ch <- readyDesc
+}
+
+// Collect implements [prometheus.Collector]. The digests are keyed with the cluster's secret, so a reader of metrics
+// cannot test guesses of a secret.
+func (m stateMetrics) Collect(ch chan<- prometheus.Metric) {
+	ready := 0.0
+	if m.node.Ready() == nil {
+		ready = 1
+	}
+	ch <- prometheus.MustNewConstMetric(readyDesc, prometheus.GaugeValue, ready)
+	key := m.node.member.Store.DeriveKey("digests of settings")
+	if key == nil {
+		return
+	}
+	for name, value := range m.node.sharedSettings() {
+		mac := hmac.New(sha256.New, key)
+		_, _ = mac.Write([]byte(name + "=" + value))          // a hash returns no error
+		digest := binary.BigEndian.Uint64(mac.Sum(nil)) >> 16 // a float64 holds 48 bits exactly
+		ch <- prometheus.MustNewConstMetric(digestDesc, prometheus.GaugeValue, float64(digest), name)
+	}
+}
