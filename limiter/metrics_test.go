@@ -64,6 +64,7 @@ func TestMetrics(t *testing.T) {
 		"weir_checks_total shop allowed per-client": 5, "weir_checks_total shop denied per-client": 2,
 		"weir_checks_total shop allowed _none": 1, "weir_checks_total _unknown allowed _none": 1, "weir_checks_total _unknown error _none": 1,
 		"weir_check_duration_seconds local": 1, "weir_near_limit_total shop per-client": 1,
+		"weir_key_attribute_missing_total client shop no per-client": 1,
 	}
 	got := w.counts(t)
 	for labels, n := range want {
