@@ -359,6 +359,10 @@ release-test: ## Releases: a release for this machine alone: install, upgrade an
 	VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
 	$(GO) test -tags slow ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
 
+.PHONY: systemd-test
+systemd-test: build ## Releases: the unit under a real systemd: install, a bad restart and a recovery; needs root, Docker and debootstrap
+	deploy/systemd/test.sh bin/weir
+
 .PHONY: image
 image: ## Build: the container image weir:dev, from scratch around a static binary; VERSION=v1.2.3 and IMAGE=NAME are optional
 	$(PACK) image

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 	"sync"
@@ -242,7 +243,35 @@ func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
 // send sends frames, and returns why no more can be sent after the receiver has ended.
 func (s *stream) send(ctx context.Context, stop context.CancelCauseFunc) error {
 	defer stop(nil)
-	calls, err := weirv1.NewLimiterClient(s.conn).CheckStream(ctx)
+	for {
+		if err := s.sendOnOneCall(ctx, stop); !errors.Is(err, errCallIsOld) {
+			return err
+		}
+		key := s.presentKey(ctx)
+		s.mu.Lock()
+		s.began = key
+		s.mu.Unlock()
+	}
+}
+
+// callAge is after how long a stream goes on in a new call. A node asks its clients to leave old connections, and only a
+// new call does that.
+var callAge = time.Minute
+
+var errCallIsOld = errors.New("the call of the stream is old")
+
+// betweenFrames reports whether checks wait and no frame is under way, so that the call can end without a loss.
+func (s *stream) betweenFrames() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.frames) == 0 && len(s.waiting) > 0
+}
+
+// sendOnOneCall is send for one CheckStream call. It returns errCallIsOld if it has ended that call for its age.
+func (s *stream) sendOnOneCall(ctx context.Context, stop context.CancelCauseFunc) error {
+	call, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	calls, err := weirv1.NewLimiterClient(s.conn).CheckStream(call)
 	if err != nil {
 		return err
 	}
@@ -250,10 +279,16 @@ func (s *stream) send(ctx context.Context, stop context.CancelCauseFunc) error {
 	var broken error // set before ctx ends by the receiver
 	receiver.Go(func() {
 		broken = s.receive(calls)
-		stop(broken)
+		if !errors.Is(context.Cause(call), errCallIsOld) {
+			stop(broken)
+		}
 	})
 	defer receiver.Wait()
-	for {
+	for began, used := time.Now(), false; ; {
+		if used && time.Since(began) > callAge && s.betweenFrames() {
+			end(errCallIsOld)
+			return errCallIsOld
+		}
 		id, requests := s.next()
 		if requests == nil {
 			select {
@@ -264,6 +299,7 @@ func (s *stream) send(ctx context.Context, stop context.CancelCauseFunc) error {
 				return broken
 			}
 		}
+		used = true
 		if err := calls.Send(&weirv1.CheckStreamRequest{Id: id, Requests: requests}); err != nil {
 			receiver.Wait() // it knows why
 			return broken

@@ -13,7 +13,6 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/listen"
@@ -28,11 +27,6 @@ type Addresses struct {
 	Debug                    string // "" = off
 	Region                   string // "" = off
 }
-
-// maxConnections bounds the connections of each listener of clients, so that clients cannot take
-// the memory and file descriptors that peers and the log need. The server of Redis clients refuses
-// with a message before it is reached.
-const maxConnections = 20_000
 
 // listeners are the bound sockets of a node, apart from those of gossip and profiles.
 type listeners struct {
@@ -57,10 +51,11 @@ func (l *listeners) close() {
 
 // bind binds the listeners of clients and peers, and sets the addresses under which others reach self.
 func (n *Node) bind(l *listeners, self *ring.Member) (err error) {
-	if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr); err != nil {
+	n.openConnections()
+	if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr, grpcConnectionBytes); err != nil {
 		return err
 	}
-	if l.http, err = n.bindClients("http-addr", n.cfg.HTTPAddr); err != nil {
+	if l.http, err = n.bindClients("http-addr", n.cfg.HTTPAddr, httpConnectionBytes); err != nil {
 		return err
 	}
 	l.identity = &peer.Identity{
@@ -72,7 +67,7 @@ func (n *Node) bind(l *listeners, self *ring.Member) (err error) {
 	}
 	n.addr.GRPC, n.addr.HTTP, n.addr.Peer = listen.Addr(l.grpc), listen.Addr(l.http), l.peers.Addr().String()
 	if n.cfg.RESPAddr != "" {
-		if l.resp, err = n.bindClients("resp-addr", n.cfg.RESPAddr); err != nil {
+		if l.resp, err = n.bindClients("resp-addr", n.cfg.RESPAddr, respConnectionBytes); err != nil {
 			return err
 		}
 		n.addr.RESP = listen.Addr(l.resp)
@@ -105,12 +100,12 @@ func (n *Node) identify(self *ring.Member) error {
 }
 
 // bindClients binds a listener of clients and, if it cannot, names the flag to change.
-func (n *Node) bindClients(flag, addr string) (net.Listener, error) {
+func (n *Node) bindClients(flag, addr string, connectionBytes int64) (net.Listener, error) {
 	l, err := listen.Listen(addr)
 	if err != nil {
 		return nil, taken(flag, addr, err)
 	}
-	return listen.LimitFunc(socket.Listener(l), maxConnections, func() { n.shed.Add(shed.Connections) }), nil
+	return n.connections.Listen(socket.Listener(l), connectionBytes), nil
 }
 
 // taken says which flag to change if an address cannot be bound.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/weir-io/weir/internal/base/connections"
 )
 
 // Close drains the node, answers what it took, leaves the table and stops. It
@@ -16,6 +18,7 @@ func (n *Node) Close(ctx context.Context) error {
 	var err error
 	n.closing.Do(func() {
 		n.log.Info("stopping: draining")
+		n.connections.Expire()
 		drain, cancel := context.WithTimeout(ctx, drainTime)
 		if leaveErr := n.member.Leave(drain); leaveErr != nil {
 			n.log.Warn("drain failed: the table still names this node", "err", leaveErr)
@@ -81,7 +84,13 @@ func (n *Node) stopDeciding(ctx context.Context) error {
 	defer cancel()
 	var servers sync.WaitGroup
 	for _, s := range n.servers {
-		servers.Go(func() { n.cut(s.name, s.Shutdown(clients)) })
+		servers.Go(func() {
+			// gRPC tells its clients of a stop by itself, and the Redis protocol cannot.
+			if l, ok := s.listener.(*connections.Listener); ok && s.name == "HTTP" {
+				l.Drain(clients)
+			}
+			n.cut(s.name, s.Shutdown(clients))
+		})
 	}
 	servers.Wait()
 	if n.regions != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/connections"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/regions"
@@ -45,12 +46,13 @@ type Node struct {
 	member   *member.Member
 	regions  *regions.Regions
 
-	limiter  *limiter.Limiter
-	rollouts *rollout.Steerer
-	admin    *admin.Admin
-	servers  []server
-	shed     shed.Counts
-	started  atomic.Bool // all of the above are set
+	limiter     *limiter.Limiter
+	rollouts    *rollout.Steerer
+	admin       *admin.Admin
+	servers     []server
+	connections *connections.Pool
+	shed        shed.Counts
+	started     atomic.Bool // all of the above are set
 
 	stop    context.CancelFunc // ends the goroutines of Start
 	wg      sync.WaitGroup     // the goroutines of Start
@@ -98,6 +100,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.wg.Go(func() { n.watching.Run(run) })
 	n.wg.Go(func() { n.sources.Run(run) })
 	n.wg.Go(func() { n.regions.Run(run) })
+	n.wg.Go(func() { n.followBuckets(run) })
 	n.wg.Go(func() { n.rollouts.Run(run) })
 	return n, nil
 }

@@ -111,7 +111,7 @@ func (n *Node) register() error {
 	})
 	memory.Set(float64(n.cfg.BucketMemory))
 	all := []prometheus.Collector{
-		build, memory, &n.shed, n.rollouts, stateMetrics{n},
+		build, memory, &n.shed, n.rollouts, stateMetrics{n}, n.connections,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	}
 	var errs []error

@@ -97,6 +97,9 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// NetConn returns the connection beneath.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
 // Close closes the connection.
 func (c *conn) Close() error {
 	c.end()

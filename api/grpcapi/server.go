@@ -29,6 +29,7 @@ import (
 	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/base/connections"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/limiter"
@@ -102,7 +103,8 @@ func New(cfg Config) *Server {
 		grpc.InitialWindowSize(codec.StreamWindow), grpc.InitialConnWindowSize(connWindow),
 		grpc.ConnectionTimeout(handshake),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingIdle, Timeout: pingTimeout}),
+		// An old connection takes no new calls. No call is cancelled for that, so an open stream keeps it.
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingIdle, Timeout: pingTimeout, MaxConnectionAge: connections.MaxAge}),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.WaitForHandlers(true),
 	)

@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -101,7 +102,7 @@ func New(cfg Config) *Server {
 		Handler:           http.HandlerFunc(s.serve),
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ConnContext: admission.ConnContext,
-		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ErrorLog: log.New(newErrorLog(cfg.Logger, cfg.Metrics), "", 0),
 	}, fastRoutes...)
 	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage)
 	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage)

@@ -5,14 +5,26 @@ package main
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/weir-io/weir/internal/base/systemd"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal asks to stop; from then on a second one ends the process at once.
 	context.AfterFunc(ctx, stop)
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	var stderr io.Writer = os.Stderr
+	serves := len(os.Args) > 1 && os.Args[1] == "serve"
+	if serves && systemd.IsJournal(os.Stderr) {
+		stderr = systemd.Errors(os.Stderr)
+	}
+	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, stderr)
+	if serves {
+		code = supervisedExit(code)
+	}
+	os.Exit(code)
 }

@@ -223,7 +223,7 @@ func peakMemory(b *testing.B, pid int) int64 {
 
 func TestMemoryLimitFollowsTheSettings(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	for given, want := range map[int64]int64{math.MaxInt64: 3<<30 + baseMemory, 7 << 30: 7 << 30} { // GOMEMLIMIT unset, and set
+	for given, want := range map[int64]int64{math.MaxInt64: 3<<30 + 192<<20, 7 << 30: 7 << 30} { // GOMEMLIMIT unset, and set
 		debug.SetMemoryLimit(given)
 		limitHeap(node.Config{BucketMemory: 2 << 30, RequestMemory: 1 << 30}, slog.New(slog.DiscardHandler))
 		if got := debug.SetMemoryLimit(-1); got != want {

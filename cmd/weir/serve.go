@@ -8,8 +8,10 @@ import (
 	"io"
 	"log/slog"
 	"math"
+	"os"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -18,7 +20,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/attack/incidents"
+	"github.com/weir-io/weir/internal/base/systemd"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/node"
 )
@@ -53,6 +55,7 @@ type serveCmd struct {
 	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with (${env})."`
 	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse manual changes to them (${env})."`
 	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
+	Check          bool   `group:"basics" help:"Only test the settings and the files that they name, and exit. A running node is not disturbed."`
 	GRPCAddr       string `group:"basics" name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Address for gRPC clients and weir's commands (default ${default}, ${env})."`
 	HTTPAddr       string `group:"basics" name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"Address for the HTTP API, the dashboard, metrics and health checks (default ${default}, ${env})."`
 
@@ -109,6 +112,7 @@ func (serveCmd) Help() string {
 Examples:
 
   weir serve
+  weir serve --check --config /etc/weir/weir.yaml
   weir serve --data-dir /var/lib/weir --policies policies/
   weir serve --data-dir /var/lib/weir --policies policies/ --policies-follow
   weir serve --node-id a --data-dir /var/lib/weir --bootstrap-expect 3 --join a:7946,b:7946,c:7946 \
@@ -126,6 +130,9 @@ A settings file:
 // Run runs a node until it is told to stop.
 func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment) error {
 	cfg := c.config()
+	if systemd.IsJournal(os.Stderr) { // main has marked all of s.Err as errors
+		s = &console.Streams{In: s.In, Out: s.Out, Err: os.Stderr, JSON: s.JSON}
+	}
 	if jsonlog.IsStandardOutput(cfg.DecisionLog) { // it holds nothing but that log
 		s = &console.Streams{In: s.In, Out: s.Err, Err: s.Err, JSON: s.JSON}
 	}
@@ -140,11 +147,14 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err := cfg.Validate(); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
+	if c.Check {
+		return checkSettings(ctx, s, cfg)
+	}
 	limitHeap(cfg, logger)
 	signals := catchHangups()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
-		return err
+		return failedStart(ctx, cfg, err)
 	}
 	stopReloading := signals.serve(logger, n.Reload)
 	defer stopReloading()
@@ -154,6 +164,9 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err := c.announce(s, n.Addresses(), n.Dashboard()); err != nil {
 		return errors.Join(err, stop(n))
 	}
+	var telling sync.WaitGroup
+	defer telling.Wait()
+	telling.Go(func() { tellSystemd(ctx, n, logger) })
 	c.await(ctx, n, s, logger)
 	select {
 	case <-ctx.Done():
@@ -163,10 +176,17 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	}
 }
 
-// baseMemory is what a node needs in bytes besides buckets, requests and answers: policies, raft and
-// connections. The program itself and what the garbage collector is late to free take another 64 MiB,
-// which no limit of Go's counts.
-const baseMemory = 192 << 20
+// checkSettings is weir serve --check.
+func checkSettings(ctx context.Context, s *console.Streams, cfg node.Config) error {
+	if err := node.Check(ctx, cfg); err != nil {
+		return &console.Exit{Code: console.ExitUsage, Err: err}
+	}
+	if s.JSON {
+		return s.PrintJSON(map[string]bool{"valid": true})
+	}
+	s.Printf("the settings are valid\n")
+	return nil
+}
 
 // limitHeap has the garbage collector keep the process within its settings, unless GOMEMLIMIT
 // says otherwise. Without a limit the heap may grow to twice of what is in use.
@@ -174,10 +194,7 @@ func limitHeap(cfg node.Config, log *slog.Logger) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 { // -1 only reads it
 		return
 	}
-	limit := cfg.BucketMemory + cfg.RequestMemory + baseMemory
-	if cfg.Watch {
-		limit += cfg.WatchMemory + incidents.Memory(cfg.WatchMemory)
-	}
+	limit := cfg.MemoryLimit()
 	debug.SetMemoryLimit(limit)
 	log.Info("memory limit set; GOMEMLIMIT overrides it", "bytes", limit)
 }
@@ -301,11 +318,17 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 		return nil, fmt.Errorf("--log-level: %q is not debug, info, warn or error", level)
 	}
 	opts := &slog.HandlerOptions{Level: l}
+	var handler func(io.Writer) slog.Handler
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(w, opts)), nil
+		handler = func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, opts) }
 	case "json":
-		return slog.New(slog.NewJSONHandler(w, opts)), nil
+		handler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, opts) }
+	default:
+		return nil, fmt.Errorf("--log-format: %q is not text or json", format)
 	}
-	return nil, fmt.Errorf("--log-format: %q is not text or json", format)
+	if systemd.IsJournal(w) {
+		return slog.New(systemd.Handler(w, handler)), nil
+	}
+	return slog.New(handler(w)), nil
 }

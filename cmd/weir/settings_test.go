@@ -57,6 +57,7 @@ func TestThreeSpellings(t *testing.T) {
 		}
 	}
 	delete(flags, "config")
+	delete(flags, "check")
 	cfg := reflect.TypeFor[node.Config]()
 	for field := range cfg.Fields() {
 		key := field.Tag.Get("yaml")

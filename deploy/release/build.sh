@@ -72,7 +72,7 @@ binary() {
 archive() {
 	local os=$1 dir=$2 name=${2##*/}
 	cp -R LICENSE README.md deploy/release/completions "$dir"
-	if [[ $os == linux ]]; then cp -R deploy/systemd "$dir"; fi
+	if [[ $os == linux ]]; then mkdir "$dir/systemd" && cp deploy/systemd/*.{service,yaml} "$dir/systemd"; fi
 	chmod -R u=rwX,go=rX "$dir"
 	find "$dir" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 	if [[ $os == windows ]]; then

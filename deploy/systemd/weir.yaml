@@ -1,5 +1,6 @@
 # Settings of a node under systemd: /etc/weir/weir.yaml. weir serve --help lists them all; its flags
-# are spelt with underscores here. After a change: systemctl restart weir
+# are spelt with underscores here. After a change:
+#   weir serve --check --config /etc/weir/weir.yaml && systemctl restart weir
 #
 # This is a single node that answers on loopback only. For a node of a cluster, replace this file
 # before the first start with cluster.yaml, which a package puts in /usr/share/weir.

@@ -10,6 +10,8 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/connections"
 )
 
 // maxRequest is the most bytes of a request that are received before it is handled, and so of a plain request's head.
@@ -19,6 +21,8 @@ const maxRequest = 8 << 10
 type conn struct {
 	server *Server
 	raw    net.Conn
+	// pooled is the connection beneath raw. It is nil if the listener has no pool.
+	pooled *connections.Conn
 	// idle is true between requests. Shutdown closes the connection if it is the one that resets idle.
 	idle atomic.Bool
 	ctx  *connContext
@@ -36,7 +40,9 @@ type conn struct {
 	answer  answer
 }
 
-func newConn(s *Server, raw net.Conn) *conn { return &conn{server: s, raw: raw} }
+func newConn(s *Server, raw net.Conn) *conn {
+	return &conn{server: s, raw: raw, pooled: connections.Of(raw)}
+}
 
 // serve answers plain requests. It returns the connection for net/http, or nil if the connection is to be closed.
 func (c *conn) serve() net.Conn {
@@ -60,7 +66,7 @@ func (c *conn) serve() net.Conn {
 	for {
 		size, plain := c.receive(began)
 		if !plain {
-			rest := &handedConn{Conn: c.raw, unread: c.in}
+			rest := &handedConn{Conn: c.raw, unread: c.in, pooled: c.pooled}
 			rest.waited.Store(int64(time.Since(began)))
 			return rest
 		}
@@ -139,8 +145,12 @@ func (c *conn) handle(size int) bool {
 		r.Body = &c.body
 	}
 	c.answer.begin(r.Method)
+	pipelined := len(c.in) > size // the next request has been sent, and would be lost
+	c.answer.last = c.pooled.Expired() && !pipelined
 	c.server.handler.ServeHTTP(&c.answer, r)
-	c.answer.last = !c.body.skip()
+	if !c.body.skip() {
+		c.answer.last = true
+	}
 	c.answer.finish()
 	if c.crowded {
 		runtime.Gosched()

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/connections"
 )
 
 // A handover is the listener from which net/http accepts the connections that leave the fast path.
@@ -52,6 +54,7 @@ func (h *handover) give(c net.Conn) bool {
 // A handedConn is a connection that has left the fast path.
 type handedConn struct {
 	net.Conn
+	pooled *connections.Conn
 	// unread are the bytes that the fast path has received and not answered.
 	unread []byte
 	// waited is how long the fast path has waited for the first request, in nanoseconds. It is 0 once that is answered.
@@ -74,7 +77,7 @@ func (s *Server) serveHanded(w http.ResponseWriter, r *http.Request) {
 		if !small || !slices.Contains(s.routes, r.Method+" "+r.URL.Path) {
 			c.plainRow = 0
 		}
-		if c.plainRow == maxPlainRow {
+		if c.plainRow == maxPlainRow || c.pooled.Expired() {
 			w.Header().Set("Connection", "close")
 		}
 	}

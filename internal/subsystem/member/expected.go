@@ -36,6 +36,12 @@ func readExpected(path string) (ids []string, err error) {
 	return ids, nil
 }
 
+// CheckExpected returns why Open would refuse a file of expected members.
+func CheckExpected(path string) error {
+	_, err := readExpected(path)
+	return err
+}
+
 // followExpected removes, while this node leads, the nodes that are down and not expected back, until ctx ends.
 func (m *Member) followExpected(ctx context.Context) {
 	warn := rate.Sometimes{Interval: time.Minute}

@@ -64,6 +64,19 @@ func Open(cfg Config) (*Storage, error) {
 	return s, nil
 }
 
+// Check returns why Open or Attach would refuse the settings, and the id that [Storage.NodeID] would return. It writes
+// nothing, and may be called while a node uses the data directory.
+func Check(cfg Config) (id string, err error) {
+	keys, err := seal.Load(cfg.DataKey)
+	if err != nil {
+		return "", err
+	}
+	if _, err := cfg.snapshotLocation(); err != nil || cfg.DataDir == "" {
+		return cfg.NodeID, err
+	}
+	return datadir.Check(cfg.DataDir, cfg.NodeID, keys)
+}
+
 // NodeID returns the id that the data directory or the settings give the node, or "" if it has none yet.
 func (s *Storage) NodeID() string {
 	if s.Dir == nil {

@@ -70,7 +70,9 @@ func (f *File) read(ctx *kong.Context, path string) error {
 	for _, node := range ctx.Model.Children {
 		if node.Name == "serve" {
 			for _, flag := range node.Flags {
-				names = append(names, flag.Name)
+				if flag.Name != "check" { // it is an action, and no setting
+					names = append(names, flag.Name)
+				}
 			}
 		}
 	}

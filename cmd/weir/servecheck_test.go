@@ -1,0 +1,25 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/weir-io/weir/node/nodetest"
+)
+
+func TestServeCheckBesideARunningNode(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, 1).Nodes[0]
+	check := func(args ...string) result {
+		return weir(t, append([]string{"serve", "--check", "--data-dir", n.Config.DataDir, "--grpc-addr", n.Addresses().GRPC}, args...)...)
+	}
+	check().want(t, exitOK, "the settings are valid")
+	check("--voters", "2").want(t, exitUsage, "--voters")
+	check("--node-id", "other").want(t, exitUsage, "belongs to node n1")
+	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{nmae: a}]")).want(t, exitUsage, "nmae")
+	check("--notify", file(t, "notify.yaml", "receivers: [{type: mail}]")).want(t, exitUsage, "--notify")
+	check("--data-key", file(t, "data.key", "short")).want(t, exitUsage, "data.key")
+	check("--config", file(t, "weir.yaml", "check: true")).want(t, exitUsage, "unknown setting")
+	if err := n.Ready(); err != nil {
+		t.Errorf("the node is not ready after the checks: %v", err)
+	}
+}
