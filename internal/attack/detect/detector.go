@@ -57,6 +57,11 @@ type Detector struct {
 	tally   struct{ requests, errors float64 } // of this round, without the hits that an alarm names
 	pending []float64                          // requests a second of the rounds that are not learned yet
 	outage  struct{ first, last int64 }
+	// errors is the latest run of rounds in which the backend failed. cameFirst is set if no surge preceded it.
+	errors struct {
+		first, last int64
+		cameFirst   bool
+	}
 
 	usual    usual
 	paces    map[uint32]float64 // as an earlier Detector has saved them
@@ -210,7 +215,16 @@ func (d *Detector) Step(now time.Time) []Incident {
 	adjacent := d.now-d.stepped < 2*round
 	rate := d.tally.requests / Round.Seconds()
 	d.pending = append(d.pending, rate)
-	if !d.usual.ready() || rate < 2*d.usual.rate(d.now)+1 {
+	if d.failing() {
+		if d.now-d.errors.last >= 3*round {
+			d.errors.first = d.now
+		}
+		if d.now-d.errors.first < 2*round { // the second round shows what the first has seen only the start of
+			d.errors.cameFirst = d.failedWhileCalm()
+		}
+		d.errors.last = d.now
+	}
+	if !d.usual.ready() || d.calm(rate) {
 		d.calmRound()
 	} else if d.failing() && d.now-d.outage.last < retryTime {
 		d.outage.last = d.now
@@ -273,6 +287,38 @@ func (d *Detector) calmRound() {
 			s.regular, s.pace = true, max(s.pace, s.now)
 		}
 	}
+}
+
+// calm reports whether so many requests a second are no surge.
+func (d *Detector) calm(rate float64) bool { return rate < 2*d.usual.rate(d.now)+1 }
+
+// downAfter is how many errors in a row show that the backend is down.
+const downAfter = 5
+
+// failedWhileCalm reports whether the backend went down in the last three rounds: for a round's time it served no page to
+// anybody, and in that time before there was no surge. Clients that reconnect to a service that restarts make a surge too,
+// but only after its first errors.
+func (d *Detector) failedWhileCalm() bool {
+	hits, inARow := since(d.history, d.now-3*round), 0
+	for i, h := range hits {
+		inARow++
+		if h.status < 500 {
+			inARow = 0
+		}
+		if inARow < downAfter {
+			continue
+		}
+		began, before := hits[i+1-downAfter].at, 0.0
+		for _, near := range since(d.history, began-round) {
+			before += near.weightIf(near.at < began)
+			page := near.status >= 200 && near.status < 300 && !near.path.file // a proxy may still serve files
+			if page && near.at > h.at && near.at < began+round {
+				return false
+			}
+		}
+		return d.calm(before / Round.Seconds())
+	}
+	return false
 }
 
 // failing reports whether the backend has failed a third of this round's requests.

@@ -22,6 +22,8 @@ type site struct {
 	now    time.Time
 	random *rand.Rand
 	seen   []Incident // the latest version of each
+	// downFrom and downUntil are when all requests fail.
+	downFrom, downUntil time.Time
 }
 
 func newSite(memory int64) *site {
@@ -57,6 +59,9 @@ func (s *site) run(length time.Duration, each int, extra func(n int) Event) {
 		}
 		slices.SortStableFunc(events, func(a, b Event) int { return int(a.At - b.At) })
 		for i := range events {
+			if at := timeOf(events[i].At); !at.Before(s.downFrom) && at.Before(s.downUntil) {
+				events[i].Status = 502
+			}
 			s.Add(&events[i])
 		}
 		s.now = s.now.Add(Round)

@@ -108,6 +108,20 @@ func (d *Detector) measure(f *finding, hits []*hit) {
 	d.measureLogins(f)
 }
 
+// measureAsOneClient replaces the figures about each client by those of a whole /64, whose holder can use any address in it.
+// The figures about keys still count its addresses.
+func (d *Detector) measureAsOneClient(f *finding, network *source) {
+	whole, hits := &finding{scope: f.scope, rate: f.rate}, make([]*hit, len(f.hits))
+	for i, h := range f.hits {
+		hits[i] = new(*h)
+		hits[i].from = network
+	}
+	d.measure(whole, hits)
+	for _, figure := range []rules.Figure{rules.PerClient, rules.ClientRate, rules.Stay, rules.Scripted, rules.GoOn, rules.OtherAgents} {
+		f.figures[figure] = whole.figures[figure]
+	}
+}
+
 // measureLogins fills in the figures of a finding's attempts to log in.
 func (d *Detector) measureLogins(f *finding) {
 	logins := f.share(func(h *hit) bool { return h.login })
@@ -289,7 +303,8 @@ func (f *finding) distinct(of func(*hit) int64) int {
 	return len(slices.Compact(values)) - 1
 }
 
-// target returns the narrowest target that nine in ten hits have.
+// target returns the narrowest target that nine in ten hits have. If there is none, it is the path of all hits in the later
+// half: a tool looks around before its attack, and that is a large part of the few requests by which it is found.
 func (f *finding) target() string {
 	path, share := commonest(f.hits, func(h *hit) string { return h.path.text })
 	if share >= nearlyAll && !strings.HasSuffix(path, "*") {
@@ -299,6 +314,10 @@ func (f *finding) target() string {
 		if start, share := commonest(f.hits, func(h *hit) string { return folder(h.path.text, depth) }); start != "" && share >= nearlyAll {
 			return start + "*"
 		}
+	}
+	later := f.hits[len(f.hits)/2:]
+	if path, share := commonest(later, func(h *hit) string { return h.path.text }); share == 1 && len(later) >= leastHits && !strings.HasSuffix(path, "*") {
+		return path
 	}
 	return ""
 }

@@ -107,6 +107,9 @@ func (d *Detector) examineGroup(g *gathering, f *finding, span int64, r rank) {
 	if !d.match(f) || d.isRetry(f) || r == alarm && f.severity == Info {
 		return
 	}
+	if _, share := commonest(hits, func(h *hit) key { return h.from.key.client() }); share > mainTarget && f.kind == Flood {
+		return // it is one /64, which is examined as a source
+	}
 	if g.target == "" && f.kind != Flood && f.figures[rules.SamePaths] > 1-mainTarget {
 		return // the part that repeats a path is evaluated at its own target
 	}

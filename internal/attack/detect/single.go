@@ -36,6 +36,10 @@ func (d *Detector) examine(s *source, now int64) {
 			f.rate = s.rate() * float64(len(hits)) / float64(len(since(s.hits, now-span)))
 		}
 		d.measure(f, hits)
+		oneClient := s.key.net.Bits() == 64 && f.clients >= networkClients
+		if oneClient {
+			d.measureAsOneClient(f, s)
+		}
 		f.figures[rules.Nonstop] = float64((now - s.steadySince) / second)
 		if len(hits) >= keptHits { // it has dropped older ones
 			f.figures[rules.Seconds] = float64((now - s.first) / second)
@@ -52,6 +56,9 @@ func (d *Detector) examine(s *source, now int64) {
 		if s.key.isNetwork() && f.clients < networkClients {
 			f.members = clientsOf(hits)
 		}
+		if oneClient {
+			f.clients = 1
+		}
 		if !d.usual.ready() || d.isRetry(f) {
 			f.severity = Info
 		}
@@ -64,7 +71,10 @@ func (d *Detector) examine(s *source, now int64) {
 
 // match gives a finding the first rule that it matches, and reports whether there is one.
 func (d *Detector) match(f *finding) bool {
-	i := slices.IndexFunc(d.rules, func(r rules.Rule) bool { return r.Matches(f.scope, f.figures) })
+	errorsCameFirst := d.errors.cameFirst && d.now-d.errors.last < retryTime
+	i := slices.IndexFunc(d.rules, func(r rules.Rule) bool {
+		return r.Matches(f.scope, f.figures) && (!errorsCameFirst || !blamesForErrors(&r))
+	})
 	if i < 0 {
 		return false
 	}
@@ -74,6 +84,11 @@ func (d *Detector) match(f *finding) bool {
 		f.kind = SlowDrip
 	}
 	return true
+}
+
+// blamesForErrors reports whether a rule takes the backend's errors for the work of the suspect.
+func blamesForErrors(r *rules.Rule) bool {
+	return slices.ContainsFunc(r.Bounds, func(b rules.Bound) bool { return b.Figure == rules.Errors && !b.Upper })
 }
 
 // isRetry reports whether a flood follows an outage, and comes from identified clients or those from before it.

@@ -16,6 +16,14 @@ func addressKey(a netip.Addr) key { return key{net: netip.PrefixFrom(a, a.BitLen
 
 func (k key) isNetwork() bool { return k.net.IsValid() && !k.net.IsSingleIP() }
 
+// client returns the key of whoever holds an address: its /64 if it is of IPv6, and else the key itself.
+func (k key) client() key {
+	if k.net.Bits() == 128 {
+		k, _ = k.wider()
+	}
+	return k
+}
+
 // wider returns the network around an address, /24 or /64, and the /48 around a /64.
 func (k key) wider() (key, bool) {
 	switch k.net.Bits() {

@@ -37,7 +37,7 @@ const (
 const (
 	shownHit   = 10 // other clients that a proposal names
 	leastLimit = 10 // requests a minute
-	// floodUnseen is how long a flood is taken to have lasted, at most, when it is detected.
+	// floodUnseen is how long a flood is taken to have lasted when it is detected, unless its start is seen.
 	floodUnseen = time.Minute
 )
 
@@ -46,6 +46,7 @@ const (
 	unknownSample = "only a sample of the requests was simulated"
 	unknownPeople = "requests without a user do not show how many people share an address"
 	unknownTries  = "the user names that are tried do not show how many people share an address"
+	unknownKeys   = "keys that first came with the attack are taken for the attacker's"
 )
 
 // Propose returns the answer to an incident, simulated on the [Window] before now. A proposal that is
@@ -79,6 +80,8 @@ func propose(domain string, whole *detect.Incident, events []detect.Event, sampl
 	switch {
 	case t.matching(func(r request) bool { return r.User == "" }):
 		p.OthersUnknown = new(unknownPeople)
+	case t.rotation:
+		p.OthersUnknown = new(unknownKeys)
 	case t.guesses && t.matching(func(request) bool { return true }):
 		p.OthersUnknown = new(unknownTries)
 	}

@@ -202,3 +202,28 @@ func TestRecentKeepsOthersBesideAFlood(t *testing.T) {
 		t.Errorf("a round of many clients holds %d bytes", got)
 	}
 }
+
+func TestClientsThatCameWithTheAttackAreNoVictims(t *testing.T) {
+	const far = "203.0.113.7"
+	flood, floodEvents := scene("client_ip", far, far)
+	flood.Kind, flood.Detected, floodEvents = detect.DistributedFlood, since.Add(150*time.Second), floodEvents[1:]
+	for i := range 300 {
+		addr := fmt.Sprintf("20.0.%d.%d", i/100, i%100)
+		flood.Subjects = append(flood.Subjects, detect.Subject{Attribute: "client_ip", Value: addr})
+		for second := 0; second < 150; second += 10 {
+			floodEvents = append(floodEvents, event(addr, second, 4))
+		}
+	}
+	keys, keyEvents := scene("client_ip", far, far)
+	keys.Kind, keyEvents = detect.KeyRotation, keyEvents[1:]
+	for i := range 20 {
+		e := event(far, i, 30)
+		e.User = fmt.Sprint("key", i)
+		keyEvents = append(keyEvents, e)
+	}
+	for in, events := range map[*detect.Incident][]detect.Event{flood: floodEvents, keys: keyEvents} {
+		if p := respond.Propose("d", in, events); p.State != respond.Proposed || p.OthersHit != 0 || p.OtherClients != 200 {
+			t.Errorf("%s: %s (%s), and hits %d of %d others; want a proposal that hits 0 of 200", in.Kind, p.State, p.Reason, p.OthersHit, p.OtherClients)
+		}
+	}
+}

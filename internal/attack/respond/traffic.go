@@ -56,18 +56,22 @@ type traffic struct {
 	// earlier requests then make it seem older than it is.
 	wide     bool
 	guesses  bool // the users at the target are those whose passwords are tried
-	rotation bool // the users count both as the attack and as other clients: only an operator can tell which they are
+	rotation bool // users from before it count both as the attack and as other clients: only an operator can tell
 }
 
 func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 	t, subjects := &traffic{since: in.Since.UnixNano()}, newSubjects(in)
 	if t.wide = in.Kind == detect.DistributedFlood && subjects.attribute == detect.ClientIP && len(in.Subjects) > 1; t.wide {
-		t.since = max(t.since, in.Detected.Add(-floodUnseen).UnixNano())
+		t.since = max(t.since, floodStart(in, subjects, events))
 	}
 	t.guesses, t.rotation = subjects.victims, in.Kind == detect.KeyRotation
 	served, all := map[string]uint64{}, uint64(0) // requests of the subjects
+	known := map[string]bool{}                    // the users from before the incident
 	for i := range events {
 		e := &events[i]
+		if e.At < t.since {
+			known[e.User] = true
+		}
 		t.requests = append(t.requests, request{Event: e})
 		if has, _ := subjects.have(e); has {
 			all += weight(e)
@@ -83,6 +87,9 @@ func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 		id := clientOf(r.Event)
 		// A user who makes most of the subjects' requests is the attacker.
 		resident := has && served[r.User] > 0 && 2*served[r.User] <= all && subjects.attribute != userAttribute(r.Event)
+		if t.rotation && !known[r.User] {
+			resident = false // it is one of the keys that the attack goes through
+		}
 		if id.earlier = single && !t.wide && r.At < t.since && !r.Denied; resident {
 			id = client{user: r.User}
 		}
@@ -109,6 +116,34 @@ func newTraffic(in *detect.Incident, events []detect.Event) *traffic {
 		}
 	}
 	return t
+}
+
+// floodStart returns when the subjects of a distributed flood began to send at least a tenth of what they sent before its
+// detection. If the events show no such start, the flood is taken to have begun floodUnseen before its detection.
+func floodStart(in *detect.Incident, subjects *subjects, events []detect.Event) int64 {
+	const round = int64(detect.Round)
+	latest := in.Detected.Add(-floodUnseen).UnixNano()
+	sent, oldest := map[int64]uint64{}, latest/round // by round
+	var busiest uint64
+	for i := range events {
+		e := &events[i]
+		oldest = min(oldest, e.At/round)
+		if has, _ := subjects.have(e); has && detect.Targets(in.Target, e.Path) {
+			sent[e.At/round] += weight(e)
+			if e.At < in.Detected.UnixNano() {
+				busiest = max(busiest, sent[e.At/round])
+			}
+		}
+	}
+	for at := latest / round; at > oldest; at-- {
+		if 10*sent[at] <= busiest {
+			if at == latest/round {
+				break
+			}
+			return at * round // this round may have the first few requests
+		}
+	}
+	return latest
 }
 
 func clientOf(e *detect.Event) client {
