@@ -72,7 +72,7 @@ func (p *pod) sync(list objects) error {
 		errs = append(errs, makeVolume(dir, group))
 	}
 	for _, v := range p.template.Spec.Volumes {
-		if v.EmptyDir == nil {
+		if v.EmptyDir == nil && v.PersistentVolumeClaim == nil {
 			errs = append(errs, project(p.volumes[v.Name], group, sourcesOf(v), list))
 		}
 	}

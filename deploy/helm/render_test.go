@@ -19,7 +19,9 @@ import (
 	"helm.sh/helm/v4/pkg/engine"
 	istiov1 "istio.io/api/networking/v1alpha3"
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -174,6 +176,9 @@ var kinds = map[string]func() metav1.Object{
 	"v1 ConfigMap":                             func() metav1.Object { return new(corev1.ConfigMap) },
 	"v1 Secret":                                func() metav1.Object { return new(corev1.Secret) },
 	"v1 Service":                               func() metav1.Object { return new(corev1.Service) },
+	"v1 PersistentVolumeClaim":                 func() metav1.Object { return new(corev1.PersistentVolumeClaim) },
+	"batch/v1 Job":                             func() metav1.Object { return new(batchv1.Job) },
+	"networking.k8s.io/v1 NetworkPolicy":       func() metav1.Object { return new(networkingv1.NetworkPolicy) },
 	"apps/v1 Deployment":                       func() metav1.Object { return new(appsv1.Deployment) },
 	"apps/v1 StatefulSet":                      func() metav1.Object { return new(appsv1.StatefulSet) },
 	"policy/v1 PodDisruptionBudget":            func() metav1.Object { return new(policyv1.PodDisruptionBudget) },

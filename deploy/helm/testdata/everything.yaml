@@ -40,3 +40,4 @@ affinity:
 extraEnv: [{name: GOMEMLIMIT, value: 5GiB}]
 extraVolumes: [{name: geo, persistentVolumeClaim: {claimName: geo}}]
 extraVolumeMounts: [{name: geo, mountPath: /geo, readOnly: true}]
+networkPolicy: {enabled: true, clients: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}]}

@@ -62,6 +62,19 @@ regions:
   annotations: {}
   sourceRanges: [] # the networks that a LoadBalancer admits; empty: all
 
+# Only nodes reach the ports between nodes. clients are the peers of a NetworkPolicy that reach the others; empty: all.
+networkPolicy:
+  enabled: false
+  clients: [] # such as {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}; name Prometheus too
+
+# A Job, for `helm template --show-only templates/job.yaml`. Leave task empty in the values of a release.
+job:
+  task: "" # save, restore, inspect or recover
+  pod: 0 # the pod whose volume is restored, inspected or recovered
+  backupClaim: "" # a PersistentVolumeClaim of yours that holds backups
+  backup: "" # the folder of one backup in it
+  keySecret: "" # has key, an admin's API key, for save
+
 # Kubernetes does not let an upgrade change these.
 persistence:
   size: 8Gi

@@ -7,6 +7,11 @@ app.kubernetes.io/name: weir
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{- define "weir.jobSelector" -}}
+app.kubernetes.io/name: weir-job
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
 {{- define "weir.labels" -}}
 {{ include "weir.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}

@@ -6,5 +6,6 @@ metadata:
   labels: {{- include "weir.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1 # a partition has one owner and one replica, however many nodes there are
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that never becomes ready must not block the drain of its machine
   selector:
     matchLabels: {{- include "weir.selector" . | nindent 6 }}
