@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	swarmSeeds   = flag.String("swarm", "", "the seeds of TestSwarm, as 7 or 1-200")
+	swarmSeeds   = flag.String("swarm", "", "the seeds of TestSwarm, as 7 or 1-200, or "+allTours)
 	swarmEvents  = flag.String("events", "", "the events that TestSwarm plays in place of those of a seed, with commas")
 	swarmRelease = flag.String("old", "", "the binary of the last release, for the event "+releaseEvent)
 )
@@ -26,6 +26,21 @@ const releaseEvent = "release"
 // eventsPerSeed is how many events a seed plays. Each has a day of its own.
 const eventsPerSeed = 6
 
+// allTours in place of the seeds plays the tours.
+const allTours = "tours"
+
+// tours are what CI plays, each with its number as its seed. Together they have every kind of event. A sequence that has
+// found a fault is added here.
+var tours = []string{
+	// A cancel by id did nothing to a reservation that had met the failover of a crash or of a total stop.
+	"crash,total-stop,late-settlements,rename,top-up,reset",
+	"release,edit,records,cancel,move-day,power-failure",
+	"scale,split,unit,limited-flood,change-plan,replace",
+	"drain,shadow,split-and-crash,bypass,extra-day,restore",
+	"rollout,admitted-flood,split-and-stop,region",
+	"denied-flood,rolling-restart,move-day,recover,top-up",
+}
+
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
 // books of the clients. Each seed draws a few kinds of event, so that rare pairs meet and repeat.
 func TestSwarm(t *testing.T) {
@@ -34,13 +49,18 @@ func TestSwarm(t *testing.T) {
 	}
 	needBinary(t)
 	var first, last uint64
-	if n, _ := fmt.Sscanf(*swarmSeeds, "%d-%d", &first, &last); n == 0 {
-		t.Fatalf("-swarm=%s: give a seed, or a range such as 1-20", *swarmSeeds)
+	if *swarmSeeds == allTours {
+		first, last = 1, uint64(len(tours))
+	} else if n, _ := fmt.Sscanf(*swarmSeeds, "%d-%d", &first, &last); n == 0 {
+		t.Fatalf("-swarm=%s: give a seed, a range such as 1-20, or %s", *swarmSeeds, allTours)
 	}
 	for seed := first; seed <= max(first, last); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			names := eventsOf(seed)
+			if *swarmSeeds == allTours {
+				names = strings.Split(tours[seed-1], ",")
+			}
 			if *swarmEvents != "" {
 				names = strings.Split(*swarmEvents, ",")
 			}
@@ -54,6 +74,7 @@ func TestSwarm(t *testing.T) {
 				}
 				s.play(&events[i])
 			}
+			s.logStrictness()
 		})
 	}
 }
@@ -70,6 +91,15 @@ func eventsOf(seed uint64) (names []string) {
 		return append([]string{releaseEvent}, slices.DeleteFunc(names, func(name string) bool { return name == releaseEvent })...)
 	}
 	return names
+}
+
+func TestSwarmToursHaveEveryEvent(t *testing.T) {
+	played := strings.Split(strings.Join(tours, ","), ",")
+	for _, e := range events {
+		if !slices.Contains(played, e.name) {
+			t.Errorf("no tour has the event %s, so CI does not play it", e.name)
+		}
+	}
 }
 
 // trafficCalls are the calls of which the traffic consists.

@@ -19,13 +19,13 @@ import (
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
-// A damage is the most that an event may do to the rows of its day and month.
+// A damage is the most that an event may do to the calls that are under way.
 type damage int
 
 const (
-	calm     damage = iota // they are exact, and have no mark
-	unsteady               // they lack no hit, and may be marked degraded
-	lossy                  // they may lack hits, if they are marked
+	calm     damage = iota // they count exactly, and leave no mark
+	unsteady               // none is lost, but they may leave the mark degraded
+	lossy                  // those around its fault may be lost, if their rows say so
 )
 
 // An account names a row of the ledger.
@@ -33,11 +33,18 @@ type account struct{ domain, period, key, unit string }
 
 // A booking is what the clients know of an account.
 type booking struct {
-	used, denied, unsettled int
-	// unanswered and unheard are the most hits and denials that calls without an answer may have added.
+	denied, unsettled int
+	// unanswered and unheard are the most estimates and denials that calls without an answer may have added.
 	unanswered, unheard int
-	// certain is set if no fault excuses a loss of these hits.
-	certain bool
+	deals               []*deal
+}
+
+// used returns what the account has used if no fault has changed that.
+func (b *booking) used() (hits int) {
+	for _, d := range b.deals {
+		hits += d.cost
+	}
+	return hits
 }
 
 // books are the oracle of a swarm.
@@ -53,12 +60,12 @@ type books struct {
 	mixed     bool
 	untracked map[string]bool
 
-	mu       sync.Mutex // guards the rest
-	bookings map[account]*booking
-	damages  map[string]damage // by period
-	owed     []call
-	late     []func()
-	notices  map[notice]int
+	mu        sync.Mutex // guards the rest
+	bookings  map[account]*booking
+	incidents []*incident
+	owed      []*call
+	late      []func()
+	notices   map[notice]int
 	// resets counts the resets of each key, after which its notices come anew.
 	resets map[string]int
 }
@@ -68,7 +75,7 @@ type notice struct{ key, limit, month string }
 func newBooks() books {
 	return books{
 		unit: "tokens", closed: map[account]string{}, uneven: map[string]bool{}, bookings: map[account]*booking{},
-		damages: map[string]damage{}, notices: map[notice]int{}, resets: map[string]int{}, untracked: map[string]bool{},
+		notices: map[notice]int{}, resets: map[string]int{}, untracked: map[string]bool{},
 	}
 }
 
@@ -79,15 +86,6 @@ func (b *books) book(a account, change func(*booking)) {
 	for _, a.period = range []string{a.period, monthOf(a.period)} {
 		b.bookings[a] = cmp.Or(b.bookings[a], new(booking))
 		change(b.bookings[a])
-	}
-}
-
-// touch records that a day and its month may have suffered.
-func (b *books) touch(day string, h damage) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, period := range []string{day, monthOf(day)} {
-		b.damages[period] = max(b.damages[period], h)
 	}
 }
 
@@ -120,8 +118,8 @@ func (b *books) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // A row is one line of an export.
 type row struct {
-	policy, client, marks   string
-	used, denied, unsettled int
+	policy, client, marks, losses string
+	used, denied, unsettled       int
 }
 
 // An export is the ledger of all domains, by day and by month.
@@ -167,7 +165,10 @@ func (e export) read(addr, domain string, flags ...string) error {
 			e.lossy[domain] = true
 			continue
 		}
-		r := row{cell["policy"], cell["client"], cmp.Or(cell["marks"], cell["mark"]), number("used"), number("denied"), number("unsettled")}
+		r := row{
+			cell["policy"], cell["client"], cmp.Or(cell["marks"], cell["mark"]), cell["losses"],
+			number("used"), number("denied"), number("unsettled"),
+		}
 		if cell["unsettled"] == "" {
 			r.unsettled = -1
 		}
@@ -191,7 +192,7 @@ func (s *swarm) verify(event string) {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(slices.Concat(s.wrongRows(e, true), s.wrongQuotas(e), s.wrongPlans(e))...); err != nil {
+		if err := errors.Join(slices.Concat(s.wrongRows(e, true), s.wrongQuotas(e), s.wrongWallets(e), s.wrongPlans(e))...); err != nil {
 			return err
 		}
 		for a, r := range e.rows {
@@ -201,6 +202,7 @@ func (s *swarm) verify(event string) {
 		}
 		return nil
 	})
+	s.keepBills(event)
 }
 
 // wrongRows compares an export with the books. Until the cluster is at rest, every mark excuses its row.
@@ -210,15 +212,16 @@ func (b *books) wrongRows(e export, atRest bool) (wrong []error) {
 	for a, r := range e.rows {
 		if !strings.HasPrefix(a.key, "stranger-") && (atRest || r.marks == "") {
 			if why := b.judge(a, r); why != "" {
-				wrong = append(wrong, fmt.Errorf("%v %s: it has %+v, and the books %+v", a, why, r, b.bookings[a]))
+				wrong = append(wrong, fmt.Errorf("%v %s: it has %+v, and the books %s", a, why, r, b.describe(a)))
 			}
 		}
 	}
 	for a, want := range b.bookings {
 		_, has := e.rows[a]
-		excused := e.lossy[a.domain] && (!atRest || b.damages[a.period] == lossy && !want.certain)
-		if !has && want.used != 0 && !excused {
-			wrong = append(wrong, fmt.Errorf("%v is missing: the books have %+v", a, want))
+		least, _ := b.bounds(want.deals, anyTime)
+		excused := e.lossy[a.domain] && (!atRest || least <= 0)
+		if !has && want.used() != 0 && !excused {
+			wrong = append(wrong, fmt.Errorf("%v is missing: the books have %s", a, b.describe(a)))
 		}
 	}
 	return firstFew(wrong)
@@ -226,22 +229,27 @@ func (b *books) wrongRows(e export, atRest bool) (wrong []error) {
 
 // judge returns what is wrong with a row, or "".
 func (b *books) judge(a account, r row) string {
-	want, damage := cmp.Or(b.bookings[a], new(booking)), b.damages[a.period]
-	lost, degraded := strings.Contains(r.marks, "lost"), strings.Contains(r.marks, "degraded")
+	want := cmp.Or(b.bookings[a], new(booking))
+	losses, err := parseLosses(r.losses)
+	if err != nil {
+		return err.Error()
+	}
+	if why := b.needlessMark(a, r, losses); why != "" {
+		return why
+	}
+	least, most := b.bounds(want.deals, excuses{losses, strings.Contains(r.marks, "degraded")})
 	between := func(n, least, more int) bool { return n >= least && n <= least+more }
 	switch policy, closed := b.closed[a]; {
-	case damage == lossy && a.key == "" && r.marks != "":
+	case a.key == "" && len(losses) > 0:
 		return "" // its name was lost
 	case a.key == "":
 		return "has no name"
 	case closed && policy != r.policy:
 		return "has changed its policy from " + policy
-	case r.marks != "" && damage == calm, lost && damage != lossy, r.marks != "" && !lost && !degraded:
-		return "has a mark that no fault explains"
-	case r.used < want.used && (want.certain || !lost):
-		return "lacks hits"
-	case r.marks == "" && !between(r.used, want.used, want.unanswered):
-		return "has too many hits"
+	case r.used < least:
+		return fmt.Sprint("lacks hits, of which it must have ", least)
+	case r.used > most:
+		return fmt.Sprint("has too many hits, of which it may have ", most)
 	case r.marks == "" && !between(r.denied, want.denied, want.unheard):
 		return "has other denials"
 	case r.marks == "" && r.unsettled >= 0 && !b.untracked[a.period] && !between(r.unsettled, want.unsettled, want.unanswered):
@@ -264,12 +272,12 @@ func (s *swarm) wrongQuotas(e export) (wrong []error) {
 		limit, r := int(v.GetLimit()), e.rows[a]
 		used := limit - int(v.GetRemaining())
 		s.mu.Lock()
-		want := cmp.Or(s.bookings[a], new(booking))
-		told, mayRepeat := s.notices[notice{a.key, fmt.Sprint(limit), month}], s.damages[month] == lossy
+		_, most := s.bounds(cmp.Or(s.bookings[a], new(booking)).deals, anyTime)
+		told, mayRepeat := s.notices[notice{a.key, fmt.Sprint(limit), month}], s.suffered(month, lossy)
 		again := s.resets[a.key]
 		s.mu.Unlock()
 		// A crash takes the last hits from both, and a settlement of lost hits cannot bring a quota below 0.
-		agrees := used == min(max(r.used, 0), limit) || mayRepeat && used >= r.used && used <= max(want.used, r.used)+want.unanswered+200
+		agrees := used == min(max(r.used, 0), limit) || mayRepeat && used >= r.used && used <= most
 		switch {
 		case !agrees && !s.uneven[month] && !s.uneven[month+a.key]:
 			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, but its row has %+v", a, used, limit, r))

@@ -177,6 +177,7 @@ func (s *swarm) split(end func(place int)) {
 		end(i)
 	}
 	s.links.Mend()
+	s.extendFault()
 	if end != nil {
 		s.start(i)
 	}
@@ -187,28 +188,17 @@ func (s *swarm) recoverQuorum() {
 	order := s.shuffled()
 	survivor, lost := order[0], order[1:]
 	s.kill(lost...)
+	s.changeIncident(func(i *incident) { i.total = true })
 	time.Sleep(3 * time.Second)
 	for i := range 20 {
 		key := fmt.Sprint("outage-", s.today(), "-", i)
 		s.check(survivor, "other", key, 7)
-		s.book(s.account("other", key), func(b *booking) { b.certain = true })
 	}
 	s.stop(0, survivor)
 	s.offline("cluster", "recover", "--data-dir", s.configs[survivor].DataDir, "--yes")
 	s.empty(lost...)
 	s.start(survivor)
 	s.start(lost...)
-	s.forgetCertainty(s.today())
-}
-
-// forgetCertainty excuses the periods before a day: a partition without a copy loses all of them.
-func (s *swarm) forgetCertainty(day string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for a, b := range s.bookings {
-		s.damages[a.period] = lossy
-		b.certain = b.certain && strings.Contains(a.key, day)
-	}
 }
 
 // restore makes a backup, of the running cluster or of its snapshot after a stop, goes on, and returns to that backup.
@@ -325,7 +315,7 @@ func (s *swarm) changeRecords() {
 	s.adjust("llm", key, tightLimit)
 	s.finishCalls()
 	limit := 20*tightLimit + s.random.IntN(1000)
-	s.book(s.monthly(key), func(b *booking) { limit = max(limit, 2*b.used) }) // it may have been raised before
+	s.book(s.monthly(key), func(b *booking) { limit = max(limit, 2*b.used()) }) // it may have been raised before
 	s.putClient(key, limit, "--label=account="+label)
 	s.settle()
 	labelled := export{rows: map[account]row{}, lossy: map[string]bool{}}
@@ -380,14 +370,15 @@ func (s *swarm) cancel() {
 		key, places := customerName(customer), s.shuffled()
 		in, headStart := s.estimate("llm", key, 5000), time.Duration(s.random.IntN(1000))*time.Microsecond
 		ctx, giveUp := context.WithTimeout(s.t.Context(), time.Duration(s.random.IntN(4000))*time.Microsecond)
+		d := s.newDeal(s.account("llm", key), 5000, 0)
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			if v, err := s.clients[places[0]].Check(ctx, in); err == nil && v.GetAllowed() {
-				s.owe((&reservation{token: v.GetReservation()}).settlement(0))
+				s.owe((&reservation{token: v.GetReservation(), deal: d}).settlement(0))
 			}
 		})
 		time.Sleep(headStart)
-		s.attempt(s.cancellation(in), places[1], customer%2 == 0)
+		s.attempt(s.cancellation(d, in), places[1], customer%2 == 0)
 		wg.Wait()
 		giveUp()
 	}

@@ -42,10 +42,12 @@ type swarm struct {
 	// snapshot is where the cluster keeps its cold copy.
 	snapshot string
 	plan     plan
-	// subscribed is set once domain plans exists, which a release cannot read. balance is what its wallet was granted.
+	// subscribed is set once domain plans exists. credit is what each of its wallets was granted.
 	subscribed    atomic.Bool
 	subscriptions [subscribers]subscription
-	balance       int
+	credit        [wallets]int
+	// bills has the closed periods that were exported, by their accounts and the oldest first.
+	bills map[string][]billRow
 	// gate is held for writing while no request may be under way.
 	gate sync.RWMutex
 	books
@@ -69,6 +71,7 @@ func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 	s := &swarm{
 		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
+		bills:    map[string][]billRow{},
 		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
 	}
 	now := time.Now().UTC()
@@ -174,6 +177,7 @@ func (s *swarm) kill(places ...int) {
 		if s.nodes[i] != nil {
 			s.nodes[i].Kill()
 			s.nodes[i] = nil
+			s.extendFault()
 		}
 	}
 }
@@ -235,20 +239,25 @@ func (s *swarm) settle() {
 // play gives an event a day of traffic, checks the invariants, and begins the next day.
 func (s *swarm) play(e *event) {
 	s.t.Logf("%s: %s", s.today(), e.name)
-	s.touch(s.today(), e.damage)
 	if !s.subscribed.Load() && e.name != releaseEvent {
 		s.signUp()
 	}
+	if s.subscribed.Load() {
+		s.fillWallets()
+	}
 	time.Sleep(time.Second) // for traffic before the event
 	if e.damage == lossy {
-		time.Sleep(3 * time.Second) // a loss reaches back to the last sign of life in a copy, which must be of this day
+		time.Sleep(2 * time.Second) // a loss reaches back to the last sign of life in a copy, which must be of this day
 	}
+	s.beginIncident(e.damage)
 	e.run(s)
 	s.settle()
 	time.Sleep(time.Second / 2) // for traffic after it
 	s.gate.Lock()
 	defer s.gate.Unlock()
 	s.finishCalls()
+	s.drainWallet()
+	s.changeIncident(func(i *incident) { i.to = s.date() })
 	s.verify(e.name)
 	month := monthOf(s.today())
 	s.check(0, "llm", "prepaid", 800)

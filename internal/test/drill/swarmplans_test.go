@@ -26,8 +26,6 @@ const (
 	subscribers = 8
 	planLimit   = 1_000_000
 	extraLimit  = 3_000_000
-	// walletKey has a prepaid balance, of which it spends some after each top-up.
-	walletKey = "wallet"
 )
 
 // A subscription is what the seller knows of a customer in domain plans.
@@ -70,7 +68,9 @@ func (s *swarm) signUp() {
 		}
 		s.patch(subscriber(i), `"month":{"day":%d,"zone":%q},"labels":{"account":"a%d"}`, ends.Day(), zone, i)
 	}
-	s.patch(walletKey, `"tier":"wallet"`)
+	for i := range wallets {
+		s.patch(walletKey(i), `"tier":"wallet"`)
+	}
 	s.settle()
 	s.subscribed.Store(true)
 }
@@ -120,9 +120,7 @@ func (s *swarm) topUp() {
 		return amount
 	}
 	s.some(func(key string, c *subscription) { c.granted += grant(key, "basic/budget") })
-	s.balance += grant(walletKey, "wallet/credit")
-	s.settle()
-	s.reserve(0, "plans", walletKey, 900).settle(700)
+	s.credit[0] += grant(walletKey(0), "wallet/credit")
 }
 
 func (s *swarm) changePlan() {
@@ -139,29 +137,63 @@ func (s *swarm) extraDay() {
 	})
 }
 
-// sum returns what a key's rows have from one day until before another, and whether one of those days may lack hits.
-func (s *swarm) sum(e export, key, from, until string) (used int, doubtful bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for day, h := range s.damages {
-		if len(day) == len(time.DateOnly) && day >= from && day < until {
-			used, doubtful = used+e.rows[account{"plans", day, key, "tokens"}].used, doubtful || h == lossy
+// sum returns what the rows of a key in domain plans have from one day until before another.
+func (e export) sum(key, from, until string) (used int) {
+	for a, r := range e.rows {
+		if a.isDayOf(key, from, until) {
+			used += r.used
 		}
 	}
-	return used, doubtful
+	return used
 }
 
-// bill returns the rows of an export for billing by their accounts, each with its cells by their columns.
-func (s *swarm) bill(period string) (map[string]map[string]string, error) {
+func (a account) isDayOf(key, from, until string) bool {
+	return a.domain == "plans" && a.key == key && len(a.period) == len(time.DateOnly) && a.period >= from && a.period < until
+}
+
+// wrongLeft compares what a key in domain plans has left with its limit and with what it has used since a day. That is what
+// its rows say. After a loss the count may differ from the rows, but only by the deals around the fault.
+func (s *swarm) wrongLeft(e export, key, since string, limit int) error {
+	in := request("plans", key, 0)
+	in.Peek = true
+	v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var deals []*deal
+	mayDiffer := false
+	for a, b := range s.bookings {
+		if a.isDayOf(key, since, "9") {
+			deals, mayDiffer = append(deals, b.deals...), mayDiffer || s.suffered(a.period, lossy)
+		}
+	}
+	least := e.sum(key, since, "9")
+	most := least
+	if mayDiffer {
+		least, most = s.bounds(deals, anyTime)
+	}
+	if left := int(v.GetRemaining()); int(v.GetLimit()) != limit || left < limit-most || left > max(limit-least, 0) {
+		return fmt.Errorf("%s has %v; want %d less the %d to %d that it has used since %q", key, v, limit, least, most, since)
+	}
+	return nil
+}
+
+// A billRow has the cells of one row of an export for billing, by their columns.
+type billRow map[string]string
+
+// bill returns the rows of an export for billing by their accounts.
+func (s *swarm) bill(period string) (map[string]billRow, error) {
 	text, err := weir(s.t, "billing", "--addr", s.configs[s.anyNode()].GRPCAddr, "--domain", "plans", "--period", period, "--account", "account")
 	_, text, _ = strings.Cut(text, "account,") // warnings may precede it
 	if err != nil {
 		return nil, err
 	}
 	lines, err := csv.NewReader(strings.NewReader("account," + text)).ReadAll()
-	rows := map[string]map[string]string{}
+	rows := map[string]billRow{}
 	for _, line := range lines[min(1, len(lines)):] {
-		rows[line[0]] = map[string]string{}
+		rows[line[0]] = billRow{}
 		for i, column := range lines[0] {
 			rows[line[0]][column] = line[i]
 		}
@@ -174,16 +206,6 @@ func (s *swarm) wrongPlans(e export) (wrong []error) {
 	if !s.subscribed.Load() {
 		return nil
 	}
-	hasQuota := func(key, since string, limit int) {
-		in := request("plans", key, 0)
-		in.Peek = true
-		v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
-		used, doubtful := s.sum(e, key, since, "9")
-		if err != nil || int(v.GetLimit()) != limit || int(v.GetRemaining()) != limit-used && !doubtful {
-			wrong = append(wrong, fmt.Errorf("%s has %v, %w; want %d less the %d of its rows since %s", key, v, err, limit, used, since))
-		}
-	}
-	hasQuota(walletKey, "", s.balance)
 	closed, err := s.bill("closed")
 	if err != nil {
 		return []error{err}
@@ -197,17 +219,18 @@ func (s *swarm) wrongPlans(e export) (wrong []error) {
 		if c.extraOn == s.today() {
 			limit = extraLimit
 		}
-		hasQuota(subscriber(i), c.began, limit+c.granted)
-		isBilled := func(rows map[string]map[string]string, from, until string) {
-			used, _ := s.sum(e, subscriber(i), from, until)
+		if err := s.wrongLeft(e, subscriber(i), c.began, limit+c.granted); err != nil {
+			wrong = append(wrong, err)
+		}
+		isBilled := func(rows map[string]billRow, from, until string) {
+			used := e.sum(subscriber(i), from, until)
 			row := rows[fmt.Sprint("a", i)]
 			billed, _ := strconv.Atoi(row["used"])
 			if billed != used || row != nil && row["to"] >= until {
 				wrong = append(wrong, fmt.Errorf("%s is billed %v, but its rows from %s until %s have %d", subscriber(i), row, from, until, used))
 			}
 			for a, r := range e.rows {
-				within := a.domain == "plans" && a.key == subscriber(i) && len(a.period) == len(time.DateOnly) && a.period >= from && a.period < until
-				if within && r.marks != "" && row["marks"] == "" {
+				if a.isDayOf(subscriber(i), from, until) && r.marks != "" && row["marks"] == "" {
 					wrong = append(wrong, fmt.Errorf("%s is billed %v without a mark, but has %+v on %s", subscriber(i), row, r, a.period))
 				}
 			}
@@ -216,4 +239,30 @@ func (s *swarm) wrongPlans(e export) (wrong []error) {
 		isBilled(closed, c.before, c.began)
 	}
 	return firstFew(wrong)
+}
+
+// keepBills exports the closed periods as a seller does each day. A period that was billed must stay as it was, and no
+// day may be billed twice. Only the loss of all copies of a count may change a bill, which must then say so.
+func (s *swarm) keepBills(event string) {
+	if !s.subscribed.Load() {
+		return
+	}
+	var closed map[string]billRow
+	poll.Eventually(s.t, "the closed periods", func() (err error) {
+		closed, err = s.bill("closed")
+		return err
+	})
+	for name, row := range closed {
+		kept := s.bills[name]
+		if len(kept) == 0 || row["from"] > kept[len(kept)-1]["to"] {
+			s.bills[name] = append(kept, row)
+			continue
+		}
+		last := kept[len(kept)-1]
+		samePeriod := row["from"] == last["from"] && row["to"] == last["to"]
+		sameAmount := row["used"] == last["used"] || strings.Contains(row["losses"], noCopy)
+		if !samePeriod || !sameAmount {
+			s.t.Fatalf("after %s: %s is billed %v, but was billed %v before", event, name, row, last)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -52,6 +53,9 @@ func (s *swarm) startTraffic(seed uint64) {
 				if s.subscribed.Load() && random.IntN(5) == 0 {
 					s.spend(random)
 				}
+				if s.subscribed.Load() && random.IntN(5) == 0 {
+					s.spendCredit(random)
+				}
 				s.buy(random)
 				s.gate.RUnlock()
 				time.Sleep(50 * time.Millisecond)
@@ -93,36 +97,50 @@ func request(domain, key string, cost int) *weirv1.CheckRequest {
 	return apitest.Request(domain, "client", key, "tokens", fmt.Sprint(cost), "cents", fmt.Sprint(cost))
 }
 
-// ask books a request by its verdict, and returns the verdict if it allows. A named reservation that gets no answer is
-// cancelled, so it may leave no hits.
-func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) *weirv1.CheckResponse {
+// ask books a request by its verdict, and returns its deal and the verdict if that allows. A named reservation that gets
+// no answer is cancelled, so it may leave no hits.
+func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) (*deal, *weirv1.CheckResponse) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
+	sent := s.date()
 	v, err := s.clients[place].Check(ctx, in)
-	if err != nil || v.GetDegraded() {
-		s.touch(a.period, unsteady)
+	if err != nil && strings.Contains(err.Error(), "connection refused") {
+		return nil, nil
 	}
-	unsent := err != nil && strings.Contains(err.Error(), "connection refused")
-	if err != nil && !unsent && in.GetReservationId() != "" {
-		s.owe(s.cancellation(in))
-		cost = 0
+	d := &deal{estimate: cost, calls: []span{{sent, s.date()}}, troubled: err != nil || v.GetDegraded()}
+	d.late = d.troubled && s.date().Sub(sent) >= s.configs[place].ForwardTimeout/2
+	cancelled := err != nil && in.GetReservationId() != ""
+	d.unanswered = err != nil && !cancelled
+	if v.GetAllowed() {
+		d.cost = cost
 	}
 	s.book(a, func(b *booking) {
+		b.deals = append(b.deals, d)
 		switch {
-		case unsent:
+		case cancelled:
+			b.unheard++
 		case err != nil:
 			b.unanswered, b.unheard = b.unanswered+cost, b.unheard+1
 		case v.GetAllowed():
-			b.used += cost
 		case v.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_CLOSED: // no node could ask the limit
 		default:
 			b.denied++
 		}
 	})
-	if !v.GetAllowed() {
-		return nil
+	if cancelled {
+		s.owe(s.cancellation(d, in))
 	}
-	return v
+	if !v.GetAllowed() {
+		return d, nil
+	}
+	return d, v
+}
+
+// newDeal books a deal that has made no call yet.
+func (s *swarm) newDeal(a account, estimate, cost int) *deal {
+	d := &deal{estimate: estimate, cost: cost}
+	s.book(a, func(b *booking) { b.deals = append(b.deals, d) })
+	return d
 }
 
 func (s *swarm) account(domain, key string) account {
@@ -135,26 +153,27 @@ func (s *swarm) account(domain, key string) account {
 
 // check asks a node for hits, and reports whether they are allowed.
 func (s *swarm) check(place int, domain, key string, cost int) bool {
-	return s.ask(place, request(domain, key, cost), s.account(domain, key), cost) != nil
+	_, v := s.ask(place, request(domain, key, cost), s.account(domain, key), cost)
+	return v != nil
 }
 
 // A reservation is one that a client has not settled. The nil reservation was not allowed.
 type reservation struct {
-	swarm    *swarm
-	account  account
-	request  *weirv1.CheckRequest
-	token    []byte
-	estimate int
+	swarm   *swarm
+	account account
+	request *weirv1.CheckRequest
+	token   []byte
+	deal    *deal
 }
 
 func (s *swarm) reserve(place int, domain, key string, estimate int) *reservation {
 	in, a := s.estimate(domain, key, estimate), s.account(domain, key)
-	v := s.ask(place, in, a, estimate)
+	d, v := s.ask(place, in, a, estimate)
 	if v == nil {
 		return nil
 	}
 	s.book(a, func(b *booking) { b.unsettled += estimate })
-	return &reservation{s, a, in, v.GetReservation(), estimate}
+	return &reservation{s, a, in, v.GetReservation(), d}
 }
 
 // estimate returns the request of a reservation. It has an id if all nodes can cancel by that.
@@ -172,15 +191,20 @@ func (r *reservation) loseAnswer() {
 	if r == nil || r.request.GetReservationId() == "" {
 		return
 	}
-	r.swarm.book(r.account, func(b *booking) { b.used, b.unsettled = b.used-r.estimate, b.unsettled-r.estimate })
-	r.swarm.owe(r.swarm.cancellation(r.request))
+	r.close(0)
+	r.swarm.owe(r.swarm.cancellation(r.deal, r.request))
+}
+
+// close books the real cost in place of the estimate.
+func (r *reservation) close(cost int) {
+	r.swarm.book(r.account, func(b *booking) { r.deal.cost, b.unsettled = cost, b.unsettled-r.deal.estimate })
 }
 
 // cancellation returns the call that cancels a reservation by its id.
-func (s *swarm) cancellation(reserve *weirv1.CheckRequest) call {
+func (s *swarm) cancellation(d *deal, reserve *weirv1.CheckRequest) *call {
 	in := proto.CloneOf(reserve)
 	in.Refund = true
-	return s.adjustment(in)
+	return adjustment(d, in)
 }
 
 // settle books the real cost, and sends it until a node has answered.
@@ -188,15 +212,15 @@ func (r *reservation) settle(cost int) {
 	if r == nil {
 		return
 	}
-	r.swarm.book(r.account, func(b *booking) { b.used, b.unsettled = b.used+cost-r.estimate, b.unsettled-r.estimate })
+	r.close(cost)
 	r.swarm.owe(r.settlement(cost))
 }
 
-func (r *reservation) settlement(cost int) call {
-	return func(ctx context.Context, c weirv1.LimiterClient) error {
-		_, err := c.Settle(ctx, &weirv1.SettleRequest{Reservation: r.token, Hits: uint32(cost)})
-		return err
-	}
+func (r *reservation) settlement(cost int) *call {
+	return &call{r.deal, func(ctx context.Context, c weirv1.LimiterClient) (bool, error) {
+		v, err := c.Settle(ctx, &weirv1.SettleRequest{Reservation: r.token, Hits: uint32(cost)})
+		return slices.ContainsFunc(v.GetLimits(), (*weirv1.SettledLimit).GetDegraded), err
+	}}
 }
 
 // postpone leaves a reservation to a later event. By its fate it is settled then, settled now and again then, or never.
@@ -218,30 +242,29 @@ func (s *swarm) postpone(r *reservation, fate int) {
 func (s *swarm) adjust(domain, key string, cost int) {
 	in := request(domain, key, max(cost, -cost))
 	in.Report, in.Refund, in.IdempotencyKey = cost > 0, cost < 0, fmt.Sprint(rand.Uint64())
-	s.book(s.account(domain, key), func(b *booking) { b.used += cost })
-	s.owe(s.adjustment(in))
+	s.owe(adjustment(s.newDeal(s.account(domain, key), 0, cost), in))
 }
 
-func (s *swarm) adjustment(in *weirv1.CheckRequest) call {
-	return func(ctx context.Context, c weirv1.LimiterClient) error {
+func adjustment(d *deal, in *weirv1.CheckRequest) *call {
+	return &call{d, func(ctx context.Context, c weirv1.LimiterClient) (bool, error) {
 		v, err := c.Check(ctx, in)
-		if v.GetDegraded() {
-			s.touch(s.today(), unsteady)
-		}
-		return err
-	}
+		return v.GetDegraded(), err
+	}}
 }
 
-// A call is one that may be repeated at any node.
-type call func(context.Context, weirv1.LimiterClient) error
+// A call is a part of a deal that may be repeated at any node.
+type call struct {
+	deal *deal
+	send func(context.Context, weirv1.LimiterClient) (degraded bool, err error)
+}
 
-func (s *swarm) owe(c call) {
+func (s *swarm) owe(c *call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.owed = append(s.owed, c)
 }
 
-func (s *swarm) nextCall() (c call) {
+func (s *swarm) nextCall() (c *call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.owed) > 0 {
@@ -251,13 +274,14 @@ func (s *swarm) nextCall() (c call) {
 }
 
 // attempt sends a call to a node. The call is owed again if it fails, or if its answer is to be lost.
-func (s *swarm) attempt(c call, place int, loseAnswer bool) {
+func (s *swarm) attempt(c *call, place int, loseAnswer bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
-	err := c(ctx, s.clients[place])
-	if err != nil {
-		s.touch(s.today(), unsteady)
-	}
+	sent := s.date()
+	degraded, err := c.send(ctx, s.clients[place])
+	s.mu.Lock()
+	c.deal.calls, c.deal.troubled = append(c.deal.calls, span{sent, s.date()}), c.deal.troubled || degraded || err != nil
+	s.mu.Unlock()
 	if status.Code(err) == codes.InvalidArgument {
 		s.t.Errorf("a repeatable call is refused: %v", err)
 	} else if err != nil || loseAnswer {
@@ -271,7 +295,8 @@ func (s *swarm) finishCalls() {
 	for c := s.nextCall(); c != nil; c = s.nextCall() {
 		s.attempt(c, s.anyNode(), false)
 		if time.Now().After(deadline) {
-			s.t.Fatalf("a call still fails: %v", c(s.t.Context(), s.clients[s.anyNode()]))
+			_, err := c.send(s.t.Context(), s.clients[s.anyNode()])
+			s.t.Fatalf("a call still fails: %v", err)
 		}
 	}
 }
