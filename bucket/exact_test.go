@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -373,4 +374,38 @@ func TestLossesKeepTheirSpansAndCauses(t *testing.T) {
 	}
 	want("more crashes than a day keeps apart",
 		"crash 1995..2005 false", "crash 2995..4005 false", "crash 39..51 true", "crash 995..1007 false", "failover 40..55 true")
+}
+
+// After a restart, a node delivers the calls that it had saved. They wait for the owner's copy, which knows the earlier ones.
+func TestSavedCallsWaitForTheCopy(t *testing.T) {
+	old := newBooks(t).named()
+	old.do(Report, 20, &Extra{Once: 5})
+	old.CloseLedger()
+	restart := func() (b *testBooks, deliver func() error) {
+		b = newBooks(t)
+		b.now += int64(time.Minute)
+		b.SetHeader(0, Header{Time: b.now, ColdSince: b.now})
+		c := b.chargeOf(Report, 20, nil)
+		repetition := Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &Deferred{Day: c.Day, Intent: Report, Extra: Extra{Once: 5}}}
+		repetition.Cells = []limit.Cell{{At: b.now, Val: 20}}
+		return b, func() error {
+			_, err := b.Heal(b.now, "n2", b.now, &Chunk{Number: 1, Tallies: []Tally{repetition}})
+			return err
+		}
+	}
+	b, deliver := restart()
+	if err := deliver(); !errors.Is(err, ErrNotServing) {
+		t.Errorf("before the copy: got %v, want %v", err, ErrNotServing)
+	}
+	_, err := b.Replay(b.now, 0, old.Store)
+	if err := errors.Join(err, deliver()); err != nil {
+		t.Fatal(err)
+	}
+	b.want("the copy and the repetition", "21/0 | 21/0")
+
+	b, deliver = restart()
+	b.now += copyWait
+	if err := deliver(); err != nil {
+		t.Errorf("if no copy comes: %v", err)
+	}
 }

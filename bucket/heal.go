@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
@@ -82,12 +84,25 @@ type Chunk struct {
 	Sender string
 }
 
-// ErrNotServing is returned by Heal for a partition that does not decide. The chunk is to be sent
-// again, to the owner of that time.
+// ErrNotServing is returned by Heal for a partition that does not decide, or that is about to get its records back. The
+// chunk is to be sent again, to the owner of that time.
 var ErrNotServing = errors.New("the partition does not serve")
 
 // ErrCounted is returned by Heal for a chunk that was counted before. It is not to be sent again.
 var ErrCounted = errors.New("the chunk was counted before")
+
+// copyWait is for how long a partition that has lost its records refuses the chunks that depend on them. After a restart,
+// the copy on a disk comes back within that time.
+const copyWait = int64(10 * time.Second)
+
+// expectsCopy reports whether the partition has just lost its records, and may get them back at any moment.
+func (p *partition) expectsCopy(now int64) bool {
+	return p.AwaitsCopy() && now-p.Cold().Since < copyWait
+}
+
+// needsRecords reports whether a tally is booked, or acts on an earlier call. Without the partition's records it could count
+// twice, and a cancel would not find its reservation.
+func (t Tally) needsRecords() bool { return t.Deferred != nil && t.Deferred.LostSince == 0 }
 
 // Heal adds a chunk to its partition, once. sender names a process, and
 // sent is the time of that process when the chunk arrived, as well as the caller knows it.
@@ -104,6 +119,9 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 		return 0, ErrNotServing
 	}
 	now = p.Time(limit.Clamp(now))
+	if p.expectsCopy(now) && slices.ContainsFunc(c.Tallies, Tally.needsRecords) {
+		return 0, ErrNotServing
+	}
 	from := record.SenderOf(&p.Table, cmp.Or(c.Sender, sender))
 	switch {
 	case from.Taken():
