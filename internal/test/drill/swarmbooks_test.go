@@ -70,7 +70,11 @@ type books struct {
 	resets map[string]int
 }
 
-type notice struct{ key, limit, month string }
+type notice struct {
+	key, limit, month string
+	// settled is set if the notice repeats one that only reservations had caused.
+	settled bool
+}
 
 func newBooks() books {
 	return books{
@@ -103,7 +107,8 @@ func (b *books) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var told []notice
 	for _, a := range message.Alerts {
-		told = append(told, notice{strings.TrimPrefix(a.Labels["key"], "client="), a.Labels["limit"], monthOf(a.Since)})
+		key := strings.TrimPrefix(a.Labels["key"], "client=")
+		told = append(told, notice{key, a.Labels["limit"], monthOf(a.Since), a.Labels["settled"] != ""})
 	}
 	if slices.ContainsFunc(told, func(n notice) bool { return n.key == customerName(rejectedCustomer) }) {
 		w.WriteHeader(http.StatusUnprocessableEntity)
@@ -273,7 +278,9 @@ func (s *swarm) wrongQuotas(e export) (wrong []error) {
 		used := limit - int(v.GetRemaining())
 		s.mu.Lock()
 		_, most := s.bounds(cmp.Or(s.bookings[a], new(booking)).deals, anyTime)
-		told, mayRepeat := s.notices[notice{a.key, fmt.Sprint(limit), month}], s.suffered(month, lossy)
+		// A notice of settled use replaces the first one if that has not been sent yet.
+		told := max(s.notices[notice{a.key, fmt.Sprint(limit), month, false}], s.notices[notice{a.key, fmt.Sprint(limit), month, true}])
+		mayRepeat := s.suffered(month, lossy)
 		again := s.resets[a.key]
 		s.mu.Unlock()
 		// A crash takes the last hits from both, and a settlement of lost hits cannot bring a quota below 0.

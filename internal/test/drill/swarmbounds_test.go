@@ -217,7 +217,7 @@ func (b *books) describe(a account) string {
 			text += fmt.Sprintf("\n\testimate %d, cost %d, troubled %t, late %t, unanswered %t, may be lost %t, calls at",
 				d.estimate, d.cost, d.troubled, d.late, d.unanswered, b.mayBeLost(d, anyTime.losses))
 			for _, c := range d.calls {
-				text += c.from.Format(" 01-02 15:04:05.000")
+				text += c.from.Format(" 01-02 15:04:05.000") + c.to.Format("..05.000")
 			}
 		}
 	}
