@@ -136,10 +136,19 @@ drills: ## Faults: total stops, frozen and full disks (as root), failing compile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
+SWARMS_AT_ONCE ?= 4
+
 .PHONY: swarm
 swarm: build ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestSwarm -parallel=4 -timeout=0 -args -weir='$(CURDIR)/bin/weir' \
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args -weir='$(CURDIR)/bin/weir' \
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))'
+
+# A clone without the last release's commit gets no binary, and then plays no upgrade.
+.PHONY: swarm-tours
+swarm-tours: ## Faults: the swarm that CI runs: every kind of event, the upgrade from the last release, and sequences that have found faults
+	rm -f dist/weir-released
+	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
+	$(MAKE) swarm SWARM=tours SWARMS_AT_ONCE=6 OLD="$$(ls dist/weir-released 2>/dev/null)"
 
 LIVES ?= 1000
 

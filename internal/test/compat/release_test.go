@@ -163,6 +163,19 @@ func TestReleasesBuild(t *testing.T) {
 	forReleases(t, "", func(t *testing.T, r release) { r.binary(t) })
 }
 
+var saveTo = flag.String("save", "", "path to which TestSaveLastRelease copies the binary of the last release")
+
+// TestSaveLastRelease gives the tests of other packages the binary of the last release.
+func TestSaveLastRelease(t *testing.T) {
+	if *saveTo == "" {
+		t.Skip("run `make swarm-tours`")
+	}
+	releases := releasesWith(t, "")
+	binary, err := os.ReadFile(releases[len(releases)-1].binary(t))
+	must(t, errors.Join(err, os.MkdirAll(filepath.Dir(*saveTo), 0o777)))
+	must(t, os.WriteFile(*saveTo, binary, 0o700))
+}
+
 // command runs a program in a folder and returns its standard output. The error has its standard error.
 func command(t *testing.T, dir, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), program, args...)

@@ -96,6 +96,9 @@ type loss struct {
 	span
 }
 
+// reachesBack reports whether a loss may be that of a partition without a recent copy.
+func (l loss) reachesBack() bool { return l.cause == noCopy || l.cause == "restore" }
+
 // parseLosses reads the column losses.
 func parseLosses(cell string) (losses []loss, _ error) {
 	for text := range strings.SplitSeq(cell, "; ") {
@@ -133,7 +136,7 @@ func (b *books) mayBeLost(d *deal, losses []loss) bool {
 	for _, i := range b.incidents {
 		for _, l := range losses {
 			fault := i.fault
-			if i.total && l.cause == noCopy {
+			if i.total && l.reachesBack() {
 				fault.from = time.Time{}
 			}
 			if i.damage == lossy && d.during(fault) && d.during(l.span) {
@@ -174,7 +177,7 @@ func (i *incident) explains(l loss) bool {
 	if l.cause == "crash" {
 		end = i.fault.to
 	}
-	begins := l.from.After(i.from.Add(-beforeFault)) || (i.total && l.cause == noCopy)
+	begins := l.from.After(i.from.Add(-beforeFault)) || (i.total && l.reachesBack())
 	return i.damage == lossy && begins && l.overlaps(i.span) && l.to.Before(end.Add(afterCrash))
 }
 

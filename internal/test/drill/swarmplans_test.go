@@ -174,6 +174,9 @@ func (s *swarm) wrongLeft(e export, key, since string, limit int) error {
 	if mayDiffer {
 		least, most = s.bounds(deals, anyTime)
 	}
+	if v.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_COLD { // an old copy may not know that the period has changed
+		most += e.sum(key, "", since)
+	}
 	if left := int(v.GetRemaining()); int(v.GetLimit()) != limit || left < limit-most || left > max(limit-least, 0) {
 		return fmt.Errorf("%s has %v; want %d less the %d to %d that it has used since %q", key, v, limit, least, most, since)
 	}
