@@ -104,9 +104,9 @@ func (u *unsentFile) lossOfLastProcess() bucket.Loss {
 	current := last.At+2*heartbeatEvery >= u.written.Since // release v0.5.0 may have run since, which writes none
 	switch {
 	case u.written.Cluster != 0, current && last.Cluster != u.cluster():
-		return bucket.Loss{From: u.written.Since, Cause: losscause.Recovery}
+		return bucket.Loss{From: u.written.Since, To: u.clock.Now(), Cause: losscause.Recovery}
 	case !current:
-		return bucket.Loss{From: u.written.Since, Cause: losscause.Crash}
+		return bucket.Loss{From: u.written.Since, To: u.clock.Now(), Cause: losscause.Crash}
 	}
 	u.heartbeat.Delivered = last.Delivered // in case this process crashes before it has told the owners
 	return bucket.Loss{From: max(u.written.Since, last.Delivered), To: last.At + heartbeatEvery, Cause: losscause.Crash}
