@@ -168,17 +168,20 @@ func (b *books) bounds(deals []*deal, e excuses) (least, most int) {
 // records once a minute that it runs, and a node every two seconds.
 const (
 	beforeFault = 70 * time.Second
-	afterCrash  = 9 * time.Second
+	afterFault  = 9 * time.Second
 )
 
 // explains reports whether an incident may be the reason of a loss, and of its length.
 func (i *incident) explains(l loss) bool {
 	end := i.to
-	if l.cause == "crash" {
+	switch {
+	case l.cause == "crash":
 		end = i.fault.to
+	case i.total: // a partition that waits for a copy allows for a whole minute after its owner's last record
+		end = i.to.Add(time.Minute)
 	}
 	begins := l.from.After(i.from.Add(-beforeFault)) || (i.total && l.reachesBack())
-	return i.damage == lossy && begins && l.overlaps(i.span) && l.to.Before(end.Add(afterCrash))
+	return i.damage == lossy && begins && l.overlaps(i.span) && l.to.Before(end.Add(afterFault))
 }
 
 // needlessMark says which mark of a row has no reason, or returns "". mu is held.
@@ -208,6 +211,9 @@ func (b *books) needlessMark(a account, r row, losses []loss) string {
 	return ""
 }
 
+// maxDescription is in bytes.
+const maxDescription = 2000
+
 // describe returns what the books have of an account, with the deals that faults have met. mu is held.
 func (b *books) describe(a account) string {
 	want := b.bookings[a]
@@ -216,6 +222,9 @@ func (b *books) describe(a account) string {
 	}
 	text := fmt.Sprintf("used %d, denied %d, unsettled %d", want.used(), want.denied, want.unsettled)
 	for _, d := range want.deals {
+		if len(text) > maxDescription {
+			return text + "\n\tand so on"
+		}
 		if d.troubled || b.mayBeLost(d, anyTime.losses) {
 			text += fmt.Sprintf("\n\testimate %d, cost %d, troubled %t, late %t, unanswered %t, may be lost %t, calls at",
 				d.estimate, d.cost, d.troubled, d.late, d.unanswered, b.mayBeLost(d, anyTime.losses))
