@@ -25,6 +25,8 @@ type deal struct {
 	calls []span
 	// troubled is set if a call has failed or was degraded, and late if the request took so long that it may have timed out.
 	troubled, late bool
+	// cold is set if an owner without its records may have taken a repeated call for the first, or missed a reservation.
+	cold bool
 	// unanswered is set if the request got no answer and cannot be cancelled, so it may count.
 	unanswered bool
 }
@@ -154,6 +156,13 @@ func (b *books) bounds(deals []*deal, e excuses) (least, most int) {
 		low, high := d.cost, d.cost
 		if b.mayBeLost(d, e.losses) { // the request may count without its settlement, or the other way round
 			low, high = min(0, d.cost, d.cost-d.estimate), max(0, d.cost, d.estimate)
+		}
+		if d.cold && e.degraded {
+			change := d.cost - d.estimate
+			low, high = low+min(change, 0), high+max(change, 0)
+			if d.cost == 0 { // the cancel may have had no effect
+				high += d.estimate
+			}
 		}
 		interrupted := d.troubled && slices.ContainsFunc(b.incidents, func(i *incident) bool { return i.damage == lossy && d.during(i.fault) })
 		if d.unanswered || (e.degraded && (d.late || interrupted)) { // the owner may have counted it too

@@ -104,7 +104,7 @@ func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) (*d
 	defer cancel()
 	sent := s.date()
 	v, err := s.clients[place].Check(ctx, in)
-	if err != nil && strings.Contains(err.Error(), "connection refused") {
+	if refused(err) {
 		return nil, nil
 	}
 	d := &deal{estimate: cost, calls: []span{{sent, s.date()}}, troubled: err != nil || v.GetDegraded()}
@@ -217,10 +217,19 @@ func (r *reservation) settle(cost int) {
 }
 
 func (r *reservation) settlement(cost int) *call {
-	return &call{r.deal, func(ctx context.Context, c weirv1.LimiterClient) (bool, error) {
+	repeated := false
+	return &call{r.deal, func(ctx context.Context, c weirv1.LimiterClient) (doubts, error) {
 		v, err := c.Settle(ctx, &weirv1.SettleRequest{Reservation: r.token, Hits: uint32(cost)})
-		return slices.ContainsFunc(v.GetLimits(), (*weirv1.SettledLimit).GetDegraded), err
+		degraded := slices.ContainsFunc(v.GetLimits(), (*weirv1.SettledLimit).GetDegraded)
+		cold := degraded && repeated // the answer has no reason
+		repeated = repeated || !refused(err)
+		return doubts{degraded, cold}, err
 	}}
+}
+
+// refused reports whether a call has not reached its node.
+func refused(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "connection refused")
 }
 
 // postpone leaves a reservation to a later event. By its fate it is settled then, settled now and again then, or never.
@@ -246,17 +255,20 @@ func (s *swarm) adjust(domain, key string, cost int) {
 }
 
 func adjustment(d *deal, in *weirv1.CheckRequest) *call {
-	return &call{d, func(ctx context.Context, c weirv1.LimiterClient) (bool, error) {
+	return &call{d, func(ctx context.Context, c weirv1.LimiterClient) (doubts, error) {
 		v, err := c.Check(ctx, in)
-		return v.GetDegraded(), err
+		return doubts{v.GetDegraded(), v.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_COLD}, err
 	}}
 }
 
 // A call is a part of a deal that may be repeated at any node.
 type call struct {
 	deal *deal
-	send func(context.Context, weirv1.LimiterClient) (degraded bool, err error)
+	send func(context.Context, weirv1.LimiterClient) (doubts, error)
 }
+
+// doubts are those of an answer. cold is set if the owner may have lacked its records of earlier calls.
+type doubts struct{ degraded, cold bool }
 
 func (s *swarm) owe(c *call) {
 	s.mu.Lock()
@@ -278,9 +290,10 @@ func (s *swarm) attempt(c *call, place int, loseAnswer bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
 	sent := s.date()
-	degraded, err := c.send(ctx, s.clients[place])
+	answer, err := c.send(ctx, s.clients[place])
 	s.mu.Lock()
-	c.deal.calls, c.deal.troubled = append(c.deal.calls, span{sent, s.date()}), c.deal.troubled || degraded || err != nil
+	c.deal.calls, c.deal.troubled = append(c.deal.calls, span{sent, s.date()}), c.deal.troubled || answer.degraded || err != nil
+	c.deal.cold = c.deal.cold || answer.cold
 	s.mu.Unlock()
 	if status.Code(err) == codes.InvalidArgument {
 		s.t.Errorf("a repeatable call is refused: %v", err)
