@@ -77,11 +77,16 @@ func TestALossEndsAtTheCrash(t *testing.T) {
 		return err
 	})
 	doctorNames(false)
+	poll.Eventually(t, "a row of each client", poll.True(func() bool { // the crash may have taken the first hits
+		s.useAll("c", 30, 1)
+		rows, _ := s.ledgerRows("all", "day")
+		return len(rows) == 30
+	}))
 
 	s.skipTo("2027-03-12")
 	s.cluster.Restart(killed)
-	s.useAll("c", 30, 1)
 	poll.Eventually(t, "the marks", func() error {
+		s.useAll("c", 30, 1)
 		rows, err := s.ledgerRows("all", "day")
 		if len(rows) != 60 {
 			return fmt.Errorf("got %d rows, want 60: %w", len(rows), err)
