@@ -8,7 +8,7 @@ const maxLacking = 64
 // findLacking sets c.Missed, unless a policy that has a key or is unlimited has matched. It is called while the request
 // is loaded, after the matches have been found.
 func (d *domainPolicies) findLacking(c *Choice) {
-	sc, entries := &c.scratch, d.index.entries
+	sc, entries := &c.scratch, d.entries
 	for _, at := range sc.matched {
 		if e := &entries[at]; len(e.keyer.parts) > 0 || e.rank.policy.Unlimited {
 			return
@@ -20,7 +20,7 @@ func (d *domainPolicies) findLacking(c *Choice) {
 			continue
 		}
 		if attribute := e.lacks(sc); attribute >= 0 {
-			c.Missed, c.MissedAttribute = &d.policies[e.doc], d.index.names[attribute]
+			c.Missed, c.MissedAttribute = &d.policies[e.doc], d.names[attribute]
 			return
 		}
 	}

@@ -15,7 +15,7 @@ func TestServeCheckBesideARunningNode(t *testing.T) {
 	check().want(t, exitOK, "the settings are valid")
 	check("--voters", "2").want(t, exitUsage, "--voters")
 	check("--node-id", "other").want(t, exitUsage, "belongs to node n1")
-	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{nmae: a}]")).want(t, exitUsage, "nmae")
+	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{title: a}]")).want(t, exitUsage, "title")
 	check("--notify", file(t, "notify.yaml", "receivers: [{type: mail}]")).want(t, exitUsage, "--notify")
 	check("--data-key", file(t, "data.key", "short")).want(t, exitUsage, "data.key")
 	check("--config", file(t, "weir.yaml", "check: true")).want(t, exitUsage, "unknown setting")

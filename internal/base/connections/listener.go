@@ -38,7 +38,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		c, now, age := &Conn{Conn: raw, listener: l}, l.pool.now(), l.pool.cfg.MaxAge
 		c.last.Store(int64(wroteAt(now)))
-		c.expires.Store(int64(now + age - age/10 + rand.N(age/5+1))) //nolint:gosec // it only spreads reconnections
+		c.expires.Store(int64(now + age - age/10 + rand.N(age/5+1)))
 		if l.pool.admit(c) {
 			return c, nil
 		}

@@ -58,7 +58,7 @@ func CopyState(path, to string) error {
 	if err := CheckAccess(path, false); err != nil {
 		return err
 	}
-	if lock, err := os.Open(filepath.Join(path, lockFile)); err == nil { //nolint:gosec // a file of the data directory
+	if lock, err := os.Open(filepath.Join(path, lockFile)); err == nil {
 		defer func() { _ = lock.Close() }() // only read
 		if errors.Is(TryLock(lock), ErrLocked) {
 			holder, _ := io.ReadAll(io.LimitReader(lock, 32)) // empty if it cannot be read
@@ -85,9 +85,9 @@ func CopyState(path, to string) error {
 }
 
 func copyFile(from, to string) error {
-	content, err := os.ReadFile(from) //nolint:gosec // a file of the data directory
+	content, err := os.ReadFile(from)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(to, content, 0o600) //nolint:gosec // the caller's temporary folder
+	return os.WriteFile(to, content, 0o600)
 }

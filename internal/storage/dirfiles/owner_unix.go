@@ -63,7 +63,7 @@ func (o Owner) Restore(path string) error {
 // CheckAccess returns an error that names the owner if this process may not use a data directory, or one of weir's files
 // in it, because it belongs to another user.
 func CheckAccess(path string, write bool) error {
-	self, mode := uint32(os.Geteuid()), uint32(unix.R_OK) //nolint:gosec // ids are not negative
+	self, mode := uint32(os.Geteuid()), uint32(unix.R_OK)
 	if write {
 		mode |= unix.W_OK
 	}

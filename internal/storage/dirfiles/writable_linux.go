@@ -19,7 +19,7 @@ func writable(folder string) error {
 		return fmt.Errorf("%s: %w", folder, err)
 	}
 	// A file system that has no fixed number of blocks or inodes reports 0 of them.
-	noSpace := disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < minFree //nolint:gosec // a size is not negative
+	noSpace := disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < minFree
 	noInodes := disk.Files > 0 && disk.Ffree == 0
 	if noSpace || noInodes {
 		return fmt.Errorf("the file system of %s is full", folder)
