@@ -103,11 +103,14 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 	defer cancel()
 	after, tiers := a.cfg.Policies.Records(), map[[2]string]bool{}
 	for _, at := range clients {
-		was, c := a.customers(before, at.Domain).Find(at.Name), after.GetClient(at.Domain, at.Name)
-		if c == nil && was != nil && len(clients) == 1 {
-			out.Warnings = append(out.Warnings, keptGrants(after.KnownClient(at.Domain, at.Name), a.cfg.Clock.Now())...)
+		was, c := a.customers(before, at.Domain).Find(at.Name), after.KnownClient(at.Domain, at.Name)
+		if c == nil {
+			continue
 		}
-		if c == nil || (was == nil && c == before.GetClient(at.Domain, at.Name)) {
+		if c.Expired(a.cfg.Clock.Now()) && before.KnownClient(at.Domain, at.Name) != nil {
+			if len(clients) == 1 {
+				a.tellOfFormer(before.KnownClient(at.Domain, at.Name), c, out)
+			}
 			continue
 		}
 		if len(clients) == 1 {
@@ -128,6 +131,10 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 			if isNew && !tiers[tier] {
 				tiers[tier], warnings = true, append(warnings, a.unknownTier(&records.Client{Domain: c.Domain, Tier: name})...)
 			}
+		}
+		started := c.Start != nil && (was.Start == nil || !c.Start.Equal(*was.Start))
+		if started && c.InForce(a.cfg.Clock.Now()).Access == "block" {
+			warnings = append(warnings, "the client is still blocked: set its tier, or its access to none")
 		}
 		if c.Month != was.Month {
 			warnings = append(warnings, a.moveMonth(ctx, c)...)

@@ -29,24 +29,44 @@ func (a *Admin) ownPeriod(c *records.Client) string {
 	return terms.Format(period.First) + ".." + terms.Format(period.Last)
 }
 
-// keptGrants tells that a client keeps credit although its record is gone. former may be nil.
-func keptGrants(former *records.Client, now int64) []string {
-	if former == nil {
-		return nil
+// tellOfFormer describes a change of a client that has no record afterwards, and says so if it keeps credit.
+func (a *Admin) tellOfFormer(was, c *records.Client, out *weirv1.ChangeRecordsResponse) {
+	now := a.cfg.Clock.Now()
+	if was.Expired(now) || a.cfg.Policies.Records().GetClient(c.Domain, c.ID) != nil {
+		out.Changes = patch.Changes(was, c)
 	}
-	for _, g := range former.Grants {
+	for _, g := range c.Grants {
 		if !g.Ended(time.Unix(0, now)) {
-			return []string{"the client keeps its grants, and can spend what is left of them: withdraw that, or block the client"}
+			out.Warnings = append(out.Warnings, "the client has no record, but keeps its grants and can spend what is left of them")
+			return
 		}
 	}
-	return nil
+}
+
+// ignoredSignUps warns of the changes whose tier is ignored, because their start is not a new one.
+func ignoredSignUps(known *records.Table, changes []*weirv1.RecordChange, now int64) (warnings []string) {
+	ignored := 0
+	for _, change := range changes {
+		p, at, err := patch.Parse(change.GetClientFields())
+		was := known.KnownClient(at.Domain, at.Name)
+		if err != nil || !p.RepeatsStart(was) {
+			continue
+		}
+		if tier, named := p["tier"].(string); was.Expired(now) || (named && tier != was.InForce(now).Tier) {
+			ignored++
+		}
+	}
+	if ignored == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("sign-ups that are known already have changed no subscription (%d): leave start out to change a tier", ignored)}
 }
 
 // refuseGrantByName refuses a grant that would create a record under the name of another client. Commands and pages show
 // that name, but no request has it as its id.
 func (a *Admin) refuseGrantByName(known *records.Table, changes []*weirv1.RecordChange) *limiter.Error {
 	p, at, err := patch.Parse(changes[0].GetClientFields())
-	onlyGrants := err == nil && len(changes) == 1 && p.Has("grants") && len(p) == len([]string{"domain", "id", "grants"})
+	onlyGrants := err == nil && len(changes) == 1 && p.OnlyGrants()
 	clients := a.customers(known, at.Domain)
 	if !onlyGrants || clients.Known(at.Name) != nil {
 		return nil
@@ -90,6 +110,8 @@ func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change
 		switch {
 		case !exists && named[id] == nil && !repeated:
 			warn("the client has no grant %.64q, so nothing was withdrawn: withdraw the amount under an id of its own", id)
+		case exists && !repeated && g.OfPeriod && g.Amount < 0 && sumOf(c, g.Limit, a.cfg.Clock.Now()) < 0:
+			warn("withdrawal %.64q is more than this period's grants, so it lowers the plan's own allowance until the period ends", id)
 		case !exists || repeated || g.Amount < 0:
 		case met && available < g.Amount:
 			warn("the client had used more than it had, so only %d of grant %.64q can be used", available, id)
@@ -99,6 +121,16 @@ func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change
 			warn("the client's requests do not meet %s now, so it cannot use grant %.64q: check its tier", g.Limit, id)
 		}
 	}
+}
+
+// sumOf returns what a client's grants and withdrawals of a limit add up to at now.
+func sumOf(c *records.Client, limit string, now int64) (sum int64) {
+	for _, g := range c.Grants {
+		if g.Limit == limit && !g.Ended(time.Unix(0, now)) {
+			sum += g.Amount
+		}
+	}
+	return sum
 }
 
 // remaining returns what is left of the limits that a request with only the client's id meets, by POLICY/LIMIT.

@@ -68,6 +68,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 		return nil, changeError(ctx, err)
 	}
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
+	out.Warnings = ignoredSignUps(before, in.GetChanges(), a.cfg.Clock.Now())
 	a.followUp(bound, before, clients, out)
 	if changes := in.GetChanges(); len(changes) == 1 {
 		a.tellAvailable(bound, before, changes[0], out)

@@ -1363,7 +1363,7 @@ components:
               marks: {type: array, items: {type: string}, description: Empty if the row is exact.}
               losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
               labels: {type: object, additionalProperties: {type: string}}
-              row_id: {type: string, description: Identifies the row in every export. Empty while the period is open.}
+              row_id: {type: string, description: "Identifies the row in every export. Empty while the period is open, and once its key was forgotten."}
               closed_at: {type: string, description: When the row became final. Empty while the period is open.}
               adjusted: {type: integer, description: The part of used that corrects earlier periods.}
               tiers: {type: array, items: {$ref: "#/components/schemas/TierDays"}}
@@ -1409,6 +1409,7 @@ components:
             adjusted: {type: integer}
             tiers: {type: array, items: {$ref: "#/components/schemas/TierDays"}}
             earlier: {type: boolean, description: The row is there only because of with_earlier.}
+            forgotten: {type: boolean, description: The key was erased.}
     UsageRows:
       description: "Usage: the busiest value first, or the oldest hour."
       type: object

@@ -139,6 +139,9 @@ func (c *Client) notBeforePast(at time.Time) time.Time {
 // The past from before oldest is dropped.
 func (c *Client) After(was *Client, at, oldest time.Time) *Client {
 	at = was.notBeforePast(at)
+	if was != nil && was.Expired(at.UnixNano()) && c.expires == was.expires { // it stays absent
+		return c.WithPast(was.past)
+	}
 	newStart := c.Start != nil && (was == nil || was.Start == nil || c.Start.After(*was.Start))
 	then := terms.Move
 	switch {

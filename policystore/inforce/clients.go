@@ -111,7 +111,8 @@ func (w *clientWriter) put(text []byte) ([]byte, error) {
 		w.written[at] = c
 		return text, nil
 	}
-	if err := cmp.Or(keepGrants(c, was), w.completeStart(c, was, c.Month.Day != 0)); err != nil {
+	keepGrants(c, was)
+	if err := w.completeStart(c, was, c.Month.Day != 0); err != nil {
 		return nil, err
 	}
 	return w.complete(c, was)
@@ -124,8 +125,15 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	was := w.last(at)
-	base := w.present(was)
-	if base == nil && was != nil {
+	base, repeated := was, p.RepeatsStart(was)
+	if repeated {
+		p = p.WithoutSubscription()
+	}
+	// A payment, or a sign-up that is repeated, does not bring back a record that has expired or was removed.
+	switch gone := was != nil && was.Expired(w.nanos); {
+	case gone && w.history && (repeated || p.OnlyGrants()):
+		maps.DeleteFunc(p, func(name string, _ any) bool { return name != "grants" })
+	case gone:
 		base = &records.Client{Domain: was.Domain, ID: was.ID, Grants: was.Grants, Start: was.Start}
 	}
 	c, err := p.Apply(base, w.now)
@@ -144,9 +152,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		}
 	}
 	text, err = w.complete(c, was)
-	// A payment that is repeated does not bring back a record that was removed.
-	creates := base == nil || (base != was && !p.Has("grants"))
-	if err != nil || creates {
+	if err != nil || base == nil || base != was {
 		return text, err
 	}
 	c.Version, c.Updated = base.Version, base.Updated

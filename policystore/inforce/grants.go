@@ -19,19 +19,28 @@ const addedUp = "earlier:"
 
 // keepGrants adds the grants that a client has to the record that replaces its own, which may have been read before a
 // payment. was is nil for a new client.
-func keepGrants(c, was *records.Client) error {
+func keepGrants(c, was *records.Client) {
 	if was == nil || len(was.Grants) == 0 {
-		return nil
+		return
 	}
 	all := maps.Clone(was.Grants)
-	for id := range all {
-		if _, named := c.Grants[id]; !named && len(c.Grants) > 0 && strings.HasPrefix(id, addedUp) {
-			return fmt.Errorf("grants: older ones were added up to %s, and may count twice: leave the field out, or read the record again", id)
-		}
-	}
 	maps.Copy(all, c.Grants)
 	c.Grants = all
-	return nil
+}
+
+// dropCounted removes the grants of an older copy of the record that its sums have by now, and puts back those sums.
+func dropCounted(grants, before map[string]terms.Grant) {
+	for id, g := range grants {
+		sum, addsUp := before[addedUp+g.Limit]
+		_, known := before[id]
+		switch {
+		case !addsUp || g.Given.IsZero():
+		case id == addedUp+g.Limit:
+			grants[id] = sum
+		case !known && !g.Given.After(sum.Given):
+			delete(grants, id)
+		}
+	}
 }
 
 // withdrawRemoved puts back each grant that a patch has removed, together with a withdrawal of it. The grant would
@@ -50,18 +59,27 @@ func (w *clientWriter) withdrawRemoved(c, was *records.Client, p patch.Patch) er
 		case kept || withdrawn || g.Ended(w.now):
 		case g.Amount < 0 && p.Value("grants") != nil:
 			return fmt.Errorf("grants.%.64s: a withdrawal cannot be removed: give a grant of %d instead", id, -g.Amount)
+		case g.Amount > 0 && hasOwnWithdrawals(all, g.Limit, w.now):
+			return fmt.Errorf("grants.%.64s: a part of it may have been withdrawn already: withdraw the rest under an id of its own", id)
 		case g.Amount > 0:
-			// A part of the grant may have been withdrawn already.
-			g.Amount, g.Given = -min(g.Amount, sumsOf(all, w.now)[g.Limit]), w.now.Truncate(time.Second)
-			if g.Amount < 0 {
-				all[terms.Withdrawn+id] = g
-			}
+			g.Amount, g.Given = -g.Amount, w.now.Truncate(time.Second)
+			all[terms.Withdrawn+id] = g
 		}
 	}
 	if len(all) > 0 {
 		c.Grants = all
 	}
 	return nil
+}
+
+// hasOwnWithdrawals reports whether a limit has a withdrawal that does not say which grant it takes back.
+func hasOwnWithdrawals(grants map[string]terms.Grant, limit string, now time.Time) bool {
+	for id, g := range grants {
+		if g.Limit == limit && g.Amount < 0 && !g.Ended(now) && !strings.HasPrefix(id, terms.Withdrawn) {
+			return true
+		}
+	}
+	return false
 }
 
 // sumsOf returns what the grants and withdrawals of each limit add up to at a time.
@@ -88,6 +106,8 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		return err
 	}
 	compiled := next.Compiled(w.nanos)
+	period, _ := w.policies.Period(c.Domain, compiled, w.nanos)
+	dropCounted(c.Grants, before)
 	for id, g := range c.Grants {
 		limit, ends, err := w.policies.Quota(c.Domain, g.Limit, compiled, w.nanos)
 		old, repeated := before[id]
@@ -106,7 +126,11 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		default:
 			g.Limit, g.Given, g.OfPeriod = limit, w.now.Truncate(time.Second), g.Until.IsZero() && !ends.IsZero()
 		}
-		if g.OfPeriod && !g.Ended(w.now) && !ends.IsZero() {
+		switch periodBegins := period.Start.Equal(w.now) && period.End.Equal(ends); {
+		case !g.OfPeriod || g.Ended(w.now) || ends.IsZero():
+		case repeated && periodBegins: // its period has just ended
+			g.Until = w.now.Truncate(time.Second)
+		default:
 			g.Until = ends
 		}
 		c.Grants[id] = g

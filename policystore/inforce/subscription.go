@@ -33,12 +33,8 @@ func (w *clientWriter) completeStart(c, was *records.Client, namesDay bool) erro
 	case c.Start == nil && known:
 		c.Start = was.Start
 	case c.Start == nil:
-	case known && c.Start.Before(*was.Start):
+	case known && !c.Start.After(*was.Start):
 		c.Start = was.Start
-		if w.present(was) != nil {
-			c.Month = was.Month
-		}
-	case known && c.Start.Equal(*was.Start):
 	case c.Start.After(w.now.Add(clockSkew)):
 		return fmt.Errorf("start: %s is in the future: send it when the subscription begins, or write now", c.Start.Format(time.RFC3339))
 	case !namesDay:

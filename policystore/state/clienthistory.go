@@ -38,6 +38,10 @@ func (e *clientEdit) put(c *records.Client) {
 	if was := e.KnownClient(c.Domain, c.ID); e.needsHistory(c) || e.needsHistory(was) {
 		c = c.After(was, e.at, e.oldest())
 	}
+	if e.keep != nil && c.Expired(e.nanos) {
+		e.Replace(c) // a removed client that gets a grant stays removed
+		return
+	}
 	e.PutClient(c)
 }
 

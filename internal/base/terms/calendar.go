@@ -118,6 +118,8 @@ type change struct {
 	at   time.Time
 	how  Transition
 	next month
+	// sameDay is set if the client has a day of its own, and keeps it.
+	sameDay bool
 }
 
 // changes merges the two histories.
@@ -137,6 +139,7 @@ func (c Calendar) changes() (first month, all []change) {
 		}
 		ch.next = monthOf(own[0].Month, usual[0].Month)
 		newDay := own[0].Month.Day != ownDay
+		ch.sameDay = !newDay && ownDay != 0
 		switch {
 		case ch.how == MoveOnDate:
 			ch.at = Midnight(DateOf(ch.at.Add(earliestZone), time.UTC), was.zone)
@@ -239,7 +242,11 @@ func (w *walk) apply(c *change) (ended Period, over bool) {
 	today, todayThere := DateOf(c.at, p.Zone), DateOf(c.at, c.next.zone)
 	day := lastDay(todayThere, c.next.day)
 	w.reached = max(w.reached, today)
-	switch c.how {
+	how := c.how
+	if renewed := today == p.Began && p.tag != p.subscription; how == Begin && c.sameDay && renewed {
+		how = Move // it is the payment for the period that has begun today
+	}
+	switch how {
 	case Leave:
 		return ended, false
 	case MoveOnDate:

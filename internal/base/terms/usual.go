@@ -42,7 +42,9 @@ func (c Calendars) Encode() string {
 }
 
 // Of returns the whole history of a limit that has a month now.
-func (c Calendars) Of(limit string, now Month) History { return c.Limits[limit].Append(Entry{Month: now}) }
+func (c Calendars) Of(limit string, now Month) History {
+	return c.Limits[limit].Append(Entry{Month: now})
+}
 
 // Removed returns the whole history of a limit that was removed, or nil if it is not known.
 func (c Calendars) Removed(limit string) History {

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/policy/records"
 )
@@ -83,6 +84,28 @@ func (p Patch) hasWord(field, word string) bool {
 // EndsWithPeriod reports whether the patch lets the tier end with the client's period.
 func (p Patch) EndsWithPeriod() bool { return p.hasWord("tier_until", "period") }
 
+// OnlyGrants reports whether the patch changes grants and nothing else.
+func (p Patch) OnlyGrants() bool {
+	return p.Has("grants") && len(p) == len([]string{"domain", "id", "grants"})
+}
+
+// RepeatsStart reports whether the patch is a sign-up that a record, which may be nil, knows already, or one that a later
+// sign-up has overtaken. A copy of a whole record is neither.
+func (p Patch) RepeatsStart(was *records.Client) bool {
+	text, _ := p["start"].(string)
+	start, err := filetext.Time(text)
+	return err == nil && was != nil && was.Start != nil && !start.After(*was.Start) && !p.Has("version")
+}
+
+// WithoutSubscription returns the patch without the fields that later events of a subscription change.
+func (p Patch) WithoutSubscription() Patch {
+	rest := maps.Clone(p)
+	for _, name := range []string{"start", "month", "tier", "tier_until", "next_tier", "next_access", "access", "access_until", "expires"} {
+		delete(rest, name)
+	}
+	return rest
+}
+
 // fieldsOf reads a JSON object, and keeps its numbers as they are written.
 func fieldsOf(text []byte) (fields map[string]any, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -101,8 +124,8 @@ func Encode(record any) []byte {
 }
 
 // Apply returns a record with the fields of the patch. was is nil for a new client. A new access or tier has no end unless
-// the patch gives one. A tier that has ended gets no new end unless the patch names the tier again, so a cancellation
-// that is repeated late changes nothing.
+// the patch gives one. An end without a tier is that of the tier in force. A client that an earlier end has blocked
+// stays blocked, so a cancellation that is repeated late changes nothing.
 func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error) {
 	var base records.Client
 	if was != nil {
@@ -120,6 +143,8 @@ func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error
 		base.AccessUntil = nil
 	}
 	switch ended := base.TierUntil != nil && !base.TierUntil.After(now); {
+	case ended && !p.Has("tier") && p["tier_until"] != nil && base.NextAccess == "":
+		base.Tier, base.TierUntil, base.NextTier = base.NextTier, nil, ""
 	case ended && !p.Has("tier") && p["tier_until"] != nil:
 		maps.DeleteFunc(p, func(name string, _ any) bool { return name == "tier_until" || strings.HasPrefix(name, "next_") })
 	case ended && !p.Has("tier") && p.Has("access"):

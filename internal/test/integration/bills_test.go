@@ -44,6 +44,7 @@ func TestACustomerWhoLeavesIsBilledOnce(t *testing.T) {
 	s.skipTo("2031-03-15")
 	s.has("sk-1", 20, 880, 1000, "03-17 00:00")
 	s.send(http.MethodDelete, "sk-1", "", http.StatusOK)
+	s.set("sk-1", `{"grants":{"re_1":{"limit":"wallet/credit","amount":-5}}}`, "!created", "+ grants.re_1", "has no record")
 	s.has("sk-1", 0, 0, 100, "03-17 00:00")
 	s.skipTo("2031-03-20")
 	s.has("sk-1", 5, 95, 100, "04-01 00:00")
@@ -56,8 +57,8 @@ func TestACustomerWhoLeavesIsBilledOnce(t *testing.T) {
 	s.visit("/v1/keys/forget", `{"attribute":"api_key","value":"sk-1"}`, http.StatusOK)
 	s.agree()
 	s.exports("since=2031-03-01&labels=stripe",
-		"#,plan,budget,2031-02-17,2031-03-16,120,hits,0,0,,,#,2031-03-17T00:05:00Z,0,",
-		"#,plan,budget,2031-03-17,2031-03-31,5,hits,0,0,,,#,2031-04-01T00:05:00Z,0,")
+		"#,plan,budget,2031-02-17,2031-03-16,120,hits,0,0,,,,2031-03-17T00:05:00Z,0,",
+		"#,plan,budget,2031-03-17,2031-03-31,5,hits,0,0,,,,2031-04-01T00:05:00Z,0,")
 	s.visit("/ui/billing.csv?domain=api", "", http.StatusOK, "label.account", "!stripe")
 }
 
@@ -90,6 +91,29 @@ func TestAStartLeavesEarlierUseBehind(t *testing.T) {
 	s.skipTo("2031-01-29")
 	s.bills("", "#,plan,budget,2031-01-20,2031-01-27,8,hits,0,0,")
 	s.send(http.MethodPatch, "sk-1", `{"start":"2031-02-01T00:00:00Z"}`, http.StatusBadRequest, "in the future")
+}
+
+func TestASignUpThatIsRepeatedUndoesNothing(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	const signUp = `{"tier":"pro","start":"2031-01-10T11:59:00Z"}`
+	s.set("sk-1", signUp)
+	s.set("sk-1", `{"tier_until":"period","next_access":"block"}`)
+	s.set("sk-1", signUp, "!changes")
+	s.set("sk-1", `{"tier":"pro","grants":{"top-up":{"limit":"plan/budget","amount":500}}}`)
+	s.has("sk-1", 1500, 0, 1500, "02-10 00:00")
+
+	s.skipTo("2031-01-12")
+	s.set("sk-1", `{"tier":null,"start":"2031-01-12T11:59:00Z"}`)
+	s.set("sk-1", signUp, "!changes", "known already")
+	s.has("sk-1", 10, 90, 100, "02-12 00:00")
+
+	s.skipTo("2031-02-12")
+	s.has("sk-1", 30, 70, 100, "03-12 00:00")
+	s.set("sk-1", `{"start":"2031-02-12T11:59:00Z"}`) // a renewal
+	s.has("sk-1", 0, 70, 100, "03-12 00:00")
+	s.send(http.MethodDelete, "sk-1", "", http.StatusOK)
+	s.set("sk-1", signUp, "!created")
+	s.send(http.MethodGet, "sk-1", "", http.StatusNotFound)
 }
 
 func TestAFirstDayKeepsTheUseSinceThen(t *testing.T) {
@@ -170,6 +194,8 @@ func TestATierThatEnds(t *testing.T) {
 	s.visit("/v1/clients/api?tier=pro", "", http.StatusOK, `"clients":[]`)
 
 	const cancel = `{"tier_until":"period","next_access":"block"}`
+	s.set("sk-2", `{"tier":"pro","tier_until":"2031-01-20T00:00:00Z"}`)
+	s.set("sk-2", cancel, "- tier: pro", "+ next_access: block") // after its trial
 	s.set("sk-1", `{"tier":"pro"}`, "- tier_until")
 	s.set("sk-1", cancel, "+ tier_until: 2031-02-01T00:00:00Z")
 	s.has("sk-1", 1, 949, 1000, "")
@@ -204,13 +230,24 @@ func TestABalanceOutlivesTheRecord(t *testing.T) {
 	s.send(http.MethodPut, "sk-1", `{"tier":"prepaid"}`, http.StatusOK)
 	s.has("sk-1", 0, 400, 1300, "")
 
-	s.set("sk-1", `{"grants":{"pi_2":null}}`, "+ grants.withdrawn:pi_2: -500", `"available":{"wallet/credit":0}`)
-	s.set("sk-1", `{"grants":{"pi_9":null}}`, "nothing was withdrawn")
+	s.send(http.MethodPatch, "sk-1", `{"grants":{"pi_2":null}}`, http.StatusBadRequest, "may have been withdrawn already")
 	s.send(http.MethodPatch, "sk-1", `{"grants":{"re_2":null}}`, http.StatusBadRequest, "cannot be removed")
+	s.set("sk-1", credit("re_3", -500), `"available":{"wallet/credit":0}`)
+	s.set("sk-2", credit("pi_5", 70))
+	s.set("sk-2", `{"grants":{"pi_5":null}}`, "+ grants.withdrawn:pi_5: -70")
+	s.set("sk-2", `{"grants":{"pi_9":null}}`, "nothing was withdrawn")
+	saved := s.send(http.MethodGet, "sk-1", "", http.StatusOK)
+
 	s.skipTo("2031-06-01")
 	s.set("sk-1", credit("pi_3", 150), "only 50 of grant")
-	s.set("sk-1", credit("pi_2", 500), "!changes", `"available":{"wallet/credit":50}`)
-	s.send(http.MethodGet, "sk-1", "", http.StatusOK, "re_2", "withdrawn:pi_2")
+	s.send(http.MethodGet, "sk-1", "", http.StatusOK, "re_2", "earlier:")
+	s.send(http.MethodPatch, "sk-1", saved, http.StatusOK)
+	s.send(http.MethodPut, "sk-1", saved, http.StatusOK)
+	s.has("sk-1", 0, 50, 950, "")
+	s.set("sk-2", credit("pi_6", 1))
+	s.set("sk-2", credit("pi_5", 70), "!changes")
+	s.set("sk-2", `{"grants":{"pi_5":null}}`, "!changes")
+	s.set("sk-2", `{"grants":{"re_7":{"limit":"plan/budget","amount":-5}}}`, "lowers the plan's own allowance")
 	s.set("sk-1", `{"grants":{"pi_4":{"limit":"plan/budget","amount":5}}}`, "do not meet plan/budget")
 }
 

@@ -298,7 +298,11 @@ func (c *company) changeTier(l *life) { c.setTier(l, "") }
 func (c *company) signUp(l *life) {
 	start := fmt.Sprintf(`"start":%q`, c.now.Format(time.RFC3339))
 	answer := c.setTier(l, ","+start+oneOf(c, "", fmt.Sprintf(`,"month":{"zone":%q}`, oneOf(c, lifeZones...))))
-	c.webhooks = append(c.webhooks, webhook{of: l, key: l.key, fields: start, at: c.now})
+	c.webhooks = append(c.webhooks, webhook{of: l, key: l.key, fields: fmt.Sprintf(`"tier":%q,%s`, l.tier, start), at: c.now})
+	if changes := strings.Join(answer.GetChanges(), " "); !strings.Contains(changes, "month.day") {
+		l.unevenUntil = c.now.Add(60 * oneDay)
+		return // it may be the payment for the period that has begun today
+	}
 	if v := c.peek(l, "call"); int64(v.GetRemaining()) != c.allowance(l) {
 		c.fail(l, "a new subscription has %d of %d", v.GetRemaining(), c.allowance(l))
 	}
@@ -383,20 +387,12 @@ func (c *company) pay(l *life, id string, amount int64) {
 		w := c.delayed[i]
 		c.delayed, w.at = slices.Delete(c.delayed, i, i+1), c.now
 		c.webhooks = append(c.webhooks, w)
-		c.patch(w.of, w.key, w.fields)
+		created := c.patch(w.of, w.key, w.fields).GetCreated()
 		if w.key == w.of.key {
-			c.gotRecord(w.of)
+			w.of.hasRecord = w.of.hasRecord || created
 			w.of.credit += w.amount
 		}
 	}
-}
-
-// gotRecord notes that a payment has given a customer a record, if it had none.
-func (c *company) gotRecord(l *life) {
-	if !l.expires.IsZero() && !c.now.Before(l.expires) {
-		l.loseRecord()
-	}
-	l.hasRecord = true
 }
 
 func (c *company) grant(l *life) {
@@ -424,11 +420,12 @@ func (c *company) deliver(*life) {
 	}
 	w := oneOf(c, c.webhooks...)
 	answer := c.patch(w.of, w.key, w.fields)
-	if answer.GetCreated() && w.key == w.of.key {
-		c.gotRecord(w.of)
+	// Old grants are added up or dropped at any change.
+	newField := func(line string) bool {
+		return !strings.Contains(line, "grants.") || strings.HasPrefix(line, "+ grants.pi")
 	}
-	if changes := strings.Join(answer.GetChanges(), " "); strings.Contains(changes, "month") || strings.Contains(changes, "+ grants.pi") {
-		c.fail(w.of, "a repeated webhook has changed %s", changes)
+	if answer.GetCreated() || slices.ContainsFunc(answer.GetChanges(), newField) {
+		c.fail(w.of, "a repeated webhook has changed %v", answer)
 	}
 }
 

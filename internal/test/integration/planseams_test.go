@@ -56,7 +56,8 @@ func TestAnOlderRecordDropsNoGrant(t *testing.T) {
 
 	s.skipTo("2031-03-10")
 	s.set("sk-1", `{"note":"the grants are added up now"}`)
-	s.send(http.MethodPut, "sk-1", older, http.StatusBadRequest, "added up")
+	s.send(http.MethodPut, "sk-1", older, http.StatusOK)
+	s.has("sk-1", 0, 70, 70, "")
 	s.send(http.MethodPut, "sk-1", s.send(http.MethodGet, "sk-1", "", http.StatusOK), http.StatusOK)
 	s.has("sk-1", 0, 70, 70, "")
 }

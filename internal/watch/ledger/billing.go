@@ -53,6 +53,8 @@ type billedRow struct {
 	labels [][]string
 	// oneKey is set if the account can have no other key.
 	oneKey bool
+	// forgotten is set if the key was erased. The row has no payer then, and may have been billed under its name.
+	forgotten bool
 	// first and last are the days or months of all its keys.
 	first, last string
 }
@@ -110,6 +112,7 @@ func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 			return watch.Invalid("policy", "the export has more than %d rows: export one policy at a time", maxBillingRows)
 		default:
 			sum = &billedRow{sum: row, labels: make([][]string, len(b.Labels)), oneKey: oneKey, first: first, last: last}
+			sum.forgotten = row.GetBilled().GetForgotten()
 			b.rows[at] = sum
 		}
 		for i, name := range b.Labels {
@@ -140,7 +143,7 @@ func (b *Bill) Rows() *weirv1.Billing {
 		}
 		row.From, row.To = ends(sum.GetPeriod())
 		row.ClosedAt, row.Adjusted, row.Tiers = sum.GetBilled().GetClosedAt(), sum.GetBilled().GetAdjusted(), sum.GetBilled().GetTiers()
-		if row.GetClosedAt() != "" {
+		if row.GetClosedAt() != "" && !b.rows[at].forgotten {
 			row.RowId = at.id(b.domain)
 		}
 		if month, err := time.Parse(monthLayout, row.GetTo()); err == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // Named returns the records, present or former, of the clients that a value of an attribute names in some domains, or
@@ -40,6 +41,13 @@ func (l *Ledger) linksOf(domains []string, attribute, value string) map[uint64]s
 		}
 	}
 	return links
+}
+
+// forgotten reports whether the key of a row was erased from its name. A policy without a key has one row, which has none either.
+func (q *query) forgotten(n *name, row *weirv1.LedgerRow) bool {
+	p := q.policies.of(n)
+	keyless := p != nil && len(p.Spec().Key) == 0
+	return row.GetPolicy() != "" && len(row.GetKey()) == 0 && !keyless
 }
 
 // appendLink appends a link to the head of a name, unless it is empty.

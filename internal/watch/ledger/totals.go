@@ -222,6 +222,7 @@ func (q *query) totalRows(entries []bucket.LedgerEntry, losses []bucket.Loss) (r
 			q.finish(row, t, &n, entries, losses)
 			if q.billed {
 				q.bill(row, t, history, record != nil && n.link == "")
+				row.Billed.Forgotten = q.forgotten(&n, row)
 			}
 		})
 		onlyCorrected := func(row *weirv1.LedgerRow) bool {

@@ -712,7 +712,9 @@ type BilledPeriod struct {
 	// As in BillingRow.
 	Tiers []*TierDays `protobuf:"bytes,4,rep,name=tiers,proto3" json:"tiers,omitempty"`
 	// The row is there only because of with_earlier.
-	Earlier       bool `protobuf:"varint,5,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier bool `protobuf:"varint,5,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	// The key was erased.
+	Forgotten     bool `protobuf:"varint,6,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -778,6 +780,13 @@ func (x *BilledPeriod) GetTiers() []*TierDays {
 func (x *BilledPeriod) GetEarlier() bool {
 	if x != nil {
 		return x.Earlier
+	}
+	return false
+}
+
+func (x *BilledPeriod) GetForgotten() bool {
+	if x != nil {
+		return x.Forgotten
 	}
 	return false
 }
@@ -1354,7 +1363,7 @@ type BillingRow struct {
 	Marks []string `protobuf:"bytes,10,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The labels that were asked for. If the keys have different values, these are joined by commas.
 	Labels map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Identifies the row in every export. It is empty while the period is open.
+	// Identifies the row in every export. It is empty while the period is open, and once its key was forgotten.
 	RowId string `protobuf:"bytes,20,opt,name=row_id,json=rowId,proto3" json:"row_id,omitempty"`
 	// When the period closed, in RFC 3339. The row is final from then on. It is empty while the period is open.
 	ClosedAt string `protobuf:"bytes,21,opt,name=closed_at,json=closedAt,proto3" json:"closed_at,omitempty"`
@@ -1679,13 +1688,14 @@ const file_weir_v1_ledger_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x01\n" +
 	"\fBilledPeriod\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tclosed_at\x18\x02 \x01(\tR\bclosedAt\x12\x1a\n" +
 	"\badjusted\x18\x03 \x01(\x03R\badjusted\x12'\n" +
 	"\x05tiers\x18\x04 \x03(\v2\x11.weir.v1.TierDaysR\x05tiers\x12\x18\n" +
-	"\aearlier\x18\x05 \x01(\bR\aearlier\"B\n" +
+	"\aearlier\x18\x05 \x01(\bR\aearlier\x12\x1c\n" +
+	"\tforgotten\x18\x06 \x01(\bR\tforgotten\"B\n" +
 	"\bTierDays\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +

@@ -27,7 +27,7 @@ type difference struct {
 	Changes []string `json:"changes,omitempty"`
 }
 
-// compare returns how some changes would alter the records that the cluster has now.
+// compare returns how some changes would alter the records that the cluster has now. It calls keepEnds for each.
 func (c *clientApplyCmd) compare(ctx context.Context, changes []*weirv1.RecordChange, given map[records.Position]bool) ([]difference, error) {
 	present, err := c.presentRecords(ctx, given)
 	if err != nil {
@@ -39,6 +39,7 @@ func (c *clientApplyCmd) compare(ctx context.Context, changes []*weirv1.RecordCh
 			all = append(all, difference{Domain: name.GetDomain(), ID: name.GetName(), Removed: true})
 			continue
 		}
+		keepEnds(change, present)
 		at, next, err := recordAfter(change, present)
 		if err != nil {
 			return nil, fmt.Errorf("client %q: %w", at.Name, err)
@@ -73,12 +74,30 @@ func (c *clientApplyCmd) presentRecords(ctx context.Context, given map[records.P
 	return present, nil
 }
 
+// keepEnds takes a tier or an access that stays the same out of a patch, where it would cancel its end.
+func keepEnds(change *weirv1.RecordChange, present map[records.Position]*records.Client) {
+	fields, at, err := fieldpatch.Parse(change.GetClientFields())
+	was := present[at]
+	if err != nil || was == nil {
+		return
+	}
+	for name, value := range map[string]string{"tier": was.Tier, "access": was.Access} {
+		if fields[name] == value && !fields.Has(name+"_until") {
+			delete(fields, name)
+		}
+	}
+	change.What = &weirv1.RecordChange_ClientFields{ClientFields: fieldpatch.Encode(fields)}
+}
+
 // recordAfter returns the record that a client has after a change, as far as that does not depend on the policies.
 func recordAfter(change *weirv1.RecordChange, present map[records.Position]*records.Client) (records.Position, *records.Client, error) {
 	if text := change.GetClientFields(); text != nil {
 		fields, at, err := fieldpatch.Parse(text)
 		if err != nil {
 			return at, nil, err
+		}
+		if fields.RepeatsStart(present[at]) {
+			fields = fields.WithoutSubscription()
 		}
 		next, err := fields.Apply(present[at], time.Now())
 		return at, next, err
