@@ -30,7 +30,8 @@ func TestClientFields(t *testing.T) {
 		{"get api a", exitOK, []string{`"amount": 1000`}},
 		{"set other a --month-day 2", exitOK, []string{"the month has no effect"}},
 		{"set api a", exitUsage, []string{"nothing would change"}},
-		{"set api a --tier t --for 1h", exitUsage, []string{"--limit"}},
+		{"set api a --tier t --for 1h", exitOK, []string{"+ tier_until"}},
+		{"set api a --note n --for 1h", exitUsage, []string{"--limit"}},
 		{"set api a --access block --until 2020-01-01", exitUsage, []string{"has passed"}},
 		{"set api a --unset labels --label a=b", exitUsage, []string{"--unset labels"}},
 		{"set api a --unset tier --tier pro", exitUsage, []string{"--unset tier"}},
@@ -67,4 +68,19 @@ func TestReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
 	do("clients remove api sk-2")
 	renamed := file(t, "api.yaml", "domain: api\nclients: {attribute: api_key}\npolicies: [{name: q, key: [], limits: unlimited}]")
 	do("policy apply --dry-run "+renamed, "for example "+hashOf("sk-1"))
+}
+
+func TestApplyShowsAndMergesChanges(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 1)
+	c.Apply(c.Nodes[0], "domain: shop\npolicies: [{name: p, key: [client], limits: [{name: l, algorithm: token_bucket, rate: 9/s}]}]")
+	at := func(args ...string) result { return weir(t, append(args, "--addr", c.Nodes[0].Addresses().GRPC)...) }
+	at("clients", "set", "shop", "acme", "--tier", "gold", "--for", "1h", "--label", "region=eu").want(t, exitOK, "tier_until")
+	customers := file(t, "customers.ndjson", `{"domain":"shop","id":"acme","tier":"gold","labels":{"stripe":"cus_1"}}`+"\n")
+
+	at("clients", "apply", "-f", customers, "--dry-run").want(t, exitOK, "- labels.region", "- tier_until", "1 record would change")
+	at("clients", "apply", "-f", customers, "--merge").want(t, exitOK)
+	at("clients", "get", "shop", "acme").want(t, exitOK, "tier_until", `"region": "eu"`, `"stripe": "cus_1"`)
+	at("clients", "apply", "-f", customers, "--merge", "--dry-run").want(t, exitOK, "0 records would change")
+	at("clients", "apply", "-f", customers).want(t, exitOK, "shop/acme loses", "labels.region")
 }

@@ -33,20 +33,6 @@ func TestClients(t *testing.T) {
 	at("clients", "apply", "-f", file(t, "bad.ndjson", "{}\n{\"domain\":\"shop\"}\n")).want(t, exitError, "bad.ndjson:1")
 }
 
-func TestApplyShowsAndMergesChanges(t *testing.T) {
-	t.Parallel()
-	n := apitest.Open(t, apitest.Shop)
-	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
-	at("clients", "set", "shop", "acme", "--tier", "gold", "--for", "1h", "--label", "region=eu").want(t, exitOK, "tier_until")
-	customers := file(t, "customers.ndjson", `{"domain":"shop","id":"acme","tier":"gold","labels":{"stripe":"cus_1"}}`+"\n")
-
-	at("clients", "apply", "-f", customers, "--dry-run").want(t, exitOK, "- labels.region", "- tier_until", "1 record would change")
-	at("clients", "apply", "-f", customers, "--merge").want(t, exitOK)
-	at("clients", "get", "shop", "acme").want(t, exitOK, "tier_until", `"region": "eu"`, `"stripe": "cus_1"`)
-	at("clients", "apply", "-f", customers, "--merge", "--dry-run").want(t, exitOK, "0 records would change")
-	at("clients", "apply", "-f", customers).want(t, exitOK, "shop/acme loses", "labels.region")
-}
-
 func TestLists(t *testing.T) {
 	t.Parallel()
 	n := apitest.Open(t, apitest.Shop)

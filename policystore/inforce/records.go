@@ -124,6 +124,7 @@ const maxOrphans = 100_000
 // orphans warns of clients whose limits change nothing with the policies of a snapshot.
 func (cp *Compiler) orphans(snapshot *policy.Snapshot, known *records.Table, domain string) []string {
 	looked, found, first := 0, 0, ""
+	firstHasRecord := false // a removed client keeps its grants, but the user cannot look it up
 	for c := range known.ClientsWithLimits(domain) {
 		if looked++; looked > maxOrphans {
 			break
@@ -135,8 +136,9 @@ func (cp *Compiler) orphans(snapshot *policy.Snapshot, known *records.Table, dom
 			}
 		}
 		if err != nil {
-			if found++; found == 1 {
-				first = c.ID
+			found++
+			if !firstHasRecord {
+				first, firstHasRecord = c.ID, known.GetClient(domain, c.ID) != nil
 				if cp.cfg.ClientLabel != nil {
 					first = cp.cfg.ClientLabel(domain, c.ID)
 				}
