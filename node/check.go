@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -38,7 +41,7 @@ func Check(ctx context.Context, cfg Config) (err error) {
 	if err == nil {
 		_, err = n.security.CertifiedID(id)
 	}
-	errs := []error{err, member.CheckExpected(cfg.ExpectedMembers), cfg.checkHosts(ctx)}
+	errs := []error{err, member.CheckExpected(cfg.ExpectedMembers), cfg.checkHosts(ctx), cfg.checkLogFolders()}
 	if n.sources, err = sources.Open(n.sourcesConfig()); err == nil {
 		err = n.sources.Close()
 	}
@@ -51,14 +54,33 @@ func Check(ctx context.Context, cfg Config) (err error) {
 	return errors.Join(errs...)
 }
 
-// checkHosts reports the listeners whose hosts are not this machine's. It binds a free port of each.
+// checkLogFolders reports the logs whose folders are unusable. A node creates that of the audit log if it is missing.
+func (c *Config) checkLogFolders() error {
+	var errs []error
+	if _, err := os.Stat(c.AuditFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		errs = append(errs, fmt.Errorf("--audit-file: %w", err))
+	}
+	folder := filepath.Dir(c.DecisionLog)
+	isDataDir := c.DataDir != "" && folder == filepath.Clean(c.DataDir) // a node creates that too
+	if info, err := os.Stat(folder); !isDataDir && (err != nil || !info.IsDir()) {
+		errs = append(errs, fmt.Errorf("--decision-log: there is no folder %s: create it, or give another file", folder))
+	}
+	return errors.Join(errs...)
+}
+
+// checkHosts reports the listeners that share an address, or whose hosts are not this machine's. It binds a free port of each.
 func (c *Config) checkHosts(ctx context.Context) error {
 	var errs []error
+	flags := map[string]string{} // by their addresses
 	for _, l := range append(c.listeners(), listener{"region-addr", c.RegionAddr}, listener{"debug-addr", c.DebugAddr}) {
-		host, _, err := net.SplitHostPort(l.addr)
+		host, port, err := net.SplitHostPort(l.addr)
 		if _, isSocket := listen.Socket(l.addr); isSocket || err != nil { // Validate has refused what is malformed
 			continue
 		}
+		if other := flags[l.addr]; other != "" && port != "0" {
+			errs = append(errs, fmt.Errorf("--%s: %s is also the address of --%s: give another port", l.flag, l.addr, other))
+		}
+		flags[l.addr] = l.flag
 		bound, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 		if err == nil {
 			err = bound.Close()

@@ -20,8 +20,15 @@ var (
 	clientsDesc     = prometheus.NewDesc("weir_clients", "Records of clients.", nil, nil)
 	emergenciesDesc = prometheus.NewDesc("weir_emergencies", "Emergencies that are in force.", nil, nil)
 	bypassDesc      = prometheus.NewDesc("weir_bypass_seconds", "The whole length of an emergency in force that bypasses policies.", []string{"emergency"}, nil)
+	editAgeDesc     = prometheus.NewDesc("weir_policy_edit_age_seconds", "Time since a domain's policies were edited; absent after 10 minutes.", []string{"domain"}, nil)
 	listsDesc       = prometheus.NewDesc("weir_lists", "Lists of values.", nil, nil)
 	quarantinedDesc = prometheus.NewDesc("weir_quarantined_entries", "Entries of the log that broke the state machine and were skipped.", nil, nil)
+)
+
+// An edit has a series of its age for recentEdit. At most maxRecentEdits domains have one.
+const (
+	recentEdit     = 10 * time.Minute
+	maxRecentEdits = 1000
 )
 
 // newChangesCounter returns the counter of changes, with every kind at 0.
@@ -42,7 +49,7 @@ func (s *Store) Describe(ch chan<- *prometheus.Desc) {
 	s.changes.Describe(ch)
 	for _, d := range []*prometheus.Desc{
 		versionDesc, raftStateDesc, raftIndexDesc, contactDesc, diskDesc, heldBackDesc, clientsDesc, listsDesc, quarantinedDesc,
-		emergenciesDesc, bypassDesc,
+		emergenciesDesc, bypassDesc, editAgeDesc,
 	} {
 		ch <- d
 	}
@@ -71,6 +78,15 @@ func (s *Store) Collect(ch chan<- prometheus.Metric) {
 	for _, e := range s.force.Load().Emergencies {
 		if e := e.GetEmergency(); len(e.GetBypass()) > 0 {
 			gauge(bypassDesc, s.lengthOf(e).Seconds(), e.GetName())
+		}
+	}
+	edits := 0
+	for _, d := range s.force.Load().State.Domains {
+		age := time.Duration(s.cfg.Clock.Now() - d.Newest().Time)
+		hadPolicies := len(d.Texts) > 1 || d.Dropped > 0
+		if hadPolicies && age < recentEdit && edits < maxRecentEdits {
+			edits++
+			gauge(editAgeDesc, max(age, 0).Seconds(), d.Name)
 		}
 	}
 	clients, lists := s.Records().Counts()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/weir-io/weir/node/nodetest"
@@ -18,6 +19,9 @@ func TestServeCheckBesideARunningNode(t *testing.T) {
 	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{title: a}]")).want(t, exitUsage, "title")
 	check("--notify", file(t, "notify.yaml", "receivers: [{type: mail}]")).want(t, exitUsage, "--notify")
 	check("--data-key", file(t, "data.key", "short")).want(t, exitUsage, "data.key")
+	check("--http-addr", n.Addresses().GRPC).want(t, exitUsage, "also the address of --grpc-addr")
+	check("--decision-log", filepath.Join(t.TempDir(), "missing", "d.jsonl")).want(t, exitUsage, "--decision-log")
+	check("--decision-log", "-").want(t, exitOK)
 	check("--config", file(t, "weir.yaml", "check: true")).want(t, exitUsage, "unknown setting")
 	if err := n.Ready(); err != nil {
 		t.Errorf("the node is not ready after the checks: %v", err)

@@ -101,6 +101,21 @@ tests:
         expr: count by (emergency) (ALERTS{alertname="WeirLongBypass", alertstate="firing"})
         exp_samples: [{labels: '{emergency="long"}', value: 1}]
 
+  - name: after 20 minutes two domains are edited, of which one has always denied much, and a third denies without an edit
+    interval: 15s
+    input_series:
+      - {series: 'weir_checks_total{job="weir", instance="n1", domain="typo", policy="p", outcome="allowed"}', values: 0+50x80 4000x20}
+      - {series: 'weir_checks_total{job="weir", instance="n1", domain="typo", policy="p", outcome="denied"}', values: 0x80 50+50x20}
+      - {series: 'weir_checks_total{job="weir", instance="n1", domain="usual", policy="p", outcome="denied"}', values: 0+50x101}
+      - {series: 'weir_checks_total{job="weir", instance="n1", domain="flood", policy="p", outcome="denied"}', values: 0x80 50+50x20}
+      - {series: 'weir_policy_edit_age_seconds{job="weir", instance="n1", domain="typo"}', values: _x80 0+15x21}
+      - {series: 'weir_policy_edit_age_seconds{job="weir", instance="n1", domain="usual"}', values: _x80 0+15x21}
+    promql_expr_test:
+      - {eval_time: 20m30s, expr: 'count by (domain) (ALERTS{alertname="WeirEditDenies", alertstate="firing"})'}
+      - eval_time: 23m
+        expr: count by (domain) (ALERTS{alertname="WeirEditDenies", alertstate="firing"})
+        exp_samples: [{labels: '{domain="typo"}', value: 1}]
+
   - name: one setting is rolled out in ten minutes, and another stays different
     interval: 1m
     input_series:

@@ -495,6 +495,22 @@ groups:
           description: "The bypassed policies deny nothing. Correct them, and end the emergency."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirlongbypass
 
+      - alert: WeirEditDenies
+        expr: |
+          sum by (job, domain) (increase(weir_checks_total{job="weir", outcome="denied"}[1m]))
+            / (sum by (job, domain) (increase(weir_checks_total{job="weir"}[1m])) >= 20) > 0.5
+          and
+          min by (job, domain) (weir_policy_edit_age_seconds{job="weir"})
+          unless
+          sum by (job, domain) (increase(weir_checks_total{job="weir", outcome="denied"}[1h] offset 10m))
+            / (sum by (job, domain) (increase(weir_checks_total{job="weir"}[1h] offset 10m)) >= 20) > 0.25
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.domain }} denies {{ $value | humanizePercentage }} of its checks after an edit of its policies"
+          description: "The edit may have a mistake. `weir policy history` shows it."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weireditdenies
+
       - alert: WeirSettingsDiffer
         expr: |
           max by (job, setting) (weir_setting_digest{job="weir"})

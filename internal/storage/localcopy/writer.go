@@ -67,8 +67,9 @@ type Writer struct {
 	copied atomic.Pointer[time.Time] // when the last round began that ended well
 	bytes  atomic.Int64              // of the file
 
-	failed error  // of the newest round; Close reads it after done is closed
-	out    output // only the goroutine of Start uses it
+	failed atomic.Pointer[error] // of the newest round
+
+	out output // only the goroutine of Start uses it
 }
 
 // New returns a Writer that does nothing yet.
@@ -106,7 +107,7 @@ func (w *Writer) Close(ctx context.Context) error {
 	var err error
 	select {
 	case <-w.done:
-		err = w.failed
+		err = w.Failure()
 	case <-ctx.Done():
 		err = errors.New("the disk is too slow")
 	}
@@ -114,6 +115,14 @@ func (w *Writer) Close(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("the counts of the last %v are not saved in %s, which keeps the earlier ones: %w", w.Lag().Round(time.Second), w.cfg.Path, err)
+}
+
+// Failure returns why the newest round has failed, or nil.
+func (w *Writer) Failure() error {
+	if err := w.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Lag returns the age of the oldest change that the file may lack.
@@ -204,7 +213,7 @@ func (w *Writer) round(last bool) time.Duration {
 	if err == nil {           // an incomplete file must not replace the last good one
 		err = w.out.commit()
 	}
-	w.failed = err
+	w.failed.Store(&err)
 	if err != nil {
 		return w.fail(err)
 	}

@@ -1,7 +1,10 @@
 package storage
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"sync/atomic"
 	"time"
 
@@ -43,11 +46,23 @@ func (s *Storage) DirFault() string {
 	return ""
 }
 
+// failedWrite returns the file system's error if the local copy could not be written. A disk that is failing, or a
+// user's quota that is used up, shows in no other way.
+func (s *Storage) failedWrite() error {
+	if s.localCopy == nil {
+		return nil
+	}
+	if err, ok := errors.AsType[*fs.PathError](s.localCopy.Failure()); ok {
+		return err
+	}
+	return nil
+}
+
 // checkDir checks the data directory until ctx ends, and logs when it becomes unusable or usable again.
 func (s *Storage) checkDir(ctx context.Context) {
 	subsystem.Every(ctx, checkDirEvery, func() {
 		var fault *string
-		if err := s.health.watch.Check(); err != nil {
+		if err := cmp.Or(s.health.watch.Check(), s.failedWrite()); err != nil {
 			fault = new(err.Error())
 		}
 		switch before := s.health.fault.Swap(fault); {

@@ -233,6 +233,7 @@ func TestSettingsTable(t *testing.T) {
 	}
 	delete(flags, "config")
 	delete(flags, "version") // of all commands
+	delete(flags, "check")   // an action, which no file or variable sets
 	const page = "docs/operations.md"
 	_, table, _ := strings.Cut(read(t, page), "\n## Settings\n")
 	table, _, _ = strings.Cut(table, "\n## ")

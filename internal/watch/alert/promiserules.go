@@ -21,6 +21,12 @@ var (
 func lacking(where ...string) query { return metric("weir_key_attribute_missing_total", where...) }
 func refusals(where string) query   { return metric("weir_caller_refusals_total", where) }
 
+// deniedShare returns the share of denials by domain in a window. It leaves out the domains with fewer than 20 checks.
+func deniedShare(over, offset time.Duration) expr {
+	all := checks().in(over).before(offset).sum(domain)
+	return checks("outcome=denied").in(over).before(offset).sum(domain).per(all.atLeast(20))
+}
+
 // promiseRules are the alerts about a cluster that answers, but would not survive a failure, limits nothing, or depends
 // on the node that is asked.
 var promiseRules = []rule{
@@ -170,6 +176,27 @@ var promiseRules = []rule{
 			atOnce: true,
 			effect: "The bypassed policies deny nothing.",
 			next:   "Correct them, and run `weir policy emergency end {{ $labels.emergency }}`.",
+		},
+	},
+	{
+		name: "WeirEditDenies", severity: warning, hold: minute, ofDomains: true,
+		// The hour ends before the edit. A node that has not seen it cannot tell that such denials are usual.
+		when: deniedShare(minute, 0).above(0.5).and(metric("weir_policy_edit_age_seconds").min(domain)).
+			unless(deniedShare(time.Hour, 10*minute).above(0.25)),
+		promQL: `sum by (job, domain) (increase(weir_checks_total{job="weir", outcome="denied"}[1m]))
+			  / (sum by (job, domain) (increase(weir_checks_total{job="weir"}[1m])) >= 20) > 0.5
+			and
+			min by (job, domain) (weir_policy_edit_age_seconds{job="weir"})
+			unless
+			sum by (job, domain) (increase(weir_checks_total{job="weir", outcome="denied"}[1h] offset 10m))
+			  / (sum by (job, domain) (increase(weir_checks_total{job="weir"}[1h] offset 10m)) >= 20) > 0.25`,
+		condition:   "within 10 min of an edit, a domain denies over 50 % for 1 min, unless it denied over 25 % before",
+		summary:     "{{ $labels.domain }} denies {{ $value | humanizePercentage }} of its checks after an edit of its policies",
+		description: "The edit may have a mistake. `weir policy history` shows it.",
+		remedy: remedy{
+			steady: true, explains: "DenySurge",
+			effect: "Most of its requests are denied.",
+			next:   "Read `weir policy history {{ $labels.domain }}`. If the edit is wrong, undo it with `weir policy rollback`.",
 		},
 	},
 	{

@@ -36,7 +36,7 @@ var promises = []promise{
 		needs: spareVoters, otherwise: "it has a single node or voter",
 	},
 	{
-		text: "each data directory is there and can be written", rules: "DataDirUnusable DiskFails",
+		text: "each data directory is there and can be written", rules: "DataDirUnusable DiskFails LocalCopyStale",
 		needs: dataDirUsable, otherwise: "no node has one, so a restart loses policies and counts",
 	},
 	{text: "no caller is being refused for its credential", rules: "CallerRefused ChecksUnauthenticated LoginsFail"},
@@ -44,6 +44,7 @@ var promises = []promise{
 	{text: "no steady traffic goes to a domain without policies", rules: "UnknownDomain"},
 	{text: "no domain's traffic lacks the attribute of a policy's key", rules: "AttributeMissing"},
 	{text: "no policy is bypassed for more than a day", rules: "LongBypass"},
+	{text: "no domain denies most checks after a recent edit", rules: "EditDenies"},
 	{text: "the nodes agree in their settings", rules: "SettingsDiffer"},
 	{
 		text:  "the nodes agree in their policies and their version",

@@ -113,6 +113,9 @@ func (c *recoverCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if r.Recovered {
 		s.Printf("recovered: start %s as before, then add nodes with empty data directories and --join\n", r.NodeID)
 	}
+	if c.DryRun {
+		s.Note("dry run: nothing was changed")
+	}
 	return nil
 }
 
