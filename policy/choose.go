@@ -270,6 +270,10 @@ func (d *domainPolicies) decide(c *Choice) {
 		enforced := !first.shadow
 		for i++; i < len(sc.matched) && sc.matched[i] < first.groupEnd; i++ {
 			if e := &entries[sc.matched[i]]; !enforced && !e.shadow {
+				if first.rank.metersFor(e.rank) {
+					enforced = true
+					continue
+				}
 				if e.rank.policy.ID == first.rank.policy.ID { // the shadow would charge the same buckets once more
 					sc.order = sc.order[:len(sc.order)-1]
 				}

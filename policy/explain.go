@@ -88,12 +88,15 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 				contender.Outcome, contender.Why = IsOff, "mode is off"
 			case why != "":
 				contender.Outcome, contender.Why = NoMatch, why
-			case e.shadow && first == nil && e.rank.policy.Meter != nil && e.rank.policy.By != "":
+			case first == nil && e.rank.bypassed():
 				contender.Outcome, contender.Why = Reported, "bypassed by "+e.rank.policy.By+", and only metered"
 			case e.shadow && first == nil:
 				contender.Outcome, contender.Why = Reported, "would win if it were enforced"
 			case e.shadow:
 				contender.Outcome, contender.Why = Loses, better(first, e)
+			case enforced == nil && first != nil && first.rank.metersFor(e.rank):
+				contender.Outcome, contender.Why = Loses, fmt.Sprintf("%q is bypassed, and meters the request instead", first.rank.policy.Name)
+				enforced = first
 			case enforced == nil:
 				contender.Outcome, contender.Why = Wins, "the first of its group that matches"
 				enforced = e
@@ -180,7 +183,7 @@ func better(winner, loser *entry) string {
 			return fmt.Sprintf("%q %s: %d against %d", name, by.what, by.first, by.last)
 		}
 	}
-	if winner.shadow != loser.shadow {
+	if winner.rank.mode() != loser.rank.mode() {
 		return fmt.Sprintf("%q is a shadow policy, which wins ties for reporting", name)
 	}
 	return fmt.Sprintf("%q comes first by name", name)

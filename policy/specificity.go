@@ -61,11 +61,27 @@ type rank struct {
 
 func (a rank) compare(b rank) int {
 	return cmp.Or(cmp.Compare(b.policy.Priority, a.policy.Priority), b.specificity.compare(a.specificity),
-		cmp.Compare(b.policy.Mode, a.policy.Mode), // shadow first
+		cmp.Compare(b.mode(), a.mode()), // shadow first
 		cmp.Compare(a.policy.Name, b.policy.Name))
 }
 
+// bypassed reports whether an emergency has put a metered policy in shadow mode.
+func (a rank) bypassed() bool {
+	return a.policy.Mode == document.Shadow && a.policy.Meter != nil && a.policy.By != ""
+}
+
+// mode returns the mode by which a policy is ranked. A bypass does not change its rank.
+func (a rank) mode() document.Mode {
+	if a.bypassed() {
+		return document.Enforce
+	}
+	return a.policy.Mode
+}
+
+// metersFor reports whether a bypassed policy keeps a request from a later one of its group, which would bill it again.
+func (a rank) metersFor(later rank) bool { return a.bypassed() && later.policy.Meter != nil }
+
 // ties reports whether only names tell two policies apart.
 func (a rank) ties(b rank) bool {
-	return a.policy.Priority == b.policy.Priority && a.specificity == b.specificity && a.policy.Mode == b.policy.Mode
+	return a.policy.Priority == b.policy.Priority && a.specificity == b.specificity && a.mode() == b.mode()
 }

@@ -148,7 +148,10 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 				for i := range d.Policies {
 					// Another plan would deny by the same count.
 					if p := &d.Policies[i]; p.Name == policy || p.Shares && p.ID == id {
-						d.Policies[i].Mode, d.Policies[i].By, found = bypassed(&d.Policies[i]), "emergency:"+name, true
+						found = true
+						if mode := bypassed(p); mode != document.Shadow || p.Mode != document.Shadow { // a metered shadow stays as it is
+							p.Mode, p.By = mode, "emergency:"+name
+						}
 					}
 				}
 			})

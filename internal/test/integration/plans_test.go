@@ -223,6 +223,19 @@ func TestAMonthOfTheCustomersOwn(t *testing.T) {
 	s.visit("/v1/billing?domain=api&period=2030-12-01..2031-03-01", "", http.StatusBadRequest, "the oldest that the ledger keeps")
 }
 
+func TestABypassedWalletIsBilledUnderNoOtherPlan(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	s.set("sk-1", `{"tier":"prepaid","grants":{"a":{"limit":"wallet/credit","amount":500}}}`)
+	s.visit("/v1/emergencies", `{"name":"outage","bypass":["api/wallet"],"for":"10m","change_reason":"test"}`, http.StatusOK)
+	for _, hits := range []uint32{80, 120} { // together they are more than the free plan allows
+		if v := s.ask(0, "sk-1", hits); !v.GetAllowed() {
+			t.Errorf("%d hits are denied: %v", hits, v)
+		}
+	}
+	s.bills("period=current", "#,wallet,credit,2031-01-01,2031-01-31,200,hits,0,0,")
+	s.visit("/v1/explain", `{"domain":"api","attributes":{"api_key":"sk-1"}}`, http.StatusOK, "meters the request instead")
+}
+
 func TestAnUpgradeKeepsTheCount(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.has("sk-1", 90, 10, 100, "")

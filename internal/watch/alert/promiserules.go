@@ -194,7 +194,7 @@ var promiseRules = []rule{
 		summary:     "{{ $labels.domain }} denies {{ $value | humanizePercentage }} of its checks after an edit of its policies",
 		description: "The edit may have a mistake. `weir policy history` shows it.",
 		remedy: remedy{
-			steady: true, explains: "DenySurge",
+			steady: true, announced: true, explains: "DenySurge",
 			effect: "Most of its requests are denied.",
 			next:   "Read `weir policy history {{ $labels.domain }}`. If the edit is wrong, undo it with `weir policy rollback`.",
 		},
