@@ -20,7 +20,7 @@ var (
 	clientsDesc     = prometheus.NewDesc("weir_clients", "Records of clients.", nil, nil)
 	emergenciesDesc = prometheus.NewDesc("weir_emergencies", "Emergencies that are in force.", nil, nil)
 	bypassDesc      = prometheus.NewDesc("weir_bypass_seconds", "The whole length of an emergency in force that bypasses policies.", []string{"emergency"}, nil)
-	editAgeDesc     = prometheus.NewDesc("weir_policy_edit_age_seconds", "Time since a domain's policies were edited; absent after 10 minutes.", []string{"domain"}, nil)
+	editAgeDesc     = prometheus.NewDesc("weir_policy_edit_age_seconds", "Time since a domain was edited; absent after 10 minutes.", []string{"domain"}, nil)
 	listsDesc       = prometheus.NewDesc("weir_lists", "Lists of values.", nil, nil)
 	quarantinedDesc = prometheus.NewDesc("weir_quarantined_entries", "Entries of the log that broke the state machine and were skipped.", nil, nil)
 )

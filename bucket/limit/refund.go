@@ -10,7 +10,7 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 		l.addSpent(st, now, -n)
 		return spent > 0
 	}
-	if l.shut() || l.IsBalance() || by != nil && by.counter() != l.counter() {
+	if l.shut() || l.IsBalance() || (by != nil && by.counter() != l.counter()) {
 		return false
 	}
 	switch l.counter() {

@@ -7,7 +7,7 @@ import (
 )
 
 // Knows reports whether the key of a bucket is a known one: its client has a record, or it has a name in the ledger. Any
-// other key is a stranger.
+// other key is unknown.
 func (b *Books) Knows(bucket rules.Hash, rule *rules.Rule, now int64) bool {
 	return rule.Terms.Known || b.hasName(bucket, rule, now)
 }

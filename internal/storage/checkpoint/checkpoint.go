@@ -25,7 +25,7 @@ import (
 const (
 	// every is the pause between two rounds.
 	every = 2 * time.Second
-	// roundTime bounds the question of a round, and also its entry in the log.
+	// roundTime bounds a round's call to the owners, and also its write to the log.
 	roundTime = 2 * time.Second
 	// maxEntries is the most balances of one round. Each takes about 26 bytes, and the log keeps about 1,600 rounds.
 	maxEntries = 2000

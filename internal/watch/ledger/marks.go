@@ -83,7 +83,7 @@ func (q *query) markLosses(row *weirv1.LedgerRow, losses []bucket.Loss, first, l
 }
 
 // markTotal is markLosses for the sum of a bucket's entries, which are in the order of their periods. A key has no entry for
-// a period in which all its hits found no memory, so it counts as a stranger until its first entry.
+// a period in which all its hits found no memory, so it counts as an unknown key until its first entry.
 func (q *query) markTotal(row *weirv1.LedgerRow, entries []bucket.LedgerEntry, losses []bucket.Loss, first, last int32, zone *time.Location) {
 	q.markLosses(row, losses, first, last, zone, func(period int32) bool {
 		return period < entries[0].Period ||
