@@ -57,6 +57,13 @@ func TestALossEndsAtTheCrash(t *testing.T) {
 	s := startMetered(t, 3, func(*node.Config) {})
 	first, killed := s.cluster.Nodes[0], s.cluster.Nodes[2]
 	s.useAll("c", 30, 1)
+	used := time.Now()
+	// A replica reports a loss only if it has heard that the owner keeps a ledger.
+	poll.Eventually(t, "the replicas", poll.True(func() bool {
+		since := time.Since(used).Seconds()
+		lag := gauge(t, killed.Config.Registry, "weir_replica_lag_seconds")
+		return lag >= 0 && lag < since
+	}))
 	poll.Eventually(t, "the file of unsent hits", func() error {
 		_, err := os.Stat(filepath.Join(killed.Config.DataDir, "state", "unsent"))
 		return err
