@@ -132,8 +132,15 @@ func (s *swarm) file(text string) string {
 
 func (s *swarm) start(places ...int) {
 	for _, i := range places {
+		// A command that another swarm is starting has a copy of this process's sockets, also of one that was just closed.
 		var err error
-		s.nodes[i], err = weirnode.Start(s.t.Context(), s.configs[i])
+		poll.Within(s.t, 20*time.Second, "the ports of "+s.configs[i].NodeID, func() error {
+			s.nodes[i], err = weirnode.Start(s.t.Context(), s.configs[i])
+			if err != nil && strings.Contains(err.Error(), "is taken") {
+				return err
+			}
+			return nil
+		})
 		must(s.t, err)
 	}
 	for _, i := range places {
