@@ -1,4 +1,4 @@
-//go:build !386 && !race
+//go:build !386
 
 package socket
 
@@ -8,7 +8,6 @@ import (
 	"os"
 	"sync"
 	"syscall"
-	"unsafe"
 )
 
 // maxDirect is the most bytes of one system call. The garbage collector cannot stop a thread until the call has returned.
@@ -104,12 +103,10 @@ func (t *transfer) write(fd uintptr) bool {
 	return t.errno != syscall.EAGAIN
 }
 
-// call transfers some of the remaining bytes. Unlike read and write, recvfrom and sendto skip the kernel's layer of files.
-// No signal interrupts them, since they never sleep.
+// call transfers some of the remaining bytes.
 func (t *transfer) call(trap, fd uintptr) {
-	rest := t.bytes[t.done:]
-	n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), syscall.MSG_NOSIGNAL, 0, 0)
+	n, errno := systemCall(trap, fd, t.bytes[t.done:])
 	if t.errno = errno; errno == 0 {
-		t.done += int(n)
+		t.done += n
 	}
 }

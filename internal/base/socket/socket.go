@@ -5,7 +5,7 @@
 // never block, so for small messages all of that is wasted.
 //
 // The connections keep the contract of [net.Conn], with its deadlines and errors. The package changes nothing on other
-// systems than Linux, or under the race detector, which must see that a write happens before its read.
+// systems than Linux. Under the race detector the same code runs, except for the system call itself.
 package socket
 
 import "net"
