@@ -2553,9 +2553,11 @@ type GetHistoryRequest struct {
 	// Only changes before this version; 0: from the newest on.
 	Before uint64 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`
 	// At most so many, 1 to 1000; 0 = 100.
-	Limit         uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Leave out the changes of clients and lists. Nodes of v0.5.0 and earlier ignore this field.
+	WithoutRecords bool `protobuf:"varint,5,opt,name=without_records,json=withoutRecords,proto3" json:"without_records,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetHistoryRequest) Reset() {
@@ -2614,6 +2616,13 @@ func (x *GetHistoryRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *GetHistoryRequest) GetWithoutRecords() bool {
+	if x != nil {
+		return x.WithoutRecords
+	}
+	return false
 }
 
 // Changes.
@@ -5129,12 +5138,13 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x04plan\x18\a \x03(\tR\x04plan\x12\x1b\n" +
 	"\ttext_kept\x18\b \x01(\bR\btextKept\x12\x1f\n" +
 	"\vrollback_to\x18\t \x01(\x04R\n" +
-	"rollbackTo\"q\n" +
+	"rollbackTo\"\x9a\x01\n" +
 	"\x11GetHistoryRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"U\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12'\n" +
+	"\x0fwithout_records\x18\x05 \x01(\bR\x0ewithoutRecords\"U\n" +
 	"\x12GetHistoryResponse\x12+\n" +
 	"\achanges\x18\x01 \x03(\v2\x11.weir.v1.RevisionR\achanges\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\"Q\n" +

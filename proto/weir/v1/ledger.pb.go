@@ -237,7 +237,7 @@ func (x *GetLedgerResponse) GetLosses() []*Loss {
 // A span of time of which the ledger may lack hits, settlements or refunds.
 type Loss struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed, pending and expired.
+	// failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed, pending, expired and regional.
 	Cause string `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
 	// When it began at the earliest, in RFC 3339; empty if that is not known.
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
@@ -528,7 +528,7 @@ type LedgerRow struct {
 	Global bool `protobuf:"varint,11,opt,name=global,proto3" json:"global,omitempty"`
 	// The key has another id by now, because global was switched or a global limit began anew. Add up both rows.
 	Superseded bool `protobuf:"varint,12,opt,name=superseded,proto3" json:"superseded,omitempty"`
-	// All reasons why the row may not be exact, the gravest first: lost, expired, pending, unnamed, partial, regional, degraded, keyed.
+	// All reasons why the row may not be exact, the gravest first: lost, expired, overlap, pending, unnamed, partial, regional, degraded, keyed.
 	Marks []string `protobuf:"bytes,13,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The part of used that is the estimate of reservations which are not settled.
 	Unsettled int64 `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`

@@ -383,6 +383,20 @@ type CheckRequest struct {
 	// With reserve: a name of at most 255 bytes that no other reservation has. The same request with refund as well
 	// cancels that reservation once, also if it arrives first. Nodes of v0.4.0 and earlier refuse that request.
 	ReservationId string `protobuf:"bytes,12,opt,name=reservation_id,json=reservationId,proto3" json:"reservation_id,omitempty"`
+	// Have the verdict on a check or a peek carry a description of the policies that applied.
+	Describe bool `protobuf:"varint,13,opt,name=describe,proto3" json:"describe,omitempty"`
+	// Makes the request a late report of hits that happened so many seconds ago, at most 7 days. They are booked on their
+	// day, count in the windows that are still open, and put no token or leaky bucket in debt. It needs an idempotency_key.
+	// Leave report unset: nodes of v0.4.0 and v0.5.0 then refuse the request instead of ignoring its age.
+	Age float64 `protobuf:"fixed64,14,opt,name=age,proto3" json:"age,omitempty"`
+	// With report, refund or age: for how many requests with these attributes the call stands. Fixed costs and those of
+	// attributes count so many times. hits is then the sum for all requests, and 0 means 0.
+	Requests uint32 `protobuf:"varint,15,opt,name=requests,proto3" json:"requests,omitempty"`
+	// Seconds that the caller would wait; more than 600 count as 600. The token and leaky buckets of one policy then
+	// book a turn, and the verdict's wait is the time until it. Nodes of v0.5.0 and earlier ignore this field.
+	MaxWait float64 `protobuf:"fixed64,17,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
+	// With age: the shares of quotas that the hits reach count as told, so no notice is sent. It is for importing use.
+	Quiet         bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -501,6 +515,41 @@ func (x *CheckRequest) GetReservationId() string {
 	return ""
 }
 
+func (x *CheckRequest) GetDescribe() bool {
+	if x != nil {
+		return x.Describe
+	}
+	return false
+}
+
+func (x *CheckRequest) GetAge() float64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetRequests() uint32 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetMaxWait() float64 {
+	if x != nil {
+		return x.MaxWait
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
+}
+
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
 // If the numbers change, the newest request's decide, and what was used stays used.
 type InlineLimit struct {
@@ -614,9 +663,9 @@ type CheckResponse struct {
 	// Seconds until remaining = limit, if nothing more comes.
 	Reset_ float64 `protobuf:"fixed64,8,opt,name=reset,proto3" json:"reset,omitempty"`
 	// Seconds until this very request would fit, if nothing else comes; 0 when
-	// allowed, -1 when it never fits.
+	// allowed, -1 when it never fits. For a blocked request it is the time until the block ends, 0 if it has no end.
 	RetryAfter float64 `protobuf:"fixed64,9,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
-	// Seconds to sleep before going on: the longest wait of all leaky buckets charged.
+	// Seconds to sleep before going on: until the booked turn, or the longest wait of all leaky buckets charged.
 	Wait float64 `protobuf:"fixed64,10,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Whether something else than the full owner decided.
 	Degraded bool `protobuf:"varint,11,opt,name=degraded,proto3" json:"degraded,omitempty"`
@@ -640,7 +689,14 @@ type CheckResponse struct {
 	// The record that decided if no limit did: client for the client's record, or list:NAME.
 	By string `protobuf:"bytes,19,opt,name=by,proto3" json:"by,omitempty"`
 	// The HTTP response that the denying policy sets; unset for the usual one.
-	Response      *Response `protobuf:"bytes,20,opt,name=response,proto3" json:"response,omitempty"`
+	Response *Response `protobuf:"bytes,20,opt,name=response,proto3" json:"response,omitempty"`
+	// Set if the request has describe and no inline limit. Nodes of v0.5.0 and earlier never set it.
+	Description *Description `protobuf:"bytes,21,opt,name=description,proto3" json:"description,omitempty"`
+	// Set if the request had max_wait and must wait. If the caller does not use its turn, it settles this in place of a
+	// reservation, with 0 hits. Opaque, at most 2 KiB.
+	Turn []byte `protobuf:"bytes,25,opt,name=turn,proto3" json:"turn,omitempty"`
+	// The request is allowed beyond one of its limits, because a cap had room to spare.
+	Borrowed      bool `protobuf:"varint,30,opt,name=borrowed,proto3" json:"borrowed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -815,6 +871,291 @@ func (x *CheckResponse) GetResponse() *Response {
 	return nil
 }
 
+func (x *CheckResponse) GetDescription() *Description {
+	if x != nil {
+		return x.Description
+	}
+	return nil
+}
+
+func (x *CheckResponse) GetTurn() []byte {
+	if x != nil {
+		return x.Turn
+	}
+	return nil
+}
+
+func (x *CheckResponse) GetBorrowed() bool {
+	if x != nil {
+		return x.Borrowed
+	}
+	return false
+}
+
+// What a client needs in order to go on counting by itself.
+type Description struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The enforcing policies that applied, unlimited ones too, or else the record or list that decided.
+	Policies      []*AppliedPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Description) Reset() {
+	*x = Description{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Description) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Description) ProtoMessage() {}
+
+func (x *Description) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Description.ProtoReflect.Descriptor instead.
+func (*Description) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Description) GetPolicies() []*AppliedPolicy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+// One policy of a description. An attribute that nodes derive is replaced by the one that they derive it from.
+type AppliedPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the policy, or the verdict's field by.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// DOMAIN/GROUP. One policy of a group applies to a request.
+	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// Of the policies of a group that match, the one with the lowest rank applies.
+	Rank uint32 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`
+	// The attributes of the key.
+	Key []string `protobuf:"bytes,4,rep,name=key,proto3" json:"key,omitempty"`
+	// Different values of those attributes may share a count.
+	Normalized bool `protobuf:"varint,5,opt,name=normalized,proto3" json:"normalized,omitempty"`
+	// Regular expressions that the whole values of attributes must match. A dot matches line breaks too.
+	Match map[string]string `protobuf:"bytes,6,rep,name=match,proto3" json:"match,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The policy has further conditions, which only nodes can evaluate.
+	Partial bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The attributes that those conditions read.
+	DependsOn []string `protobuf:"bytes,8,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	// allow or block, for a record or a list.
+	Access string `protobuf:"bytes,9,opt,name=access,proto3" json:"access,omitempty"`
+	// Empty for an unlimited policy.
+	Limits        []*AppliedLimit `protobuf:"bytes,10,rep,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppliedPolicy) Reset() {
+	*x = AppliedPolicy{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppliedPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppliedPolicy) ProtoMessage() {}
+
+func (x *AppliedPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppliedPolicy.ProtoReflect.Descriptor instead.
+func (*AppliedPolicy) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AppliedPolicy) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AppliedPolicy) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AppliedPolicy) GetRank() uint32 {
+	if x != nil {
+		return x.Rank
+	}
+	return 0
+}
+
+func (x *AppliedPolicy) GetKey() []string {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *AppliedPolicy) GetNormalized() bool {
+	if x != nil {
+		return x.Normalized
+	}
+	return false
+}
+
+func (x *AppliedPolicy) GetMatch() map[string]string {
+	if x != nil {
+		return x.Match
+	}
+	return nil
+}
+
+func (x *AppliedPolicy) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *AppliedPolicy) GetDependsOn() []string {
+	if x != nil {
+		return x.DependsOn
+	}
+	return nil
+}
+
+func (x *AppliedPolicy) GetAccess() string {
+	if x != nil {
+		return x.Access
+	}
+	return ""
+}
+
+func (x *AppliedPolicy) GetLimits() []*AppliedLimit {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// One limit of a described policy.
+type AppliedLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Where the verdict has its status: 0 is the deciding limit, and 1 the first of others.
+	Place uint32 `protobuf:"varint,1,opt,name=place,proto3" json:"place,omitempty"`
+	// The most hits at once for a client without overrides or grants.
+	Limit uint64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Seconds in which those come back.
+	Window float64 `protobuf:"fixed64,3,opt,name=window,proto3" json:"window,omitempty"`
+	// It is a prepaid balance.
+	Prepaid bool `protobuf:"varint,4,opt,name=prepaid,proto3" json:"prepaid,omitempty"`
+	// Set if each request costs this, whatever its hits.
+	FixedCost *uint64 `protobuf:"varint,5,opt,name=fixed_cost,json=fixedCost,proto3,oneof" json:"fixed_cost,omitempty"`
+	// A request that has one of these attributes costs their weighted sum, rounded up, in place of its hits.
+	Weights       map[string]float64 `protobuf:"bytes,6,rep,name=weights,proto3" json:"weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppliedLimit) Reset() {
+	*x = AppliedLimit{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppliedLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppliedLimit) ProtoMessage() {}
+
+func (x *AppliedLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppliedLimit.ProtoReflect.Descriptor instead.
+func (*AppliedLimit) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *AppliedLimit) GetPlace() uint32 {
+	if x != nil {
+		return x.Place
+	}
+	return 0
+}
+
+func (x *AppliedLimit) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *AppliedLimit) GetWindow() float64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *AppliedLimit) GetPrepaid() bool {
+	if x != nil {
+		return x.Prepaid
+	}
+	return false
+}
+
+func (x *AppliedLimit) GetFixedCost() uint64 {
+	if x != nil && x.FixedCost != nil {
+		return *x.FixedCost
+	}
+	return 0
+}
+
+func (x *AppliedLimit) GetWeights() map[string]float64 {
+	if x != nil {
+		return x.Weights
+	}
+	return nil
+}
+
 // An answer to a denied request over HTTP. Unset fields are as in the usual answer.
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -832,7 +1173,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[4]
+	mi := &file_weir_v1_limiter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +1185,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[4]
+	mi := &file_weir_v1_limiter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +1198,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Response) GetStatus() uint32 {
@@ -926,7 +1267,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	mi := &file_weir_v1_limiter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +1279,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	mi := &file_weir_v1_limiter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +1292,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LimitStatus) GetAllowed() bool {
@@ -1068,7 +1409,7 @@ type ItemError struct {
 
 func (x *ItemError) Reset() {
 	*x = ItemError{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	mi := &file_weir_v1_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1421,7 @@ func (x *ItemError) String() string {
 func (*ItemError) ProtoMessage() {}
 
 func (x *ItemError) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	mi := &file_weir_v1_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1434,7 @@ func (x *ItemError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemError.ProtoReflect.Descriptor instead.
 func (*ItemError) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ItemError) GetCode() int32 {
@@ -1131,7 +1472,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	mi := &file_weir_v1_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1484,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	mi := &file_weir_v1_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1497,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckBatchRequest) GetRequests() []*CheckRequest {
@@ -1184,7 +1525,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	mi := &file_weir_v1_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1537,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	mi := &file_weir_v1_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1550,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckBatchResponse) GetResponses() []*CheckResponse {
@@ -1234,7 +1575,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[9]
+	mi := &file_weir_v1_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1587,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[9]
+	mi := &file_weir_v1_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1600,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckStreamRequest) GetId() uint64 {
@@ -1298,7 +1639,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[10]
+	mi := &file_weir_v1_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1310,7 +1651,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[10]
+	mi := &file_weir_v1_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1323,7 +1664,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckStreamResponse) GetId() uint64 {
@@ -1365,7 +1706,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[11]
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1718,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[11]
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1731,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResetRequest) GetDomain() string {
@@ -1434,7 +1775,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[12]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1787,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[12]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1800,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetResponse) GetLimits() []*LimitName {
@@ -1489,7 +1830,7 @@ type LimitName struct {
 
 func (x *LimitName) Reset() {
 	*x = LimitName{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[13]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1842,7 @@ func (x *LimitName) String() string {
 func (*LimitName) ProtoMessage() {}
 
 func (x *LimitName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[13]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1855,7 @@ func (x *LimitName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitName.ProtoReflect.Descriptor instead.
 func (*LimitName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LimitName) GetPolicy() string {
@@ -1542,7 +1883,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1895,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1908,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseRequest) GetPermits() [][]byte {
@@ -1589,7 +1930,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1942,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,12 +1955,223 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReleaseResponse) GetReleased() uint32 {
 	if x != nil {
 		return x.Released
+	}
+	return 0
+}
+
+// Permits to keep.
+type RenewRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As the verdict carried them, 1 to 64.
+	Permits       [][]byte `protobuf:"bytes,1,rep,name=permits,proto3" json:"permits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewRequest) Reset() {
+	*x = RenewRequest{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewRequest) ProtoMessage() {}
+
+func (x *RenewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
+func (*RenewRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *RenewRequest) GetPermits() [][]byte {
+	if x != nil {
+		return x.Permits
+	}
+	return nil
+}
+
+// The result of a renewal.
+type RenewResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Seconds until the first of the permits expires; 0 if one has expired or was released.
+	Ttl           float64 `protobuf:"fixed64,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewResponse) Reset() {
+	*x = RenewResponse{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewResponse) ProtoMessage() {}
+
+func (x *RenewResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
+func (*RenewResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *RenewResponse) GetTtl() float64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+// Which key to pause, and for how long.
+type PauseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CheckRequest.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// As in CheckRequest.
+	Attributes []*Attribute `protobuf:"bytes,2,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	// The policy whose key pauses, whether or not it matches. With 0 seconds it may be empty, for those that apply.
+	Policy string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
+	// At most 3,600. A pause that ends later stays as it is. 0 only asks.
+	Seconds       float64 `protobuf:"fixed64,4,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseRequest) Reset() {
+	*x = PauseRequest{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseRequest) ProtoMessage() {}
+
+func (x *PauseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
+func (*PauseRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *PauseRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *PauseRequest) GetAttributes() []*Attribute {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *PauseRequest) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *PauseRequest) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+// The state of a key's pause.
+type PauseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Seconds for which the key is paused or blocked from now on.
+	Paused        float64 `protobuf:"fixed64,1,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseResponse) Reset() {
+	*x = PauseResponse{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseResponse) ProtoMessage() {}
+
+func (x *PauseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
+func (*PauseResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *PauseResponse) GetPaused() float64 {
+	if x != nil {
+		return x.Paused
 	}
 	return 0
 }
@@ -1644,7 +2196,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +2208,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +2221,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SettleRequest) GetReservation() []byte {
@@ -1719,7 +2271,7 @@ type SettleCosts struct {
 
 func (x *SettleCosts) Reset() {
 	*x = SettleCosts{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +2283,7 @@ func (x *SettleCosts) String() string {
 func (*SettleCosts) ProtoMessage() {}
 
 func (x *SettleCosts) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +2296,7 @@ func (x *SettleCosts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleCosts.ProtoReflect.Descriptor instead.
 func (*SettleCosts) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SettleCosts) GetReservation() []byte {
@@ -1779,7 +2331,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +2343,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +2356,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SettleResponse) GetLimits() []*SettledLimit {
@@ -1835,7 +2387,7 @@ type SettledLimit struct {
 
 func (x *SettledLimit) Reset() {
 	*x = SettledLimit{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +2399,7 @@ func (x *SettledLimit) String() string {
 func (*SettledLimit) ProtoMessage() {}
 
 func (x *SettledLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +2412,7 @@ func (x *SettledLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledLimit.ProtoReflect.Descriptor instead.
 func (*SettledLimit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SettledLimit) GetPolicy() string {
@@ -1926,7 +2478,7 @@ type ReportSignalRequest struct {
 
 func (x *ReportSignalRequest) Reset() {
 	*x = ReportSignalRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2490,7 @@ func (x *ReportSignalRequest) String() string {
 func (*ReportSignalRequest) ProtoMessage() {}
 
 func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2503,7 @@ func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalRequest.ProtoReflect.Descriptor instead.
 func (*ReportSignalRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReportSignalRequest) GetDomain() string {
@@ -2007,7 +2559,7 @@ type ReportSignalResponse struct {
 
 func (x *ReportSignalResponse) Reset() {
 	*x = ReportSignalResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2571,7 @@ func (x *ReportSignalResponse) String() string {
 func (*ReportSignalResponse) ProtoMessage() {}
 
 func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2584,7 @@ func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalResponse.ProtoReflect.Descriptor instead.
 func (*ReportSignalResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReportSignalResponse) GetFactor() float64 {
@@ -2049,7 +2601,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\x98\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\x93\x04\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2065,14 +2617,19 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x0fallowed_locally\x18\n" +
 	" \x01(\rR\x0eallowedLocally\x12%\n" +
 	"\x0edenied_locally\x18\v \x01(\rR\rdeniedLocally\x12%\n" +
-	"\x0ereservation_id\x18\f \x01(\tR\rreservationId\"\xa9\x01\n" +
+	"\x0ereservation_id\x18\f \x01(\tR\rreservationId\x12\x1a\n" +
+	"\bdescribe\x18\r \x01(\bR\bdescribe\x12\x10\n" +
+	"\x03age\x18\x0e \x01(\x01R\x03age\x12\x1a\n" +
+	"\brequests\x18\x0f \x01(\rR\brequests\x12\x19\n" +
+	"\bmax_wait\x18\x11 \x01(\x01R\amaxWait\x12\x14\n" +
+	"\x05quiet\x18\x12 \x01(\bR\x05quiet\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +
 	"\talgorithm\x18\x03 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x16\n" +
 	"\x06period\x18\x05 \x01(\x01R\x06period\x12\x14\n" +
-	"\x05burst\x18\x06 \x01(\x04R\x05burst\"\xa8\x05\n" +
+	"\x05burst\x18\x06 \x01(\x04R\x05burst\"\x90\x06\n" +
 	"\rCheckResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12'\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x0f.weir.v1.ReasonR\x06reason\x12\x16\n" +
@@ -2096,7 +2653,43 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\vreservation\x18\x11 \x01(\fR\vreservation\x12\x16\n" +
 	"\x06window\x18\x12 \x01(\x01R\x06window\x12\x0e\n" +
 	"\x02by\x18\x13 \x01(\tR\x02by\x12-\n" +
-	"\bresponse\x18\x14 \x01(\v2\x11.weir.v1.ResponseR\bresponse\"\xcf\x01\n" +
+	"\bresponse\x18\x14 \x01(\v2\x11.weir.v1.ResponseR\bresponse\x126\n" +
+	"\vdescription\x18\x15 \x01(\v2\x14.weir.v1.DescriptionR\vdescription\x12\x12\n" +
+	"\x04turn\x18\x19 \x01(\fR\x04turn\x12\x1a\n" +
+	"\bborrowed\x18\x1e \x01(\bR\bborrowed\"A\n" +
+	"\vDescription\x122\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xf2\x02\n" +
+	"\rAppliedPolicy\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
+	"\x04rank\x18\x03 \x01(\rR\x04rank\x12\x10\n" +
+	"\x03key\x18\x04 \x03(\tR\x03key\x12\x1e\n" +
+	"\n" +
+	"normalized\x18\x05 \x01(\bR\n" +
+	"normalized\x127\n" +
+	"\x05match\x18\x06 \x03(\v2!.weir.v1.AppliedPolicy.MatchEntryR\x05match\x12\x18\n" +
+	"\apartial\x18\a \x01(\bR\apartial\x12\x1d\n" +
+	"\n" +
+	"depends_on\x18\b \x03(\tR\tdependsOn\x12\x16\n" +
+	"\x06access\x18\t \x01(\tR\x06access\x12-\n" +
+	"\x06limits\x18\n" +
+	" \x03(\v2\x15.weir.v1.AppliedLimitR\x06limits\x1a8\n" +
+	"\n" +
+	"MatchEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x02\n" +
+	"\fAppliedLimit\x12\x14\n" +
+	"\x05place\x18\x01 \x01(\rR\x05place\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
+	"\x06window\x18\x03 \x01(\x01R\x06window\x12\x18\n" +
+	"\aprepaid\x18\x04 \x01(\bR\aprepaid\x12\"\n" +
+	"\n" +
+	"fixed_cost\x18\x05 \x01(\x04H\x00R\tfixedCost\x88\x01\x01\x12<\n" +
+	"\aweights\x18\x06 \x03(\v2\".weir.v1.AppliedLimit.WeightsEntryR\aweights\x1a:\n" +
+	"\fWeightsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01B\r\n" +
+	"\v_fixed_cost\"\xcf\x01\n" +
 	"\bResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12!\n" +
 	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\x12\x12\n" +
@@ -2157,7 +2750,20 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x0eReleaseRequest\x12\x18\n" +
 	"\apermits\x18\x01 \x03(\fR\apermits\"-\n" +
 	"\x0fReleaseResponse\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\rR\breleased\"\x9f\x01\n" +
+	"\breleased\x18\x01 \x01(\rR\breleased\"(\n" +
+	"\fRenewRequest\x12\x18\n" +
+	"\apermits\x18\x01 \x03(\fR\apermits\"!\n" +
+	"\rRenewResponse\x12\x10\n" +
+	"\x03ttl\x18\x01 \x01(\x01R\x03ttl\"\x8c\x01\n" +
+	"\fPauseRequest\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
+	"\n" +
+	"attributes\x18\x02 \x03(\v2\x12.weir.v1.AttributeR\n" +
+	"attributes\x12\x16\n" +
+	"\x06policy\x18\x03 \x01(\tR\x06policy\x12\x18\n" +
+	"\aseconds\x18\x04 \x01(\x01R\aseconds\"'\n" +
+	"\rPauseResponse\x12\x16\n" +
+	"\x06paused\x18\x01 \x01(\x01R\x06paused\"\x9f\x01\n" +
 	"\rSettleRequest\x12 \n" +
 	"\vreservation\x18\x01 \x01(\fR\vreservation\x12\x12\n" +
 	"\x04hits\x18\x02 \x01(\rR\x04hits\x12*\n" +
@@ -2223,14 +2829,16 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fMODE_ENFORCE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHADOW\x10\x02\x12\f\n" +
-	"\bMODE_OFF\x10\x032\xd4\x03\n" +
+	"\bMODE_OFF\x10\x032\xc4\x04\n" +
 	"\aLimiter\x126\n" +
 	"\x05Check\x12\x15.weir.v1.CheckRequest\x1a\x16.weir.v1.CheckResponse\x12E\n" +
 	"\n" +
 	"CheckBatch\x12\x1a.weir.v1.CheckBatchRequest\x1a\x1b.weir.v1.CheckBatchResponse\x12L\n" +
 	"\vCheckStream\x12\x1b.weir.v1.CheckStreamRequest\x1a\x1c.weir.v1.CheckStreamResponse(\x010\x01\x126\n" +
 	"\x05Reset\x12\x15.weir.v1.ResetRequest\x1a\x16.weir.v1.ResetResponse\x12<\n" +
-	"\aRelease\x12\x17.weir.v1.ReleaseRequest\x1a\x18.weir.v1.ReleaseResponse\x129\n" +
+	"\aRelease\x12\x17.weir.v1.ReleaseRequest\x1a\x18.weir.v1.ReleaseResponse\x126\n" +
+	"\x05Renew\x12\x15.weir.v1.RenewRequest\x1a\x16.weir.v1.RenewResponse\x126\n" +
+	"\x05Pause\x12\x15.weir.v1.PauseRequest\x1a\x16.weir.v1.PauseResponse\x129\n" +
 	"\x06Settle\x12\x16.weir.v1.SettleRequest\x1a\x17.weir.v1.SettleResponse\x12K\n" +
 	"\fReportSignal\x12\x1c.weir.v1.ReportSignalRequest\x1a\x1d.weir.v1.ReportSignalResponseB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
@@ -2247,7 +2855,7 @@ func file_weir_v1_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_weir_v1_limiter_proto_goTypes = []any{
 	(Reason)(0),                  // 0: weir.v1.Reason
 	(Algorithm)(0),               // 1: weir.v1.Algorithm
@@ -2257,27 +2865,36 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*CheckRequest)(nil),         // 5: weir.v1.CheckRequest
 	(*InlineLimit)(nil),          // 6: weir.v1.InlineLimit
 	(*CheckResponse)(nil),        // 7: weir.v1.CheckResponse
-	(*Response)(nil),             // 8: weir.v1.Response
-	(*LimitStatus)(nil),          // 9: weir.v1.LimitStatus
-	(*ItemError)(nil),            // 10: weir.v1.ItemError
-	(*CheckBatchRequest)(nil),    // 11: weir.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),   // 12: weir.v1.CheckBatchResponse
-	(*CheckStreamRequest)(nil),   // 13: weir.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil),  // 14: weir.v1.CheckStreamResponse
-	(*ResetRequest)(nil),         // 15: weir.v1.ResetRequest
-	(*ResetResponse)(nil),        // 16: weir.v1.ResetResponse
-	(*LimitName)(nil),            // 17: weir.v1.LimitName
-	(*ReleaseRequest)(nil),       // 18: weir.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),      // 19: weir.v1.ReleaseResponse
-	(*SettleRequest)(nil),        // 20: weir.v1.SettleRequest
-	(*SettleCosts)(nil),          // 21: weir.v1.SettleCosts
-	(*SettleResponse)(nil),       // 22: weir.v1.SettleResponse
-	(*SettledLimit)(nil),         // 23: weir.v1.SettledLimit
-	(*ReportSignalRequest)(nil),  // 24: weir.v1.ReportSignalRequest
-	(*ReportSignalResponse)(nil), // 25: weir.v1.ReportSignalResponse
-	nil,                          // 26: weir.v1.Response.HeadersEntry
-	nil,                          // 27: weir.v1.SettleCosts.HitsEntry
-	nil,                          // 28: weir.v1.SettleCosts.DecimalsEntry
+	(*Description)(nil),          // 8: weir.v1.Description
+	(*AppliedPolicy)(nil),        // 9: weir.v1.AppliedPolicy
+	(*AppliedLimit)(nil),         // 10: weir.v1.AppliedLimit
+	(*Response)(nil),             // 11: weir.v1.Response
+	(*LimitStatus)(nil),          // 12: weir.v1.LimitStatus
+	(*ItemError)(nil),            // 13: weir.v1.ItemError
+	(*CheckBatchRequest)(nil),    // 14: weir.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),   // 15: weir.v1.CheckBatchResponse
+	(*CheckStreamRequest)(nil),   // 16: weir.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil),  // 17: weir.v1.CheckStreamResponse
+	(*ResetRequest)(nil),         // 18: weir.v1.ResetRequest
+	(*ResetResponse)(nil),        // 19: weir.v1.ResetResponse
+	(*LimitName)(nil),            // 20: weir.v1.LimitName
+	(*ReleaseRequest)(nil),       // 21: weir.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),      // 22: weir.v1.ReleaseResponse
+	(*RenewRequest)(nil),         // 23: weir.v1.RenewRequest
+	(*RenewResponse)(nil),        // 24: weir.v1.RenewResponse
+	(*PauseRequest)(nil),         // 25: weir.v1.PauseRequest
+	(*PauseResponse)(nil),        // 26: weir.v1.PauseResponse
+	(*SettleRequest)(nil),        // 27: weir.v1.SettleRequest
+	(*SettleCosts)(nil),          // 28: weir.v1.SettleCosts
+	(*SettleResponse)(nil),       // 29: weir.v1.SettleResponse
+	(*SettledLimit)(nil),         // 30: weir.v1.SettledLimit
+	(*ReportSignalRequest)(nil),  // 31: weir.v1.ReportSignalRequest
+	(*ReportSignalResponse)(nil), // 32: weir.v1.ReportSignalResponse
+	nil,                          // 33: weir.v1.AppliedPolicy.MatchEntry
+	nil,                          // 34: weir.v1.AppliedLimit.WeightsEntry
+	nil,                          // 35: weir.v1.Response.HeadersEntry
+	nil,                          // 36: weir.v1.SettleCosts.HitsEntry
+	nil,                          // 37: weir.v1.SettleCosts.DecimalsEntry
 }
 var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.CheckRequest.attributes:type_name -> weir.v1.Attribute
@@ -2285,45 +2902,55 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	1,  // 2: weir.v1.InlineLimit.algorithm:type_name -> weir.v1.Algorithm
 	0,  // 3: weir.v1.CheckResponse.reason:type_name -> weir.v1.Reason
 	1,  // 4: weir.v1.CheckResponse.algorithm:type_name -> weir.v1.Algorithm
-	9,  // 5: weir.v1.CheckResponse.others:type_name -> weir.v1.LimitStatus
+	12, // 5: weir.v1.CheckResponse.others:type_name -> weir.v1.LimitStatus
 	2,  // 6: weir.v1.CheckResponse.degraded_reason:type_name -> weir.v1.DegradedReason
-	10, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
-	8,  // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
-	26, // 9: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
-	1,  // 10: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
-	2,  // 11: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
-	3,  // 12: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
-	5,  // 13: weir.v1.CheckBatchRequest.requests:type_name -> weir.v1.CheckRequest
-	7,  // 14: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
-	5,  // 15: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
-	7,  // 16: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
-	10, // 17: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
-	4,  // 18: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
-	17, // 19: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
-	21, // 20: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
-	21, // 21: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
-	27, // 22: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
-	28, // 23: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
-	23, // 24: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
-	5,  // 25: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	11, // 26: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	13, // 27: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	15, // 28: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	18, // 29: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	20, // 30: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	24, // 31: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
-	7,  // 32: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	12, // 33: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	14, // 34: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	16, // 35: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	19, // 36: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	22, // 37: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	25, // 38: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
-	32, // [32:39] is the sub-list for method output_type
-	25, // [25:32] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	13, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
+	11, // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
+	8,  // 9: weir.v1.CheckResponse.description:type_name -> weir.v1.Description
+	9,  // 10: weir.v1.Description.policies:type_name -> weir.v1.AppliedPolicy
+	33, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
+	10, // 12: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
+	34, // 13: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
+	35, // 14: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
+	1,  // 15: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
+	2,  // 16: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
+	3,  // 17: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
+	5,  // 18: weir.v1.CheckBatchRequest.requests:type_name -> weir.v1.CheckRequest
+	7,  // 19: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
+	5,  // 20: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
+	7,  // 21: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
+	13, // 22: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
+	4,  // 23: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
+	20, // 24: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
+	4,  // 25: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
+	28, // 26: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
+	28, // 27: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
+	36, // 28: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
+	37, // 29: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
+	30, // 30: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	5,  // 31: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
+	14, // 32: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	16, // 33: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	18, // 34: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	21, // 35: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	23, // 36: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
+	25, // 37: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
+	27, // 38: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	31, // 39: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	7,  // 40: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
+	15, // 41: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	17, // 42: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	19, // 43: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	22, // 44: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	24, // 45: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
+	26, // 46: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
+	29, // 47: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	32, // 48: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	40, // [40:49] is the sub-list for method output_type
+	31, // [31:40] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_limiter_proto_init() }
@@ -2331,13 +2958,14 @@ func file_weir_v1_limiter_proto_init() {
 	if File_weir_v1_limiter_proto != nil {
 		return
 	}
+	file_weir_v1_limiter_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_limiter_proto_rawDesc), len(file_weir_v1_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   25,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,8 @@ const (
 	Limiter_CheckStream_FullMethodName  = "/weir.v1.Limiter/CheckStream"
 	Limiter_Reset_FullMethodName        = "/weir.v1.Limiter/Reset"
 	Limiter_Release_FullMethodName      = "/weir.v1.Limiter/Release"
+	Limiter_Renew_FullMethodName        = "/weir.v1.Limiter/Renew"
+	Limiter_Pause_FullMethodName        = "/weir.v1.Limiter/Pause"
 	Limiter_Settle_FullMethodName       = "/weir.v1.Limiter/Settle"
 	Limiter_ReportSignal_FullMethodName = "/weir.v1.Limiter/ReportSignal"
 )
@@ -50,6 +52,10 @@ type LimiterClient interface {
 	Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error)
 	// Release gives permits of concurrency limits back before their ttl ends.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
+	// Renew lets permits of concurrency limits last for another ttl.
+	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*RenewResponse, error)
+	// Pause holds back all requests of one key of a policy for some time, or asks for how long they are held back.
+	Pause(ctx context.Context, in *PauseRequest, opts ...grpc.CallOption) (*PauseResponse, error)
 	// Settle makes the cost of a reserved request what it was in the end.
 	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
 	// ReportSignal feeds the policies that adapt to a signal. It fails with NOT_FOUND if
@@ -118,6 +124,26 @@ func (c *limiterClient) Release(ctx context.Context, in *ReleaseRequest, opts ..
 	return out, nil
 }
 
+func (c *limiterClient) Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*RenewResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RenewResponse)
+	err := c.cc.Invoke(ctx, Limiter_Renew_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *limiterClient) Pause(ctx context.Context, in *PauseRequest, opts ...grpc.CallOption) (*PauseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PauseResponse)
+	err := c.cc.Invoke(ctx, Limiter_Pause_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *limiterClient) Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SettleResponse)
@@ -158,6 +184,10 @@ type LimiterServer interface {
 	Reset(context.Context, *ResetRequest) (*ResetResponse, error)
 	// Release gives permits of concurrency limits back before their ttl ends.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
+	// Renew lets permits of concurrency limits last for another ttl.
+	Renew(context.Context, *RenewRequest) (*RenewResponse, error)
+	// Pause holds back all requests of one key of a policy for some time, or asks for how long they are held back.
+	Pause(context.Context, *PauseRequest) (*PauseResponse, error)
 	// Settle makes the cost of a reserved request what it was in the end.
 	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
 	// ReportSignal feeds the policies that adapt to a signal. It fails with NOT_FOUND if
@@ -187,6 +217,12 @@ func (UnimplementedLimiterServer) Reset(context.Context, *ResetRequest) (*ResetR
 }
 func (UnimplementedLimiterServer) Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Release not implemented")
+}
+func (UnimplementedLimiterServer) Renew(context.Context, *RenewRequest) (*RenewResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Renew not implemented")
+}
+func (UnimplementedLimiterServer) Pause(context.Context, *PauseRequest) (*PauseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Pause not implemented")
 }
 func (UnimplementedLimiterServer) Settle(context.Context, *SettleRequest) (*SettleResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Settle not implemented")
@@ -294,6 +330,42 @@ func _Limiter_Release_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Limiter_Renew_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LimiterServer).Renew(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Limiter_Renew_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LimiterServer).Renew(ctx, req.(*RenewRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Limiter_Pause_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PauseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LimiterServer).Pause(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Limiter_Pause_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LimiterServer).Pause(ctx, req.(*PauseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Limiter_Settle_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SettleRequest)
 	if err := dec(in); err != nil {
@@ -352,6 +424,14 @@ var Limiter_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Release",
 			Handler:    _Limiter_Release_Handler,
+		},
+		{
+			MethodName: "Renew",
+			Handler:    _Limiter_Renew_Handler,
+		},
+		{
+			MethodName: "Pause",
+			Handler:    _Limiter_Pause_Handler,
 		},
 		{
 			MethodName: "Settle",

@@ -1478,7 +1478,8 @@ type ItemCharge struct {
 	Shadow bool `protobuf:"varint,5,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	// For refunds and releases: the receipt of the answer that took.
 	Receipt uint64 `protobuf:"fixed64,6,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// The kind of charge: 0 takes hits if there is room, 1 reports hits that have happened, 2 gives hits back.
+	// The kind of charge: 0 takes hits if there is room, 1 reports hits that have happened, 2 gives hits back,
+	// 3 blocks the bucket for as many milliseconds as there are hits, and 4 makes a release a renewal.
 	Intent uint32 `protobuf:"varint,7,opt,name=intent,proto3" json:"intent,omitempty"`
 	// The day on which the ledger books it, in days since 1970; 0 = it is not metered.
 	Day uint32 `protobuf:"varint,8,opt,name=day,proto3" json:"day,omitempty"`
@@ -1495,7 +1496,19 @@ type ItemCharge struct {
 	// The hits that a settlement gives back were taken on rights.
 	OnShare bool `protobuf:"varint,14,opt,name=on_share,json=onShare,proto3" json:"on_share,omitempty"`
 	// A node that decides without the owner may leave it to the owner to open the reservation, or has done so.
-	Deferred      bool `protobuf:"varint,15,opt,name=deferred,proto3" json:"deferred,omitempty"`
+	Deferred bool `protobuf:"varint,15,opt,name=deferred,proto3" json:"deferred,omitempty"`
+	// The age of the hits of a late report, in nanoseconds; 0 for other charges.
+	AgeNanos int64 `protobuf:"varint,16,opt,name=age_nanos,json=ageNanos,proto3" json:"age_nanos,omitempty"`
+	// A late report causes no notice.
+	Quiet bool `protobuf:"varint,17,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	// A token or leaky bucket may book the hits for a turn that is at most so far away.
+	MaxWaitMicros uint64 `protobuf:"varint,20,opt,name=max_wait_micros,json=maxWaitMicros,proto3" json:"max_wait_micros,omitempty"`
+	// A refund is of a turn that was not used.
+	Unused bool `protobuf:"varint,21,opt,name=unused,proto3" json:"unused,omitempty"`
+	// With unused: that of the answer that booked the turn.
+	SkippedNanos uint64 `protobuf:"varint,22,opt,name=skipped_nanos,json=skippedNanos,proto3" json:"skipped_nanos,omitempty"`
+	// Only the owner may allow the charge. It is a part of a request that borrows from a cap.
+	OwnerOnly     bool `protobuf:"varint,25,opt,name=owner_only,json=ownerOnly,proto3" json:"owner_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1631,6 +1644,48 @@ func (x *ItemCharge) GetOnShare() bool {
 func (x *ItemCharge) GetDeferred() bool {
 	if x != nil {
 		return x.Deferred
+	}
+	return false
+}
+
+func (x *ItemCharge) GetAgeNanos() int64 {
+	if x != nil {
+		return x.AgeNanos
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
+}
+
+func (x *ItemCharge) GetMaxWaitMicros() uint64 {
+	if x != nil {
+		return x.MaxWaitMicros
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
+func (x *ItemCharge) GetSkippedNanos() uint64 {
+	if x != nil {
+		return x.SkippedNanos
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetOwnerOnly() bool {
+	if x != nil {
+		return x.OwnerOnly
 	}
 	return false
 }
@@ -1816,7 +1871,11 @@ type ChargeAnswer struct {
 	// The ledger wants the bucket's name.
 	Unnamed bool `protobuf:"varint,10,opt,name=unnamed,proto3" json:"unnamed,omitempty"`
 	// The owner knows the reservation until it is settled.
-	Tracked       bool `protobuf:"varint,11,opt,name=tracked,proto3" json:"tracked,omitempty"`
+	Tracked bool `protobuf:"varint,11,opt,name=tracked,proto3" json:"tracked,omitempty"`
+	// For how long before a booked turn the bucket would have stood idle.
+	SkippedNanos uint64 `protobuf:"varint,16,opt,name=skipped_nanos,json=skippedNanos,proto3" json:"skipped_nanos,omitempty"`
+	// The hits were refused because a caller has paused the key.
+	Paused        bool `protobuf:"varint,17,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1924,6 +1983,20 @@ func (x *ChargeAnswer) GetUnnamed() bool {
 func (x *ChargeAnswer) GetTracked() bool {
 	if x != nil {
 		return x.Tracked
+	}
+	return false
+}
+
+func (x *ChargeAnswer) GetSkippedNanos() uint64 {
+	if x != nil {
+		return x.SkippedNanos
+	}
+	return 0
+}
+
+func (x *ChargeAnswer) GetPaused() bool {
+	if x != nil {
+		return x.Paused
 	}
 	return false
 }
@@ -2384,7 +2457,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\xfe\x02\n" +
+	"\vKIND_CANCEL\x10\a\"\xb5\x04\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2402,7 +2475,14 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\vreservation\x18\f \x01(\x04R\vreservation\x12!\n" +
 	"\fissued_nanos\x18\r \x01(\x03R\vissuedNanos\x12\x19\n" +
 	"\bon_share\x18\x0e \x01(\bR\aonShare\x12\x1a\n" +
-	"\bdeferred\x18\x0f \x01(\bR\bdeferred\"i\n" +
+	"\bdeferred\x18\x0f \x01(\bR\bdeferred\x12\x1b\n" +
+	"\tage_nanos\x18\x10 \x01(\x03R\bageNanos\x12\x14\n" +
+	"\x05quiet\x18\x11 \x01(\bR\x05quiet\x12&\n" +
+	"\x0fmax_wait_micros\x18\x14 \x01(\x04R\rmaxWaitMicros\x12\x16\n" +
+	"\x06unused\x18\x15 \x01(\bR\x06unused\x12#\n" +
+	"\rskipped_nanos\x18\x16 \x01(\x04R\fskippedNanos\x12\x1d\n" +
+	"\n" +
+	"owner_only\x18\x19 \x01(\bR\townerOnly\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +
@@ -2424,7 +2504,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0eOUTCOME_SILENT\x10\x05\x12\x10\n" +
 	"\fOUTCOME_SHED\x10\x06\x12\x10\n" +
 	"\fOUTCOME_LATE\x10\a\x12\x11\n" +
-	"\rOUTCOME_STALE\x10\b\"\xf7\x02\n" +
+	"\rOUTCOME_STALE\x10\b\"\xb4\x03\n" +
 	"\fChargeAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1c\n" +
@@ -2438,7 +2518,9 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x04cold\x18\t \x01(\bR\x04cold\x12\x18\n" +
 	"\aunnamed\x18\n" +
 	" \x01(\bR\aunnamed\x12\x18\n" +
-	"\atracked\x18\v \x01(\bR\atracked\"*\n" +
+	"\atracked\x18\v \x01(\bR\atracked\x12#\n" +
+	"\rskipped_nanos\x18\x10 \x01(\x04R\fskippedNanos\x12\x16\n" +
+	"\x06paused\x18\x11 \x01(\bR\x06paused\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"/\n" +
 	"\x0fProposeResponse\x12\x16\n" +

@@ -136,7 +136,7 @@ type RegionStatus struct {
 	Lag *durationpb.Duration `protobuf:"bytes,4,opt,name=lag,proto3" json:"lag,omitempty"`
 	// The time that the last frame took to be answered; unset if none was.
 	RoundTrip *durationpb.Duration `protobuf:"bytes,5,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`
-	// The first 100 domains whose global policies differ from this region's, as last heard.
+	// The first 100 domains whose global policies, or the grants for those, differ from this region's, as last heard.
 	DifferingDomains []string `protobuf:"bytes,6,rep,name=differing_domains,json=differingDomains,proto3" json:"differing_domains,omitempty"`
 	// The regions that it has joined and this region has not. Their hits do not count here.
 	UnjoinedRegions []string `protobuf:"bytes,7,rep,name=unjoined_regions,json=unjoinedRegions,proto3" json:"unjoined_regions,omitempty"`
@@ -476,7 +476,9 @@ type RegionSetup struct {
 	// A digest of the global policies of each domain that has some.
 	Digests map[string]uint64 `protobuf:"bytes,1,rep,name=digests,proto3" json:"digests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	// The regions that the sender has joined.
-	Regions       []string `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
+	Regions []string `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
+	// A digest of the open grants of global limits, for each domain that has global policies. Release v0.5.0 sends none.
+	GrantDigests  map[string]uint64 `protobuf:"bytes,3,rep,name=grant_digests,json=grantDigests,proto3" json:"grant_digests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -521,6 +523,13 @@ func (x *RegionSetup) GetDigests() map[string]uint64 {
 func (x *RegionSetup) GetRegions() []string {
 	if x != nil {
 		return x.Regions
+	}
+	return nil
+}
+
+func (x *RegionSetup) GetGrantDigests() map[string]uint64 {
+	if x != nil {
+		return x.GrantDigests
 	}
 	return nil
 }
@@ -650,11 +659,15 @@ const file_weir_v1_region_proto_rawDesc = "" +
 	"\x05setup\x18\x03 \x01(\v2\x14.weir.v1.RegionSetupR\x05setup\x1a:\n" +
 	"\fRefusedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xa0\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xae\x02\n" +
 	"\vRegionSetup\x12;\n" +
 	"\adigests\x18\x01 \x03(\v2!.weir.v1.RegionSetup.DigestsEntryR\adigests\x12\x18\n" +
-	"\aregions\x18\x02 \x03(\tR\aregions\x1a:\n" +
+	"\aregions\x18\x02 \x03(\tR\aregions\x12K\n" +
+	"\rgrant_digests\x18\x03 \x03(\v2&.weir.v1.RegionSetup.GrantDigestsEntryR\fgrantDigests\x1a:\n" +
 	"\fDigestsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\x1a?\n" +
+	"\x11GrantDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"-\n" +
 	"\x13ResetBucketsRequest\x12\x16\n" +
@@ -679,7 +692,7 @@ func file_weir_v1_region_proto_rawDescGZIP() []byte {
 	return file_weir_v1_region_proto_rawDescData
 }
 
-var file_weir_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_weir_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_weir_v1_region_proto_goTypes = []any{
 	(*ListRegionsRequest)(nil),   // 0: weir.v1.ListRegionsRequest
 	(*ListRegionsResponse)(nil),  // 1: weir.v1.ListRegionsResponse
@@ -692,27 +705,29 @@ var file_weir_v1_region_proto_goTypes = []any{
 	(*ResetBucketsResponse)(nil), // 8: weir.v1.ResetBucketsResponse
 	nil,                          // 9: weir.v1.RegionReply.RefusedEntry
 	nil,                          // 10: weir.v1.RegionSetup.DigestsEntry
-	(*durationpb.Duration)(nil),  // 11: google.protobuf.Duration
+	nil,                          // 11: weir.v1.RegionSetup.GrantDigestsEntry
+	(*durationpb.Duration)(nil),  // 12: google.protobuf.Duration
 }
 var file_weir_v1_region_proto_depIdxs = []int32{
 	2,  // 0: weir.v1.ListRegionsResponse.regions:type_name -> weir.v1.RegionStatus
-	11, // 1: weir.v1.RegionStatus.lag:type_name -> google.protobuf.Duration
-	11, // 2: weir.v1.RegionStatus.round_trip:type_name -> google.protobuf.Duration
+	12, // 1: weir.v1.RegionStatus.lag:type_name -> google.protobuf.Duration
+	12, // 2: weir.v1.RegionStatus.round_trip:type_name -> google.protobuf.Duration
 	4,  // 3: weir.v1.RegionFrame.updates:type_name -> weir.v1.RegionUpdate
 	9,  // 4: weir.v1.RegionReply.refused:type_name -> weir.v1.RegionReply.RefusedEntry
 	6,  // 5: weir.v1.RegionReply.setup:type_name -> weir.v1.RegionSetup
 	10, // 6: weir.v1.RegionSetup.digests:type_name -> weir.v1.RegionSetup.DigestsEntry
-	0,  // 7: weir.v1.Regions.ListRegions:input_type -> weir.v1.ListRegionsRequest
-	3,  // 8: weir.v1.RegionLink.Share:input_type -> weir.v1.RegionFrame
-	7,  // 9: weir.v1.RegionLink.ResetBuckets:input_type -> weir.v1.ResetBucketsRequest
-	1,  // 10: weir.v1.Regions.ListRegions:output_type -> weir.v1.ListRegionsResponse
-	5,  // 11: weir.v1.RegionLink.Share:output_type -> weir.v1.RegionReply
-	8,  // 12: weir.v1.RegionLink.ResetBuckets:output_type -> weir.v1.ResetBucketsResponse
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	11, // 7: weir.v1.RegionSetup.grant_digests:type_name -> weir.v1.RegionSetup.GrantDigestsEntry
+	0,  // 8: weir.v1.Regions.ListRegions:input_type -> weir.v1.ListRegionsRequest
+	3,  // 9: weir.v1.RegionLink.Share:input_type -> weir.v1.RegionFrame
+	7,  // 10: weir.v1.RegionLink.ResetBuckets:input_type -> weir.v1.ResetBucketsRequest
+	1,  // 11: weir.v1.Regions.ListRegions:output_type -> weir.v1.ListRegionsResponse
+	5,  // 12: weir.v1.RegionLink.Share:output_type -> weir.v1.RegionReply
+	8,  // 13: weir.v1.RegionLink.ResetBuckets:output_type -> weir.v1.ResetBucketsResponse
+	11, // [11:14] is the sub-list for method output_type
+	8,  // [8:11] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_region_proto_init() }
@@ -726,7 +741,7 @@ func file_weir_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_region_proto_rawDesc), len(file_weir_v1_region_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
