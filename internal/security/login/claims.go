@@ -5,26 +5,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/weir-io/weir/internal/security/jwks"
 )
 
 // claims are the payload of a verified token. Numbers are of type json.Number.
 type claims map[string]any
 
-// at returns the claim of a name, else the one that its dots lead to, else nil. The names along such a path may
-// have dots themselves.
-func (c claims) at(name string) any {
-	if v, there := c[name]; there {
-		return v
-	}
-	for i := range len(name) {
-		if inner, ok := c[name[:i]].(map[string]any); ok && name[i] == '.' {
-			if v := claims(inner).at(name[i+1:]); v != nil {
-				return v
-			}
-		}
-	}
-	return nil
-}
+func (c claims) at(name string) any { return jwks.Claim(c, name) }
 
 // entries returns the values of a claim. A string is one value, except in scope and scp, which OAuth separates
 // with spaces. The values of an object are its keys that hold objects, which is how Zitadel lists roles.

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
+
+	"github.com/weir-io/weir/internal/security/jwks"
 )
 
 // SessionLife is how long a login to the dashboard lasts. Its ID token is accepted for that long after it has
@@ -54,7 +56,7 @@ func (f *CodeFlow) client(ctx context.Context, redirectURL string) (*oauth2.Conf
 	if found == nil {
 		return nil, errors.New("this node cannot reach the OpenID provider, and its log says why: try again")
 	}
-	if u, err := url.Parse(found.Authorize); err != nil || u.Scheme != "https" && !plainOnLoopback(u) {
+	if u, err := url.Parse(found.Authorize); err != nil || (u.Scheme != "https" && !jwks.PlainOnLoopback(u)) {
 		return nil, errors.New("the OpenID provider has no authorization_endpoint with https, so people cannot log in through it")
 	}
 	scopes := cfg.scopes(found.Scopes)
@@ -130,7 +132,7 @@ func (f *CodeFlow) redeem(ctx context.Context, a Attempt, code string) (string, 
 		return "", err
 	}
 	var got *oauth2.Token
-	if client.ClientSecret, err = ReadSecret(f.tokens.cfg.ClientSecretFile); err == nil {
+	if client.ClientSecret, err = jwks.ReadSecret(f.tokens.cfg.ClientSecretFile); err == nil {
 		got, err = client.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
 	}
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/security/jwks"
 )
 
 // The provider's keys are read when no known key fits a token, and when they are older than keysAge: at most
@@ -31,12 +32,11 @@ var (
 // A provider holds the public keys of an OpenID provider. The library's RemoteKeySet is not used because it
 // fetches for every bad token, and trusts a key that was withdrawn until it does.
 type provider struct {
-	issuer     string
-	tokenFile  string
-	client     *http.Client
-	clock      clock.Clock
-	log        *slog.Logger
-	algorithms []jose.SignatureAlgorithm
+	issuer    string
+	tokenFile string
+	client    *http.Client
+	clock     clock.Clock
+	log       *slog.Logger
 
 	keys atomic.Pointer[keySet] // stored by the holder of turn
 	turn chan struct{}          // holds one token while a call reads the keys
@@ -46,18 +46,15 @@ type provider struct {
 // A keySet is the outcome of a read. It is immutable.
 type keySet struct {
 	keys   []jose.JSONWebKey // of the last read that succeeded
-	found  *discovery        // of the same read; nil before it
+	found  *jwks.Discovery   // of the same read; nil before it
 	due    int64             // when they are to be read again, nanoseconds since the Unix epoch
 	failed bool              // the last read did
 }
 
 func newProvider(cfg Config) *provider {
 	p := &provider{
-		issuer: cfg.OIDC.Issuer, tokenFile: cfg.OIDC.TokenFile, client: newClient(cfg.OIDC.Issuer, cfg.OIDC.RootCAs),
+		issuer: cfg.OIDC.Issuer, tokenFile: cfg.OIDC.TokenFile, client: jwks.NewClient(cfg.OIDC.Issuer, cfg.OIDC.RootCAs),
 		clock: cfg.Clock, log: cfg.Logger, turn: make(chan struct{}, 1),
-	}
-	for _, name := range algorithms {
-		p.algorithms = append(p.algorithms, jose.SignatureAlgorithm(name))
 	}
 	p.keys.Store(&keySet{})
 	return p
@@ -65,7 +62,7 @@ func newProvider(cfg Config) *provider {
 
 // verify returns the payload of a token that the provider has signed.
 func (p *provider) verify(ctx context.Context, token string) ([]byte, error) {
-	signed, err := jose.ParseSignedCompact(token, p.algorithms)
+	signed, err := jose.ParseSignedCompact(token, jwks.Algorithms)
 	if err != nil {
 		return nil, errSignature
 	}
@@ -97,7 +94,7 @@ func (p *provider) verify(ctx context.Context, token string) ([]byte, error) {
 }
 
 // discover returns the provider's discovery document, or nil if it has never been read and cannot be read now.
-func (p *provider) discover(ctx context.Context) *discovery {
+func (p *provider) discover(ctx context.Context) *jwks.Discovery {
 	if had := p.keys.Load(); had.found == nil || p.clock.Now() >= had.due {
 		select {
 		case p.turn <- struct{}{}:
@@ -134,6 +131,26 @@ func (p *provider) refresh(ctx context.Context, had *keySet) {
 		p.log.Info("the keys of the OpenID provider can be read again", "issuer", p.issuer)
 	}
 	p.keys.Store(next)
+}
+
+// fetch returns the provider's keys that can verify a signature, and its discovery document.
+func (p *provider) fetch(ctx context.Context) ([]jose.JSONWebKey, *jwks.Discovery, error) {
+	bearer, err := jwks.ReadSecret(p.tokenFile)
+	if err != nil {
+		return nil, nil, fmt.Errorf("oidc_token_file: %w", err)
+	}
+	reader := jwks.Reader{ //nolint:gosec // these are the names of settings
+		Client: p.client, Bearer: bearer, IssuerSetting: "oidc_issuer", CASetting: "extra_ca", BearerSetting: "oidc_token_file",
+	}
+	found, err := reader.Discover(ctx, p.issuer)
+	if err != nil {
+		return nil, nil, err
+	}
+	keys, err := reader.Keys(ctx, found.Keys)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read jwks_uri: %w", err)
+	}
+	return keys, found, nil
 }
 
 func (s *keySet) verify(signed *jose.JSONWebSignature) ([]byte, error) {

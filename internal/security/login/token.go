@@ -19,6 +19,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/security/jwks"
 )
 
 const (
@@ -28,14 +29,17 @@ const (
 	clockSkew  = 5 * time.Minute // how far a token's nbf may lie ahead
 )
 
-// algorithms are those that a token may be signed with. All are asymmetric, whatever the provider announces.
-var algorithms = []string{
-	oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.EdDSA,
-}
+// algorithms are the names of [jwks.Algorithms].
+var algorithms = func() (names []string) {
+	for _, a := range jwks.Algorithms {
+		names = append(names, string(a))
+	}
+	return names
+}()
 
 // OIDC says which tokens are credentials.
 type OIDC struct {
-	Issuer     string // URL of the provider, as its tokens name it; see [CheckIssuer]
+	Issuer     string // URL of the provider, as its tokens name it; see [jwks.CheckIssuer]
 	Audience   string
 	RolesClaim string // its name, or a path with dots; default: roles
 	Grants     Grants // if there are any, they alone give rights
@@ -172,7 +176,7 @@ func (t *tokens) verify(ctx context.Context, token string, session bool) (verifi
 		return refuse(auth.Unknown, "the token is not signed by the OpenID provider of this node")
 	case err != nil:
 		return refuse(auth.Malformed, "the token's claims cannot be read: %.200s", err.Error())
-	case !sameIssuer(good.Issuer, t.cfg.Issuer):
+	case !jwks.SameIssuer(good.Issuer, t.cfg.Issuer):
 		return refuse(auth.Unknown, "the token's iss is %.200q, but oidc_issuer is %q", good.Issuer, t.cfg.Issuer)
 	case audience == "" || !slices.Contains(good.Audience, audience):
 		return refuse(auth.Unknown, "the token's aud is %.100q: have the provider issue it for the audience %q", good.Audience, audience)
@@ -184,11 +188,6 @@ func (t *tokens) verify(ctx context.Context, token string, session bool) (verifi
 		return refuse(auth.Malformed, "%v", err)
 	}
 	return verified{caller: caller, expires: good.Expiry.Add(grace), session: session, nonce: good.Nonce}, nil
-}
-
-// sameIssuer allows for Google, which leaves the scheme out of some tokens.
-func sameIssuer(got, want string) bool {
-	return got == want || got == "accounts.google.com" && want == "https://"+got
 }
 
 // callerOf returns whom a verified token stands for.

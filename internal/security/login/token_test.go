@@ -19,6 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/security/jwks"
 )
 
 // An issuer is a small OpenID provider, and a node's Authenticator that trusts it.
@@ -191,7 +192,7 @@ func TestTheProviderFails(t *testing.T) {
 	for name, answer := range map[string]http.HandlerFunc{
 		"an error": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) },
 		"too much": func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = fmt.Fprintf(w, `{"keys":[],"pad":"%s"}`, strings.Repeat("x", maxBody))
+			_, _ = fmt.Fprintf(w, `{"keys":[],"pad":"%s"}`, strings.Repeat("x", 1<<20))
 		},
 	} {
 		i := newIssuer(t, "")
@@ -214,14 +215,14 @@ func TestTheProviderFails(t *testing.T) {
 
 func TestKeysAreNotReadInTheClear(t *testing.T) {
 	i := newIssuer(t, "")
-	if err := getJSON(t.Context(), newClient("https://127.0.0.1", nil), i.url+"/keys", "", &claims{}); err == nil || i.fetches.Load() != 0 {
+	if _, err := (jwks.Reader{Client: jwks.NewClient("https://127.0.0.1", nil)}).Keys(t.Context(), i.url+"/keys"); err == nil || i.fetches.Load() != 0 {
 		t.Errorf("an https issuer's keys were read by http: %v", err)
 	}
 	for issuer, ok := range map[string]bool{
 		"https://id.example.com/realms/a": true, "http://127.0.0.1:8080": true, "http://[::1]/": true, "http://localhost": true,
 		"http://id.example.com": false, "http://localhost.example.com": false, "id.example.com": false, "https://u:p@id.example.com": false,
 	} {
-		if err := CheckIssuer(issuer); (err == nil) != ok {
+		if err := jwks.CheckIssuer(issuer); (err == nil) != ok {
 			t.Errorf("CheckIssuer(%s) = %v", issuer, err)
 		}
 	}

@@ -1,4 +1,8 @@
-package login
+// Package jwks reads the public keys of an issuer of JWTs, and finds claims in its tokens. The login of callers and the
+// tokens of end users share it.
+//
+// It keeps no keys and starts no goroutine. All functions are safe for concurrent use.
+package jwks
 
 import (
 	"context"
@@ -26,6 +30,11 @@ const (
 	maxKeys   = 100
 )
 
+// Algorithms are those that a token may be signed with. All are asymmetric, whatever the provider announces.
+var Algorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+}
+
 // CheckIssuer returns why a URL cannot be that of an OpenID provider. It does not repeat the URL, which may
 // hold a password.
 func CheckIssuer(issuer string) error {
@@ -33,13 +42,14 @@ func CheckIssuer(issuer string) error {
 	switch {
 	case err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
 		return errors.New("it is not a URL without user, query and fragment: give the iss of the tokens, like https://id.example.com/realms/main")
-	case u.Scheme != "https" && !plainOnLoopback(u):
+	case u.Scheme != "https" && !PlainOnLoopback(u):
 		return errors.New("anybody on the way could forge the provider's keys: give an https URL, or http on loopback")
 	}
 	return nil
 }
 
-func plainOnLoopback(u *url.URL) bool { return u.Scheme == "http" && loopback.Host(u.Hostname()) }
+// PlainOnLoopback reports whether a URL is http, and names this machine.
+func PlainOnLoopback(u *url.URL) bool { return u.Scheme == "http" && loopback.Host(u.Hostname()) }
 
 // A transport bounds a provider's answers, and keeps redirects and the URL of the keys to https.
 type transport struct {
@@ -47,19 +57,19 @@ type transport struct {
 	plain bool // the issuer is http on loopback, and so may these be
 }
 
-// newClient returns a client that keeps no connection open.
-func newClient(issuer string, roots *x509.CertPool) *http.Client {
+// NewClient returns a client that keeps no connection open.
+func NewClient(issuer string, roots *x509.CertPool) *http.Client {
 	u, err := url.Parse(issuer)
 	next := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader,
 		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 	}
-	return &http.Client{Transport: transport{next, err == nil && plainOnLoopback(u)}}
+	return &http.Client{Transport: transport{next, err == nil && PlainOnLoopback(u)}}
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if allowed := r.URL.Scheme == "https" || t.plain && plainOnLoopback(r.URL); !allowed {
+	if allowed := r.URL.Scheme == "https" || (t.plain && PlainOnLoopback(r.URL)); !allowed {
 		return nil, errors.New("the URL is not https")
 	}
 	resp, err := t.next.RoundTrip(r)
@@ -69,8 +79,8 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// A discovery is a provider's description of itself.
-type discovery struct {
+// A Discovery is a provider's description of itself.
+type Discovery struct {
 	Issuer    string   `json:"issuer"`
 	Keys      string   `json:"jwks_uri"`
 	Authorize string   `json:"authorization_endpoint"`
@@ -95,24 +105,43 @@ func ReadSecret(path string) (string, error) {
 	return secret, err
 }
 
-// fetch returns the provider's keys that can verify a signature, and its discovery document.
-func (p *provider) fetch(ctx context.Context) ([]jose.JSONWebKey, *discovery, error) {
-	bearer, err := ReadSecret(p.tokenFile)
-	if err != nil {
-		return nil, nil, fmt.Errorf("oidc_token_file: %w", err)
+// A Reader reads what a provider publishes.
+type Reader struct {
+	Client *http.Client // see [NewClient]
+	// Bearer is the token that is sent to the provider, or empty for none.
+	Bearer string
+	// IssuerSetting, CASetting and BearerSetting name what an operator can correct. The last two may be empty.
+	IssuerSetting, CASetting, BearerSetting string
+}
+
+// Discover returns the discovery document of an issuer.
+func (r Reader) Discover(ctx context.Context, issuer string) (*Discovery, error) {
+	found := &Discovery{}
+	if err := r.getJSON(ctx, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", found); err != nil {
+		return nil, fmt.Errorf("discovery: %w", err)
 	}
-	found, from := &discovery{}, strings.TrimSuffix(p.issuer, "/")+"/.well-known/openid-configuration"
-	if err := getJSON(ctx, p.client, from, bearer, found); err != nil {
-		return nil, nil, fmt.Errorf("discovery: %w", err)
+	if found.Issuer != issuer {
+		return nil, fmt.Errorf("discovery: the provider calls itself %q: %s must be exactly that", found.Issuer, r.IssuerSetting)
 	}
-	if found.Issuer != p.issuer {
-		return nil, nil, fmt.Errorf("discovery: the provider calls itself %q: oidc_issuer must be exactly that", found.Issuer)
+	return found, nil
+}
+
+// Keys is [Parse] for the key set at a URL.
+func (r Reader) Keys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {
+	var text json.RawMessage
+	if err := r.getJSON(ctx, from, &text); err != nil {
+		return nil, err
 	}
+	return Parse(text)
+}
+
+// Parse returns those keys of a key set that are public and can verify a signature.
+func Parse(text []byte) ([]jose.JSONWebKey, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := getJSON(ctx, p.client, found.Keys, bearer, &set); err != nil {
-		return nil, nil, fmt.Errorf("read jwks_uri: %w", err)
+	if err := json.Unmarshal(text, &set); err != nil || set.Keys == nil {
+		return nil, errors.New(`it is not a JSON Web Key Set, which has the form {"keys": [...]}`)
 	}
 	var keys []jose.JSONWebKey
 	for _, raw := range set.Keys[:min(len(set.Keys), maxKeys)] {
@@ -121,28 +150,29 @@ func (p *provider) fetch(ctx context.Context) ([]jose.JSONWebKey, *discovery, er
 			keys = append(keys, key)
 		}
 	}
-	return keys, found, nil
+	return keys, nil
 }
 
-func getJSON(ctx context.Context, client *http.Client, from, bearer string, into any) error {
+func (r Reader) getJSON(ctx context.Context, from string, into any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, from, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Cache-Control", "no-cache")
-	if bearer != "" {
-		req.Header.Set("Authorization", "Bearer "+bearer)
+	if r.Bearer != "" {
+		req.Header.Set("Authorization", "Bearer "+r.Bearer)
 	}
-	resp, err := client.Do(req)
-	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		return fmt.Errorf("add the provider's CA to extra_ca: %w", err)
+	resp, err := r.Client.Do(req)
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown && r.CASetting != "" {
+		return fmt.Errorf("add the provider's CA to %s: %w", r.CASetting, err)
 	}
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-		return fmt.Errorf("status %d: give a token that the provider accepts in oidc_token_file", resp.StatusCode)
+	refused := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
+	if refused && r.BearerSetting != "" {
+		return fmt.Errorf("status %d: give a token that the provider accepts in %s", resp.StatusCode, r.BearerSetting)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("status %d", resp.StatusCode)

@@ -1,0 +1,36 @@
+package usertoken
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+
+	"github.com/weir-io/weir/httpverdict"
+)
+
+// IsPreflight reports whether a request with this method and header is a CORS preflight. Browsers send no token with
+// it, so a route that requires one lets it pass.
+func IsPreflight(method string, header http.Header) bool {
+	return method == http.MethodOptions && header["Access-Control-Request-Method"] != nil && header["Authorization"] == nil
+}
+
+// Refuse answers a request that needs a valid token and has a fault. A status of 0 means 401, or 503 if the keys have
+// never been read: a 401 would then log out users whose tokens are good.
+func Refuse(w http.ResponseWriter, fault Fault, status int) {
+	title, usual := "Unauthorized", http.StatusUnauthorized
+	switch fault {
+	case NoKeys:
+		title, usual = "Tokens cannot be verified", http.StatusServiceUnavailable
+		w.Header().Set("Retry-After", "5")
+	case Missing:
+		w.Header().Set("WWW-Authenticate", "Bearer")
+	default:
+		w.Header().Set("WWW-Authenticate", `Bearer error="invalid_token"`)
+	}
+	status = cmp.Or(status, usual)
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Content-Type", httpverdict.ContentType)
+	w.WriteHeader(status)
+	const problem = `{"type":"about:blank","title":%q,"status":%d,"detail":"the request needs a valid bearer token (%s)"}`
+	_, _ = fmt.Fprintf(w, problem+"\n", title, status, fault) // an error means that the client has disconnected
+}
