@@ -13,11 +13,17 @@ const (
 	Ask    Intent = iota // hits, if there is room for them
 	Report               // count hits that have happened, whether or not there is room
 	Return               // give hits back, at most those that count now
+	Pause                // block the bucket for as many milliseconds as there are hits; the status's Reset is what is left
+	Renew                // only in a release: let the permits last for another ttl instead
 )
 
 // adjust does what a charge wants that no bucket can refuse: it reports hits or returns
 // them. If take is not set, it only says how the bucket stands.
 func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take bool) {
+	if c.Intent == Pause {
+		s.pause(status, p, p.Time(now), c, take)
+		return
+	}
 	take = take && p.applies(p.Time(now), c)
 	if !take {
 		s.askAll(status, p, c.Bucket(), p.Time(now), c.Rule, 0, false)
@@ -58,9 +64,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 	p.Adopt(name, rule, now)
 	shared := p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 		m := limit.Place{Heap: p.Heap(), Stunted: p.Stunted(sl, l)}
-		if c.Intent == Return {
-			l.GiveBack(&sl.State, &m, at, c.Hits)
-		} else if !l.Report(&sl.State, &m, at, c.Hits) {
+		if room := c.apply(l, &sl.State, &m, at); !room {
 			return false
 		}
 		if sl.Last < at { // else it may have begun just now
@@ -80,4 +84,17 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 		status.Degraded = Memory // the hits count in this region only
 	}
 	return ok
+}
+
+// apply changes a state by a report or a refund at a time, and reports false if memory has no room for that.
+func (c *Charge) apply(l *Limit, st *limit.State, m *limit.Place, at int64) (room bool) {
+	switch {
+	case c.Intent == Return:
+		l.GiveBack(st, m, at, c.Hits)
+		return true
+	case c.late() && c.Hits > 0 && !l.IsBalance():
+		happened := limit.Cell{At: limit.Clamp(at - int64(c.Extra.Age)), Val: uint64(c.Hits)}
+		return l.Add(l, st, m, at, 0, limit.Tally{Cells: []limit.Cell{happened}})
+	}
+	return l.Report(st, m, at, c.Hits)
 }

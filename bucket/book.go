@@ -1,13 +1,15 @@
 package bucket
 
 import (
+	"time"
+
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/base/losscause"
 )
 
-// An Extra is what only a few charges carry. They reserve hits, report them, return them or refund them.
+// An Extra is what only a few charges carry. They wait, reserve hits, report them, return them or refund them.
 type Extra struct {
 	// Once, unless it is 0, keeps further charges of the bucket with the same number from having an effect.
 	Once uint64
@@ -25,10 +27,26 @@ type Extra struct {
 	Reservation uint64
 	// Issued is when the reservation of a settlement was made, in nanoseconds since the Unix epoch, or 0.
 	Issued int64
+	// Age, unless it is 0, makes a report a late one: its hits happened so long ago, and put no token bucket in debt.
+	Age time.Duration
+	// Quiet makes the notices that a late report causes count as sent.
+	Quiet bool
+	// MaxWait, unless it is 0, lets a token or leaky bucket book hits for a turn that is at most so far away. All such
+	// charges of one take get the same turn.
+	MaxWait time.Duration
+	// Unused is set if a refund is of a turn that was not used. Skipped is then that of the status that booked it.
+	Unused  bool
+	Skipped time.Duration
+
+	// turn is the time until the turn of a charge with MaxWait. The store sets it in its own copy.
+	turn time.Duration
 }
 
 // once reports whether a charge has an effect only once.
 func (c *Charge) once() bool { return c.Extra != nil && c.Extra.Once != 0 }
+
+// late reports whether a charge is a late report.
+func (c *Charge) late() bool { return c.Extra != nil && c.Extra.Age > 0 }
 
 // opens returns the id of the reservation that a charge opens, or 0.
 func (c *Charge) opens() uint64 {
@@ -41,7 +59,10 @@ func (c *Charge) opens() uint64 {
 func (c *Charge) booking() ledger.Booking {
 	k := ledger.Booking{Bucket: c.Bucket(), Rule: c.Rule, Day: c.Day}
 	if c.Extra != nil {
-		k.Admitted = c.Extra.Issued
+		k.Admitted, k.Quiet = c.Extra.Issued, c.Extra.Quiet
+	}
+	if c.late() {
+		k.Admitted = ledger.UnknownTime // its day may be in a period that has closed
 	}
 	return k
 }
@@ -180,7 +201,7 @@ func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 	}
 	status := Status{Allowed: true}
 	// The cells of a tally would fill a token bucket only up to its burst, and a report may go beyond that.
-	adjusted := (c.Intent == Return || c.Rule.Limit.Drains()) && s.adjustIn(&status, p, c.Bucket(), now, c)
+	adjusted := (c.Intent == Return || (c.Rule.Limit.Drains() && !c.late())) && s.adjustIn(&status, p, c.Bucket(), now, c)
 	p.bookApplied(&status, now, c)
 	return c.Intent == Report && !adjusted
 }

@@ -13,9 +13,11 @@ type Charge struct {
 	Hits   int64 // >= 0; 0 asks whether there is no debt
 	Shadow bool  // denies nothing, taken only if the enforcing charges are
 	Intent Intent
-	Leave  uint8  // the percent of the limit that must remain after hits that are asked for
-	Day    int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
-	Extra  *Extra // nil for most
+	Leave  uint8 // the percent of the limit that must remain after hits that are asked for
+	// OwnerOnly has a node that is not the owner refuse the charge, whatever its rights and the fail mode.
+	OwnerOnly bool
+	Day       int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
+	Extra     *Extra // nil for most
 }
 
 // Bucket returns the name of the bucket that c charges.
@@ -31,6 +33,9 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 	at := p.Time(now)
 	if id := c.opens(); id != 0 && p.books.Cancelled(at, new(c.booking()), id) {
 		*status = Status{Limit: c.Rule.Limit.Most()} // its caller has given up, so this is no denial of the limit
+		return
+	}
+	if c.Extra != nil && c.Extra.turn > 0 && s.askTurn(status, p, at, c, n, take) {
 		return
 	}
 	if c.Leave != 0 && s.yields(status, p, at, c, n, take) {
@@ -98,6 +103,7 @@ func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Ru
 		switch {
 		case blocked:
 			status.Block(sl.Until - at)
+			status.Paused = l.Block == 0
 		case take && status.Allowed:
 			sl.Use(at)
 			p.receipt(status, l, sl.Gen)

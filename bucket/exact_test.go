@@ -169,7 +169,7 @@ func TestLossEndsWhenTheNextOwnerBegins(t *testing.T) {
 		b.TendLedger(b.now, true)
 		b.now += dayLength
 		_, losses := b.read(true)
-		if len(losses) < 2 || slices.ContainsFunc(losses, func(l Loss) bool { return l.To > old.now+int64(time.Hour) }) {
+		if len(losses) < 2 || slices.ContainsFunc(losses, func(l Loss) bool { return l.To > old.now+int64(15*time.Second) }) {
 			t.Errorf("got %+v, want losses that end soon after %d", losses, old.now)
 		}
 	}
@@ -374,6 +374,19 @@ func TestLossesKeepTheirSpansAndCauses(t *testing.T) {
 	}
 	want("more crashes than a day keeps apart",
 		"crash 1995..2005 false", "crash 2995..4005 false", "crash 39..51 true", "crash 995..1007 false", "failover 40..55 true")
+}
+
+func TestAFailoverEndsAtTheSameTimeIfItIsRecordedLater(t *testing.T) {
+	old := newBooks(t)
+	old.do(Ask, 1, nil)
+	b := old.successor()
+	b.do(Ask, 1, nil)
+	b.now += int64(time.Minute)
+	_, open := b.read(true)
+	b.TendLedger(b.now, true)
+	if _, recorded := b.read(true); len(open) != 1 || len(recorded) != 1 || recorded[0].To/milli != open[0].To/milli {
+		t.Errorf("the loss was %+v, and is %+v", open, recorded)
+	}
 }
 
 // After a restart, a node delivers the calls that it had saved. They wait for the owner's copy, which knows the earlier ones.

@@ -22,6 +22,16 @@ func (b *testBooks) wantNotices(after, want string) {
 	}
 }
 
+func TestAQuietReportCausesNoNotice(t *testing.T) {
+	b := newBooks(t)
+	b.do(Report, 85, &Extra{Once: 1, Age: 1, Quiet: true})
+	b.do(Ask, 1, nil)
+	b.wantNotices("an import of 85 of 100, and a request", "")
+	b = newBooks(t)
+	b.do(Report, 85, &Extra{Once: 1, Age: 1})
+	b.wantNotices("a late report of 85 of 100", "80")
+}
+
 func TestABalanceThatRunsLowAfterATopUpIsToldAgain(t *testing.T) {
 	b := newBooks(t)
 	grant := func(amount int64) {

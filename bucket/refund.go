@@ -48,16 +48,20 @@ func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt 
 	return r.refund(now, s.reserveOf(c), c, by, receipt)
 }
 
-// refund gives the hits of a charge back to one bucket. A settlement also ends a block, which began while its hits were
-// only reserved.
+// refund gives the hits of a charge back to one bucket. A settlement also ends the limit's own block, which began while
+// its hits were only reserved. A pause stays.
 func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt Receipt) (back bool) {
 	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 		valid := l.Algorithm == Concurrency || stampedBy(receipt, sl.Gen)
+		if c.Extra != nil && c.Extra.Unused && l.Drains() {
+			back = valid && l.Unbook(&sl.State, at, c.Hits, c.Extra.Skipped, receipt)
+			return back
+		}
 		if movedSince(c, l, sl.State.A) {
 			receipt = Receipt(sl.State.A)
 		}
 		back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, c.Hits, receipt)
-		if back && c.once() {
+		if back && c.once() && l.Block > 0 {
 			sl.Until = min(sl.Until, at)
 		}
 		return back
@@ -75,10 +79,12 @@ func movedSince(c *Charge, l *Limit, start int64) bool {
 // Release frees the permits a Take took and returns how many: 0 if they had expired or
 // were released before. c names the bucket; of its rule only Hash is read. A partition
 // that does not serve frees nothing, and Release returns its state.
+//
+// If c has the intent [Renew], the permits are renewed instead, and n is the microseconds for which they are held now.
 func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in PartitionState) {
 	now = limit.Clamp(now)
 	if receipt&ofReserve != 0 {
-		return s.releaseReserve(now, c.Rule.Hash.Hi, receipt), Serving
+		return s.releaseReserve(now, c, receipt), Serving
 	}
 	p := s.of(c)
 	p.Lock()
@@ -86,31 +92,33 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 	if p.State() != Serving {
 		return 0, p.State()
 	}
-	return p.release(p.Time(now), c.Bucket(), receipt), Serving
+	return p.release(p.Time(now), c.Bucket(), c.Intent, receipt), Serving
 }
 
 // releaseReserve frees permits of the reserve, of one of the limits with the same upper
 // half of their own hash. It looks at all slots, which are few: some for each limit that
 // is short of memory.
-func (s *Store) releaseReserve(now int64, hi uint64, receipt Receipt) int64 {
+func (s *Store) releaseReserve(now int64, c *Charge, receipt Receipt) int64 {
 	r := &s.reserve
 	r.Lock()
 	defer r.Unlock()
 	for sl := range r.All() {
-		if sl.Name().Hi != hi {
+		if sl.Name().Hi != c.Rule.Hash.Hi {
 			continue
 		}
-		if n := r.release(now, sl.Name(), receipt); n > 0 {
+		if n := r.release(now, sl.Name(), c.Intent, receipt); n > 0 {
 			return n
 		}
 	}
 	return 0
 }
 
-// release frees permits of one bucket.
-func (p *partition) release(now int64, name Hash, receipt Receipt) (n int64) {
+// release frees or renews permits of one bucket.
+func (p *partition) release(now int64, name Hash, intent Intent, receipt Receipt) (n int64) {
 	p.Change(name, func(sl *slots.Slot, rule *Rule) bool {
-		if rule.Limit.Algorithm == Concurrency {
+		if intent == Renew {
+			n = rule.Limit.Renew(&sl.State, &p.Heap().Arena, max(now, sl.Last), receipt).Microseconds()
+		} else if rule.Limit.Algorithm == Concurrency {
 			n = limit.ReleasePermits(&sl.State, &p.Heap().Arena, max(now, sl.Last), receipt)
 		}
 		return n > 0

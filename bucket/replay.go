@@ -42,8 +42,30 @@ type replayEnd struct {
 	base        int64 // the Gap of a copy that was cold itself
 }
 
-// add gives a partition the buckets of a copy, which may be the last one that it takes.
+// add gives a partition the buckets of a copy, which may be the last one that it takes. The partitions that were restored
+// first have grown while memory was plentiful. If there is no room, they give their spare slots back.
 func (s *Store) add(now int64, partition int, from *Store, end replayEnd) (buckets int, err error) {
+	buckets, err = s.addIfRoom(now, partition, from, end)
+	if !errors.Is(err, ErrNoRoom) {
+		return buckets, err
+	}
+	if released := s.releaseSpareSlots(); !released {
+		return buckets, err
+	}
+	return s.addIfRoom(now, partition, from, end)
+}
+
+// releaseSpareSlots reports whether a partition had some.
+func (s *Store) releaseSpareSlots() (released bool) {
+	for partition := range s.partitions {
+		p := s.locked(partition)
+		released = p.ReleaseSpare() || released
+		p.Unlock()
+	}
+	return released
+}
+
+func (s *Store) addIfRoom(now int64, partition int, from *Store, end replayEnd) (buckets int, err error) {
 	now = limit.Clamp(now)
 	p, source := &s.partitions[partition], &from.partitions[partition]
 	gap := from.Header(now, partition).Lost()

@@ -2,6 +2,7 @@ package bucket_test
 
 import (
 	"errors"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -192,5 +193,25 @@ func TestUsed(t *testing.T) {
 	}
 	if later, _ := from.Used(at+int64(2*time.Hour), near(1).Partition()); len(later) != 0 {
 		t.Errorf("%d buckets count after their time", len(later))
+	}
+}
+
+// Tables grow ahead of their need while memory is plentiful. The first ones that are restored must not take what the last need.
+func TestANearlyFullStoreIsRestoredWhole(t *testing.T) {
+	full := bucket.NewStore(bucket.Config{Memory: 8 << 20})
+	r := rule(1, bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}, 1, bucket.FailLocal)
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 112_000 {
+		take(full, at, bucket.Hash{Hi: random.Uint64(), Lo: random.Uint64()}, r, 1)
+	}
+	restarted := bucket.NewStore(bucket.Config{Memory: full.Usage().Bytes * 102 / 100}) // 1 % is the reserve
+	for row := range bucket.Partitions {
+		restarted.SetHeader(row, bucket.Header{Time: at, ColdSince: at})
+		if _, err := restarted.Replay(at, row, coldCopy(t, full, at, row)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := restarted.Usage(), full.Usage(); got.Buckets != want.Buckets {
+		t.Errorf("restored %+v, want the buckets of %+v", got, want)
 	}
 }

@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"math/big"
 	"testing"
 	"time"
 
@@ -93,6 +94,24 @@ func (w *world) decide(charges []bucket.Charge) (fits []bool, allowed bool) {
 	return fits, allowed
 }
 
+// firstLate returns the first enforcing charge that would wait too long behind the earlier ones of its leaky bucket, or -1.
+func (w *world) firstLate(charges []bucket.Charge) int {
+	earlier := map[bucket.Hash]int64{}
+	for i := range charges {
+		c := &charges[i]
+		if c.Shadow || c.Rule.Limit.Algorithm != bucket.LeakyBucket {
+			continue
+		}
+		m := w.of(c)
+		wait := m.drained(max(w.now, m.last))
+		if c.Hits > 0 && wait.Add(wait, m.cost(earlier[c.Bucket()])).Cmp(big.NewRat(int64(m.limit.MaxWait), 1)) > 0 {
+			return i
+		}
+		earlier[c.Bucket()] += c.Hits
+	}
+	return -1
+}
+
 func (w *world) take(t *rapid.T) {
 	charges := w.charges(t)
 	statuses := make([]bucket.Status, len(charges))
@@ -101,6 +120,9 @@ func (w *world) take(t *rapid.T) {
 	ask := w.store.Take
 	if peek {
 		ask = w.store.Peek
+	}
+	if late := w.firstLate(charges); want && !peek && late >= 0 {
+		want, fits[late] = false, false
 	}
 	if got := serving(ask(w.now, charges, statuses)); got != want {
 		t.Fatalf("allowed %v, the models say %v: %+v", got, want, statuses)

@@ -20,7 +20,7 @@ import (
 // A partition that does not serve decides nothing: then Take returns its state, and has
 // neither changed a bucket nor a status. Of several partitions it is the first such.
 func (s *Store) Take(now int64, charges []Charge, statuses []Status) (allowed bool, in PartitionState) {
-	if len(charges) == 1 {
+	if len(charges) == 1 && !charges[0].waits() {
 		return s.decideOne(now, &charges[0], &statuses[0], true)
 	}
 	return s.decide(now, charges, statuses, true)
@@ -28,7 +28,7 @@ func (s *Store) Take(now int64, charges []Charge, statuses []Status) (allowed bo
 
 // Peek is Take without taking anything.
 func (s *Store) Peek(now int64, charges []Charge, statuses []Status) (allowed bool, in PartitionState) {
-	if len(charges) == 1 {
+	if len(charges) == 1 && !charges[0].waits() {
 		return s.decideOne(now, &charges[0], &statuses[0], false)
 	}
 	return s.decide(now, charges, statuses, false)
@@ -106,6 +106,7 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 		}
 	}
 	now = limit.Clamp(now)
+	charges = s.withTurn(now, charges)
 	allowed, shadows := true, false
 	sums := sumUp(charges)
 	for i := range charges {

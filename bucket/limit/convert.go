@@ -13,6 +13,9 @@ type usage struct {
 // how says; permits stay held. If memory has no room for the new state it reports false and
 // st stays old's. permit names permits.
 func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, permit func(n int64) Receipt) bool {
+	if l.prolongs(old, st, now) { // the key has been idle since the edit, so its hits are those of the window's last moment
+		now = st.C - 1
+	}
 	old.Settle(st, &m.Arena, now) // a longer period must not count what was over
 	same := old.Algorithm == l.Algorithm
 	if same && l.Algorithm == Concurrency {

@@ -10,6 +10,12 @@ type Span struct {
 
 func (s Span) valid() bool { return s.From > 0 && s.From <= s.To && s.To-s.From <= int64(MaxPeriod) }
 
+// prolongs reports whether the window of st, which old has kept, has ended at now, but belongs to the span of l.
+func (l *Limit) prolongs(old *Limit, st *State, now int64) bool {
+	months := l.Calendar == Month && old.Calendar == Month && !old.shut()
+	return months && st.B > 0 && st.C <= now && l.Span.From <= st.A && now < l.Span.To
+}
+
 // startAcross returns when the window begins in which l goes on counting the hits of st, or -1 if they belong to a
 // period that has ended. It reports false unless both limits are months and one of them has a span.
 //

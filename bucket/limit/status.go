@@ -31,11 +31,13 @@ type Status struct {
 	Cold       bool          // the key's count was lost, and what is supposed in its place still has an effect
 	Unnamed    bool          // the ledger wants to know what the bucket stands for
 	Tracked    bool          // the owner knows the reservation until it is settled
+	Paused     bool          // the hits were refused because a caller has paused the key
 	Limit      int64         // the most that can be had at once
 	Remaining  int64         // hits that would fit now
 	Reset      time.Duration // until Remaining = Limit, if nothing more comes
 	RetryAfter time.Duration // until the hits would fit; 0 when allowed, or Never
-	Wait       time.Duration // leaky bucket: until the request's turn
+	Wait       time.Duration // leaky bucket or booked turn: until the request's turn
+	Skipped    time.Duration // of a booked turn: for how long before it the bucket would have stood idle
 	Receipt    Receipt       // what Refund and Release need to find what was taken; 0 = nothing was
 }
 

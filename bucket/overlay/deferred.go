@@ -40,6 +40,7 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 	}
 	place, key := c.Hash.Partition(), deferral{bucket: c.Bucket(), day: c.Day, once: extra.Once}
 	p := &o.partitions[place]
+	defer o.OnDefer()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	d := p.deferrals[key]
@@ -52,11 +53,11 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 			return false, false
 		}
 		d = &bucket.Deferred{Day: c.Day, Intent: c.Intent}
-		d.Once, d.Reservation, d.Issued = extra.Once, extra.Reservation, extra.Issued
+		d.Once, d.Reservation, d.Issued, d.Age = extra.Once, extra.Reservation, extra.Issued, extra.Age
 		d.Deferred = extra.Deferred && extra.Once != 0
 		t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: d}
 		if extra.Once != 0 && c.Hits > 0 {
-			t.Cells = []limit.Cell{{At: limit.Clamp(now), Val: uint64(c.Hits)}}
+			t.Cells = []limit.Cell{{At: limit.Clamp(now - int64(extra.Age)), Val: uint64(c.Hits)}}
 		}
 		o.addDeferred(key, t)
 	}
@@ -77,6 +78,7 @@ func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 	t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{Day: c.Day, Used: hits}}
 	t.Deferred.Deferred, t.Deferred.Reservation = true, c.Extra.Reservation
 	p := &o.partitions[c.Hash.Partition()]
+	defer o.OnDefer()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if earlier := p.deferrals[deferralOf(&t)]; earlier != nil {

@@ -12,6 +12,9 @@ import (
 
 // An Overlay counts hits that were admitted on rights, beside the buckets of a store.
 type Overlay struct {
+	// OnDefer is called at the end of Defer and DeferReservation, without a lock. It may be replaced before the first use.
+	OnDefer func()
+
 	base       *bucket.Store
 	partitions [bucket.Partitions]partition
 	// reserve has one entry a limit, which the keys without room share. No owner learns of its hits.
@@ -24,7 +27,7 @@ type Overlay struct {
 // New returns an empty overlay over a store. memory bounds it, in bytes; one percent of that is the
 // reserve.
 func New(base *bucket.Store, memory int64) *Overlay {
-	o := &Overlay{base: base, memory: memory, budget: limit.NewBudget(memory - memory/100)}
+	o := &Overlay{OnDefer: func() {}, base: base, memory: memory, budget: limit.NewBudget(memory - memory/100)}
 	for i := range o.partitions {
 		o.partitions[i].heap.Budget = o.budget
 	}
@@ -131,7 +134,7 @@ func (o *Overlay) RefundCounted(now int64, c *bucket.Charge, receipt bucket.Rece
 }
 
 // Release frees permits that Charge gave, and returns how many. It returns 0 for permits that were
-// closed, which the owner must free too. Of the rule of c only Hash is read.
+// closed, which the owner must free too. Of the rule of c only Hash is read. It renews as [bucket.Store.Release] does.
 func (o *Overlay) Release(now int64, c *bucket.Charge, receipt bucket.Receipt) int64 {
 	p := &o.partitions[c.Hash.Partition()]
 	p.mu.Lock()
@@ -139,6 +142,9 @@ func (o *Overlay) Release(now int64, c *bucket.Charge, receipt bucket.Receipt) i
 	e := p.byName[c.Bucket()]
 	if e == nil {
 		return 0
+	}
+	if c.Intent == bucket.Renew {
+		return e.rule.Limit.RenewShare(&e.share, &p.heap.Arena, limit.Clamp(now), receipt).Microseconds()
 	}
 	return e.rule.Limit.ReleaseShare(&e.share, &p.heap.Arena, limit.Clamp(now), receipt)
 }

@@ -4,6 +4,7 @@ package chargetest
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -75,4 +76,10 @@ func (l *Buckets) Release(_ context.Context, permits []charge.Permit) (int, erro
 		n += released
 	}
 	return int(n), nil
+}
+
+// Renew lets a permit last for another ttl.
+func (l *Buckets) Renew(_ context.Context, p charge.Permit) (time.Duration, error) {
+	micros, _ := l.store.Release(l.Now(), &bucket.Charge{Hash: p.Hash, Rule: &bucket.Rule{Hash: p.Limit}, Intent: bucket.Renew}, p.Receipt)
+	return time.Duration(micros) * time.Microsecond, nil
 }

@@ -80,6 +80,8 @@ type Booking struct {
 	Day int32
 	// Admitted is a time no later than that of the request, if the booking may come long after that. Otherwise it is 0.
 	Admitted int64
+	// Quiet is set if the notices that the hits cause count as sent.
+	Quiet bool
 }
 
 // Taken books hits that were served, and records the notices that are due.
@@ -144,7 +146,7 @@ func (b *Books) Yielded(status *limit.Status, now int64, k *Booking) {
 
 // Deferred books what another node has decided without the owner.
 func (b *Books) Deferred(now int64, k *Booking, used, denied int64) {
-	k.Admitted = unknownTime
+	k.Admitted = UnknownTime
 	b.book(now, k, record.Used, max(used, 0)) // a stranger gets the other records only while it has hits
 	b.book(now, k, record.Denied, denied)
 	b.doubt(now, k)

@@ -11,8 +11,8 @@ import (
 	"github.com/weir-io/weir/internal/base/terms"
 )
 
-// unknownTime is the [Booking.Admitted] of hits whose time is not known.
-const unknownTime = 1
+// UnknownTime is the [Booking.Admitted] of hits whose time is not known.
+const UnknownTime = 1
 
 // bookLate records that hits were booked, or estimates settled, after the day of their booking was over. A bill moves
 // them to today, so that a period that has closed stays as it is. It reports whether memory has room.
@@ -38,7 +38,7 @@ func (b *Books) settledLate(now int64, k *Booking, e *record.Estimate) {
 	if e.Day == 0 || e.Hits == 0 {
 		return
 	}
-	reserved := Booking{k.Bucket, k.Rule, e.Day, e.At}
+	reserved := Booking{Bucket: k.Bucket, Rule: k.Rule, Day: e.Day, Admitted: e.At}
 	b.bookLate(now, &reserved, e.Account, 0, e.Hits) // without room, only the column unsettled changes
 }
 

@@ -94,6 +94,9 @@ func (b *Books) Tend(now int64) {
 		if len(open) == 1 && loss.Cause == losscause.Failover { // the tenure is that of the last owner
 			loss.From = max(loss.From, min(int64(b.copiedUntil)*int64(time.Second), loss.To)-lossMargin)
 		}
+		if tenure.LastBeat() < b.tenure { // readers add the margin to a recorded loss
+			loss.To = b.tenure
+		}
 		// Readers have seen the loss since this owner began, so an operator may have accepted it.
 		if room := b.recordLoss(loss, b.tenure); room {
 			tenure.Close()
@@ -202,7 +205,11 @@ func (b *Books) openTenure(r record.Any) (record.Tenure, bool) {
 
 // lossAfter returns what may be missing of another owner's open tenure: the time from its last beat until this owner began.
 func (b *Books) lossAfter(open *record.Tenure, now int64) Loss {
-	to := max(cmp.Or(b.tenure, now)+lossMargin, open.LastBeat()+tenureBeat)
+	began := cmp.Or(b.tenure, now)
+	to := began + lossMargin
+	if open.LastBeat() >= began { // the other owner is not an earlier one, so it may have gone on until its next beat
+		to = open.LastBeat() + tenureBeat
+	}
 	loss := Loss{From: open.LastBeat() - lossMargin, To: min(to, now), Cause: losscause.Failover}
 	if b.table.Cold().Since >= open.LastBeat() { // no replica had the records
 		loss.Cause = losscause.Restore

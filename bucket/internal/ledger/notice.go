@@ -84,6 +84,9 @@ func (b *Books) notice(status *limit.Status, now int64, k *Booking, hits int64) 
 			continue
 		}
 		room := notice.Write(k.Rule.Domain, b.accountOf(now, k).Series, now, used, status.Limit)
+		if k.Quiet {
+			notice.AddReceivers(math.MaxInt64, ToldAll)
+		}
 		b.notified = b.notified && !room // without room, the next charge tries again
 	}
 }

@@ -121,7 +121,7 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 	b.settledLate(now, k, &e)
 	b.apply(now, k, givenBack(id))
 	if e.Day != 0 {
-		taken := Booking{k.Bucket, k.Rule.With(k.Rule.Limit), e.Day, e.At}
+		taken := Booking{Bucket: k.Bucket, Rule: k.Rule.With(k.Rule.Limit), Day: e.Day, Admitted: e.At}
 		taken.Rule.Series = e.Account.Series
 		b.Refunded(now, &taken, e.Hits)
 	}

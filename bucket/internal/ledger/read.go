@@ -40,6 +40,9 @@ type LedgerEntry struct { //nolint:revive // package bucket has released the typ
 	// booked only on that day, and Unsettled has the estimates that were settled then.
 	LateDay int32
 
+	// NamedAt is when Name was last written, or 0.
+	NamedAt int64
+
 	// series tells apart the entries of one bucket and period.
 	series uint32
 }
@@ -102,8 +105,10 @@ func (b *Books) appendCounts(parts []LedgerEntry, c *record.Counter, q *LedgerQu
 	if !q.Match(name) {
 		return parts
 	}
+	own := record.NameOf(b.table, c.Account())
+	namedAt := own.Written()
 	for period, n := range c.Counts() {
-		e := LedgerEntry{Bucket: c.Bucket(), Name: name, Period: period, series: c.Account().Series}
+		e := LedgerEntry{Bucket: c.Bucket(), Name: name, NamedAt: namedAt, Period: period, series: c.Account().Series}
 		switch c.Measure() {
 		case record.Used:
 			e.Used = n

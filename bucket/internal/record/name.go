@@ -60,6 +60,9 @@ func (n *Name) Text() string {
 	return ""
 }
 
+// Written returns when the name was last written, or 0.
+func (n *Name) Written() int64 { return n.read().Last }
+
 // Write replaces the name, and keeps it for as long as a rule keeps the counters of a day. It reports whether memory has
 // room.
 func (n *Name) Write(text string, rule *rules.Rule, day int32, now int64) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/spending"
 )
 
 // A region that has lost counts says when, in the first updates of each series. The others then hold on to the states that
@@ -56,6 +57,30 @@ func (p *Links) holdOn(l *link, foreign *record.Foreign, hits, now int64) bool {
 		l.owed = append(l.owed, foreign.Bucket())
 	}
 	return true
+}
+
+// restoreBalances starts the global balances of a partition from their checkpoints, if both this region and that of a link
+// have lost counts. Neither may have anything to send back then, and a balance without a bucket would not be sent.
+func (p *Links) restoreBalances(l *link, r *regions, partition int, now int64) {
+	if l.lost == 0 || p.table.Cold().Lost() == 0 {
+		return
+	}
+	for _, stated := range r.rules {
+		if !stated.Limit.IsBalance() {
+			continue
+		}
+		rule := stated.With(stated.Limit)
+		rule.Terms.Known = true
+		if rule.PartitionMode == rules.PartitionStrict { // the client's grants are not known here, and it must stay denied
+			rule.Limit.Count = limit.MaxCount
+		}
+		for _, e := range p.table.Checkpoints().In(partition) {
+			name := rules.Hash(e.Bucket)
+			if e.Region == 0 && e.Limit == spending.LimitOf(rule.Hash.Hi) && name.Xor(rule.Hash).Partition() == partition {
+				p.table.Ensure(name, rule, now) // without memory, the next request of the client starts it
+			}
+		}
+	}
 }
 
 // oweHeld makes a link send back all states that are held for its region.

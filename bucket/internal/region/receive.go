@@ -137,6 +137,7 @@ func (x *Exchange) takeUpdate(r *regions, now int64, from RegionID, u *Update) b
 		p.dropOmitted(l, from, u, now)
 		l.whole, l.wholeSince = true, now
 		p.planBacklogs(now)
+		p.restoreBalances(l, r, u.Partition, now)
 	}
 	if l.lacking == 0 {
 		l.current = min(u.Time, now)

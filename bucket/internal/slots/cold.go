@@ -42,11 +42,15 @@ func (t *Table) Checkpoint(name rules.Hash, rule *rules.Rule) (here, elsewhere i
 	if !rule.Limit.IsBalance() || t.IsReserve() {
 		return 0, 0
 	}
-	newest := t.commons.Checkpoints.Load()
-	if newest == nil {
-		return 0, 0
+	return t.Checkpoints().Spent(name.Xor(rule.Hash).Partition(), spending.Bucket(name))
+}
+
+// Checkpoints returns the newest checkpoints of all balances, or nil.
+func (t *Table) Checkpoints() *spending.Table {
+	if newest := t.commons.Checkpoints.Load(); newest != nil {
+		return (*newest)()
 	}
-	return (*newest)().Spent(name.Xor(rule.Hash).Partition(), spending.Bucket(name))
+	return nil
 }
 
 // LostSpending returns what a balance without a slot counts as spent: its checkpoint if the partition has lost keys that

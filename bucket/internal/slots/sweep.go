@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/terms"
 )
 
 // lately is how long a neutral bucket keeps its slot after it was last used. A key far below its limit is
@@ -69,11 +70,25 @@ func (t *Table) sweep(now int64, looks int) {
 // good.
 func (t *Table) shrink() {
 	t.heap.Arena.Trim(t.heap.Budget)
-	need := (int(t.live)*8 + 6) / 7
+	need := t.neededSlots()
 	if spare := t.spare(need); len(t.slots) > need+2*spare || t.live == 0 && len(t.slots) > spare {
 		t.heap.Budget.Release(int64(len(t.slots)-need-spare) * slotBytes)
 		t.resize(need + spare)
 	}
+}
+
+// neededSlots returns the fewest slots that the buckets do not crowd.
+func (t *Table) neededSlots() int { return (int(t.live)*8 + 6) / 7 }
+
+// ReleaseSpare gives back the slots that the partition has taken ahead of its need, and reports whether it had any.
+func (t *Table) ReleaseSpare() bool {
+	need := t.neededSlots()
+	if need == 0 || len(t.slots) <= need {
+		return false
+	}
+	t.heap.Budget.Release(int64(len(t.slots)-need) * slotBytes)
+	t.resize(need)
+	return true
 }
 
 // Forgettable reports whether a bucket says nothing that a key without a slot would not
@@ -84,7 +99,17 @@ func (t *Table) Forgettable(s *Slot, now int64) bool {
 		return false
 	}
 	rule := t.ruleOf(s)
-	return rule.Limit.Neutral(&s.State, &t.heap.Arena, now) && !t.keepsNeutral(s, rule, now)
+	return rule.Limit.Neutral(&s.State, &t.heap.Arena, now) && !t.keepsNeutral(s, rule, now) && !t.mayBeProlonged(s, rule, now)
+}
+
+// longestWindow is how long an edit of a policy's anchor or zone can make a month last, with a day for the zone.
+const longestWindow = int64((terms.LongestPeriod + 1) * 24 * time.Hour)
+
+// mayBeProlonged reports whether the hits of a metered month that has ended may still count. A bucket learns of an edit
+// that has prolonged its window only with its next charge.
+func (t *Table) mayBeProlonged(s *Slot, rule *rules.Rule, now int64) bool {
+	meteredMonth := rule.Meter.Days != 0 && rule.Limit.Calendar == limit.Month && rule.Limit.Count != 0
+	return meteredMonth && s.State.B > 0 && now-s.State.A < longestWindow && !t.commons.PeersWithoutSpans.Load()
 }
 
 // sweepBatch is how many slots SweepAll looks at in one hold of a partition's lock.

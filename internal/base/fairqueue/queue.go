@@ -88,7 +88,7 @@ func (q *Queue) Enter(ctx context.Context, size int, flow func() Flow) (Turn, bo
 			return Turn{}, false
 		}
 	}
-	q.yield(cost)
+	q.yield(cost, turn.began)
 	return turn, true
 }
 
@@ -112,11 +112,11 @@ const (
 // yield lets the other goroutines run before a call that has its turn. A local check never blocks, so it would
 // otherwise end before the next one asks for a turn, and the queue would stay empty however many calls are runnable.
 // Yielding costs a single check several percent, so most small calls skip it while the scheduler has no backlog.
-func (q *Queue) yield(cost int64) {
-	before := q.now()
-	if q.admitted.Add(cost)%seat >= cost && int64(before) >= q.crowdedUntil.Load() {
+func (q *Queue) yield(cost int64, began time.Duration) {
+	if q.admitted.Add(cost)%seat >= cost && int64(began) >= q.crowdedUntil.Load() {
 		return
 	}
+	before := q.now()
 	runtime.Gosched()
 	if now := q.now(); now-before >= crowdedDelay {
 		q.crowdedUntil.Store(int64(now + crowdedTime))

@@ -44,7 +44,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 7
+	NewestProtocol = 8
 )
 
 // The first peer protocols whose nodes know something.
@@ -60,6 +60,9 @@ const (
 	Severities    = 6 // they read severities and exemptions in the field detect
 	Plans         = 6 // they know overrides, months, grants, ids that are hashes or shared, and prepaid balances
 	Bills         = 7 // they know histories of clients, withdrawals, balances above 10^12, and reservations opened after a failover
+	LateReports   = 8 // they count the hits of a report at the time that its age gives
+	Turns         = 8 // they book turns, pause keys and renew permits
+	Borrowing     = 8 // they know the field borrow, and charges that only an owner may allow
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

@@ -1,5 +1,5 @@
-// Package metermonth reads from a policy document when the billing month of a metered limit begins for a client that
-// has no month of its own. It is pure.
+// Package metermonth reads from a policy document when the month of a metered limit or a monthly quota begins for a client
+// that has no month of its own. It is pure.
 package metermonth
 
 import (
@@ -29,7 +29,12 @@ func Of(p *document.Policy, limit string) terms.Month {
 	return terms.Month{Day: max(day, 1), Zone: zone.String()}
 }
 
-// All returns the months of a document's metered limits by their names. doc may be nil.
+// Has reports whether a limit has a month, which it has if it is metered or a monthly quota.
+func Has(p *document.Policy, l *document.Limit) bool {
+	return p.Meter != nil || l.Numbers.Calendar == bucket.Month
+}
+
+// All returns the months of a document's limits by their names. doc may be nil.
 func All(doc *document.Document) map[string]terms.Month {
 	all := map[string]terms.Month{}
 	if doc == nil {
@@ -38,7 +43,7 @@ func All(doc *document.Document) map[string]terms.Month {
 	for i := range doc.Policies {
 		p := &doc.Policies[i]
 		for j := range p.Limits {
-			if p.Meter != nil {
+			if Has(p, &p.Limits[j]) {
 				all[Name(p.ID, p.Limits[j].Name)] = Of(p, p.Limits[j].Name)
 			}
 		}

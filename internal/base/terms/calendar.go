@@ -66,8 +66,11 @@ func (p *Period) TagAt(now time.Time) (tag Tag, until time.Time) {
 	return p.subscription, p.End
 }
 
-// Reached reports whether hits of a date with a tag belong to the period or a later one.
-func (p *Period) Reached(date Date, tag Tag) bool { return date >= p.ownDays || tag >= p.tag }
+// Reached reports whether hits of a date with a tag belong to the period or a later one. A late report has the tag of
+// the time at which it came. So a tag counts only from the day before the period, which a zone further west may still have.
+func (p *Period) Reached(date Date, tag Tag) bool {
+	return date >= p.ownDays || (tag >= p.tag && date >= p.Began-1)
+}
 
 // At returns the period that has a time.
 func (c Calendar) At(t time.Time) (found Period) {
@@ -103,6 +106,19 @@ func (c Calendar) Periods(from time.Time) iter.Seq[Period] {
 	}
 }
 
+// MayOverlap reports whether release v0.5.0 may have exported days of a period as a part of the policy's month. It may if
+// the period ended before the client's record expired, and a daily export may not have had the period by then.
+func (c Calendar) MayOverlap(p *Period) bool {
+	for _, e := range c.Own {
+		expiredUnderOldRelease := e.Then == Adopt && !e.Absent
+		if expiredUnderOldRelease && !p.End.After(e.Until) && e.Until.Before(p.Closes.Add(24*time.Hour)) {
+			usual := Calendar{Usual: c.Usual}.At(p.Start)
+			return usual.Began != p.Began || usual.Last != p.Last
+		}
+	}
+	return false
+}
+
 // A month is a [Month] with all its fields filled in.
 type month struct {
 	day  int
@@ -120,6 +136,8 @@ type change struct {
 	next month
 	// sameDay is set if the client has a day of its own, and keeps it.
 	sameDay bool
+	// inherits is set if the client adopts the usual month, in whose window release v0.5.0 may have counted its hits.
+	inherits bool
 }
 
 // changes merges the two histories.
@@ -140,6 +158,7 @@ func (c Calendar) changes() (first month, all []change) {
 		ch.next = monthOf(own[0].Month, usual[0].Month)
 		newDay := own[0].Month.Day != ownDay
 		ch.sameDay = !newDay && ownDay != 0
+		ch.inherits = ch.how == Adopt && own[0].Absent
 		switch {
 		case ch.how == MoveOnDate:
 			ch.at = Midnight(DateOf(ch.at.Add(earliestZone), time.UTC), was.zone)
@@ -182,9 +201,9 @@ func newWalk(m month, at time.Time) *walk {
 	return w
 }
 
-// longestPeriod is how many days a move can make a period last. A meter keeps 62 by default, which leaves a week for the
+// LongestPeriod is how many days a move can make a period last. A meter keeps 62 by default, which leaves a week for the
 // export. A period that would last longer ends as it was to, and a short one follows.
-const longestPeriod = 55
+const LongestPeriod = 55
 
 // longestWindow is longer than any window of a month lasts after a change.
 const longestWindow = 32 * 24 * time.Hour
@@ -225,13 +244,14 @@ func (w *walk) ended(lastBooked Date) Period {
 	return p
 }
 
-// next ends the open period at its end.
+// next ends the open period at its end. After a change to a zone further west, it may have hits of the date after its last.
 func (w *walk) next() Period {
-	p := w.ended(w.open.Last)
+	lastBooked := max(w.open.Last, w.reached)
+	p := w.ended(lastBooked)
 	if w.following != (month{p.Day, p.Zone}) {
 		w.changed = p.End
 	}
-	w.begin(p.End, p.Last+1, p.Last+1)
+	w.begin(p.End, p.Last+1, lastBooked+1)
 	return p
 }
 
@@ -261,7 +281,7 @@ func (w *walk) apply(c *change) (ended Period, over bool) {
 		p.WindowStart = later(Midnight(todayThere, p.Zone), ended.WindowStart.Add(time.Second))
 		return ended, true
 	}
-	w.changed = c.at
+	w.changed, p.Inherits = c.at, p.Inherits || c.inherits
 	start := Midnight(day, c.next.zone)
 	if c.how == Adopt && day > p.Began && day >= p.ownDays && start.After(p.Start) {
 		p.End, p.Last = start, day-1
@@ -271,13 +291,15 @@ func (w *walk) apply(c *change) (ended Period, over bool) {
 		return ended, true
 	}
 	after := max(min(today, todayThere), p.Began)
-	if nextDay(after, c.next.day)-p.Began > longestPeriod {
+	if nextDay(after, c.next.day)-p.Began > LongestPeriod {
 		return ended, false
 	}
 	p.Irregular = true
 	w.endAfter(after, c.at)
-	if c.how == Adopt {
-		p.First = min(p.First, lastDay(p.Last, p.Day))
+	if monthBegins := lastDay(p.Last, p.Day); c.how == Adopt {
+		p.First = min(p.First, monthBegins)
+	} else { // days before the client came are shown only as far as they complete a month
+		p.First = max(p.First, min(monthBegins, p.Began))
 	}
 	return ended, false
 }

@@ -17,6 +17,7 @@ const (
 	// Move keeps the beginning of the open period, which then ends before the new day.
 	Move Transition = ""
 	// Adopt is the transition to a client's first record. Its day also divides the open period, if that has passed the day.
+	// A record that has expired under release v0.5.0 adopts the usual month in the same way.
 	Adopt Transition = "adopt"
 	// Begin ends the open period at once, and begins one with a new allowance.
 	Begin Transition = "begin"

@@ -10,7 +10,7 @@ import (
 // Calendars is what a domain remembers of its earlier documents, so that an edit changes no period that has ended. It is
 // stored with each document.
 type Calendars struct {
-	// Limits has the earlier months of the metered limits whose month has changed or that were removed, by POLICY-ID/LIMIT.
+	// Limits has the earlier months of the limits whose month has changed or that were removed, by POLICY-ID/LIMIT.
 	Limits map[string]History `json:"limits,omitempty"`
 	// Attributes are those that have named the domain's clients before, the latest first.
 	Attributes []string `json:"attributes,omitempty"`
@@ -55,7 +55,7 @@ func (c Calendars) Removed(limit string) History {
 	return c.Of(limit, past[len(past)-1].Month)
 }
 
-// Next returns the calendars after an edit at a time. before and after have the months of all metered limits.
+// Next returns the calendars after an edit at a time. before and after have the months of all limits that have one.
 func (c Calendars) Next(before, after map[string]Month, now time.Time) Calendars {
 	next := map[string]History{}
 	maps.Copy(next, c.Limits)
