@@ -21,10 +21,11 @@ type choiceScratch struct {
 	place      Place   // of client_ip, once it was looked up
 	placed     bool    // whether it was
 	agent      agentFacts
+	accessBy   string  // the attribute by which a record or a list has decided
 	guard      *guard  // that is being asked
 	failed     int     // conditions that could not be evaluated
 	overridden string  // see Choice.Overridden
-	outlook    outlook // zero but for Yields
+	outlook    outlook // zero but for Yields and ChooseUntil
 	trace      *trace  // nil but for explanations
 	ended      bool    // whether it may have the ends of a value that counts by its hash
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -185,6 +186,20 @@ func (d *domainPolicies) notOfOneClient() error {
 // countsClients reports whether each bucket of a policy is of one client.
 func (d *domainPolicies) countsClients(p *document.Policy) bool {
 	return slices.ContainsFunc(p.Key, func(k document.KeyPart) bool { return k.Attribute == d.clientAttribute() && k.Canon.None() })
+}
+
+// boundsKeys reports whether a client with a record has a bounded number of keys under a policy. It has if each further
+// attribute of the key comes from its record, or must match one of a list of plain values.
+func (d *domainPolicies) boundsKeys(p *document.Policy) bool {
+	for _, k := range p.Key {
+		listsValues := func(m document.Condition) bool {
+			return m.Attribute == k.Attribute && len(m.Plain) > 0 && len(m.Globs)+len(m.Nets) == 0
+		}
+		if k.Attribute != d.clientAttribute() && !reserved.OfClient(k.Attribute) && !slices.ContainsFunc(p.Match, listsValues) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkOverride reports fields that a limit of a policy cannot have.

@@ -34,6 +34,8 @@ type change struct {
 	amount int64
 	// until is when the change ends, in nanoseconds since the Unix epoch.
 	until int64
+	// ofPeriodSince is when a grant was given that ends with its period, and 0 for any other change.
+	ofPeriodSince int64
 }
 
 // A changeKind says in which order changes apply.
@@ -67,6 +69,9 @@ func (c *Client) SetTerms(overrides ClientLimits, month terms.Month, grants map[
 		credit.policy, credit.limit, _ = strings.Cut(g.Limit, "/")
 		if !g.Until.IsZero() {
 			credit.until = g.Until.UnixNano()
+		}
+		if g.OfPeriod {
+			credit.ofPeriodSince = g.Given.UnixNano()
 		}
 		c.add(credit)
 	}
@@ -142,18 +147,22 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 	changed, granted := map[string]bucket.Limit{}, map[string]int64{}
 	for _, one := range c.own.changesOf(p) {
 		at := slices.IndexFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == one.limit })
-		switch {
-		case at < 0:
-			continue
-		case now >= one.until:
-			b.from = max(b.from, one.until)
+		if at < 0 {
 			continue
 		}
-		b.until = min(b.until, one.until)
 		l := p.spec.Limits[at]
 		if numbers, before := changed[l.Name]; before {
 			l.Numbers = numbers
 		}
+		until := one.until
+		if one.ofPeriodSince != 0 {
+			until = p.grantEnd(c, at, &l.Numbers, one.ofPeriodSince, until)
+		}
+		if now >= until {
+			b.from = max(b.from, until)
+			continue
+		}
+		b.until = min(b.until, until)
 		if numbers, fits := one.apply(&l); fits {
 			changed[l.Name] = numbers
 			if one.kind == grant {

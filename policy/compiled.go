@@ -66,6 +66,9 @@ type CompiledPolicy struct {
 	spec      *document.Policy
 	scheduled bool // a policy of its group has a schedule
 	leaves    bool // spec has LeaveFree
+	borrows   bool // spec has Borrow
+	// fewKeys is set if each bucket is of one client, and a client cannot invent further keys.
+	fewKeys bool
 	// sharedID is the id by which a record changes all policies that share it. It is empty if a policy has it as its name.
 	sharedID string
 	// months has the limits for each month that a client has brought. It is nil unless each bucket is of one client.
@@ -74,10 +77,15 @@ type CompiledPolicy struct {
 	periods *sharedLimits
 	// moved is nil unless an edit has changed the month of a metered limit.
 	moved *movedCalendars
+	// described is nil for an inline limit.
+	described *described
 }
 
 // Spec returns the policy as it was written.
 func (p *CompiledPolicy) Spec() *document.Policy { return p.spec }
+
+// Borrows reports whether one of the policy's limits may borrow from a cap.
+func (p *CompiledPolicy) Borrows() bool { return p.borrows }
 
 // OfOneClient reports whether each bucket of the policy is of one client, so that its record can change the limits.
 func (p *CompiledPolicy) OfOneClient() bool { return p.months != nil }
@@ -88,8 +96,7 @@ func (p *CompiledPolicy) clientRule(stated *bucket.Rule, numbers bucket.Limit, g
 	rule, was := stated.With(numbers), &stated.Limit
 	rule.Terms.Granted = granted
 	rule.Terms.Own = numbers.Count-granted != was.Count || numbers.Burst != was.Burst || !samePeriod(&numbers, was)
-	// A client could invent any number of keys that have further attributes. Those of a balance are paid for.
-	rule.Terms.Known = len(p.spec.Key) == 1 || numbers.IsBalance()
+	rule.Terms.Known = p.fewKeys || numbers.IsBalance() // the keys of a balance are paid for
 	return rule
 }
 

@@ -125,15 +125,18 @@ func (sc *choiceScratch) access(s *Snapshot, d *domainPolicies) (access Access, 
 	}
 	sc.findClient(s, d.clientAttribute())
 	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Now < c.until) {
-		access, by = c.access, byClient
+		access, by, sc.accessBy = c.access, byClient, d.clientAttribute()
 	}
 	if access != Block {
 		if l := sc.facts.Records.ListAccess(sc.domain, sc, sc.facts.Now); l != nil {
 			if sc.trace != nil {
 				sc.trace.list(l.Name, sc.Value(l.Attribute), l.Access.String())
 			}
+			if sc.outlook.records != nil {
+				sc.noteEntryEnd(l.Name, sc.Value(l.Attribute))
+			}
 			if l.Access > access {
-				access, by = l.Access, l.By
+				access, by, sc.accessBy = l.Access, l.By, l.Attribute
 			}
 		}
 	}
@@ -155,12 +158,15 @@ func (sc *choiceScratch) findClient(s *Snapshot, attribute string) {
 		return
 	}
 	sc.client = sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
-	if sc.client != nil {
-		return
+	if sc.client == nil {
+		if source, ok := sc.facts.Records.(hashedSource); ok && source.HasHashedClients() {
+			sc.key = s.AppendValueHash(append(sc.key[:0], id...), 0, 0)
+			id = unsafe.String(&sc.key[0], len(sc.key))
+			sc.client = sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
+		}
 	}
-	if source, ok := sc.facts.Records.(hashedSource); ok && source.HasHashedClients() {
-		sc.key = s.AppendValueHash(append(sc.key[:0], id...), 0, 0)
-		sc.client = sc.facts.Records.Client(sc.domain, unsafe.String(&sc.key[0], len(sc.key)), sc.facts.Now)
+	if sc.client != nil && sc.outlook.records != nil {
+		sc.noteClientEnds(id)
 	}
 }
 

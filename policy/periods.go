@@ -27,13 +27,13 @@ type movedCalendars struct {
 
 // movedCalendarsOf returns nil if the months of a policy's limits have always been what they are.
 func movedCalendarsOf(p *CompiledPolicy, past terms.Calendars) (moved *movedCalendars) {
-	if p.spec.Meter == nil || len(past.Limits) == 0 {
+	if len(past.Limits) == 0 {
 		return nil
 	}
 	for i := range p.Limits {
 		name := p.Limits[i].Name
 		history := past.Of(metermonth.Name(p.spec.ID, name), metermonth.Of(p.spec, name))
-		if !history.ChangesCalendar() {
+		if !metermonth.Has(p.spec, &p.spec.Limits[i]) || !history.ChangesCalendar() {
 			continue
 		}
 		if moved == nil {
@@ -111,11 +111,9 @@ func (p *CompiledPolicy) limitsInPeriod(
 		tag, until := period.TagAt(now)
 		b.from, b.until = max(b.from, period.Start.UnixNano()), min(b.until, until.UnixNano())
 		if numbers.Calendar == bucket.Month {
-			// A meter may have another zone than its limit, and a contract another period than its policy.
-			quota := terms.Month{Day: int(numbers.Anchor) + 1, Zone: numbers.Zone.String()}
 			window := period
-			if quota != calendar.Usual[len(calendar.Usual)-1].Month {
-				window = terms.Calendar{Own: calendar.Own, Usual: terms.History{{Month: quota}}}.At(now)
+			if ofQuota, differs := calendarOfQuota(&numbers, calendar); differs {
+				window = ofQuota.At(now)
 			}
 			b.until = min(b.until, window.End.UnixNano())
 			numbers = inWindow(numbers, &window)
@@ -137,6 +135,29 @@ func (p *CompiledPolicy) limitsInPeriod(
 		return limits
 	}
 	return p.periods.share(string(key), limits)
+}
+
+// calendarOfQuota returns the calendar of a monthly quota, and whether that differs from the calendar of its bill. A meter may
+// have another zone than its limit, and a contract another period than its policy.
+func calendarOfQuota(numbers *bucket.Limit, billed terms.Calendar) (_ terms.Calendar, differs bool) {
+	quota := terms.Month{Day: int(numbers.Anchor) + 1, Zone: numbers.Zone.String()}
+	if quota == billed.Usual[len(billed.Usual)-1].Month {
+		return billed, false
+	}
+	return terms.Calendar{Own: billed.Own, Usual: monthsOfQuota(quota, billed.Usual)}, true
+}
+
+// monthsOfQuota returns the history of a quota whose month differs from that of its bill. If only the zones differ, its day
+// moves with that of the bill.
+func monthsOfQuota(quota terms.Month, billed terms.History) terms.History {
+	if quota.Day != billed[len(billed)-1].Month.Day {
+		return terms.History{{Month: quota}}
+	}
+	months := slices.Clone(billed)
+	for i := range months {
+		months[i].Month.Zone = quota.Zone
+	}
+	return months
 }
 
 func inWindow(numbers bucket.Limit, p *terms.Period) bucket.Limit {

@@ -30,6 +30,34 @@ func known(t testing.TB, texts ...string) *records.Table {
 	return e.Table()
 }
 
+func TestAClientWithARecordIsKnownIfItCannotInventKeys(t *testing.T) {
+	for _, tt := range []struct {
+		fields, client string
+		want           bool
+	}{
+		{`key: [client]`, "acme", true},
+		{`key: [client]`, "stranger", false},
+		{`key: [client, model]`, "acme", false},
+		{`key: [client, model], match: {model: small}`, "acme", true},
+		{`key: [client, model], match: {model: [small, large]}`, "acme", true},
+		{`key: [client, model], match: {model: [small, large]}`, "stranger", false},
+		{`key: [client, model], match: {model: [small, "large-*"]}`, "acme", false},
+		{`key: [client, model], match: {model: "*"}`, "acme", false},
+		{`key: [client, model, user], match: {model: small}`, "acme", false},
+		{`key: [client, client.tier]`, "acme", true},
+	} {
+		s := compile(t, "domain: shop\npolicies: [{name: p, meter: true, "+tt.fields+
+			", limits: [{algorithm: fixed_window, rate: 100/month}]}]")
+		facts := at(t, "2026-12-23T11:00:00Z")
+		facts.Records = known(t, `{"domain":"shop","id":"acme","tier":"gold"}`)
+		var c policy.Choice
+		s.Choose(facts, "shop", attributes("client", tt.client, "model", "small", "user", "u"), &c)
+		if got := c.Winners[0].Limits[0].Rule.Terms.Known; got != tt.want {
+			t.Errorf("%s, client %s: known = %t, want %t", tt.fields, tt.client, got, tt.want)
+		}
+	}
+}
+
 func TestRecords(t *testing.T) {
 	s := compile(t, doc("shop",
 		`name: gold, group: g, key: [client], match: {client.tier: gold}`,

@@ -237,8 +237,10 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 		cp := &c.policies[i]
 		c.named[p.Name] = int32(i)
 		*cp = CompiledPolicy{Domain: d.Domain, Name: p.Name, Mode: p.Mode, Unlimited: p.Unlimited, Ordinal: i, spec: p, leaves: p.LeaveFree != nil}
+		cp.borrows = p.Borrow != nil
 		if d.Domain != document.Global && c.countsClients(p) { // records are of a domain
 			cp.months, cp.periods = new(sync.Map), new(sharedLimits)
+			cp.fewKeys = c.boundsKeys(p)
 		}
 		cp.Limits = make([]CompiledLimit, len(p.Limits))
 		for j := range p.Limits {
@@ -267,6 +269,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 	c.linkSignals(keys.regional)
 	c.digest = d.GlobalDigest()
 	c.markScheduled()
+	c.prepareDescriptions()
 	return c, nil
 }
 

@@ -23,15 +23,16 @@ func (d *domainPolicies) markScheduled() {
 	}
 }
 
-// An outlook collects when the schedules that a choice asked for one group may change.
+// An outlook collects when the schedules that a choice asked for one group may change, or the records that it read.
 type outlook struct {
-	group string // "" = nothing is collected
-	next  int64
+	group   string        // "" = no schedules are collected
+	records endingRecords // nil = no records are
+	next    int64
 }
 
 // note takes in the schedules of a guard that was asked at now.
 func (o *outlook) note(g *guard, now int64) {
-	if g.group == o.group {
+	if g.group == o.group && o.records == nil {
 		for _, s := range g.schedules {
 			o.next = min(o.next, s.Next(now))
 		}
@@ -52,7 +53,7 @@ func (s *Snapshot) Yields(p *CompiledPolicy, f Facts, domain string, attributes 
 			slices.ContainsFunc(w.Limits, func(l CompiledLimit) bool { return l.Rule.Limit.Count == 0 })
 	}
 	for changes := 0; changes <= maxChanges && f.Now < before; changes++ {
-		sc.outlook = outlook{p.spec.Group, math.MaxInt64}
+		sc.outlook = outlook{group: p.spec.Group, next: math.MaxInt64}
 		s.Choose(f, domain, attributes, c)
 		if c.Access == NoAccess && !slices.ContainsFunc(c.Winners, holds) {
 			return f.Now, changes > 0

@@ -1,6 +1,7 @@
 package policystore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -77,6 +78,9 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 		return made, nil
 	}
 	if refused := s.checkKind(asked); refused.Err() != nil {
+		return refused, nil
+	}
+	if refused := s.checkRemovals(asked); refused.Err() != nil {
 		return refused, nil
 	}
 	change := *asked
@@ -274,7 +278,7 @@ func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epo
 // not have been made. A principal that ctx names becomes the actor.
 func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
 	takeCaller(ctx, &change.Origin)
-	if err := s.checkByHand(ctx, &change).Err(); err != nil {
+	if err := cmp.Or(s.checkByHand(ctx, &change).Err(), s.checkRemovals(&change).Err()); err != nil {
 		return Result{}, fmt.Errorf("apply policies: %w", err)
 	}
 	return s.apply(ctx, change)

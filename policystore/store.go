@@ -289,6 +289,7 @@ func (s *Store) Start() error {
 		defer group.raft.DeregisterObserver(observer)
 		s.followLead()
 	})
+	s.work.Go(s.watchUpgrade)
 	if group.disk != nil {
 		s.work.Go(s.watchDisk)
 	}

@@ -53,6 +53,10 @@ func TestComparison(t *testing.T) {
 		return fmt.Sprintf("{name: q, key: [user], limits: [{algorithm: concurrency, permits: %d, ttl: 1m}]}", n)
 	}
 	priced := "{name: q, key: [user], limits: [{algorithm: fixed_window, rate: 99/day, cost: {attribute: price}}]}"
+	lending := func(burst int) string {
+		return shop("{name: own, key: [user], limits: [{algorithm: token_bucket, rate: 1/day, burst: 2, borrow: q}]}",
+			fmt.Sprintf("{name: q, key: [user], limits: [{algorithm: token_bucket, rate: 1/day, burst: %d}]}", burst))
+	}
 	type counts struct{ both, nowDenied, nowAllowed, failed uint64 }
 	every := []uint32{0, 50, 100}
 	for _, tt := range []struct {
@@ -68,6 +72,8 @@ func TestComparison(t *testing.T) {
 		{"unlimited", shop(daily("q", 3)), shop("{name: q, key: [], limits: unlimited}"), every, counts{0, 0, 7, 0}},
 		{"behind a shared limit", shop(daily("q", 8), daily("r", 2)), shop(daily("q", 3), daily("r", 2)), every, counts{8, 0, 0, 0}},
 		{"new domain", "domain: '*'\npolicies: [" + daily("all", 99) + "]", shop(daily("q", 3)), every, counts{0, 7, 0, 0}},
+		{"a cap lends less", lending(16), lending(6), every, counts{2, 5, 0, 0}},
+		{"a cap lends more", lending(6), lending(16), every, counts{2, 0, 5, 0}},
 		{"fewer permits", shop(permits(8)), shop(permits(3)), []uint32{0}, counts{2, 5, 0, 0}},
 		{"cost is no number", shop(daily("q", 99)), shop(priced), every, counts{0, 0, 0, 10}},
 		{"when fails", shop(daily("q", 99)), shop(daily("q", 99, `when: 'int(attr["price"]) > 0'`)), every, counts{0, 0, 0, 10}},

@@ -351,7 +351,7 @@ type limitField struct{ name, text string }
 func (l *Limit) fields() []limitField {
 	n := &l.Numbers
 	f := []limitField{{"algorithm", n.Algorithm.String()}, {"rate", none}, {"burst", none}, {"max_wait", none}, {"zone", none}, {"permits", none}, {"ttl", none},
-		{"cost", cmp.Or(l.Cost.String(), none)}, {"block", none}, {"anchor", anchorText(n)}}
+		{"cost", cmp.Or(l.Cost.String(), none)}, {"block", none}, {"anchor", anchorText(n)}, {"borrow", cmp.Or(l.Borrow, none)}}
 	if n.Block > 0 {
 		f[8].text = n.Block.String()
 	}

@@ -86,6 +86,8 @@ type Policy struct {
 	Adapt         *loop.Settings // nil if the limits are fixed
 	Meter         *Meter         // nil if the policy is not metered
 	LeaveFree     *LeaveFree     // nil if every request may use all of the limits
+	Borrow        *Borrow        // nil unless one of the limits may borrow from a cap
+	Lends         bool           // another policy borrows from its token bucket
 	Global        bool           // the hits of all regions count
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
@@ -127,7 +129,8 @@ type Limit struct {
 	Rate    string // as written, in lower case; empty for permits
 	Numbers bucket.Limit
 	Cost    Cost
-	Global  bool // its policy is global
+	Global  bool   // its policy is global
+	Borrow  string // the policy from whose cap it may borrow; "" for none
 }
 
 // A Condition is what match says of one attribute.

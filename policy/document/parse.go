@@ -128,6 +128,9 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		}
 	}
 	r.unique(d)
+	if len(r.Problems) == 0 { // a cap with a mistake of its own may be incomplete
+		r.linkBorrowers(d)
+	}
 	if r.Joined != nil {
 		p := *r.Joined
 		p.Message = "quote it, so that its colon ends no name"

@@ -21,7 +21,7 @@ var algorithms = []string{"", bucket.TokenBucket.String(), bucket.LeakyBucket.St
 
 // limitFields are the fields of a limit besides name and algorithm.
 var limitFields = [...][]string{
-	bucket.TokenBucket:   {"rate", "burst", "cost", "block"},
+	bucket.TokenBucket:   {"rate", "burst", "cost", "block", "borrow"},
 	bucket.LeakyBucket:   {"rate", "burst", "max_wait", "cost", "block"},
 	bucket.FixedWindow:   {"rate", "zone", "anchor", "cost", "block"},
 	bucket.SlidingWindow: {"rate", "cost", "block"},
@@ -29,7 +29,7 @@ var limitFields = [...][]string{
 	bucket.Concurrency:   {"permits", "ttl", "cost"},
 }
 
-var allLimitFields = []string{"name", "algorithm", "rate", "burst", "max_wait", "zone", "permits", "ttl", "cost", "block", "anchor"}
+var allLimitFields = []string{"name", "algorithm", "rate", "burst", "max_wait", "zone", "permits", "ttl", "cost", "block", "anchor", "borrow"}
 
 // limits reads the limits of a policy.
 func (r *reader) limits(p *Policy, f *strictyaml.Field) {
@@ -95,6 +95,7 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 		r.rate(&l, fields)
 		l.Numbers.Block = r.block(fields["block"])
 	}
+	l.Borrow = r.NameOf(fields["borrow"], "")
 	r.foldWord(fields["cost"], "hits")
 	l.Cost = r.cost(fields["cost"])
 	if fields[main] == nil {

@@ -61,7 +61,7 @@ func (c *Client) compile() {
 	if c.Expires != nil && (len(c.Grants) > 0 || history.ChangesCalendar()) {
 		c.afterRecord = policy.NewClient("", nil, policy.NoAccess, 0, nil)
 		c.afterRecord.SetTerms(nil, terms.Month{}, c.Grants)
-		c.afterRecord.SetHistory(history, true)
+		c.afterRecord.SetHistory(c.HistoryAt(c.expires), true)
 	}
 }
 
@@ -150,7 +150,7 @@ func (c *Client) After(was *Client, at, oldest time.Time) *Client {
 	case was == nil || was.Expired(at.UnixNano()):
 		then = terms.Adopt
 	}
-	past := was.History().Before(at, then)
+	past := was.HistoryAt(at.UnixNano()).Before(at, then)
 	last := past[len(past)-1]
 	same := then == terms.Move && last.Tier == c.Tier && last.Month == c.Month && maps.Equal(last.Labels, c.Labels)
 	if same && c.TierUntil == nil && c.Expires == nil {
@@ -168,8 +168,12 @@ func (c *Client) Removed(at time.Time) *Client {
 		Month: c.Month, Moves: c.Moves, Start: c.Start, Grants: c.Grants, Expires: c.Expires,
 		tierEnds: c.tierEnds, expires: c.expires,
 	}
-	if !c.Expired(at.UnixNano()) {
-		former.Expires, former.expires = &at, at.UnixNano()
+	if c.Expired(at.UnixNano()) {
+		return former.WithPast(c.past)
+	}
+	former.Expires, former.expires = &at, at.UnixNano()
+	if len(c.past) == 0 { // without a past, it would count as a record that predates history
+		return former.WithPast(c.History().Before(at, terms.Move))
 	}
 	return former.WithPast(c.past)
 }

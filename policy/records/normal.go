@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/strictjson"
 )
@@ -31,6 +32,8 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 		Start       *string `json:"start"`
 		Expires     *string `json:"expires"`
 		Updated     *string `json:"updated"` // the log sets it anew
+
+		Grants map[string]writtenGrant `json:"grants"`
 	}
 	err := decodeWritten(text, &in)
 	if err != nil {
@@ -54,11 +57,50 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 	if _, err = moment("updated", in.Updated); err != nil {
 		return nil, nil, err
 	}
+	if c.Grants, err = readGrants(in.Grants); err != nil {
+		return nil, nil, err
+	}
+	endsToTimes(c)
 	if err := c.check(); err != nil {
 		return nil, nil, err
 	}
 	text, err = encode(c)
 	return c, text, err
+}
+
+// A writtenGrant is a grant whose end is not read yet.
+type writtenGrant struct {
+	terms.Grant
+	Until *string `json:"until"`
+}
+
+func readGrants(written map[string]writtenGrant) (map[string]terms.Grant, error) {
+	if written == nil {
+		return nil, nil
+	}
+	grants := map[string]terms.Grant{}
+	for id, g := range written {
+		until, err := moment(fmt.Sprintf("grants.%.64s.until", id), g.Until)
+		if err != nil {
+			return nil, err
+		}
+		if until != nil {
+			g.Grant.Until = *until
+		}
+		grants[id] = g.Grant
+	}
+	return grants, nil
+}
+
+// endsToTimes gives a time to each override that ends on a date. It leaves an invalid end to the record's check.
+func endsToTimes(c *Client) {
+	for _, limits := range c.Overrides {
+		for _, fields := range limits {
+			if until, err := filetext.DateOrTime(fields["until"]); err == nil {
+				fields["until"] = until.Format(time.RFC3339Nano)
+			}
+		}
+	}
 }
 
 // lowerUnits brings the units of a client's limits to lower case, and reports whether one was not.
@@ -164,7 +206,7 @@ func moment(field string, text *string) (*time.Time, error) {
 	if text == nil {
 		return nil, nil
 	}
-	t, err := filetext.Time(*text)
+	t, err := filetext.DateOrTime(*text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w, or leave the field out", field, err)
 	}

@@ -89,16 +89,20 @@ func (t *Table) seen(domain, list string) *set {
 // holds reports whether a value is in the list, or in the longest network that has not
 // ended.
 func (s *set) holds(value string, now int64) bool {
+	e := s.find(value, now)
+	return e != nil && !e.Except && !e.ended(now)
+}
+
+// find returns the entry of a value, or that of its longest network that has not ended. It returns nil if there is none.
+func (s *set) find(value string, now int64) *entry {
 	var ip netip.Addr
 	if s.nets != nil {
 		ip, _ = pattern.ParseAddr(value)
 	}
 	if !ip.IsValid() {
-		e := s.values.get(name{"", value})
-		return e != nil && !e.Except && !e.ended(now)
+		return s.values.get(name{"", value})
 	}
-	e := s.nets.find(ip, now)
-	return e != nil && !e.Except
+	return s.nets.find(ip, now)
 }
 
 // ListAccess implements [policy.Records].

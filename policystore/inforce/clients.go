@@ -152,7 +152,8 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		}
 	}
 	text, err = w.complete(c, was)
-	if err != nil || base == nil || base != was {
+	getsHistory := w.history && w.present(was) != nil && was.PredatesHistory()
+	if err != nil || base == nil || base != was || getsHistory {
 		return text, err
 	}
 	c.Version, c.Updated = base.Version, base.Updated

@@ -152,6 +152,9 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if err := checkPlans(doc); err != nil && !cp.speak(format.Plans) {
 		return err
 	}
+	if err := checkBorrow(doc); err != nil && !cp.speak(format.Borrowing) {
+		return err
+	}
 	if cp.speak(max(format.ColonsInNames, format.AnyCase, format.FreshStarts)) {
 		return nil
 	}

@@ -97,7 +97,7 @@ func sumsOf(grants map[string]terms.Grant, now time.Time) map[string]int64 {
 func (w *clientWriter) completeGrants(c, was *records.Client) error {
 	var before map[string]terms.Grant
 	if was != nil {
-		before = was.Grants
+		before = w.policies.MovedGrants(was.Domain, was.Compiled(w.nanos), was.Grants)
 	}
 	withoutGrants := *c // there may be too many until the old ones are dropped
 	withoutGrants.Grants = nil

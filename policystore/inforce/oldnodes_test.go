@@ -100,3 +100,20 @@ func TestPlansWaitForOldNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestBorrowWaitsForOldNodes(t *testing.T) {
+	doc, err := document.Parse("", []byte(`domain: web
+policies:
+  - {name: tenant, key: [tenant], limits: [{algorithm: token_bucket, rate: 5/s, borrow: service}]}
+  - {name: service, key: [], limits: [{algorithm: token_bucket, rate: 20/s}]}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for protocol, refused := range map[uint32]bool{6: true, 7: true, 8: false} {
+		err := (&Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}).checkOldNodes(doc)
+		if got := err != nil && strings.Contains(err.Error(), "finish the upgrade first"); got != refused {
+			t.Errorf("protocol %d: %v", protocol, err)
+		}
+	}
+}

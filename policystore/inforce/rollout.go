@@ -2,8 +2,10 @@ package inforce
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
@@ -36,6 +38,9 @@ func (cp *Compiler) loads(r *weirv1.Rollout) bool {
 	return r.GetPercent() > 0 || r.GetTerms().GetCanary() == cp.cfg.NodeID
 }
 
+// afterAnyRollout stands for the time of a promotion that has not happened yet.
+var afterAnyRollout = time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // load returns a snapshot with a rollout and its candidate. Emergencies apply to both arms.
 func (b *builder) load(snapshot *policy.Snapshot, r policy.Rollout) (*policy.Snapshot, error) {
 	doc := documentIn(b.was.candidates, r.Domain)
@@ -44,6 +49,8 @@ func (b *builder) load(snapshot *policy.Snapshot, r policy.Rollout) (*policy.Sna
 		if doc, err = b.parsed(r.Domain, b.to.Candidate(r.Domain, r.Version)); err != nil {
 			return nil, err
 		}
+		// The bill follows the current document, so the candidate's quotas keep its months until the promotion.
+		doc.Calendars = terms.ReadCalendars(doc.Calendars).Postpone(b.to.Calendars(r.Domain), afterAnyRollout).Encode()
 	}
 	laid, err := overlay([]*document.Document{doc}, b.now.Emergencies)
 	if err != nil {

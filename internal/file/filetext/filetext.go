@@ -57,6 +57,15 @@ func Time(s string) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%.64q is not a time: write date, time and zone, as 2027-01-31T00:00:00Z", s)
 }
 
+// DateOrTime reads what [Time] reads, or a date, which stands for its first moment in UTC. It is the reader for the end of
+// a span in all commands, routes and pages. Stored text has the result, so that older nodes can read it.
+func DateOrTime(s string) (time.Time, error) {
+	if date, err := time.Parse(time.DateOnly, strings.TrimSpace(s)); err == nil {
+		return date, nil
+	}
+	return Time(s)
+}
+
 // Units returns a rate or a duration with its units in lower case. If M is the only unit, the text stays
 // as it is: to many it means months.
 func Units(s string) string {

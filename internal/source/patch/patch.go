@@ -93,7 +93,7 @@ func (p Patch) OnlyGrants() bool {
 // sign-up has overtaken. A copy of a whole record is neither.
 func (p Patch) RepeatsStart(was *records.Client) bool {
 	text, _ := p["start"].(string)
-	start, err := filetext.Time(text)
+	start, err := filetext.DateOrTime(text)
 	return err == nil && was != nil && was.Start != nil && !start.After(*was.Start) && !p.Has("version")
 }
 

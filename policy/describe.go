@@ -1,0 +1,147 @@
+package policy
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/applied"
+	"github.com/weir-io/weir/policy/document"
+)
+
+// A described is the part of a policy's description that is the same for all requests. It is made at its first use.
+type described struct {
+	rank   uint32
+	once   sync.Once
+	policy applied.Policy
+}
+
+// prepareDescriptions gives each policy its rank, and room for its description.
+func (d *domainPolicies) prepareDescriptions() {
+	all := make([]described, len(d.policies))
+	for i := range d.entries {
+		all[d.entries[i].doc].rank = uint32(i)
+	}
+	for i := range d.policies {
+		d.policies[i].described = &all[i]
+	}
+}
+
+// Describe returns what a client needs in order to apply the last choice of c to further requests of a domain. The
+// place of a limit is its position among the limits of all winners.
+func (s *Snapshot) Describe(domain string, attributes []Attribute, c *Choice) *applied.Description {
+	client, now := s.domains[domain].clientAttribute(), c.scratch.facts.Now
+	out := &applied.Description{Policies: []applied.Policy{}}
+	if c.Access != NoAccess {
+		out.Policies = append(out.Policies, applied.Policy{
+			Name: c.By, Access: c.Access.String(), Partial: true, DependsOn: withSources([]string{c.scratch.accessBy}, client),
+		})
+	}
+	for _, p := range c.Unlimited {
+		out.Policies = append(out.Policies, p.describe(client, attributes))
+	}
+	place := 0
+	for i := range c.Winners {
+		if w := &c.Winners[i]; !w.Shadow {
+			p := w.Policy.describe(client, attributes)
+			for j := range w.Policy.Limits {
+				p.Limits = append(p.Limits, w.Policy.Limits[j].describe(place+j, now))
+			}
+			out.Policies = append(out.Policies, p)
+		}
+		place += len(c.Winners[i].Limits)
+	}
+	return out
+}
+
+// describe returns the description of a policy without its limits. client is the attribute that names the client.
+func (p *CompiledPolicy) describe(client string, attributes []Attribute) applied.Policy {
+	d := p.described
+	d.once.Do(func() {
+		d.policy = describeSpec(p.spec)
+		d.policy.Group, d.policy.Rank = p.Domain+"/"+p.spec.Group, d.rank
+	})
+	out := d.policy
+	out.Key, out.DependsOn = nil, withSources(out.DependsOn, client)
+	for _, name := range d.policy.Key {
+		if valueOf(attributes, name) == "" {
+			name = sourceOf(name, client)
+		}
+		out.Key = addName(out.Key, name)
+	}
+	return out
+}
+
+// describeSpec describes the key and the conditions of a policy. Derived attributes keep their names.
+func describeSpec(spec *document.Policy) applied.Policy {
+	p := applied.Policy{Name: spec.Name, Match: map[string]string{}}
+	for _, part := range spec.Key {
+		derived := reserved.Name(part.Attribute) && part.Attribute != document.DomainAttribute
+		p.Key, p.Normalized = append(p.Key, part.Attribute), p.Normalized || derived || !part.Canon.None()
+		if derived { // the policy applies only if the attribute has a value
+			p.DependsOn = append(p.DependsOn, part.Attribute)
+		}
+	}
+	for i := range spec.Match {
+		c := &spec.Match[i]
+		if expr, ok := c.Regexp(); ok && !reserved.Name(c.Attribute) {
+			p.Match[c.Attribute] = expr
+		} else {
+			p.DependsOn = append(p.DependsOn, c.Attribute)
+		}
+	}
+	if spec.When != nil {
+		p.DependsOn = append(p.DependsOn, spec.When.Names()...)
+	}
+	p.Partial = len(p.DependsOn) > 0 || spec.When != nil || len(spec.Schedules) > 0
+	return p
+}
+
+// sourceOf returns the attribute from which nodes derive one, or that one itself if it is not derived.
+func sourceOf(name, client string) string {
+	switch {
+	case reserved.OfClient(name):
+		return client
+	case reserved.OfPlace(name):
+		return document.ClientIP
+	case reserved.OfAgent(name):
+		return httpattr.NameUserAgent
+	}
+	return name
+}
+
+// withSources returns attributes and their sources. A request may send a derived attribute itself.
+func withSources(names []string, client string) (all []string) {
+	for _, name := range names {
+		all = addName(addName(all, name), sourceOf(name, client))
+	}
+	return all
+}
+
+// addName appends the name of an attribute once. It leaves out the domain, which is the same for all requests.
+func addName(names []string, name string) []string {
+	if name == document.DomainAttribute || slices.Contains(names, name) {
+		return names
+	}
+	return append(names, name)
+}
+
+func (l *CompiledLimit) describe(place int, now int64) applied.Limit {
+	numbers := &l.Rule.Limit
+	out := applied.Limit{
+		Place: uint32(place), Limit: uint64(numbers.Most()), Window: numbers.Window(now).Seconds(), Prepaid: numbers.IsBalance(),
+	}
+	switch {
+	case l.Cost.Fixed:
+		out.FixedCost = new(uint64(l.Cost.Hits))
+	case l.Cost.Weights != nil:
+		out.Weights = map[string]float64{}
+		for _, w := range *l.Cost.Weights {
+			out.Weights[w.Attribute] = float64(w.Price) / float64(document.One)
+		}
+	case l.Cost.Attribute != "":
+		out.Weights = map[string]float64{l.Cost.Attribute: 1}
+	}
+	return out
+}
