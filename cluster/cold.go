@@ -11,18 +11,20 @@ import (
 // slow for each ping.
 const coldEvery = 500 * time.Millisecond
 
-// watchCold keeps n.cold up to date until ctx ends, and tells the store whether a peer lacks fresh starts.
+// watchCold keeps n.cold up to date until ctx ends, and tells the store which features its peers lack.
 func (n *Node) watchCold(ctx context.Context) {
 	tick := time.NewTicker(coldEvery)
 	defer tick.Stop()
 	for {
-		old := false
+		old, withoutSpans := false, false
 		for _, m := range n.Table().Members {
-			if p := n.peer(m.ID); p != nil && p.Protocol() != 0 && p.Protocol() < format.FreshStarts {
-				old = true
+			if p := n.peer(m.ID); p != nil && p.Protocol() != 0 {
+				old = old || p.Protocol() < format.FreshStarts
+				withoutSpans = withoutSpans || p.Protocol() < format.Bills
 			}
 		}
 		n.cfg.Store.SetOldPeers(old)
+		n.cfg.Store.SetPeersWithoutSpans(withoutSpans)
 		n.cold.Store(n.Cold(n.cfg.Self.ID))
 		select {
 		case <-tick.C:

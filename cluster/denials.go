@@ -166,8 +166,9 @@ func denialHolds(now int64, charges []bucket.Charge, statuses []bucket.Status) t
 	holds, denied := charge.RepeatTime, false
 	for i := range charges {
 		c, s, l := &charges[i], &statuses[i], &charges[i].Rule.Limit
-		metered := c.Day != 0 && !s.Allowed // the owner books each denial
-		if metered || c.Intent != bucket.Ask || s.Degraded != 0 || s.Cold || l.Drain || l.Algorithm == bucket.Concurrency {
+		metered := c.Day != 0 && !s.Allowed            // the owner books each denial
+		waits := c.Extra != nil && c.Extra.MaxWait > 0 // its turn comes within reach before its retry time
+		if metered || waits || c.Intent != bucket.Ask || s.Degraded != 0 || s.Cold || l.Drain || l.Algorithm == bucket.Concurrency {
 			return 0
 		}
 		// A denial starts a block unless one is running. Only a block that outlasts the window shows in the retry time.
@@ -180,8 +181,23 @@ func denialHolds(now int64, charges []bucket.Charge, statuses []bucket.Status) t
 		}
 		denied = denied || !s.Allowed && !c.Shadow
 	}
-	if !denied {
+	if !denied || mayBeAskedAgain(charges, statuses) {
 		return 0
 	}
 	return holds
+}
+
+// mayBeAskedAgain reports whether only charges that must leave a part free were refused, while another token bucket had
+// room. The limiter may then let the request use the reserve of a cap, so that room must be true now.
+func mayBeAskedAgain(charges []bucket.Charge, statuses []bucket.Status) (hadRoom bool) {
+	for i := range charges {
+		switch c := &charges[i]; {
+		case c.Shadow || c.Leave != 0:
+		case !statuses[i].Allowed:
+			return false
+		case c.Rule.Limit.Algorithm == bucket.TokenBucket:
+			hadRoom = true
+		}
+	}
+	return hadRoom
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -46,6 +47,17 @@ func (n *Node) Release(ctx context.Context, permits []charge.Permit) (int, error
 	}
 	released, err := n.forEach(ctx, wire.Release, charges, receipts)
 	return own + int(released), err
+}
+
+// Renew lets a permit last for another ttl, and returns for how long it is held now, 0 if it is not. It finds the permit
+// as [Node.Release] does.
+func (n *Node) Renew(ctx context.Context, p charge.Permit) (time.Duration, error) {
+	c := bucket.Charge{Hash: p.Hash, Rule: releaseRule(p.Limit), Intent: bucket.Renew}
+	if here := n.stores.Overlay.Release(n.clock.Now(), &c, p.Receipt); here > 0 {
+		return time.Duration(here) * time.Microsecond, nil
+	}
+	micros, err := n.forEach(ctx, wire.Release, []bucket.Charge{c}, []bucket.Receipt{p.Receipt})
+	return time.Duration(micros) * time.Microsecond, err
 }
 
 // releaseRule returns a limit that names a bucket and can be sent; its numbers are not

@@ -68,6 +68,9 @@ type Config struct {
 	Tracer      Tracer // nil = no spans
 	// Overloaded reports whether the calls of this node's clients have to wait for their turn; nil = never.
 	Overloaded func() bool
+	// AtRisk is called before the node answers with a booking that its owner lacks, and before it applies a table. No other
+	// member may notice what a crash loses then. It may block for some milliseconds; nil = nothing is done.
+	AtRisk func()
 }
 
 // A Node is one member of a cluster.
@@ -113,10 +116,14 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Overloaded == nil {
 		cfg.Overloaded = func() bool { return false }
 	}
+	if cfg.AtRisk == nil {
+		cfg.AtRisk = func() {}
+	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
 		peers: map[string]*peer.Peer{},
 	}
+	n.stores.Overlay.OnDefer = cfg.AtRisk
 	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded)}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)

@@ -32,6 +32,7 @@ func (n *Node) Copies() control.Copies { return n.control.Copies() }
 // TableApplied makes t the table the node routes by. The log calls it with every
 // table in its order, one at a time.
 func (n *Node) TableApplied(t *ring.Table) {
+	n.cfg.AtRisk()
 	was := n.view.Load()
 	v := &view{View: route.View{Table: t, Self: ring.None, Named: int16(t.Find(n.cfg.Self.ID))}}
 	if v.Named != ring.None && t.Members[v.Named].Boot == n.cfg.Self.Boot {

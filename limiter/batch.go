@@ -1,11 +1,12 @@
 package limiter
 
 import (
-	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/base/applied"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -49,12 +50,22 @@ type Request struct {
 	// Reserve has the verdict, if it allows, carry a reservation: see [Limiter.Settle]. With Peek, every verdict
 	// carries one that has taken nothing, so that a request which was served without a verdict can be settled.
 	Reserve bool
+	// Describe has the verdict on a check or a peek carry a Description.
+	Describe bool
+	// Requests, unless it is 0, is the number of requests that a report or a refund stands for. Hits is their sum then.
+	Requests uint32
+	// Age, unless it is 0, makes the request a late report of hits that happened so many seconds ago.
+	Age float64
+	// Quiet keeps a late report from causing notices, also at later requests.
+	Quiet bool
 	// Elsewhere counts only in a peek.
 	Elsewhere Elsewhere
 	// IdempotencyKey, if not empty, keeps further reports or refunds with the same key from having an effect.
 	IdempotencyKey string
 	// ReservationID, if not empty, names a reservation. The same request with the intent Return cancels it.
 	ReservationID string
+	// MaxWait, if above 0, is how long the caller would wait for a turn at token and leaky buckets.
+	MaxWait time.Duration
 	// Inline is the only limit that is asked, instead of those of policies; nil for none.
 	// Attributes must be empty then. See [Inline.Overrides] for the exception.
 	Inline *Inline
@@ -79,6 +90,9 @@ func (r *Request) hits() int64 {
 	if r.NoHits || r.Free {
 		return 0
 	}
+	if r.Requests != 0 {
+		return r.Hits
+	}
 	return max(r.Hits, 1)
 }
 
@@ -86,6 +100,9 @@ func (r *Request) hits() int64 {
 func (r *Request) cost(l *policy.CompiledLimit) (int64, error) {
 	if r.NoHits {
 		return 0, nil
+	}
+	if r.Requests != 0 {
+		return r.costOfAll(l)
 	}
 	return l.Hits(r.hits(), r.Attributes)
 }
@@ -102,8 +119,9 @@ type LimitStatus struct {
 	Hits   int64       // asked for
 	Shadow bool
 
-	day    int32   // of its charge
-	issuer *issuer // signs its permit; nil = the permit is unsigned
+	borrowed bool    // it had no room, and was not charged
+	day      int32   // of its charge
+	issuer   *issuer // signs its permit; nil = the permit is unsigned
 }
 
 // Window returns how long it takes, as of at, until as many hits as the limit has come
@@ -115,12 +133,17 @@ func (s *LimitStatus) Window(at int64) time.Duration { return s.Limit.Rule.Limit
 type Verdict struct {
 	Err      *Error // set instead of all else
 	Allowed  bool
+	Borrowed bool // it is allowed beyond one of its limits, because a cap had room to spare
 	Reason   Reason
 	By       string // the record or emergency that decided, as "client", "list:bots" or "emergency:flood"
 	Degraded bucket.Degraded
 	Wait     time.Duration // the longest of all
 	Deciding int           // place in Limits of the limit that decided, -1 for none
 	Limits   []LimitStatus // every limit charged, in document order
+	// Description is nil unless the request has asked for it.
+	Description *applied.Description
+	// BlockedFor is the time until a record no longer blocks the request, or 0 if its block has no end.
+	BlockedFor time.Duration
 
 	issuer     issuer               // set only if the verdict may carry a signed token
 	version    bucket.PolicyVersion // of the deciding arm of a rollout, 0 outside of rollouts
@@ -160,17 +183,19 @@ type Batch struct {
 	Version  bucket.PolicyVersion // of the policies in force; see VersionOf
 	At       int64                // when they were decided, by the limiter's clock
 
-	facts    policy.Facts
-	choice   policy.Choice
-	limits   []LimitStatus // of all verdicts, one for each charge of decision
-	decision charge.Batch
-	split    bool // a request met a rollout
-	permits  bool // a request met a concurrency limit
-	compared comparisons
-	checked  checked
-	load     load
-	tally    tally
-	lazy     *lazyDeadline
+	facts     policy.Facts
+	choice    policy.Choice
+	limits    []LimitStatus // of all verdicts, one for each charge of decision
+	decision  charge.Batch
+	split     bool // a request met a rollout
+	permits   bool // a request met a concurrency limit
+	borrows   bool // a request met a limit that may borrow
+	borrowing borrowing
+	compared  comparisons
+	checked   checked
+	load      load
+	tally     tally
+	lazy      *lazyDeadline
 
 	day        calendarDay
 	reader     policy.Reader
@@ -200,7 +225,7 @@ func (b *Batch) Reset() {
 		b.compared = comparisons{}
 	}
 	if cap(b.limits) > maxKept {
-		b.limits, b.decision = nil, charge.Batch{}
+		b.limits, b.decision, b.borrowing = nil, charge.Batch{}, borrowing{}
 		clear(b.Verdicts[:cap(b.Verdicts)]) // they point to the limits
 	}
 	b.Requests, b.Verdicts, b.Version, b.Together = b.Requests[:0], b.Verdicts[:0], 0, false
@@ -213,8 +238,11 @@ func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Version, b.At, b.split, b.permits = version, at, false, false
 	b.day, b.unnamed, b.elsewhere = calendarDay{}, false, false
 	b.beginLoad()
-	b.Verdicts = slices.Grow(b.Verdicts[:0], len(b.Requests))[:len(b.Requests)]
+	if n := len(b.Requests); cap(b.Verdicts) < n { // slices.Grow allocates twice under the race detector
+		b.Verdicts = make([]Verdict, n, max(n, min(2*cap(b.Verdicts), bounds.MaxItems)))
+	}
+	b.Verdicts = b.Verdicts[:len(b.Requests)]
 	b.limits = b.limits[:0]
 	b.decision.Items, b.decision.Charges = b.decision.Items[:0], b.decision.Charges[:0]
-	b.checked, b.lastInline, b.scheduled = checked{}, nil, false
+	b.checked, b.lastInline, b.scheduled, b.borrows = checked{}, nil, false, false
 }

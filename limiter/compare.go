@@ -29,6 +29,10 @@ type comparison struct {
 	item       int      // place in comparisons.decision, -1 if it charges nothing
 	failed     bool     // only the candidate could not evaluate the request
 	took       [2]int64 // by arm, in nanoseconds
+	// guarantee is a limit of both arms that had no room, so that each arm's own cap decides. It is nil for most.
+	guarantee *LimitStatus
+	// lender is the policy with the cap of the deciding arm. It is nil unless guarantee is set.
+	lender *policy.CompiledPolicy
 }
 
 // An otherLimit is an enforcing limit of the arm that does not decide its group.
@@ -158,7 +162,12 @@ func (cs *comparisons) shared(c *comparison, s *LimitStatus) bool {
 
 // bothDeny reports whether a limit that both arms have refused the request.
 func (cs *comparisons) bothDeny(c *comparison, v *Verdict) bool {
-	return slices.ContainsFunc(v.Limits, func(s LimitStatus) bool { return !s.Shadow && !s.Allowed && cs.shared(c, &s) })
+	for i := range v.Limits {
+		if s := &v.Limits[i]; !s.Shadow && !s.Allowed && s != c.guarantee && cs.shared(c, s) {
+			return true
+		}
+	}
+	return false
 }
 
 // charge appends the item that asks the other arm's own limits. It takes nothing if a shared limit
@@ -166,6 +175,7 @@ func (cs *comparisons) bothDeny(c *comparison, v *Verdict) bool {
 func (cs *comparisons) charge(c *comparison, v *Verdict) {
 	d := &cs.decision
 	first := len(d.Charges)
+	cs.askOtherCap(c, v)
 	for i := c.first; i < c.end; i++ {
 		if o := &cs.others[i]; o.Rule.Limit.Algorithm != bucket.Concurrency && !o.in(v) {
 			o.status, d.Charges = len(d.Charges), append(d.Charges, o.Charge)
@@ -188,6 +198,9 @@ func (cs *comparisons) judge(c *comparison, v *Verdict) bool {
 	if cs.bothDeny(c, v) {
 		s.Denied = compare.Denied{true, true}
 	}
+	if c.guarantee != nil {
+		s.Note(c.lender.Spec().Group, c.lender.Arm, c.guarantee.Allowed)
+	}
 	for i := range v.Limits {
 		if l := &v.Limits[i]; !l.Shadow && !cs.shared(c, l) {
 			s.Note(l.Policy.Spec().Group, l.Policy.Arm, l.Allowed)
@@ -199,6 +212,8 @@ func (cs *comparisons) judge(c *comparison, v *Verdict) bool {
 		case o.status < 0:
 			s.Note(o.policy.Spec().Group, o.policy.Arm, o.permitsFit(v))
 		case cs.decision.Statuses[o.status].Degraded != 0:
+			return false
+		case o.mayBorrow() && !cs.decision.Statuses[o.status].Allowed:
 			return false
 		default:
 			s.Note(o.policy.Spec().Group, o.policy.Arm, cs.decision.Statuses[o.status].Allowed)

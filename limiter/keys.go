@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -37,7 +38,7 @@ func (l *Limiter) ResetWithBalances(ctx context.Context, r Request, policyName s
 
 func (l *Limiter) reset(ctx context.Context, r Request, policyName string, balances bool) ([]LimitStatus, []string, error) {
 	var b Batch
-	if err := l.find(ctx, &b, l.policies(), &r, policyName); err != nil {
+	if err := l.findForReset(ctx, &b, &r, policyName); err != nil {
 		return nil, nil, err
 	}
 	if err := b.dropGlobal(auth.CallerOf(ctx), policyName); err != nil {
@@ -59,6 +60,52 @@ func (l *Limiter) reset(ctx context.Context, r Request, policyName string, balan
 		return nil, nil, err
 	}
 	return b.limits, unreached, nil
+}
+
+// findForReset is find, and also finds the bucket of an inline limit by the attributes name and key, as statistics show
+// it. Those are meant if the policy is InlinePolicy, or if none is named and none applies.
+func (l *Limiter) findForReset(ctx context.Context, b *Batch, r *Request, policyName string) error {
+	snapshot, named := l.policies(), policyName == InlinePolicy
+	if named {
+		policyName = ""
+	}
+	if err := l.find(ctx, b, snapshot, r, policyName); err != nil {
+		return err
+	}
+	in := inlineNamedBy(r.Attributes)
+	switch {
+	case named && in == nil:
+		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a limit in code is found by two attributes: give name and key"}
+	case !named && (in == nil || policyName != "" || len(b.limits) > 0 || !l.inlineAllowed):
+		return nil
+	}
+	b.begin(snapshot.Version, b.At)
+	inline := &Request{Domain: r.Domain, Inline: in}
+	if err := b.inline(l, snapshot, inline); err != nil {
+		return err
+	}
+	if err := b.charge(inline, nil, true, false); err != nil {
+		return err
+	}
+	return nil
+}
+
+// inlineNamedBy returns the inline limit that exactly the attributes name and key stand for, or nil. Its numbers do not
+// matter to a reset, since the next request brings its own.
+func inlineNamedBy(attributes []policy.Attribute) *Inline {
+	in := &Inline{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1, Period: time.Second}}
+	for _, a := range attributes {
+		switch a.Key {
+		case "name":
+			in.Name = a.Value
+		case "key":
+			in.Key = a.Value
+		}
+	}
+	if len(attributes) != 2 || in.Name == "" || in.Key == "" {
+		return nil
+	}
+	return in
 }
 
 // dropBalances removes the prepaid balances from the charges of a reset, which are still a peek. If there are no other
@@ -103,6 +150,9 @@ func (l *Limiter) Inspect(ctx context.Context, r Request, policyName string) (In
 			return Inspection{}, undecided(err)
 		}
 		b.heedSchedules(snapshot, &r, b.limits)
+		if policyName == "" {
+			b.heedRecords(snapshot, &r, b.limits, false)
+		}
 	}
 	return Inspection{Limits: b.limits, Version: b.Version, At: b.At}, nil
 }

@@ -171,6 +171,9 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 			b.heedSchedules(snapshot, &b.Requests[i], b.limits[v.first:v.end])
 		}
 	}
+	if b.facts.Records != nil {
+		b.heedAllRecords(snapshot)
+	}
 	forwarded := b.compose()
 	if b.unnamed && l.namer != nil {
 		b.sendNames(ctx, l, snapshot)
@@ -235,6 +238,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		return
 	}
 	v.Err, v.Deciding, v.first = b.checked.validate(r), -1, int32(len(b.limits))
+	if v.Err == nil && r.MaxWait > 0 {
+		v.Err = b.checkMaxWait(l, r)
+	}
 	if v.Err == nil && r.Inline != nil {
 		v.Err = b.inline(l, snapshot, r)
 	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
@@ -256,6 +262,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		if len(b.choice.Trials) > 0 {
 			b.noteTrials(i)
 		}
+		if r.Describe && r.Intent == bucket.Ask {
+			v.Description = snapshot.Describe(r.Domain, r.Attributes, &b.choice)
+		}
 	}
 	if v.Err == nil && r.adjusts() {
 		v.issuer = issuer{snapshot: snapshot, request: r}
@@ -270,6 +279,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	} else if v.issuer.issued != 0 && !r.Peek && len(b.choice.Winners) > 0 {
 		extra = l.open(&v.issuer, b.At)
 	}
+	if v.Err == nil && r.Age != 0 {
+		v.Err = l.late(r, extra, b.At)
+	}
 	if v.Err == nil {
 		v.Allowed, v.Reason = true, NoPolicy
 		v.By = b.choice.By
@@ -280,6 +292,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 			v.Reason = Exempt
 		}
 		v.Err = b.charge(r, extra, r.Peek, join)
+	}
+	if v.Err == nil && r.MaxWait > 0 {
+		b.allowWait(issuer{snapshot: snapshot, request: r, issued: b.At}, v)
 	}
 	v.end, v.item = int32(len(b.limits)), int32(len(b.decision.Items)-1)
 	if b.held() > b.load.room {
@@ -296,6 +311,9 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error 
 		w := &b.choice.Winners[i]
 		if w.Policy.Scheduled() {
 			b.scheduled = true
+		}
+		if w.Policy.Borrows() {
+			b.borrows = true
 		}
 		for j := range w.Limits {
 			if countsPermits(&w.Limits[j]) {
@@ -316,9 +334,9 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error 
 			s, c := &b.limits[len(b.limits)-1], &b.decision.Charges[len(b.decision.Charges)-1]
 			s.Policy, s.Limit, s.Hash, s.Hits, s.Shadow = w.Policy, &w.Limits[j], w.Hash, hits, w.Shadow
 			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
-			s.day = 0
+			s.day, s.borrowed = 0, false
 			if c.Rule.Meter.Days != 0 {
-				s.day, b.unnamed = b.dayIn(s.Limit.Zone), b.unnamed || r.Reserve
+				s.day, b.unnamed = b.dayOf(r, s.Limit.Zone), b.unnamed || r.Reserve
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			if extra != nil && r.Reserve && !settles(s.Limit) {
@@ -360,7 +378,12 @@ func (b *Batch) decide(ctx context.Context, l *Limiter) {
 		b.decision.Statuses = make([]bucket.Status, n, cap(b.decision.Charges))
 	}
 	b.decision.Statuses = b.decision.Statuses[:n]
-	l.decider.Decide(b.bound(ctx, l.checkTimeout()), &b.decision)
+	ctx = b.bound(ctx, l.checkTimeout())
+	if b.borrows {
+		b.decideBorrowing(ctx, l.decider)
+	} else {
+		l.decider.Decide(ctx, &b.decision)
+	}
 	b.unbound()
 	behind := l.behind()
 	for i := range b.limits {
@@ -386,6 +409,9 @@ func (b *Batch) compose() (forwarded bool) {
 		v.Limits = b.limits[v.first:v.end:v.end]
 		item := &b.decision.Items[v.item]
 		v.compose(item, b.Together)
+		if v.Description != nil {
+			v.placeLimits()
+		}
 		forwarded = forwarded || item.Forwarded
 	}
 	return forwarded

@@ -81,15 +81,9 @@ func (l *Limiter) Release(ctx context.Context, permits [][]byte) (int, error) {
 	if len(permits) > bounds.MaxItems {
 		return 0, &Error{Code: InvalidArgument, Field: "permits", Message: fmt.Sprintf("%d permits are too many: send at most %d at once", len(permits), bounds.MaxItems)}
 	}
-	held, snapshot := make([]charge.Permit, len(permits)), l.policies()
-	for i, p := range permits {
-		var ok bool
-		if held[i], ok = parsePermit(p, snapshot); !ok {
-			return 0, &Error{Code: InvalidArgument, Field: fmt.Sprintf("permits[%d]", i), Message: "is not a permit of this cluster: send back the bytes of a verdict's permit field as they came"}
-		}
-		if !ownsPermit(auth.CallerOf(ctx), p, snapshot) {
-			return 0, errOutOfScope
-		}
+	held, bad := l.readPermits(ctx, permits)
+	if bad != nil {
+		return 0, bad
 	}
 	if len(held) == 0 {
 		return 0, nil
@@ -101,4 +95,19 @@ func (l *Limiter) Release(ctx context.Context, permits [][]byte) (int, error) {
 		return n, unreached("release permits", err)
 	}
 	return n, nil
+}
+
+// readPermits parses permits that the caller may release or renew.
+func (l *Limiter) readPermits(ctx context.Context, permits [][]byte) ([]charge.Permit, *Error) {
+	held, snapshot := make([]charge.Permit, len(permits)), l.policies()
+	for i, p := range permits {
+		var ok bool
+		if held[i], ok = parsePermit(p, snapshot); !ok {
+			return nil, &Error{Code: InvalidArgument, Field: fmt.Sprintf("permits[%d]", i), Message: "is not a permit of this cluster: send back the bytes of a verdict's permit field as they came"}
+		}
+		if !ownsPermit(auth.CallerOf(ctx), p, snapshot) {
+			return nil, errOutOfScope
+		}
+	}
+	return held, nil
 }

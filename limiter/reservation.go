@@ -28,13 +28,14 @@ const (
 
 // A signed reservation has more fields within its rules. Earlier releases skip them, and so settle it too.
 const (
-	fieldIssued protowire.Number = 2041 // in the last rule: when the reservation was made, in milliseconds
-	fieldOwed   protowire.Number = 2042 // the estimate of a peek, whose charge has 0 hits
-	fieldTerm   protowire.Number = 2043 // see appendTerms
-	fieldDay    protowire.Number = 2044 // of a metered charge
-	fieldNonce  protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
-	fieldCost   protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
-	fieldSeal   protowire.Number = 2047 // ends the last rule: the request's domain, and the MAC of all bytes before it
+	fieldSkipped protowire.Number = 2040 // in a turn: the Skipped of the status, in nanoseconds
+	fieldIssued  protowire.Number = 2041 // in the last rule: when the reservation was made, in milliseconds
+	fieldOwed    protowire.Number = 2042 // the estimate of a peek, whose charge has 0 hits
+	fieldTerm    protowire.Number = 2043 // see appendTerms
+	fieldDay     protowire.Number = 2044 // of a metered charge
+	fieldNonce   protowire.Number = 2045 // in the last rule: it makes the MAC, which identifies the reservation, unique
+	fieldCost    protowire.Number = 2046 // begins every rule: a byte of flags, and the attribute of the limit's cost
+	fieldSeal    protowire.Number = 2047 // ends the last rule: the request's domain, and the MAC of all bytes before it
 
 	fieldHead = 3 // bytes of the tag and length of either
 )
@@ -47,6 +48,7 @@ const (
 	costTracked              // the owner has a record of the reservation
 	costOnShare              // the hits were taken on rights, and not by the owner
 	costDeferred             // the owner learns of the reservation later, from the node that has decided
+	costTurn                 // the reservation is a turn, which can only be given back
 )
 
 // settles reports whether a settlement can change what a request costs a limit.
@@ -54,10 +56,11 @@ func settles(l *policy.CompiledLimit) bool {
 	return !l.Cost.Fixed && !countsPermits(l)
 }
 
-// reserved reports whether a reservation has the charge.
+// reserved reports whether a reservation or a turn has the charge.
 // The ledger books the hits of a shadow also if its limit had no room for them.
-func (s *LimitStatus) reserved() bool {
-	return settles(s.Limit) && (s.Allowed || !s.Shadow || s.day != 0)
+func (s *LimitStatus) reserved(turn bool) bool {
+	kept := settles(s.Limit) || (turn && !countsPermits(s.Limit))
+	return kept && !s.borrowed && (s.Allowed || !s.Shadow || s.day != 0)
 }
 
 // reservedSize returns the most bytes that a charge of a limit takes in a reservation, without its series and its
@@ -112,9 +115,12 @@ func sealSize(domain string) int { return 2 + 8 + fieldHead + len(domain) + macS
 // AppendReservation appends what [Limiter.Settle] needs to know of an allowed request that
 // was to be reserved: opaque to clients, signed, at most 2 KiB. A request that no limit applies to
 // has an empty reservation, which can be settled too.
-func (v *Verdict) AppendReservation(dst []byte) []byte {
+func (v *Verdict) AppendReservation(dst []byte) []byte { return v.appendToken(dst, false) }
+
+// appendToken appends a reservation or a turn.
+func (v *Verdict) appendToken(dst []byte, turn bool) []byte {
 	first, last := len(dst), len(v.Limits)-1
-	for last >= 0 && !v.Limits[last].reserved() {
+	for last >= 0 && !v.Limits[last].reserved(turn) {
 		last--
 	}
 	dst = append(dst, reservationVersion)
@@ -122,7 +128,7 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 	var buf [320]byte
 	for i := range v.Limits {
 		s := &v.Limits[i]
-		if !s.reserved() {
+		if !s.reserved(turn) {
 			continue
 		}
 		receipt, hits, peek := s.Receipt, s.Hits, r != nil && r.Peek
@@ -138,11 +144,14 @@ func (v *Verdict) AppendReservation(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(hits))
 		rule := buf[:0]
 		if r != nil {
-			rule = appendTerms(s.appendCost(rule, r, v.issuer.opens.Deferred), s.Limit, r.Attributes)
+			rule = appendTerms(s.appendCost(rule, r, v.issuer.opens.Deferred && settles(s.Limit), turn), s.Limit, r.Attributes)
 		}
 		rule = bucket.AppendRule(rule, v.issuer.fitted(s.Limit.Rule))
 		if r != nil && s.day != 0 {
 			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldDay, protowire.VarintType), uint64(s.day))
+		}
+		if turn && s.Skipped != 0 {
+			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldSkipped, protowire.VarintType), uint64(s.Skipped))
 		}
 		if peek {
 			rule = protowire.AppendVarint(protowire.AppendTag(rule, fieldOwed, protowire.VarintType), uint64(s.Hits))
@@ -174,13 +183,16 @@ func (i *issuer) fitted(rule *bucket.Rule) *bucket.Rule {
 }
 
 // appendCost appends fieldCost of a charge of r. deferrable is the Deferred of the charge's Extra.
-func (s *LimitStatus) appendCost(b []byte, r *Request, deferrable bool) []byte {
+func (s *LimitStatus) appendCost(b []byte, r *Request, deferrable, turn bool) []byte {
 	name, flags := s.Limit.Cost.Attribute, byte(costKnown)
 	if s.Limit.Cost.Weights != nil || slices.ContainsFunc(r.Attributes, func(a policy.Attribute) bool { return a.Key == name }) {
 		flags |= costSent
 	}
 	if s.Shadow {
 		flags |= costShadow
+	}
+	if turn {
+		flags |= costTurn
 	}
 	if s.Tracked {
 		flags |= costTracked
@@ -207,6 +219,8 @@ type taken struct {
 	// nonce and issued are those of fieldNonce and fieldIssued, or 0.
 	nonce  uint64
 	issued int64
+	// skipped is that of fieldSkipped, or 0.
+	skipped time.Duration
 }
 
 // parseReservation reads what AppendReservation wrote, or an unsigned reservation of an older node. It reports
@@ -238,6 +252,7 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 		for i := range charges {
 			c := &charges[i]
 			c.Extra = onceBy(mac)
+			c.Extra.Unused, c.Extra.Skipped = c.flags&costTurn != 0, c.skipped
 			c.Extra.Issued, c.Extra.OnShare = last.issued, c.flags&costOnShare != 0 && last.issued != 0
 			if last.issued == 0 { // its day still tells the owner whether it would recognise a repetition
 				c.Extra.Issued = int64(c.Day) * int64(24*time.Hour)
@@ -277,6 +292,9 @@ func (c *taken) readRule(b []byte, signed bool) bool {
 		case fieldOwed:
 			owed, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
 			c.estimate = int64(owed)
+		case fieldSkipped:
+			skipped, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
+			c.skipped = time.Duration(skipped)
 		case fieldDay:
 			day, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
 			c.Day = int32(day)

@@ -64,6 +64,9 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 	if bill.Repeat && len(charges) > 0 && (charges[0].Extra == nil || !l.Repeatable()) {
 		return nil, ErrMayApplyTwice
 	}
+	if bad := checkUnused(charges, &bill); bad != nil {
+		return nil, bad
+	}
 	if bad := l.prepare(charges); bad != nil {
 		return nil, bad
 	}

@@ -30,6 +30,11 @@ func (c *checked) validate(r *Request) *Error {
 	if r.Inline != nil && !r.Inline.Overrides && len(r.Attributes) > 0 {
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request with an inline limit has no attributes: no policy is asked"}
 	}
+	if r.Age != 0 || r.Requests != 0 || r.Quiet {
+		if bad := r.checkReport(); bad != nil {
+			return bad
+		}
+	}
 	if r.ReservationID != "" {
 		if bad := r.checkReservationID(); bad != nil {
 			return bad

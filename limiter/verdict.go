@@ -29,7 +29,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 			v.Deciding = i
 		}
 		if allowed {
-			v.Wait = max(v.Wait, s.Wait)
+			v.Wait, v.Borrowed = max(v.Wait, s.Wait), v.Borrowed || s.borrowed
 		}
 		if v.Degraded == 0 || ownerFailed(s.Degraded) && !ownerFailed(v.Degraded) {
 			v.Degraded = s.Degraded

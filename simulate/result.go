@@ -36,6 +36,7 @@ type Tally struct {
 	Allowed   int64  `json:"allowed"`  // that its limits had room for
 	Denied    int64  `json:"denied"`   // that one of its limits refused; as a shadow it would have
 	Undecided int64  `json:"undecided"`
+	Borrowed  int64  `json:"borrowed,omitempty"` // of those allowed: they exceeded a limit that borrowed from a cap
 	// DeniedAtOnce is as that of a Result.
 	DeniedAtOnce int64        `json:"denied_at_once,omitempty"`
 	Limits       []LimitTally `json:"limits,omitempty"`
@@ -72,7 +73,7 @@ func (s *Simulation) Result(top int) Result {
 		*out = Tally{
 			Domain: p.Domain, Policy: p.Name, Mode: p.Mode.String(),
 			Requests: t.requests, Allowed: t.requests - t.denied - t.undecided, Denied: t.denied, Undecided: t.undecided,
-			Busiest: t.keys.top(top), MostDenied: t.keys.mostDenied(top),
+			Borrowed: t.borrowed, Busiest: t.keys.top(top), MostDenied: t.keys.mostDenied(top),
 		}
 		if r.Guessed > 0 {
 			out.DeniedAtOnce = t.stamped

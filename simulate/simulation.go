@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/needs"
+	"github.com/weir-io/weir/internal/base/borrow"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -61,11 +62,14 @@ type Simulation struct {
 type timeline struct {
 	store    *bucket.Store
 	statuses []bucket.Status
+	charges  []bucket.Charge // of the first round
+	parts    []borrow.Part
 }
 
 // tally is what one policy did so far.
 type tally struct {
 	requests, denied, undecided int64
+	borrowed                    int64
 	stamped                     int64   // denied if requests come at their stamps
 	limits                      []int64 // denied by each limit
 	lacks                       []int64 // by place in the policy's key
@@ -162,7 +166,7 @@ func (s *Simulation) Step(r Request) Answer {
 	for _, p := range s.choice.Unlimited {
 		s.tallies[p.Ordinal].requests++
 	}
-	answer := s.store.take(r.Time, s.charges)
+	answer := s.store.take(r.Time, s.charges, s.limitOf)
 	s.count(answer, enforcing)
 	s.add(r)
 	if s.stamped.store != nil {
@@ -172,7 +176,7 @@ func (s *Simulation) Step(r Request) Answer {
 		} else {
 			s.totals.Guessed++
 		}
-		if s.stamped.take(stamp, s.charges) == Denied {
+		if s.stamped.take(stamp, s.charges, s.limitOf) == Denied {
 			s.totals.DeniedAtOnce++
 		}
 		s.addStamped()
@@ -200,14 +204,14 @@ func (s *Simulation) charge(attributes []policy.Attribute) (enforcing, ok bool) 
 }
 
 // take charges the buckets and says what became of the request.
-func (t *timeline) take(now int64, charges []bucket.Charge) Answer {
+func (t *timeline) take(now int64, charges []bucket.Charge, source borrow.Source) Answer {
 	for len(t.statuses) < len(charges) {
 		t.statuses = append(t.statuses, bucket.Status{})
 	}
 	if len(charges) == 0 {
 		return Allowed
 	}
-	if allowed, _ := t.store.Take(now, charges, t.statuses[:len(charges)]); !allowed {
+	if allowed := t.decide(now, charges, source); !allowed {
 		return Denied
 	}
 	for i := range charges {
@@ -253,6 +257,8 @@ func (s *Simulation) add(r Request) {
 				t.limits[limit]++
 			case status.Degraded != 0:
 				undecided = true
+			case s.store.parts[at].Borrowed:
+				t.borrowed++
 			}
 		}
 		t.requests++

@@ -2,6 +2,7 @@ package note
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
@@ -34,7 +35,7 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 				tally.Deferred = &weirv1.Deferred{
 					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
 					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued, Deferred: d.Deferred,
-					LostUntilNanos: d.LostUntil, LostCause: uint32(d.LostCause),
+					LostUntilNanos: d.LostUntil, LostCause: uint32(d.LostCause), AgeNanos: int64(d.Age),
 				}
 			}
 			for _, cell := range t.Cells {
@@ -83,7 +84,7 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 					Intent: bucket.Intent(d.GetIntent()),
 					Extra:  bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName()), Reservation: d.GetReservation(), Issued: max(d.GetIssuedNanos(), 0)},
 				}
-				tally.Deferred.Deferred = d.GetDeferred()
+				tally.Deferred.Deferred, tally.Deferred.Age = d.GetDeferred(), time.Duration(max(d.GetAgeNanos(), 0))
 			}
 			for i, age := range ages {
 				tally.Cells = append(tally.Cells, limit.Cell{At: d.Sent - age, Val: values[i]})

@@ -47,7 +47,9 @@ func (b *Batch) split(item int32, it *charge.Item) {
 	}
 }
 
-// decideOwn decides the portions that this node owns. If it refuses one, that item's others become peeks.
+// decideOwn decides the portions that this node owns. If it refuses one, that item's others become peeks,
+// unless a charge has to leave a part of its limit free. The limiter may ask for such an item again, and must then know
+// which of a batch's items its other buckets have room for.
 func (b *Batch) decideOwn() {
 	var refused map[int32]bool // items, here
 	for i := range b.portions {
@@ -56,11 +58,11 @@ func (b *Batch) decideOwn() {
 			continue
 		}
 		if b.decideHere(p); p.state == decided && !p.allowed {
-			p.basis = basis{} // the refusal stands, since the others will take nothing
+			p.basis = basis{} // the refusal stands, since the others will keep nothing
 			if refused == nil {
 				refused = map[int32]bool{}
 			}
-			refused[p.item] = true
+			refused[p.item] = refused[p.item] || !slices.ContainsFunc(b.chargesOf(p), leavesFree)
 		}
 	}
 	for i := range b.portions {
@@ -69,6 +71,8 @@ func (b *Batch) decideOwn() {
 		}
 	}
 }
+
+func leavesFree(c bucket.Charge) bool { return c.Leave != 0 }
 
 // decideShadows takes the shadow charges that waited for the verdict if the item is allowed.
 // Otherwise they become peeks.

@@ -142,6 +142,11 @@ func usesRight(c *bucket.Charge, failing bool) bool {
 func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right int64, lacks bool) {
 	c, status := &r.charges[i], &r.statuses[i]
 	switch most := c.Rule.Limit.Most(); {
+	case c.Intent == bucket.Pause: // only the owner can pause, but a replica knows of a pause
+		*status = s.Own.PauseStatus(m.Now, c)
+		status.Degraded = m.View.role(c)
+	case c.OwnerOnly:
+		*status = unavailable(c)
 	case isDeferred(c): // it needs no right
 		s.Overlay.Charge(status, m.Now, c, m.right(c), false)
 		status.Degraded = m.View.role(c)

@@ -5,6 +5,7 @@ package wire
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -41,7 +42,7 @@ type Answer struct {
 	Outcome  Outcome
 	Owner    string          // of NotOwner: id of the node to go to
 	Allowed  bool            // of takes and peeks
-	Released uint64          // of releases
+	Released uint64          // of releases; of a renewal, the microseconds for which the permit is held
 	Statuses []bucket.Status // of takes, peeks and refunds, one for each charge
 
 	raw []byte
@@ -125,6 +126,12 @@ func sizeStatus(s *bucket.Status) int {
 	if s.Receipt != 0 {
 		size += 9
 	}
+	if s.Paused {
+		size += 3
+	}
+	if s.Skipped != 0 {
+		size += 2 + protowire.SizeVarint(uint64(s.Skipped))
+	}
 	return size
 }
 
@@ -137,6 +144,12 @@ func appendStatus(b []byte, s *bucket.Status) []byte {
 		if n != 0 {
 			b = protowire.AppendVarint(append(b, byte(i+1)<<3), n)
 		}
+	}
+	if s.Skipped != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 16, protowire.VarintType), uint64(s.Skipped))
+	}
+	if s.Paused {
+		b = append(protowire.AppendTag(b, 17, protowire.VarintType), 1)
 	}
 	return b
 }
@@ -277,6 +290,10 @@ func readStatus(b []byte, s *bucket.Status) error {
 			s.Unnamed = v.n != 0
 		case 11:
 			s.Tracked = v.n != 0
+		case 16:
+			s.Skipped = time.Duration(min(v.n, uint64(bucket.MaxPeriod)))
+		case 17:
+			s.Paused = v.n != 0
 		}
 	}
 	return nil

@@ -197,18 +197,21 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	if c.Leave != 0 {
 		size += 2
 	}
+	if c.OwnerOnly {
+		size += 3
+	}
 	if c.Day != 0 {
 		size += 1 + protowire.SizeVarint(uint64(c.Day))
 	}
 	if c.Extra != nil {
 		size += 2 + protowire.SizeVarint(c.Extra.Once) + protowire.SizeBytes(len(c.Extra.Name))
-		var room [32]byte
+		var room [80]byte
 		size += len(appendReservation(room[:0], c.Extra))
 	}
 	return size
 }
 
-// appendReservation appends the fields of a charge that opens or settles a reservation.
+// appendReservation appends the fields of a charge that opens or settles a reservation, waits, or is a late report.
 func appendReservation(b []byte, x *bucket.Extra) []byte {
 	if x.Reservation != 0 {
 		b = protowire.AppendVarint(append(b, varint12), x.Reservation)
@@ -221,6 +224,21 @@ func appendReservation(b []byte, x *bucket.Extra) []byte {
 	}
 	if x.Deferred {
 		b = append(b, varint15, 1)
+	}
+	if x.Age != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 16, protowire.VarintType), uint64(x.Age))
+	}
+	if x.Quiet {
+		b = append(protowire.AppendTag(b, 17, protowire.VarintType), 1)
+	}
+	if x.MaxWait != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 20, protowire.VarintType), micros(x.MaxWait))
+	}
+	if x.Unused {
+		b = append(protowire.AppendTag(b, 21, protowire.VarintType), 1)
+	}
+	if x.Skipped != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 22, protowire.VarintType), uint64(x.Skipped))
 	}
 	return b
 }
@@ -255,6 +273,9 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 	}
 	if c.Extra != nil {
 		b = appendReservation(b, c.Extra)
+	}
+	if c.OwnerOnly {
+		b = append(protowire.AppendTag(b, 25, protowire.VarintType), 1)
 	}
 	return b
 }
@@ -440,12 +461,24 @@ func (f *Frame) readCharge(b []byte) error {
 			extra.OnShare = v.n != 0
 		case num == 15:
 			extra.Deferred = v.n != 0
+		case num == 16:
+			extra.Age = time.Duration(min(v.n, math.MaxInt64))
+		case num == 17:
+			extra.Quiet = v.n != 0
+		case num == 20:
+			extra.MaxWait = min(duration(v.n), bucket.MaxPeriod)
+		case num == 21:
+			extra.Unused = v.n != 0
+		case num == 22:
+			extra.Skipped = time.Duration(min(v.n, uint64(bucket.MaxPeriod)))
+		case num == 25:
+			c.OwnerOnly = v.n != 0
 		}
 	}
 	if extra != (bucket.Extra{}) {
 		c.Extra = new(extra)
 	}
-	if c.Intent > bucket.Return {
+	if c.Intent > bucket.Renew {
 		return fmt.Errorf("%w: a charge with intent %d", errMalformed, c.Intent)
 	}
 	if limit >= uint64(len(f.limits)) {

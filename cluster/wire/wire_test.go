@@ -74,11 +74,12 @@ func drawItems(t *rapid.T, rules []*bucket.Rule) []item {
 		}
 		for range rapid.IntRange(1, 4).Draw(t, "charges") {
 			it.charges = append(it.charges, bucket.Charge{
-				Hash:   bucket.Hash{Hi: rapid.Uint64().Draw(t, "hi"), Lo: rapid.Uint64().Draw(t, "lo")},
-				Rule:   rules[rapid.IntRange(0, len(rules)-1).Draw(t, "rule")],
-				Hits:   int64(rapid.Uint32().Draw(t, "hits")),
-				Shadow: rapid.Bool().Draw(t, "shadow"),
-				Intent: rapid.SampledFrom([]bucket.Intent{bucket.Ask, bucket.Report, bucket.Return}).Draw(t, "intent"),
+				Hash:      bucket.Hash{Hi: rapid.Uint64().Draw(t, "hi"), Lo: rapid.Uint64().Draw(t, "lo")},
+				Rule:      rules[rapid.IntRange(0, len(rules)-1).Draw(t, "rule")],
+				Hits:      int64(rapid.Uint32().Draw(t, "hits")),
+				Shadow:    rapid.Bool().Draw(t, "shadow"),
+				Intent:    rapid.SampledFrom([]bucket.Intent{bucket.Ask, bucket.Report, bucket.Return}).Draw(t, "intent"),
+				OwnerOnly: rapid.Bool().Draw(t, "owner only"),
 			})
 			it.receipt = append(it.receipt, bucket.Receipt(rapid.Uint64().Draw(t, "receipt")))
 		}
@@ -181,6 +182,7 @@ func generatedFrame(t *rapid.T, f *wire.Frame, head *wire.Header) *weirv1.Frames
 			}
 			gi.Charges = append(gi.Charges, &weirv1.ItemCharge{
 				HashHi: charge.Hash.Hi, HashLo: charge.Hash.Lo, Limit: place, Hits: uint32(charge.Hits), Shadow: charge.Shadow, Receipt: uint64(f.Receipts[c]), Intent: uint32(charge.Intent),
+				OwnerOnly: charge.OwnerOnly,
 			})
 		}
 		g.Items = append(g.Items, gi)

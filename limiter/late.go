@@ -1,0 +1,91 @@
+package limiter
+
+// This file has what clients need that decide requests by themselves: descriptions of policies, and reports that stand
+// for several requests or come late.
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/policy"
+)
+
+// maxAge bounds the [Request.Age] of a late report.
+const maxAge = 7 * 24 * time.Hour
+
+// checkReport validates Age and Requests, and makes a request that has an age a report.
+func (r *Request) checkReport() *Error {
+	bad := func(field, message string) *Error {
+		return &Error{Code: InvalidArgument, Field: field, Message: message}
+	}
+	if r.Age != 0 && r.Intent == bucket.Ask {
+		r.Intent = bucket.Report
+	}
+	switch {
+	case !(r.Age >= 0 && r.Age <= maxAge.Seconds()):
+		return bad("age", fmt.Sprintf("%v is not a number of seconds from 0 to %.0f", r.Age, maxAge.Seconds()))
+	case r.Age != 0 && (r.Intent != bucket.Report || r.IdempotencyKey == ""):
+		return bad("age", "only a report with an idempotency_key can have one: add the key, or leave the age out")
+	case r.Quiet && r.Age == 0:
+		return bad("quiet", "only a late report can be quiet: give an age, or leave it out")
+	case r.Requests != 0 && r.Intent == bucket.Ask:
+		return bad("requests", "only a report or a refund can stand for several requests: set one of them, or leave it out")
+	}
+	return nil
+}
+
+// errLateTooEarly refuses a late report while a member would count it as if its hits had just happened.
+var errLateTooEarly = &Error{Code: InvalidArgument, Field: "age",
+	Message: "a member of the cluster runs release v0.5.0 or earlier, which does not know late reports: finish the upgrade first"}
+
+// late adds the age of a late report to the extra of its charges.
+func (l *Limiter) late(r *Request, extra *bucket.Extra, now int64) *Error {
+	if !l.greetedMembers.speak(format.LateReports, now) {
+		return errLateTooEarly
+	}
+	extra.Age, extra.Quiet = max(r.age(), 1), r.Quiet
+	return nil
+}
+
+func (r *Request) age() time.Duration { return time.Duration(r.Age * float64(time.Second)) }
+
+// dayOf returns the day on which the charges of a request are booked in a zone.
+func (b *Batch) dayOf(r *Request, zone *time.Location) int32 {
+	if r.Age == 0 {
+		return b.dayIn(zone)
+	}
+	return bucket.DayOf(time.Unix(0, b.At).Add(-r.age()).In(zone))
+}
+
+// costOfAll is cost for a report that stands for several requests. Their hits are a sum already.
+func (r *Request) costOfAll(l *policy.CompiledLimit) (int64, error) {
+	const ownHits = -1
+	each, err := l.Hits(ownHits, r.Attributes)
+	switch {
+	case err != nil && !errors.Is(err, policy.ErrNoCost):
+		return 0, err
+	case each == ownHits:
+		return r.hits(), err
+	case each > bounds.MaxHits/int64(r.Requests):
+		return 0, fmt.Errorf("%d requests cost limit %q more than %d: report fewer at once", r.Requests, l.Name, int64(bounds.MaxHits))
+	}
+	return each * int64(r.Requests), err
+}
+
+// placeLimits numbers the limits of the verdict's description as answers list them: the deciding one, then the others.
+func (v *Verdict) placeLimits() {
+	for _, p := range v.Description.Policies {
+		for i := range p.Limits {
+			switch place := &p.Limits[i].Place; {
+			case int(*place) == v.Deciding:
+				*place = 0
+			case int(*place) < v.Deciding:
+				*place++
+			}
+		}
+	}
+}
