@@ -93,7 +93,7 @@ func ParseAddr(s string) (addr netip.Addr, ok bool) {
 	} else if i := strings.IndexByte(s, ':'); i >= 0 && strings.IndexByte(s[i+1:], ':') < 0 {
 		host, port = s[:i], s[i:] // one colon: IPv4 and a port
 	}
-	if strings.Trim(port, ":0123456789") != "" || host == "" || hexDigit(host[0]) < 0 && host[0] != ':' {
+	if strings.ContainsFunc(port, notOfPort) || host == "" || (hexDigit(host[0]) < 0 && host[0] != ':') {
 		return netip.Addr{}, false
 	}
 	addr, err := netip.ParseAddr(host)
@@ -102,6 +102,8 @@ func ParseAddr(s string) (addr netip.Addr, ok bool) {
 	}
 	return addr.WithZone("").Unmap(), true
 }
+
+func notOfPort(r rune) bool { return (r < '0' || r > '9') && r != ':' }
 
 // Peer returns the address of a connection's other end from http.Request.RemoteAddr. An
 // end without an address is a process of this machine, as on a unix socket: 127.0.0.1.

@@ -74,6 +74,8 @@ func (v *Verdict) Problem(status int) []byte {
 	case v.Unavailable:
 		p = problem{Type: typeCapacity, Title: "Temporarily reduced capacity", Status: status,
 			Detail: "the request cannot be counted at the moment, and its policy admits nothing uncounted"}
+	case (len(v.Limits) == 0 || v.Limits[0].Most == 0) && v.RetryAfter() > 0:
+		p.Detail = "requests like this one are not admitted at present: try again in " + waitInWords(v.RetryAfter())
 	case len(v.Limits) == 0 || v.Limits[0].Most == 0:
 		p.Detail = "requests like this one are not admitted: it will not help to repeat it"
 	case v.Limits[0].RetryAfter < 0 && v.Limits[0].Algorithm == "fixed_window" && v.Limits[0].Window == 0:

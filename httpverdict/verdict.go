@@ -33,6 +33,8 @@ type Verdict struct {
 	Limits      []Limit // the one that decided first; none if no limit applies
 	// Response is what the policy that denied wants to be answered; nil for the usual answer.
 	Response *Response
+	// BlockedFor is the time until the block of a request without Limits ends; 0 if it has no end.
+	BlockedFor time.Duration
 }
 
 // A Response is an answer to a denied request. Fields that are unset change nothing.
@@ -95,6 +97,8 @@ func (v *Verdict) RetryAfter() int64 {
 		return 0
 	case v.Unavailable:
 		return 1 // about what a cluster needs to get over the loss of a node
+	case len(v.Limits) == 0 && v.BlockedFor > 0:
+		return Seconds(v.BlockedFor)
 	case len(v.Limits) == 0 || v.Limits[0].RetryAfter < 0:
 		return 0
 	}

@@ -32,7 +32,10 @@ type Source struct {
 	Header string // the field of the request that has the value; or
 	Value  string // the value for all requests; or
 	Query  string // the parameter of the query that has the value; or
-	Cookie string // the cookie that has the value
+	Cookie string // the cookie that has the value; or
+	Claim  string // the claim of the user's token that has the value, with dots for a nested one; or
+	Form   string // the field of a form in the body that has the value; or
+	JSON   string // the JSON pointer to the value in the body
 }
 
 // usual are the attributes that every request has.
@@ -105,10 +108,11 @@ func (s Source) check() error {
 	return nil
 }
 
-// conflicts reports whether two sources set one attribute and are no alternatives.
+// conflicts reports whether two sources set one attribute and are no alternatives. A claim has none, since a
+// client could name another user there.
 func (s Source) conflicts(other Source) bool {
-	return s.Name == other.Name &&
-		(s.isConstant() || other.isConstant() || s.Replaces() || strings.EqualFold(s.place(), other.place()))
+	alone := s.isConstant() || other.isConstant() || s.Replaces() || s.InToken() || other.InToken()
+	return s.Name == other.Name && (alone || strings.EqualFold(s.place(), other.place()))
 }
 
 // Read calls add for each attribute of r. The sources must have passed [Check]. Method, Target
@@ -117,12 +121,19 @@ func (s Source) conflicts(other Source) bool {
 func Read(r *http.Request, base httpattr.Request, sources []Source, trusted httpattr.Proxies,
 	add func(name, value string),
 ) (ambiguous string) {
-	type attribute struct{ name, value string }
+	return Parsed{}.Read(r, base, sources, trusted, add)
+}
+
+// An attribute is one that a source has given.
+type attribute struct{ name, value string }
+
+// Read is the function of that name for a request whose token or body gives attributes.
+func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, trusted httpattr.Proxies,
+	add func(name, value string),
+) (ambiguous string) {
 	others := make([]attribute, 0, 8)
 	var ends []attribute
-	has := func(name string) bool {
-		return slices.ContainsFunc(others, func(a attribute) bool { return a.name == name })
-	}
+	has := func(name string) bool { return hasAttribute(others, name) }
 	clientField, host := ForwardedFor, ""
 	for _, s := range sources {
 		if s.isConstant() {
@@ -135,7 +146,8 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 			clientField = s.Header
 			continue
 		}
-		values, ok := s.values(r)
+		var one [1]string
+		values, ok := s.values(r, p, one[:0])
 		if !ok || len(values) > 1 {
 			return s.place()
 		}
@@ -195,6 +207,10 @@ func Read(r *http.Request, base httpattr.Request, sources []Source, trusted http
 		add(a.name, a.value)
 	}
 	return ""
+}
+
+func hasAttribute(all []attribute, name string) bool {
+	return slices.ContainsFunc(all, func(a attribute) bool { return a.name == name })
 }
 
 // oneHost returns the host of a list with commas; ok is false if it names different ones. No item can be

@@ -11,8 +11,10 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-func (s Source) isParameter() bool { return s.Query != "" || s.Cookie != "" }
-func (s Source) isConstant() bool  { return s.Header == "" && !s.isParameter() }
+func (s Source) isParameter() bool {
+	return s.Query != "" || s.Cookie != "" || s.InToken() || s.InBody()
+}
+func (s Source) isConstant() bool { return s.Header == "" && !s.isParameter() }
 
 // place names the part of a request that has the value.
 func (s Source) place() string {
@@ -21,25 +23,37 @@ func (s Source) place() string {
 		return "parameter " + s.Query
 	case s.Cookie != "":
 		return "cookie " + s.Cookie
+	case s.Claim != "":
+		return "claim " + s.Claim
+	case s.Form != "":
+		return "form field " + s.Form
+	case s.JSON != "":
+		return "JSON member " + s.JSON
 	}
 	return "field " + s.Header
 }
 
 func (s Source) checkParameter() error {
+	given := slices.DeleteFunc([]string{s.Header, s.Value, s.Query, s.Cookie, s.Claim, s.Form, s.JSON},
+		func(text string) bool { return text == "" })
 	switch {
-	case s.Header != "" || s.Value != "" || s.Query != "" && s.Cookie != "":
-		return errors.New("give only one of header, query, cookie and value")
+	case len(given) > 1:
+		return errors.New("give only one of header, query, cookie, claim, form, JSON and value")
+	case slices.Contains(usual, s.Name) && s.InToken():
+		return fmt.Errorf("every request has a %s of its own: give the attribute another name", s.Name)
 	case slices.Contains(usual, s.Name):
 		return fmt.Errorf("any client can write the %s: give the attribute another name", s.place())
 	case strings.ContainsAny(s.Query, "?&=;#%"), s.Cookie != "" && !httpguts.ValidHeaderFieldName(s.Cookie):
 		return fmt.Errorf("no request can have the %.80s: give its name alone, without escapes", s.place())
 	}
-	return nil
+	return s.checkParsed()
 }
 
 // values returns the values that a request has for s. ok is false if servers disagree on them.
-func (s Source) values(r *http.Request) (values []string, ok bool) {
+func (s Source) values(r *http.Request, parsed Parsed, spare []string) (values []string, ok bool) {
 	switch {
+	case s.InToken() || s.InBody():
+		return parsed.values(s, spare), true
 	case s.Query != "":
 		return queryValues(r.URL.RawQuery, s.Query)
 	case s.Cookie != "":
