@@ -35,6 +35,17 @@ tests:
         expr: count by (instance) (ALERTS{alertname="WeirNotReady", alertstate="firing"})
         exp_samples: [{labels: '{instance="n2"}', value: 1}]
 
+  - name: the provider of users' tokens fails for a moment at n1, and for good at n2
+    interval: 1m
+    input_series:
+      - {series: 'weir_jwt_keys_stale{job="weir", instance="n1"}', values: 1x2 0x5}
+      - {series: 'weir_jwt_keys_stale{job="weir", instance="n2"}', values: 0 1x7}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'count by (instance) (ALERTS{alertname="WeirTokenKeysStale", alertstate="firing"})'}
+      - eval_time: 6m
+        expr: count by (instance) (ALERTS{alertname="WeirTokenKeysStale", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n2"}', value: 1}]
+
   - name: one call has a revoked key, a service has an expired one, a scanner knocks, and later a service has no key
     interval: 15s
     input_series:

@@ -276,7 +276,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "region {{ $labels.peer_region }} has other global policies, or has joined a region that this one has not"
+          summary: "region {{ $labels.peer_region }} has other global policies or grants, or has joined a region that this one has not"
           description: "Some hits may not count in every region. The command `weir regions` shows what differs."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirregionsdiffer
 
@@ -486,6 +486,15 @@ groups:
           summary: "checks of {{ $labels.domain }} lack the attribute of a policy's key"
           description: "The policy does not apply to them. weir_key_attribute_missing_total names the policy and the attribute."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirattributemissing
+
+      - alert: WeirTokenKeysStale
+        expr: weir_jwt_keys_stale{job="weir"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read the keys of users' tokens"
+          description: "The last keys stay in use, and tokens of newer keys are invalid. The node's log says why."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirtokenkeysstale
 
       - alert: WeirLongBypass
         expr: max by (job, emergency) (weir_bypass_seconds{job="weir"}) > 86400

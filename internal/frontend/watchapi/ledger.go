@@ -84,6 +84,9 @@ func (s *Service) billingHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil && format != "" && format != "json" && format != "csv" {
 		err = watch.Invalid("format", "%.32q is not json or csv", format)
 	}
+	if err == nil && query.Has("since") && in.GetSince() == "" {
+		err = watch.Invalid("since", "%s", ledger.EmptySince)
+	}
 	if err == nil {
 		err = s.WriteBilling(r.Context(), w, in, format == "csv")
 	}
@@ -101,6 +104,9 @@ func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *w
 	extend := func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageTime)) } // if it fails, so does the write
 	if err := s.FillBill(ctx, bill, extend); err != nil {
 		return err
+	}
+	if err := bill.CheckKept(); err != nil {
+		return watch.Invalid("since", "%v: weir billing --since prints what is left of them", err)
 	}
 	all := bill.Rows()
 	if !asCSV {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/weir-io/weir/internal/file/since"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/policy/document"
 )
 
 // readQuery sets the fields of a request from the parameters of the same names, and returns all parameters. An
@@ -66,9 +66,9 @@ func (s *Service) valueOf(f protoreflect.FieldDescriptor, text string) (none pro
 		}
 		return protoreflect.ValueOfBool(yes), nil
 	case protoreflect.MessageKind:
-		at, ok := TimeOf(text, time.Unix(0, s.cfg.Clock.Now()))
-		if !ok {
-			return none, watch.Invalid(name, "%.64q is not a time: write one like 2027-01-31T12:00:00Z, or 10m for ten minutes ago", text)
+		at, err := since.Parse(text, time.Unix(0, s.cfg.Clock.Now()))
+		if err != nil {
+			return none, watch.Invalid(name, "%v", err)
 		}
 		return protoreflect.ValueOfMessage(timestamppb.New(at).ProtoReflect()), nil
 	}
@@ -76,13 +76,4 @@ func (s *Service) valueOf(f protoreflect.FieldDescriptor, text string) (none pro
 		return none, watch.Invalid(name, "is not UTF-8: escape the bytes of UTF-8")
 	}
 	return protoreflect.ValueOfString(text), nil
-}
-
-// TimeOf reads a time, or a duration before now. The plus of an offset that was not escaped arrives as a blank.
-func TimeOf(text string, now time.Time) (time.Time, bool) {
-	if d, err := document.ParseDuration(text); err == nil {
-		return now.Add(-d), true
-	}
-	at, err := time.Parse(time.RFC3339, strings.ReplaceAll(text, " ", "+"))
-	return at, err == nil
 }

@@ -64,7 +64,7 @@ func (s *Service) silenceHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	in := &weirv1.PutSilenceRequest{Alert: body.Alert, Labels: body.Labels, Reason: body.Reason, End: body.End}
 	if body.Until != "" {
-		until, err := filetext.Time(body.Until)
+		until, err := filetext.DateOrTime(body.Until)
 		if err != nil {
 			write(w, nil, watch.Invalid("until", "%v", err))
 			return

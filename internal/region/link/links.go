@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
@@ -20,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/region/peering"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -33,6 +36,7 @@ type Config struct {
 	Cluster  *cluster.Node
 	Buckets  *bucket.Store
 	Policies func() *policy.Snapshot
+	Records  func() *records.Table
 	Recorder *audit.Recorder
 	Clock    clock.Clock
 	Log      *slog.Logger
@@ -49,6 +53,7 @@ type Links struct {
 	setup  atomic.Pointer[setup]   // is stored by follow
 	links  atomic.Pointer[[]*link] // is stored by Run, in the order of the regions' names
 	behind atomic.Bool
+	grants grantDigests // belongs to follow
 }
 
 // A setup is the regions and the global policies at one time. It is immutable.
@@ -93,10 +98,18 @@ func (l *Links) Run(ctx context.Context) {
 // follow tells the buckets of changed regions and policies, and returns the regions.
 func (l *Links) follow() []peering.Peer {
 	was, peers, policies := l.setup.Load(), l.cfg.Peering.Peers(), l.cfg.Policies()
+	grantsChanged := len(peers) > 0 && l.grants.update(policies, l.cfg.Records(), l.now())
 	if slices.EqualFunc(was.peers, peers, peering.Peer.Equal) && (len(peers) == 0 || policies.SamePolicies(was.policies)) {
+		if grantsChanged {
+			next := *was
+			next.message = proto.CloneOf(was.message)
+			next.message.GrantDigests = l.grants.byDomain
+			l.setup.Store(&next)
+		}
 		return peers
 	}
-	next := &setup{peers, policies, policies.GlobalRules(), &weirv1.RegionSetup{Digests: policies.GlobalDigests()}}
+	message := &weirv1.RegionSetup{Digests: policies.GlobalDigests(), GrantDigests: l.grants.byDomain}
+	next := &setup{peers, policies, policies.GlobalRules(), message}
 	var ids []bucket.RegionID
 	for _, p := range peers {
 		ids, next.message.Regions = append(ids, bucket.RegionOf(p.Name)), append(next.message.Regions, p.Name)

@@ -5,7 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 var (
 	lagDesc       = describe("weir_region_lag_seconds", "How far the counts of a region are behind, in the worse direction.")
 	inSyncDesc    = describe("weir_region_in_sync", "1 if counts flow to and from a region.")
-	differingDesc = describe("weir_region_differing_domains", "Domains whose global policies differ in a region, up to 100.")
+	differingDesc = describe("weir_region_differing_domains", "Domains whose global policies or their grants differ in a region, up to 100.")
 	unjoinedDesc  = describe("weir_region_unjoined_regions", "Regions that a region has joined and this one has not.")
 	sentDesc      = describe("weir_region_sent_bytes_total", "Bytes of the frames that this node has sent to a region.")
 )

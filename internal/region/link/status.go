@@ -74,6 +74,11 @@ func (k *link) report() *weirv1.RegionStatus {
 			}
 		}
 	}
+	for domain, digest := range theirs.GetGrantDigests() {
+		if own, known := ours.GetGrantDigests()[domain]; known && own != digest {
+			out.DifferingDomains = append(out.DifferingDomains, domain)
+		}
+	}
 	for _, name := range theirs.GetRegions() {
 		if name != k.of.cfg.Peering.Self() && !slices.Contains(ours.GetRegions(), name) {
 			out.UnjoinedRegions = append(out.UnjoinedRegions, name)

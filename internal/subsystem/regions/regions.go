@@ -49,7 +49,7 @@ func Open(cfg Config, m *member.Member) *Regions {
 func (r *Regions) Attach(m *member.Member, recorder *audit.Recorder) error {
 	r.Links = link.New(link.Config{
 		NodeID: m.Self.ID, Peering: r.peering, Cluster: m.Cluster, Buckets: m.Buckets, Policies: m.Store.Policies,
-		Recorder: recorder, Clock: r.cfg.Clock, Log: r.cfg.Log,
+		Records: m.Store.Records, Recorder: recorder, Clock: r.cfg.Clock, Log: r.cfg.Log,
 	})
 	weirv1.RegisterRegionLinkServer(r.server, r.Links)
 	return r.cfg.Metrics.Register(r.Links)

@@ -17,7 +17,10 @@ import (
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/gossipkeys"
+	"github.com/weir-io/weir/internal/security/jwks"
 	"github.com/weir-io/weir/internal/security/login"
+	"github.com/weir-io/weir/internal/security/usertoken"
+	"github.com/weir-io/weir/internal/security/usertoken/tokenmetrics"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 )
@@ -32,6 +35,7 @@ type Config struct {
 	Auth, MetricsOpen   bool
 	OIDC                login.OIDC // Open fills in its Grants and RootCAs
 	OIDCGrants, ExtraCA string
+	JWT                 usertoken.Config // Open fills in its RootCAs and Logger
 
 	AuditFile, AccessFile string // "" if that log is not written
 	AuditRetention        time.Duration
@@ -41,7 +45,8 @@ type Config struct {
 type Security struct {
 	Certs   *certs.Store // nil without TLS
 	Audit   *audit.Log
-	RootCAs *x509.CertPool // verify the servers that the node calls; nil = those of the system
+	RootCAs *x509.CertPool      // verify the servers that the node calls; nil = those of the system
+	Tokens  *usertoken.Verifier // verifies the tokens of end users; nil = nothing does
 
 	// Attach sets these.
 	Guard    *access.Guard   // admits the calls of all front ends
@@ -69,6 +74,9 @@ func Open(cfg Config) (*Security, error) {
 	if err := s.openOIDC(); err != nil {
 		return nil, err
 	}
+	if err := s.openTokens(); err != nil {
+		return nil, fmt.Errorf("--jwt-keys or --jwt-secret-file: %w", err)
+	}
 	chain := audit.Config{Path: cfg.AuditFile, Retention: cfg.AuditRetention, Ask: s.askAudit, Clock: cfg.Clock, Logger: cfg.Log}
 	if cfg.DataDir != "" {
 		chain.Mark = filepath.Join(cfg.DataDir, "audit.mark")
@@ -84,13 +92,23 @@ func (s *Security) openOIDC() (err error) {
 	if o.Grants, err = login.ParseGrants(s.cfg.OIDCGrants); err != nil {
 		return fmt.Errorf("--oidc-grants: %w", err)
 	}
-	if _, err := login.ReadSecret(o.TokenFile); err != nil {
+	if _, err := jwks.ReadSecret(o.TokenFile); err != nil {
 		return fmt.Errorf("--oidc-token-file: %w", err)
 	}
-	if _, err := login.ReadSecret(o.ClientSecretFile); err != nil {
+	if _, err := jwks.ReadSecret(o.ClientSecretFile); err != nil {
 		return fmt.Errorf("--oidc-client-secret-file: %w", err)
 	}
 	return nil
+}
+
+// openTokens makes the verifier of end users' tokens, if the settings ask for one.
+func (s *Security) openTokens() (err error) {
+	cfg := s.cfg.JWT
+	if cfg.Enabled() {
+		cfg.RootCAs, cfg.Logger = s.RootCAs, s.cfg.Log
+		s.Tokens, err = usertoken.New(cfg, s.cfg.Clock.Now)
+	}
+	return err
 }
 
 // Attach builds the guard on the member's principals, and answers the other members' questions.
@@ -116,6 +134,11 @@ func (s *Security) Attach(m *member.Member) error {
 	m.Cluster.Handle(audit.Topic, s.Audit.Answer)
 	m.Cluster.Handle(gossipKeysTopic, s.answerGossipKeys)
 	register := s.cfg.Metrics.Register
+	if s.Tokens != nil {
+		if err := register(tokenmetrics.Collector{Verifier: s.Tokens}); err != nil {
+			return err
+		}
+	}
 	return errors.Join(register(s.Guard.Metrics()), register(s.Guard.CallerMetrics()), register(s.Audit))
 }
 
@@ -131,7 +154,8 @@ func (s *Security) askAudit(ctx context.Context, question []byte) (others [][]by
 // member refuses is left as it is.
 func (s *Security) Start() { s.Audit.Start() }
 
-// Run reads certificates and gossip keys again when their files change, until ctx ends.
+// Run reads certificates and gossip keys again when their files change, and keeps the keys of users' tokens current,
+// until ctx ends.
 func (s *Security) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	if s.Certs != nil {
@@ -139,6 +163,9 @@ func (s *Security) Run(ctx context.Context) {
 	}
 	if s.gossipKeys != nil {
 		wg.Go(func() { s.gossipKeys.Watch(ctx) })
+	}
+	if s.Tokens != nil {
+		wg.Go(func() { s.Tokens.Run(ctx) })
 	}
 	wg.Wait()
 }

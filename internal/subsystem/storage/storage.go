@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -43,6 +44,7 @@ type Storage struct {
 	snapshots *snapshot.Copier  // nil if none are written
 	localCopy *localcopy.Writer // nil if none is kept
 	unsent    *unsentFile       // nil without a data directory
+	marker    safeMarker
 	health    dirHealth
 
 	checkpoints *checkpoint.Writer // set by Attach
@@ -121,7 +123,7 @@ func (s *Storage) Attach(m *member.Member) error {
 		file: state.File("unsent", format.Unsent), heartbeatFile: state.File("heartbeat", format.Heartbeat),
 		member: m, clock: s.cfg.Clock, noHits: s.cfg.NoLocalCopy,
 	}
-	s.unsent.load()
+	s.unsent.load(s.marker.open(filepath.Join(s.cfg.DataDir, "state", "safe")))
 	if s.cfg.NoLocalCopy {
 		return nil
 	}
@@ -143,6 +145,7 @@ func (s *Storage) Start() {
 	})
 	if s.localCopy != nil {
 		s.localCopy.Start()
+		s.marker.start(s.unsent.safe, s.localCopy.Lag)
 	} else if s.Dir != nil {
 		if err := localcopy.Remove(s.Dir.CountsFile()); err != nil {
 			s.cfg.Log.Warn("the local copy of counts is turned off, but its file stays", "err", err)
@@ -152,6 +155,9 @@ func (s *Storage) Start() {
 		s.snapshots.Start()
 	}
 }
+
+// AtRisk is the function of that name in the cluster's configuration. Any goroutine may call it.
+func (s *Storage) AtRisk() { s.marker.withdraw() }
 
 // reserveEvery is how often a node looks whether raft has used its reserve of disk space.
 const reserveEvery = time.Minute
@@ -201,6 +207,7 @@ func (s *Storage) Finish(ctx context.Context) error {
 	if s.unsent != nil {
 		wg.Go(func() { unsent = s.unsent.finish(ctx) })
 	}
+	wg.Go(func() { s.marker.finish(ctx) })
 	if s.snapshots != nil {
 		outside = s.snapshots.Close(ctx)
 		if s.localCopy == nil && s.snapshots.Unsaved() != nil {

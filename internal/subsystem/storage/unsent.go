@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
+	"github.com/weir-io/weir/ring"
 )
 
 const (
@@ -30,8 +31,8 @@ const (
 
 // An unsentFile keeps the hits that the node has admitted without their owners, so that its next process delivers them.
 // They are written only at an orderly stop. A node may admit such hits at any moment, and no check waits for the disk.
-// So while a policy is metered, the file says that it lacks some, and after a crash the ledger says so too. It also does
-// after the recovery of a quorum, which has left other members behind with their hits.
+// So while a policy is metered, the file says that it lacks some. After a crash the ledger says so too, unless a [safeMarker]
+// rules that out. It also does after the recovery of a quorum, which has left other members behind with their hits.
 //
 // The file is empty, or has a head and then the hits. A second file has a heartbeat, which bounds the time of a crash.
 type unsentFile struct {
@@ -71,8 +72,29 @@ func (u *unsentFile) cluster() uint64 { return xxh3.HashString(u.member.Store.Cl
 
 func (u *unsentFile) metered() bool { return u.member.Store.Policies().Metered() }
 
-// load hands the file's content to the control plane, which has not started.
-func (u *unsentFile) load() {
+// safe reports whether the owners have all metered hits of this node, and whether replicas follow all its partitions.
+func (u *unsentFile) safe() bool {
+	since, _ := u.member.Cluster.Copies().Unsent()
+	if since != 0 || !u.metered() || !u.member.Cluster.InSync() {
+		return false
+	}
+	table := u.member.Cluster.Table()
+	self := table.Find(u.member.Self.ID)
+	for p := range table.Rows {
+		row := &table.Rows[p]
+		if int(row.Owner) != self {
+			continue
+		}
+		if row.State != ring.Steady || row.Replica == ring.None || u.member.Buckets.State(p) != bucket.Serving {
+			return false
+		}
+	}
+	return self >= 0
+}
+
+// load hands the file's content to the control plane, which has not started. wasSafe says whether the last process was
+// safe at its end.
+func (u *unsentFile) load(wasSafe bool) {
 	u.file.Load(func(content []byte) error {
 		size, empty := binary.Decode(content, binary.BigEndian, &u.written)
 		if empty != nil {
@@ -86,16 +108,19 @@ func (u *unsentFile) load() {
 		}
 		copies := u.member.Cluster.Copies()
 		err := copies.Inherit(u.inherited, u.written.Since, false)
-		if lacking {
-			copies.InheritLoss(u.lossOfLastProcess())
+		if !lacking {
+			return err
+		}
+		if loss, lost := u.lossOfLastProcess(wasSafe); lost {
+			copies.InheritLoss(loss)
 		}
 		return err
 	})
 	u.update()
 }
 
-// lossOfLastProcess returns the time of which the file lacks hits.
-func (u *unsentFile) lossOfLastProcess() bucket.Loss {
+// lossOfLastProcess returns the time of which the file lacks hits, and false if there is none.
+func (u *unsentFile) lossOfLastProcess(wasSafe bool) (loss bucket.Loss, lost bool) {
 	var last heartbeat
 	u.heartbeatFile.Load(func(content []byte) error {
 		_, err := binary.Decode(content, binary.BigEndian, &last)
@@ -104,12 +129,12 @@ func (u *unsentFile) lossOfLastProcess() bucket.Loss {
 	current := last.At+2*heartbeatEvery >= u.written.Since // release v0.5.0 may have run since, which writes none
 	switch {
 	case u.written.Cluster != 0, current && last.Cluster != u.cluster():
-		return bucket.Loss{From: u.written.Since, To: u.clock.Now(), Cause: losscause.Recovery}
+		return bucket.Loss{From: u.written.Since, To: u.clock.Now(), Cause: losscause.Recovery}, true
 	case !current:
-		return bucket.Loss{From: u.written.Since, To: u.clock.Now(), Cause: losscause.Crash}
+		return bucket.Loss{From: u.written.Since, To: u.clock.Now(), Cause: losscause.Crash}, true
 	}
 	u.heartbeat.Delivered = last.Delivered // in case this process crashes before it has told the owners
-	return bucket.Loss{From: max(u.written.Since, last.Delivered), To: last.At + heartbeatEvery, Cause: losscause.Crash}
+	return bucket.Loss{From: max(u.written.Since, last.Delivered), To: last.At + heartbeatEvery, Cause: losscause.Crash}, !wasSafe
 }
 
 // beat records that the process runs now. mu is held.

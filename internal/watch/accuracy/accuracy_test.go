@@ -190,6 +190,30 @@ func TestReleasedPermits(t *testing.T) {
 	r.wantExact(1500)
 }
 
+func TestBookedTurns(t *testing.T) {
+	r := newRig(t, tokens)
+	r.run(25*time.Second, 40, r.oneUser)
+	r.run(10*time.Second, 40, func() {
+		q := request("7")
+		q.MaxWait = time.Minute
+		r.any().check(q)
+	})
+	r.run(45*time.Second, 40, r.oneUser)
+	r.wantExact(1000)
+}
+
+func TestRenewedPermits(t *testing.T) {
+	r := newRig(t, "{algorithm: concurrency, permits: 1, ttl: 3s}")
+	held := [][]byte{r.any().check(request("7")).Limits[0].AppendPermit(nil)}
+	for range 30 {
+		r.run(time.Second, 20, r.oneUser)
+		_, err := r.any().limiter.Renew(t.Context(), held)
+		r.must(err)
+	}
+	r.run(time.Minute, 20, r.oneUser)
+	r.wantExact(300)
+}
+
 // behindTheBack resets the key where no meter sees it, as the loss of a node does.
 func (r *rig) behindTheBack() {
 	found, err := r.nodes[0].limiter.Inspect(context.Background(), request("7"), "")
@@ -258,6 +282,10 @@ func TestWhatIsLeftOut(t *testing.T) {
 		{"report", byAdjustment, func(r *rig) { r.adjust(bucket.Report) }},
 		{"settled for less", byAdjustment, func(r *rig) { r.settle(30, 1) }},
 		{"settled for more", byAdjustment, func(r *rig) { r.settle(1, 30) }},
+		{"pause", byAdjustment, func(r *rig) {
+			_, err := r.any().limiter.Pause(context.Background(), request("7"), "user", 8)
+			r.must(err)
+		}},
 		{"higher limit", byPolicy, func(r *rig) { r.apply("{algorithm: token_bucket, rate: 30/s, burst: 90}") }},
 		{"degraded", byDegraded, func(r *rig) {
 			r.once(1, func(b *charge.Batch) { b.Statuses[0].Degraded = bucket.Replica })

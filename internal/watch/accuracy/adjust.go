@@ -2,13 +2,15 @@ package accuracy
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/limiter"
 )
 
-// Keys returns keys that tell m of the resets, refunds and releases that go through them.
+// Keys returns keys that tell m of the resets, refunds, releases and renewals that go through them.
 func (m *Meter) Keys(keys limiter.Keys) limiter.Keys { return notedKeys{keys, m} }
 
 type notedKeys struct {
@@ -35,6 +37,18 @@ func (k notedKeys) Release(ctx context.Context, permits []charge.Permit) (int, e
 		k.meter.note(nameOf(p.Hash, p.Limit), n)
 	}
 	return held, err
+}
+
+// Renew is the method by which a limiter renews permits. The oracle knows no renewals.
+func (k notedKeys) Renew(ctx context.Context, p charge.Permit) (time.Duration, error) {
+	keys, renews := k.keys.(interface {
+		Renew(context.Context, charge.Permit) (time.Duration, error)
+	})
+	if !renews {
+		return 0, errors.ErrUnsupported
+	}
+	defer k.meter.note(nameOf(p.Hash, p.Limit), note{Kind: broken, Why: byAdjustment, Send: k.meter.cfg.Clock.Now()})
+	return keys.Renew(ctx, p)
 }
 
 // giveBack notes a call that gives hits back, before and after it.

@@ -58,7 +58,9 @@ func (p *page) learnLocked(v *tap.View, s *limiter.LimitStatus, at note) {
 	}
 	p.rule, p.source, p.version, p.obstacle = r, s.Limit.Rule, v.Batch.Version, 0
 	p.most = p.source.Limit.Most()
-	if spec := s.Policy.Spec(); !supported(p.source) || p.source.Global || spec != nil && spec.LeaveFree != nil {
+	spec := s.Policy.Spec()
+	shared := spec != nil && (spec.LeaveFree != nil || spec.Borrow != nil || spec.Lends) // its answers depend on more than its count
+	if !supported(p.source) || p.source.Global || shared {
 		p.obstacle = byUnsupported
 	} else if v.Policies.Rollout(s.Policy.Domain) != nil { // its arms share buckets
 		p.obstacle = byPolicy
@@ -77,6 +79,8 @@ func (p *page) classLocked(b *limiter.Batch, i int, s *limiter.LimitStatus) (kin
 	case s.Degraded != 0:
 		return broken, byDegraded
 	case intent == bucket.Return:
+		return broken, byAdjustment
+	case s.Paused, b.Requests[i].MaxWait > 0 && p.source.Limit.Drains(): // the oracle knows no pauses and no booked turns
 		return broken, byAdjustment
 	case intent != bucket.Ask:
 		return added, byAdjustment

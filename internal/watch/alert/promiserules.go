@@ -166,6 +166,19 @@ var promiseRules = []rule{
 		},
 	},
 	{
+		name: "WeirTokenKeysStale", severity: warning, hold: 5 * minute,
+		when:        metric("weir_jwt_keys_stale").max(instance).above(0),
+		promQL:      `weir_jwt_keys_stale{job="weir"} > 0`,
+		condition:   "a node cannot read the keys of users' tokens for 5 min",
+		summary:     "{{ $labels.instance }} cannot read the keys of users' tokens",
+		description: "The last keys stay in use, and tokens of newer keys are invalid. The node's log says why.",
+		remedy: remedy{
+			atOnce: true, detail: tokenKeysDetail,
+			effect: "Tokens of keys that the node has not read give no attributes, or get 401 if a token is required.",
+			next:   "Check whether the node reaches the provider. If a jwt setting is wrong, correct it and run `weir serve --check`.",
+		},
+	},
+	{
 		name: "WeirLongBypass", severity: warning,
 		when:        metric("weir_bypass_seconds").max("emergency").above(day.Seconds()),
 		promQL:      `max by (job, emergency) (weir_bypass_seconds{job="weir"}) > 86400`,

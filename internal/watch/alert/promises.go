@@ -100,6 +100,7 @@ func (r *round) promises(problems, pending []*weirv1.ClusterProblem, missing []s
 type Notes struct {
 	NotReady       string   `json:"not_ready,omitempty"`       // what the node lacks
 	DataDir        string   `json:"data_dir,omitempty"`        // what is wrong with it
+	TokenKeys      string   `json:"token_keys,omitempty"`      // why the keys of users' tokens cannot be read
 	UnknownDomains []string `json:"unknown_domains,omitempty"` // some that checks have named lately
 	// Settings has the settings in which the nodes must agree. A value that may be secret is "set", and one that is not
 	// set is "".
@@ -114,6 +115,8 @@ func (r *round) notesOf(pairs map[string]string) *Notes {
 func notReadyDetail(r *round, pairs map[string]string) string { return r.notesOf(pairs).NotReady }
 
 func dataDirDetail(r *round, pairs map[string]string) string { return r.notesOf(pairs).DataDir }
+
+func tokenKeysDetail(r *round, pairs map[string]string) string { return r.notesOf(pairs).TokenKeys }
 
 // maxDomainsShown bounds the names in the cause of WeirUnknownDomain.
 const maxDomainsShown = 8

@@ -217,12 +217,12 @@ var warningRules = []rule{
 			or(metric("weir_region_unjoined_regions").max("peer_region").above(0)),
 		promQL: `max by (job, peer_region) (weir_region_differing_domains{job="weir"}) > 0
 			  or max by (job, peer_region) (weir_region_unjoined_regions{job="weir"}) > 0`,
-		condition:   "a region has other global policies or peers for 5 min",
-		summary:     "region {{ $labels.peer_region }} has other global policies, or has joined a region that this one has not",
+		condition:   "a region has other global policies, grants or peers for 5 min",
+		summary:     "region {{ $labels.peer_region }} has other global policies or grants, or has joined a region that this one has not",
 		description: "Some hits may not count in every region. The command `weir regions` shows what differs.",
 		remedy: remedy{
 			atOnce: true,
-			effect: "Some hits do not count in every region.",
+			effect: "Some hits or grants do not count in every region.",
 			next:   "`weir regions` shows what differs.",
 		},
 	},

@@ -143,7 +143,9 @@ func (b *Bill) Rows() *weirv1.Billing {
 		}
 		row.From, row.To = ends(sum.GetPeriod())
 		row.ClosedAt, row.Adjusted, row.Tiers = sum.GetBilled().GetClosedAt(), sum.GetBilled().GetAdjusted(), sum.GetBilled().GetTiers()
-		if row.GetClosedAt() != "" && !b.rows[at].forgotten {
+		// The parts of all regions would have one id, so a caller that bills each id once would bill only one of them.
+		isPart := slices.Contains(row.GetMarks(), Regional)
+		if row.GetClosedAt() != "" && !b.rows[at].forgotten && !isPart {
 			row.RowId = at.id(b.domain)
 		}
 		if month, err := time.Parse(monthLayout, row.GetTo()); err == nil {

@@ -113,8 +113,8 @@ func (l *Ledger) Get(ctx context.Context, in *weirv1.GetLedgerRequest) (*weirv1.
 	Continue(in, &weirv1.GetLedgerResponse{ClosedUntil: closedUntil})
 	page, err := l.gather(ctx, q, in)
 	if err == nil && q.own == closedPrefix {
-		if dropped := q.periods(q.From, q.oldestKept()-1); dropped != nil {
-			addLosses(page, []*weirv1.Loss{{Cause: Expired, Periods: dropped}})
+		if in.GetCursor() == "" {
+			addLosses(page, q.gaps(l.cfg.Joined()))
 		}
 		page.ClosedUntil = closedUntil
 	}

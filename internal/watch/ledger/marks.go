@@ -17,6 +17,8 @@ const (
 	Lost = "lost"
 	// Expired is the mark of a total whose period begins before the oldest one that the ledger keeps.
 	Expired = "expired"
+	// Overlap is the mark of a bill of which release v0.5.0 may have exported days in another row.
+	Overlap = "overlap"
 	// Pending is the mark of a row for which a member may still have hits.
 	Pending = "pending"
 	// Unnamed is the mark of a row whose name never reached the key's owner.
@@ -33,7 +35,7 @@ const (
 )
 
 // byGravity has all marks, the gravest first.
-var byGravity = []string{Lost, Expired, Pending, Unnamed, Partial, Regional, Degraded, Keyed}
+var byGravity = []string{Lost, Expired, Overlap, Pending, Unnamed, Partial, Regional, Degraded, Keyed}
 
 // Marks returns the marks of a row, which a node of release v0.4.0 may have written.
 func Marks(row *weirv1.LedgerRow) []string {
@@ -147,6 +149,7 @@ func markIncomplete(sum *weirv1.LedgerRow, page *weirv1.GetLedgerResponse) {
 	for _, l := range lossesOf(page) {
 		switch {
 		case last < l.GetPeriods().GetFirst() || first > l.GetPeriods().GetLast():
+		case l.GetCause() == Regional: // the rows of global policies have that mark already
 		case l.GetCause() == losscause.Pending.String():
 			mark(sum, Pending)
 		case l.GetCause() == Expired:

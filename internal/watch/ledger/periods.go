@@ -10,8 +10,8 @@ import (
 	"github.com/weir-io/weir/internal/base/metermonth"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/since"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -19,9 +19,9 @@ import (
 // closedPrefix begins a period that asks for all billing periods that closed between two times.
 const closedPrefix = Closed + ":"
 
-// ClosedSince returns the period of a request for all billing periods that have closed after a time. since is a time, a
+// ClosedSince returns the period of a request for all billing periods that have closed after a time. from is a time, a
 // date or an age such as 7d.
-func ClosedSince(since string) string { return closedPrefix + since + ".." }
+func ClosedSince(from string) string { return closedPrefix + from + ".." }
 
 // Continue makes a request ask for the periods that one of its pages has. Further pages and other regions then have the
 // same ones, also if more close meanwhile.
@@ -33,29 +33,20 @@ func Continue(in *weirv1.GetLedgerRequest, page *weirv1.GetLedgerResponse) {
 
 // setClosedBetween selects the billing periods that closed between two times. The second one is now if it is left out.
 func (q *query) setClosedBetween(times string) (err error) {
-	since, until, _ := strings.Cut(times, "..")
+	from, until, _ := strings.Cut(times, "..")
 	q.until = q.now.UTC().Truncate(time.Second)
 	if until != "" {
-		if q.until, err = filetext.Time(until); err != nil || q.until.After(q.now.Add(terms.CloseTime-terms.SettleTime)) {
+		if q.until, err = filetext.DateOrTime(until); err != nil || q.until.After(q.now.Add(terms.CloseTime-terms.SettleTime)) {
 			return watch.Invalid("period", "%.48q is not a time that has passed: leave it out, or compare the clocks of the nodes", until)
 		}
 	}
-	if q.since, err = sinceOf(since, q.until); err != nil || q.since.Year() < 1971 || q.since.After(q.until) {
-		return watch.Invalid("since", "%.48q is not a time that has passed: write next_since of the last export, a date, or an age such as 7d", since)
+	if q.since, err = since.Parse(from, q.until); err != nil || q.since.Year() < 1971 || q.since.After(q.until) {
+		return watch.Invalid("since", "%.48q is not a time that has passed: write next_since of the last export, a date, or an age such as 7d", from)
 	}
-	q.total, q.own = true, closedPrefix
+	later, _ := since.Parse(from, q.until.Add(time.Second))
+	q.total, q.own, q.sinceIsAge = true, closedPrefix, !later.Equal(q.since)
 	q.From, q.To = bucket.DayOf(q.since)-longestMonth, bucket.DayOf(q.now.UTC())+1
 	return nil
-}
-
-func sinceOf(text string, now time.Time) (time.Time, error) {
-	if date, err := time.Parse(time.DateOnly, text); err == nil {
-		return date, nil
-	}
-	if age, err := document.ParseDuration(text); err == nil {
-		return now.Add(-age), nil
-	}
-	return filetext.Time(text)
 }
 
 // clientAttribute returns the attribute that names the client of a key. That may be one that named clients earlier.
@@ -82,19 +73,19 @@ func (q *query) recordOf(n *name) *records.Client {
 	return q.linked[n.link]
 }
 
-// calendarOf returns the calendar of a key whose client has a history.
-func (q *query) calendarOf(n *name, own terms.History) terms.Calendar {
+// usualMonths returns the history of the month of a key's limit.
+func (q *query) usualMonths(n *name) terms.History {
 	id, usual := cmp.Or(n.id, n.Policy), terms.Month{Day: 1, Zone: n.Zone}
 	if p := q.policies.of(n); p != nil {
 		id, usual = p.Spec().ID, metermonth.Of(p.Spec(), n.Limit)
 	}
 	limit := metermonth.Name(id, n.Limit)
-	if l := q.policies.limit(n); l == nil || l.Zone == nil {
+	if l := q.policies.limit(n); l == nil || (l.Zone == nil && l.Rule.Limit.Calendar != bucket.Month) {
 		if removed := q.calendars.Removed(limit); removed != nil {
-			return terms.Calendar{Own: own, Usual: removed}
+			return removed
 		}
 	}
-	return terms.Calendar{Own: own, Usual: q.calendars.Of(limit, usual)}
+	return q.calendars.Of(limit, usual)
 }
 
 // periodsOf returns the periods of a calendar that the query may have read days of, up to the one after the present one.

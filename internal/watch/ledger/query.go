@@ -33,6 +33,8 @@ type query struct {
 	own   string
 	// since and until bound when the billing periods have closed, if own is closedPrefix.
 	since, until time.Time
+	// sinceIsAge is set if since was given as an age, such as 7d.
+	sinceIsAge bool
 	// billed is set if totals are to be as a bill has them.
 	billed bool
 	// withEarlier is set if the periods before the last closed one are wanted too.

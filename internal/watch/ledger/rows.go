@@ -16,13 +16,16 @@ func (q *query) rowsOf(entries []bucket.LedgerEntry, losses []bucket.Loss) []*we
 	if q.total {
 		return q.totalRows(entries, losses)
 	}
+	slices.SortStableFunc(entries, func(a, b bucket.LedgerEntry) int {
+		return cmp.Or(cmp.Compare(a.Period, b.Period), cmp.Compare(a.NamedAt, b.NamedAt))
+	})
 	return q.merge(entries, losses, func(*weirv1.LedgerRow) {})
 }
 
 // merge returns the rows that a query wants of some entries, each completed by finish. The
-// entries of one period and unit make one row, so a renamed policy has one, under its present name. Figures of different
-// units are never added. If an entry has no name, all rows of its period say so, since any of them may lack its hits.
-// A bill keeps the name that the policy had last in the period.
+// entries of one period and unit make one row, so a renamed policy has one, under its present name or else its latest.
+// Figures of different units are never added. If an entry has no name, all rows of its period say so, since any of them may
+// lack its hits. A bill keeps the name that the policy had last in the period.
 func (q *query) merge(entries []bucket.LedgerEntry, losses []bucket.Loss, finish func(*weirv1.LedgerRow)) (rows []*weirv1.LedgerRow) {
 	var wanted []bool // of each row
 	for i := range entries {

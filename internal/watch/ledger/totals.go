@@ -155,7 +155,9 @@ func (q *query) ownTotals(entries []bucket.LedgerEntry, calendar terms.Calendar)
 	totals, wanted := make([]*total, len(periods)), q.wanted(periods)
 	for i := range periods {
 		p := &periods[i]
-		if asked := wanted(p); asked || (q.withEarlier && !p.Closes.After(q.now) && p.Began >= q.From) {
+		// Another key of the account may still have this period as its last closed one, however long ago it began.
+		asked, ofOtherKeys := wanted(p), q.withEarlier && !p.Closes.After(q.now) && p.Last >= q.From
+		if asked || ofOtherKeys {
 			totals[i] = newTotal(p)
 			totals[i].earlier = !asked
 		}
@@ -196,7 +198,8 @@ func (q *query) ownTotals(entries []bucket.LedgerEntry, calendar terms.Calendar)
 // subscription has ended reaches into that day, and a later one does not claim a day that was billed before it began.
 func showDay(totals []*total, day int32) {
 	if t := totals[0]; t != nil {
-		t.last = max(t.last, min(day, t.period.Last+1))
+		endsOn := terms.DateOf(t.period.End.Add(-time.Nanosecond), t.period.Zone)
+		t.last = max(t.last, min(day, endsOn, t.period.Last+1))
 	}
 	for _, t := range totals[1:] {
 		if t != nil && day >= t.period.First {
@@ -209,8 +212,8 @@ func showDay(totals []*total, day int32) {
 func (q *query) totalRows(entries []bucket.LedgerEntry, losses []bucket.Loss) (rows []*weirv1.LedgerRow) {
 	n := parseName(entries[max(slices.IndexFunc(entries, func(e bucket.LedgerEntry) bool { return e.Name != "" }), 0)].Name)
 	record := q.recordOf(&n)
-	history := record.History()
-	calendar := q.calendarOf(&n, history)
+	history := record.HistoryAt(q.now.UnixNano())
+	calendar := terms.Calendar{Own: history, Usual: q.usualMonths(&n)}
 	var totals []*total
 	if q.own == "" {
 		totals = []*total{q.rangeTotal(entries, calendar)}
@@ -220,6 +223,9 @@ func (q *query) totalRows(entries []bucket.LedgerEntry, losses []bucket.Loss) (r
 	for _, t := range totals {
 		merged := q.merge(t.sums, losses, func(row *weirv1.LedgerRow) {
 			q.finish(row, t, &n, entries, losses)
+			if q.billed && q.own != "" && calendar.MayOverlap(&t.period) {
+				mark(row, Overlap)
+			}
 			if q.billed {
 				q.bill(row, t, history, record != nil && n.link == "")
 				row.Billed.Forgotten = q.forgotten(&n, row)
@@ -242,7 +248,8 @@ func (q *query) finish(row *weirv1.LedgerRow, t *total, n *name, entries []bucke
 	if l := q.policies.limit(n); l != nil && l.Zone != nil {
 		meter = l.Rule.Meter
 	}
-	if t.first < max(q.oldest(meter, zone), q.firstRead()) {
+	// A period may have hits of the day before it, whose counter is dropped by the date in UTC.
+	if t.first < max(q.oldest(meter, zone), q.oldest(meter, time.UTC), q.firstRead()) {
 		mark(row, Expired)
 	}
 }
