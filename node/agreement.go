@@ -54,6 +54,11 @@ func (n *Node) notes() alert.Notes {
 	if err := n.Ready(); err != nil {
 		notes.NotReady = err.Error()
 	}
+	if tokens := n.security.Tokens; tokens != nil {
+		if err := tokens.KeysErr(); err != nil {
+			notes.TokenKeys = err.Error()
+		}
+	}
 	shown := n.cfg.reported()
 	shown["auth"] = authOff
 	if n.cfg.authOn() {

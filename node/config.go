@@ -150,6 +150,13 @@ type Config struct {
 	OIDCClientSecretFile string `yaml:"oidc_client_secret_file" nodes:"own"`
 	// OIDCScopes are the scopes of that login beside openid, separated by spaces. Default: those that OIDCGrants needs.
 	OIDCScopes string `yaml:"oidc_scopes" nodes:"own"`
+	// JWTIssuer and JWTAudience say which tokens of end users give attributes to /v1/decide. They are verified by the
+	// JSON Web Key Set in the file or at the URL JWTKeys, or by the shared secret in JWTSecretFile. Default: by the keys
+	// of the OpenID provider at JWTIssuer.
+	JWTIssuer     string `yaml:"jwt_issuer" nodes:"equal"`
+	JWTAudience   string `yaml:"jwt_audience" nodes:"equal"`
+	JWTKeys       string `yaml:"jwt_keys" nodes:"set"`
+	JWTSecretFile string `yaml:"jwt_secret_file" nodes:"set"`
 	// MetricsOpen serves /metrics without credentials.
 	MetricsOpen bool `yaml:"metrics_open" nodes:"equal"`
 	// AuditFile is where the audit log is written. Default: audit.jsonl in DataDir; without one, nowhere.

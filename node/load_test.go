@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // pace of each client of a load that must not be degraded. It leaves processor time free: on an overloaded
 // machine the nodes would rightly give degraded answers.
-const pace = 20 * time.Millisecond
+const pace = suite.Slowdown * 20 * time.Millisecond
 
 // A loadClient sends checks one after the other to one node of its choice at a time.
 type loadClient struct {

@@ -139,6 +139,7 @@ func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *
 	c, m := &n.cfg, n.member
 	http.HandleBodiless(decide.Path, decide.New(decide.Config{
 		Limiter: n.limiter, Gate: gate, Proxies: c.TrustedProxies, Policies: m.Store.Policies, Logger: n.log,
+		Tokens: n.security.Tokens,
 	}).Methods())
 	rls := envoy.New(envoy.Config{
 		Limiter: n.limiter, Gate: gate, Policies: m.Store.Policies, Headers: c.EnvoyHeaders,

@@ -50,7 +50,7 @@ func (n *Node) securityConfig() security.Config {
 			Issuer: c.OIDCIssuer, Audience: c.OIDCAudience, RolesClaim: c.OIDCRolesClaim, TokenFile: c.OIDCTokenFile,
 			ClientID: c.OIDCClientID, ClientSecretFile: c.OIDCClientSecretFile, Scopes: c.OIDCScopes,
 		},
-		OIDCGrants: c.OIDCGrants, ExtraCA: c.ExtraCA,
+		OIDCGrants: c.OIDCGrants, ExtraCA: c.ExtraCA, JWT: c.userTokens(),
 		AuditFile: auditFile, AccessFile: accessFile, AuditRetention: c.AuditRetention,
 	}
 }
@@ -95,7 +95,7 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 			Self: self, Identity: bound.identity, Listener: bound.peers,
 			GossipAddr: c.GossipAddr, Advertise: c.Advertise, Join: c.Join, GossipKeys: n.security.GossipKeys(),
 			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout, Overloaded: n.shed.Overloaded,
-			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(),
+			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(), AtRisk: n.storage.AtRisk,
 		},
 	}
 }

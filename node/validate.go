@@ -16,7 +16,9 @@ import (
 	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/jwks"
 	"github.com/weir-io/weir/internal/security/login"
+	"github.com/weir-io/weir/internal/security/usertoken"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/internal/watch/tracing"
 	"github.com/weir-io/weir/listen"
@@ -68,7 +70,7 @@ func (c *Config) Validate() error {
 	if !bounds.IsName(c.RESPDomain) {
 		bad("resp-domain", "%q is not a name: use %s", c.RESPDomain, bounds.NameRule)
 	}
-	errs = append(errs, c.checkOIDC(), c.checkSPIFFE())
+	errs = append(errs, c.checkOIDC(), c.checkJWT(), c.checkSPIFFE())
 	if c.BucketMemory < MinBucketMemory {
 		bad("bucket-memory", "%d bytes are too few: give at least 1MiB", c.BucketMemory)
 	}
@@ -139,6 +141,28 @@ func (c *Config) validateTLS() error {
 	return errors.Join(errs...)
 }
 
+// userTokens returns the settings for the tokens of end users.
+func (c *Config) userTokens() usertoken.Config {
+	return usertoken.Config{Issuer: c.JWTIssuer, Audience: c.JWTAudience, Keys: c.JWTKeys, SecretFile: c.JWTSecretFile}
+}
+
+// checkJWT reports settings for the tokens of end users that cannot work, or that would make them credentials.
+func (c *Config) checkJWT() error {
+	tokens := c.userTokens()
+	if !tokens.Enabled() {
+		return nil
+	}
+	if err := tokens.Check(); err != nil {
+		return fmt.Errorf("--jwt-*: %w", err)
+	}
+	ofLogin := c.JWTAudience == c.OIDCAudience || c.JWTAudience == c.OIDCClientID
+	if c.JWTSecretFile == "" && c.JWTIssuer == c.OIDCIssuer && ofLogin {
+		return errors.New("--jwt-audience: the users' tokens would be credentials for weir too: " +
+			"give --oidc-audience and --oidc-client-id another audience")
+	}
+	return nil
+}
+
 // checkOIDC reports the settings of OIDC that cannot work.
 func (c *Config) checkOIDC() error {
 	if c.OIDCIssuer == "" {
@@ -148,7 +172,7 @@ func (c *Config) checkOIDC() error {
 		return nil
 	}
 	var errs []error
-	if err := login.CheckIssuer(c.OIDCIssuer); err != nil {
+	if err := jwks.CheckIssuer(c.OIDCIssuer); err != nil {
 		errs = append(errs, fmt.Errorf("--oidc-issuer: %w", err))
 	}
 	if c.OIDCAudience == "" {

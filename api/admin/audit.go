@@ -5,12 +5,12 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/file/since"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/limiter"
@@ -115,12 +115,11 @@ func auditQueryOf(r *http.Request) (audit.Query, *limiter.Error) {
 		q.After = max(q.After, after)
 	}
 	if text := l.texts["since"]; text != "" {
-		since, err := time.Parse(time.RFC3339, text)
+		at, err := since.Parse(text, time.Now())
 		if err != nil {
-			return q, &limiter.Error{Code: limiter.InvalidArgument, Field: "since",
-				Message: fmt.Sprintf("%.64q is not a time: write one like 2027-01-31T12:00:00Z", text)}
+			return q, &limiter.Error{Code: limiter.InvalidArgument, Field: "since", Message: err.Error()}
 		}
-		q.Since = int64(since.Sub(time.Unix(0, 0))) // saturates, unlike UnixNano
+		q.Since = int64(at.Sub(time.Unix(0, 0))) // saturates, unlike UnixNano
 	}
 	return q, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -156,6 +157,10 @@ func (a *Admin) unknownTier(c *records.Client) []string {
 	for _, p := range a.cfg.Snapshot().Policies {
 		if p.Domain != c.Domain && p.Domain != auth.AllDomains {
 			continue
+		}
+		namesTier := func(m document.Condition) bool { return m.Attribute == reserved.Tier }
+		if p.Name == c.Tier && !slices.ContainsFunc(p.Spec().Match, namesTier) { // the tier is called like the default plan
+			return nil
 		}
 		if when := p.Spec().When; when != nil && strings.Contains(when.String(), c.Tier) {
 			return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -67,7 +68,7 @@ func (a *Admin) Explain(ctx context.Context, in *weirv1.ExplainRequest) (*weirv1
 func (a *Admin) explainHTTP(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		Domain     string               `json:"domain"`
-		Attributes map[string]string    `json:"attributes"`
+		Attributes strictjson.Scalars   `json:"attributes"`
 		Hits       int64                `json:"hits"`
 		At         *string              `json:"at"`
 		Version    bucket.PolicyVersion `json:"version"`
@@ -90,7 +91,9 @@ func (a *Admin) explainHTTP(w http.ResponseWriter, r *http.Request) {
 		q.at = &at
 	}
 	for key, value := range in.Attributes {
-		q.attributes = append(q.attributes, policy.Attribute{Key: key, Value: value})
+		if value != nil {
+			q.attributes = append(q.attributes, policy.Attribute{Key: key, Value: string(*value)})
+		}
 	}
 	slices.SortFunc(q.attributes, func(a, b policy.Attribute) int { return strings.Compare(a.Key, b.Key) })
 	for _, d := range in.Documents {

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/base/metermonth"
+	"github.com/weir-io/weir/internal/base/spending"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/internal/watch/directory"
@@ -41,6 +43,61 @@ func (a *Admin) tellOfFormer(was, c *records.Client, out *weirv1.ChangeRecordsRe
 			return
 		}
 	}
+}
+
+// keptBalances ends the sentence that a client has no record, with the prepaid balances that it keeps. It returns "" if
+// there are none. asked is the name by which the caller knows the client.
+func (a *Admin) keptBalances(ctx context.Context, former *records.Client, asked string) string {
+	granted := map[string]int64{}
+	for _, g := range former.Grants {
+		if g.Until.IsZero() {
+			granted[g.Limit] += g.Amount
+		}
+	}
+	if len(granted) == 0 {
+		return ""
+	}
+	id := former.ID
+	if records.IsHash(id) {
+		id = asked
+	}
+	var balances []string
+	for _, limit := range slices.Sorted(maps.Keys(granted)) {
+		text := fmt.Sprintf("%d of %s", granted[limit], limit)
+		switch left, spent, known := a.balanceOf(ctx, former.Domain, id, limit); {
+		case known && left == 0 && spent > granted[limit]:
+			text += fmt.Sprintf(", and owes %d as of the last checkpoint", spent-granted[limit])
+		case known:
+			text += fmt.Sprintf(", of which %d are left", left)
+		}
+		balances = append(balances, text)
+	}
+	return ": its record was removed or has expired, and it keeps grants of " + strings.Join(balances, "; ")
+}
+
+// balanceOf returns what a client has left of the limit of a grant, whether or not its requests meet that limit now. That
+// is never below 0, so it also returns what the client had spent at the last checkpoint.
+func (a *Admin) balanceOf(ctx context.Context, domain, id, limit string) (left, spent int64, known bool) {
+	var name string
+	found := a.anyPolicyOf(domain, limit, func(p *policy.CompiledPolicy) bool {
+		name = p.Name
+		return true
+	})
+	if !found || a.cfg.Limiter == nil || records.IsHash(id) { // the keys of a hash are not known
+		return 0, 0, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, touchTime)
+	defer cancel()
+	key := []policy.Attribute{{Key: a.cfg.Snapshot().ClientAttribute(domain), Value: id}}
+	inspected, _ := a.cfg.Limiter.Inspect(ctx, limiter.Request{Domain: domain, Attributes: key}, name) // an error has no limits
+	for _, s := range inspected.Limits {
+		if s.Degraded == 0 && metermonth.Name(s.Policy.Spec().ID, s.Limit.Name) == limit {
+			name := spending.Bucket(s.Hash.Xor(s.Limit.Rule.Hash))
+			here, elsewhere := a.cfg.Policies.State().Spending.Spent(s.Hash.Partition(), name)
+			return s.Remaining, here + elsewhere, true
+		}
+	}
+	return 0, 0, false
 }
 
 // ignoredSignUps warns of the changes whose tier is ignored, because their start is not a new one.

@@ -44,7 +44,8 @@ func (a *Admin) history(ctx context.Context, in *weirv1.GetHistoryRequest) (*wei
 			continue
 		}
 		own := ownPart(r, sees)
-		if own == nil || !about(own, in.GetDomain(), in.GetPolicy()) {
+		ofRecords := r.Kind == weirv1.ChangeKind_CHANGE_KIND_CLIENTS || r.Kind == weirv1.ChangeKind_CHANGE_KIND_LISTS
+		if own == nil || !about(own, in.GetDomain(), in.GetPolicy()) || (ofRecords && in.GetWithoutRecords()) {
 			continue
 		}
 		if len(out.Changes) == limit {

@@ -144,13 +144,18 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 	shown := func(c *records.Client) *records.Client {
 		own := *c
 		own.ID = a.shownID(ctx, c)
+		own.Grants = a.cfg.Snapshot().MovedGrants(c.Domain, c.Compiled(now), c.Grants)
 		return &own
 	}
 	if in.GetName() != "" {
 		if c := a.customers(known, in.GetDomain()).Find(in.GetName()); c != nil {
 			return a.one(shown(c))
 		}
-		return nil, noRecord("client", in)
+		missing := noRecord("client", in)
+		if former := a.customers(known, in.GetDomain()).Known(in.GetName()); former != nil {
+			missing.Message += a.keptBalances(ctx, former, in.GetName())
+		}
+		return nil, missing
 	}
 	if !slices.Contains([]string{"", "none", "allow", "block"}, in.GetAccess()) {
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "access", Message: fmt.Sprintf("unknown word %.32q: take one of none, allow, block", in.GetAccess())}

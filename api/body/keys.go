@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -21,11 +22,14 @@ type Key struct {
 	Force      bool       `json:"force"`  // a reset includes prepaid balances
 }
 
-// attributes are a JSON object of texts. A name that comes twice is kept twice, for the limiter to refuse.
+// attributes are a JSON object, whose values are read as those of a check are. A name that comes twice is kept twice, for the limiter to refuse.
 type attributes []*weirv1.Attribute
 
 // UnmarshalJSON stops at the first attribute too many.
 func (a *attributes) UnmarshalJSON(b []byte) error {
+	if strictjson.IsEmptyList(b) {
+		return nil
+	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	if open, err := d.Token(); err != nil || open != nil && open != json.Delim('{') {
 		return errors.New(`attributes is not an object: write it as {"user": "ann"}`)
@@ -36,11 +40,13 @@ func (a *attributes) UnmarshalJSON(b []byte) error {
 		}
 		token, err := d.Token()
 		name, _ := token.(string)
-		attribute := &weirv1.Attribute{Key: name}
-		if err != nil || d.Decode(&attribute.Value) != nil {
-			return fmt.Errorf("the value of attribute %.64q is not a text: put it in quotes", name)
+		var value *strictjson.Scalar
+		if err != nil || d.Decode(&value) != nil {
+			return fmt.Errorf("the value of attribute %.64q is not a string, a number or a boolean: send one value, or null for none", name)
 		}
-		*a = append(*a, attribute)
+		if value != nil {
+			*a = append(*a, &weirv1.Attribute{Key: name, Value: string(*value)})
+		}
 	}
 	return nil
 }

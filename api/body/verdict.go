@@ -13,7 +13,7 @@ import (
 )
 
 // A Verdict is the answer to a check. The fields from Policy to Window are absent if no
-// limit decided.
+// limit decided, except for the RetryAfter of a block that ends.
 type Verdict struct {
 	Allowed        bool      `json:"allowed"`
 	Reason         string    `json:"reason"`
@@ -32,6 +32,8 @@ type Verdict struct {
 	Others         []Limit   `json:"others"`
 	Permit         []byte    `json:"permit,omitempty"`
 	Reservation    []byte    `json:"reservation,omitempty"`
+	Turn           []byte    `json:"turn,omitempty"`
+	Borrowed       bool      `json:"borrowed,omitempty"`
 	By             string    `json:"by,omitempty"`       // what decided if no limit did
 	Response       *Response `json:"response,omitempty"` // to be answered to a denied request
 }
@@ -77,7 +79,11 @@ func OfCheck(r *weirv1.CheckResponse) Verdict {
 	for _, o := range r.GetOthers() {
 		v.Others = append(v.Others, OfLimit(o))
 	}
-	v.By = r.GetBy()
+	if r.GetRetryAfter() > 0 {
+		v.RetryAfter = new(r.GetRetryAfter())
+	}
+	v.Turn = r.GetTurn()
+	v.By, v.Borrowed = r.GetBy(), r.GetBorrowed()
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{cmp.Or(a.GetStatus(), 429), a.GetContentType(), a.GetBody(), a.GetHeaders()}
 	}

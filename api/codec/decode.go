@@ -5,6 +5,7 @@ package codec
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"unsafe"
 
 	"google.golang.org/grpc/mem"
@@ -29,7 +30,12 @@ const (
 	varint7  = 7<<3 | uint64(protowire.VarintType)
 	varint10 = 10<<3 | uint64(protowire.VarintType)
 	varint11 = 11<<3 | uint64(protowire.VarintType)
+	varint13 = 13<<3 | uint64(protowire.VarintType)
+	varint15 = 15<<3 | uint64(protowire.VarintType)
+	varint18 = 18<<3 | uint64(protowire.VarintType)
+	double14 = 14<<3 | uint64(protowire.Fixed64Type)
 	double5  = 5<<3 | uint64(protowire.Fixed64Type)
+	double17 = 17<<3 | uint64(protowire.Fixed64Type)
 	bytes9   = 9<<3 | uint64(protowire.BytesType)
 	bytes12  = 12<<3 | uint64(protowire.BytesType)
 	bytes8   = 8<<3 | uint64(protowire.BytesType)
@@ -136,7 +142,7 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				f.attributes = append(f.attributes, a)
 			}
 			b = rest[n:]
-		case varint3, varint4, varint5, varint6, varint7, varint10, varint11:
+		case varint3, varint4, varint5, varint6, varint7, varint10, varint11, varint13, varint15, varint18:
 			v, n := protowire.ConsumeVarint(rest)
 			if n < 0 {
 				return false
@@ -154,16 +160,35 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				r.Elsewhere.Allowed = uint32(v)
 			case varint11:
 				r.Elsewhere.Denied = uint32(v)
+			case varint13:
+				r.Describe = protowire.DecodeBool(v)
+			case varint15:
+				r.Requests = uint32(v)
+			case varint18:
+				r.Quiet = protowire.DecodeBool(v)
 			case varint7:
 				r.Reserve = protowire.DecodeBool(v)
 			}
 			b = rest[n:]
+		case double14:
+			v, n := protowire.ConsumeFixed64(rest)
+			if n < 0 {
+				return false
+			}
+			r.Age, b = math.Float64frombits(v), rest[n:]
 		case bytes9:
 			raw, n := protowire.ConsumeBytes(rest)
 			if n < 0 {
 				return false
 			}
 			r.IdempotencyKey, b = view(raw), rest[n:]
+		case double17:
+			bits, n := protowire.ConsumeFixed64(rest)
+			if n < 0 {
+				return false
+			}
+			r.SetMaxWait(math.Float64frombits(bits))
+			b = rest[n:]
 		case bytes12:
 			raw, n := protowire.ConsumeBytes(rest)
 			if n < 0 {

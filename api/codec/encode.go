@@ -78,6 +78,8 @@ const (
 	tagLimitWindow = 0x80 | 1<<3 | byte(protowire.Fixed64Type) // of LimitStatus
 	tagBy          = 0x80 | 3<<3 | byte(protowire.BytesType)
 	tagResponse    = 0x80 | 4<<3 | byte(protowire.BytesType)
+	tagTurn        = 0x80 | 9<<3 | byte(protowire.BytesType)
+	tagBorrowed    = 0x80 | 14<<3 | byte(protowire.VarintType)
 	tag16          = 1
 
 	tagStreamError = 3<<3 | byte(protowire.BytesType) // of CheckStreamResponse
@@ -102,6 +104,7 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 		deciding = &v.Limits[v.Deciding]
 		b = appendNumbers(b, deciding, f.limits.of(deciding))
 	}
+	b = appendSeconds(b, tagRetryAfter, v.BlockedFor)
 	b = appendSeconds(b, tagWait, v.Wait)
 	if v.Degraded != 0 {
 		b = append(b, tagDegraded, 1)
@@ -131,6 +134,15 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 		var at int
 		b, at = open(append(b, tagResponse), tag16)
 		b = closed(appendResponse(b, r), at)
+	}
+	if v.Description != nil {
+		b = appendDescription(b, v.Description)
+	}
+	if turn := v.AppendTurn(nil); len(turn) > 0 {
+		b = protowire.AppendBytes(append(b, tagTurn, tag16), turn)
+	}
+	if v.Borrowed {
+		b = append(b, tagBorrowed, tag16, 1)
 	}
 	return b
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/security/usertoken"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -35,6 +36,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Policies returns those in force, for the warning that questions lack what they need; nil = no such warning.
 	Policies func() *policy.Snapshot
+	// Tokens verifies the tokens of clients; nil = queries that need one are refused.
+	Tokens *usertoken.Verifier
 }
 
 // A Handler answers the questions of proxies.
@@ -77,6 +80,9 @@ func (x *exchange) release() {
 // ServeHTTP answers one question. The body is ignored.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, err := h.recent.parse(r.URL.RawQuery, auth.CallerOf(r.Context()))
+	if err == nil && q.readsToken && h.cfg.Tokens == nil {
+		err = bad("query", "it needs a token, and this node verifies none: give it jwt_issuer and jwt_audience")
+	}
 	if err != nil {
 		h.log.Warn("a request to /v1/decide was refused: its query is wrong",
 			"parameter", fmt.Sprintf("%.80s", err.Field), "error", err.Message)
@@ -87,6 +93,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, err)
 		return
 	}
+	claims, ok := h.claims(w, r, q) // before the turn, since it may wait for keys
+	if !ok {
+		return
+	}
 	turn, err := admission.OfHTTP(r).Enter(r.Context(), 0, func() string { return q.domain })
 	if err != nil {
 		problem.Write(w, err)
@@ -95,7 +105,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer turn.Leave() // the answer is sent after the handler has returned
 	x := exchanges.Get().(*exchange)
 	defer x.release()
-	if odd := h.describe(x, q, r); odd != "" {
+	if odd := h.describe(x, q, r, claims); odd != "" {
 		if odd == httpattr.NameHost {
 			h.log.Warn("a request to /v1/decide names different hosts and was refused: let the proxy send one",
 				"domain", q.domain)
@@ -125,7 +135,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // describe takes the client's request into x, as attributes. It returns which part cannot
 // be told apart from others, "" for none.
-func (h *Handler) describe(x *exchange, q *question, r *http.Request) (odd string) {
+func (h *Handler) describe(x *exchange, q *question, r *http.Request, claims httpsource.Claims) (odd string) {
 	x.attributes = x.attributes[:0]
 	forwarded := httpattr.Request{
 		Method: first(r.Header["X-Forwarded-Method"]), Target: first(r.Header["X-Forwarded-Uri"]),
@@ -134,7 +144,7 @@ func (h *Handler) describe(x *exchange, q *question, r *http.Request) (odd strin
 	if comma := strings.LastIndexByte(forwarded.Host, ','); comma >= 0 && !h.needs(q.domain, httpattr.NameHost) {
 		forwarded.Host = forwarded.Host[comma+1:] // a list is no reason to refuse the request then
 	}
-	return httpsource.Read(r, forwarded, q.sources, h.cfg.Proxies, func(name, value string) {
+	return httpsource.Parsed{Claims: claims}.Read(r, forwarded, q.sources, h.cfg.Proxies, func(name, value string) {
 		x.attributes = append(x.attributes, policy.Attribute{Key: name, Value: value})
 	})
 }

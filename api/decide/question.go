@@ -29,9 +29,11 @@ type question struct {
 	deny    int  // status of a denial; 0 = not given
 	legacy  bool
 	sources []httpsource.Source
+	// readsToken is set if a source is a claim, or if requiresToken is set.
+	readsToken, requiresToken bool
 }
 
-const parameters = "domain, hits, deny, legacy, header.NAME and attr.NAME"
+const parameters = "domain, hits, deny, legacy, token, header.NAME, jwt.NAME and attr.NAME"
 
 // questions keeps recent questions by the hashes of their queries, since a proxy repeats a few.
 type questions [64]atomic.Pointer[question]
@@ -91,7 +93,13 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 			q.sources = append(q.sources, httpsource.Source{Name: attribute, Header: http.CanonicalHeaderKey(value)})
 		case named && kind == "attr" && value != "":
 			q.sources = append(q.sources, httpsource.Source{Name: attribute, Value: value})
-		case named && (kind == "header" || kind == "attr"):
+		case named && kind == "jwt" && value != "":
+			q.sources, q.readsToken = append(q.sources, httpsource.Source{Name: attribute, Claim: value}), true
+		case name == "token" && value == "required":
+			q.readsToken, q.requiresToken = true, true
+		case name == "token":
+			return nil, bad(name, "its only value is required: give token=required, or leave it out")
+		case named && (kind == "header" || kind == "attr" || kind == "jwt"):
 			return nil, bad(name, "it is empty: give a value, or leave it out")
 		default:
 			return nil, bad("query", "there is no parameter %.64q: the parameters are %s", name, parameters)
@@ -107,6 +115,8 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 		kind := "attr."
 		if q.sources[at].Header != "" {
 			kind = "header."
+		} else if q.sources[at].InToken() {
+			kind = "jwt."
 		}
 		return nil, bad(kind+q.sources[at].Name, "%v", err)
 	}

@@ -132,6 +132,9 @@ func (c *call) deciding() *limiter.Verdict {
 }
 
 func before(a, b *limiter.Verdict) bool {
+	if a.Reason == limiter.Blocked && b.Reason == limiter.Blocked {
+		return b.BlockedFor != 0 && (a.BlockedFor == 0 || a.BlockedFor > b.BlockedFor)
+	}
 	if a.Allowed != b.Allowed || a.Deciding < 0 || b.Deciding < 0 {
 		return !a.Allowed && b.Allowed || a.Allowed == b.Allowed && a.Deciding >= 0 && b.Deciding < 0
 	}

@@ -25,14 +25,39 @@ type metrics struct {
 	mu      sync.Mutex
 }
 
-// states are all values of the label state.
-var states = [...]string{"total", "within", "near", "over", "shadow"}
+// A state is a value of the label state.
+type state int
 
-// known is what a snapshot has. It is immutable.
+const (
+	stateTotal state = iota
+	stateWithin
+	stateNear
+	stateOver
+	stateShadow
+)
+
+// states are the names of all states.
+var states = [...]string{stateTotal: "total", stateWithin: "within", stateNear: "near", stateOver: "over", stateShadow: "shadow"}
+
+// known is what a snapshot has. Its maps are immutable.
 type known struct {
 	snapshot *policy.Snapshot
 	domains  map[string]bool
-	labelled map[[2]string]bool // domain and policy
+	labelled map[[2]string]*counters // by domain and policy
+}
+
+// counters are those of one policy, by state. Each is looked up at its first hit, and then kept.
+type counters [len(states)]atomic.Pointer[prometheus.Counter]
+
+// of returns the counter of a state. If c is nil, it looks the counter up each time.
+func (c *counters) of(hits *prometheus.CounterVec, domain, name string, s state) prometheus.Counter {
+	if c == nil {
+		return hits.WithLabelValues(domain, name, states[s])
+	}
+	if c[s].Load() == nil {
+		c[s].Store(new(hits.WithLabelValues(domain, name, states[s])))
+	}
+	return *c[s].Load()
 }
 
 func newMetrics(r prometheus.Registerer) *metrics {
@@ -58,15 +83,15 @@ func (m *metrics) of(snapshot *policy.Snapshot) *known {
 	if old.snapshot == snapshot {
 		return old
 	}
-	k := &known{snapshot: snapshot, domains: map[string]bool{}, labelled: map[[2]string]bool{}}
+	k := &known{snapshot: snapshot, domains: map[string]bool{}, labelled: map[[2]string]*counters{}}
 	for _, p := range snapshot.Policies {
 		k.domains[p.Domain] = true
 		if p.Ordinal < maxLabelled {
-			k.labelled[[2]string{p.Domain, p.Name}] = true
+			k.labelled[[2]string{p.Domain, p.Name}] = new(counters)
 		}
 	}
 	for id := range old.labelled {
-		if !k.labelled[id] {
+		if k.labelled[id] == nil {
 			for _, state := range states { // DeletePartialMatch would read every series, while calls wait
 				m.hits.DeleteLabelValues(id[0], id[1], state)
 			}
@@ -100,23 +125,24 @@ func (k *known) add(hits *prometheus.CounterVec, v *limiter.Verdict, refused boo
 		}
 		first = end
 		domain, name := l.Policy.Domain, l.Policy.Name
+		own := k.labelled[[2]string{domain, name}]
 		switch {
 		case l.Policy.Ordinal < 0: // a limit that the request brought along
-			domain = limiter.InlinePolicy
-		case !k.labelled[[2]string{domain, name}]:
+			domain, own = limiter.InlinePolicy, nil
+		case own == nil:
 			domain, name = otherPolicy, otherPolicy
 		}
-		count := func(state string, n int64) { hits.WithLabelValues(domain, name, state).Add(float64(n)) }
-		count("total", l.Hits)
+		count := func(s state, n int64) { own.of(hits, domain, name, s).Add(float64(n)) }
+		count(stateTotal, l.Hits)
 		switch {
 		case l.Shadow && !fits:
-			count("shadow", l.Hits)
+			count(stateShadow, l.Hits)
 		case !fits || refused:
-			count("over", l.Hits)
+			count(stateOver, l.Hits)
 		default:
-			count("within", l.Hits)
+			count(stateWithin, l.Hits)
 			if near > 0 {
-				count("near", near)
+				count(stateNear, near)
 			}
 		}
 	}

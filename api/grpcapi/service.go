@@ -28,6 +28,8 @@ func limiterService() *grpc.ServiceDesc {
 	rare := grpc.ServiceDesc{Methods: []grpc.MethodDesc{
 		{MethodName: "Reset", Handler: handleReset},
 		{MethodName: "Release", Handler: handleRelease},
+		{MethodName: "Renew", Handler: handleRenew},
+		{MethodName: "Pause", Handler: handlePause},
 		{MethodName: "Settle", Handler: handleSettle},
 		{MethodName: "ReportSignal", Handler: handleReportSignal},
 	}}
@@ -139,6 +141,20 @@ func handleRelease(srv any, ctx context.Context, decode func(any) error, _ grpc.
 		return nil, problem.Status(problem.Of(err))
 	}
 	return &weirv1.ReleaseResponse{Released: uint32(n)}, nil
+}
+
+//nolint:revive // the order of parameters is gRPC's
+func handleRenew(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+	s := srv.(*Server)
+	var in weirv1.RenewRequest
+	if err := s.receive(&in, decode); err != nil {
+		return nil, err
+	}
+	ttl, err := s.limiter.Renew(ctx, in.GetPermits())
+	if err != nil {
+		return nil, problem.Status(problem.Of(err))
+	}
+	return &weirv1.RenewResponse{Ttl: ttl.Seconds()}, nil
 }
 
 //nolint:revive // the order of parameters is gRPC's

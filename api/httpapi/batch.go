@@ -125,6 +125,9 @@ func readBatch(body []byte, x *exchange) *limiter.Error {
 		case "requests":
 			return in.requests(x)
 		case "together":
+			if in.skipNull() {
+				return nil
+			}
 			x.batch.Together, err = in.bool(name)
 			return err
 		}

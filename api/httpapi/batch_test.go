@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -86,5 +87,27 @@ func TestLargeBodiesNeedMemory(t *testing.T) {
 			t.Errorf("%s: refused with memory", path)
 		}
 		poll.Eventually(t, "the memory is given back", poll.True(func() bool { return d.Budget.Used() == 0 }))
+	}
+}
+
+// A chunked body has no length in its head, and must not count as the largest that is accepted.
+func TestSmallChunkedBodiesNeedNoMemory(t *testing.T) {
+	d := apitest.Open(t, apitest.Shop)
+	post := func(padding int) int {
+		chunked := io.MultiReader(strings.NewReader(strings.Repeat(" ", padding) + `{"domain":"shop"}`))
+		resp, err := http.Post(d.URL+"/v1/check", "application/json", chunked)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+		return resp.StatusCode
+	}
+	all, _ := d.Budget.Client(nil).Reserve(apitest.RequestMemory)
+	if small, large := post(500), post(50_000); small != http.StatusOK || large != http.StatusServiceUnavailable {
+		t.Errorf("without memory: status %d for a small body and %d for a large one, want 200 and 503", small, large)
+	}
+	all.Release()
+	if got := post(50_000); got != http.StatusOK {
+		t.Errorf("with memory: status %d for a large body, want 200", got)
 	}
 }

@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -40,6 +42,9 @@ func bodyCost(size int64) int64 { return 2 * size }
 // budgeted returns a handler that takes memory for a body of at most so many bytes before next reads it.
 func budgeted(next http.HandlerFunc, most int64) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength < 0 && most > smallBody {
+			r = measured(r)
+		}
 		n := r.ContentLength
 		if n < 0 || n > most { // unknown, or refused once so much is read
 			n = most
@@ -55,6 +60,18 @@ func budgeted(next http.HandlerFunc, most int64) http.HandlerFunc {
 		}
 		next(w, r)
 	}
+}
+
+// measured reads the start of a chunked body. It returns a copy of r that still has the whole body, and its length if
+// it is small.
+func measured(r *http.Request) *http.Request {
+	start, err := io.ReadAll(io.LimitReader(r.Body, smallBody+1))
+	r = r.WithContext(r.Context())
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(start), r.Body)) // an error comes again with the next read
+	if err == nil && len(start) <= smallBody {
+		r.ContentLength = int64(len(start))
+	}
+	return r
 }
 
 // enter waits for the turn of a request whose body was read.
@@ -98,9 +115,12 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	x.out = append(appendVerdict(x.out[:0], &x.batch, 0), '\n')
-	w.Header().Set("Content-Type", "application/json")
+	w.Header()["Content-Type"] = jsonType
 	_, _ = w.Write(x.out) // an error means that the client has disconnected
 }
+
+// jsonType is shared by all answers, so nothing may change it.
+var jsonType = []string{"application/json"}
 
 // inJSON names the field of an error as it is in JSON, where attributes are an object.
 func inJSON(e *limiter.Error, attributes []policy.Attribute) *limiter.Error {

@@ -43,7 +43,8 @@ func TestAPanicIsLoggedAsAnErrorAndCounted(t *testing.T) {
 	}
 	text, _ := os.ReadFile(log.Name())
 	families, _ := registry.Gather()
-	if logged, counted := strings.Count(string(text), "level=ERROR"), families[0].GetMetric()[0].GetCounter().GetValue(); logged != 2 || counted != 2 {
+	panics := families[len(families)-1] // they are sorted by name
+	if logged, counted := strings.Count(string(text), "level=ERROR"), panics.GetMetric()[0].GetCounter().GetValue(); logged != 2 || counted != 2 {
 		t.Errorf("%d panics were logged and %v counted, want 2: %s", logged, counted, text)
 	}
 }

@@ -16,6 +16,8 @@ import (
 // routeKeys adds the paths that change buckets without a check.
 func (s *Server) routeKeys() {
 	s.route("/v1/release", map[string]http.HandlerFunc{http.MethodPost: s.release}, bounds.MaxMessage)
+	s.route("/v1/renew", map[string]http.HandlerFunc{http.MethodPost: s.renew}, bounds.MaxMessage)
+	s.route("/v1/pause", map[string]http.HandlerFunc{http.MethodPost: s.pause}, body.MaxKey)
 	s.route("/v1/keys/reset", map[string]http.HandlerFunc{http.MethodPost: s.reset}, body.MaxKey)
 }
 
@@ -68,6 +70,23 @@ func (s *Server) release(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	problem.WriteJSON(w, http.StatusOK, "application/json", map[string]int{"released": released})
+}
+
+// renew answers POST /v1/renew.
+func (s *Server) renew(w http.ResponseWriter, r *http.Request) {
+	var in struct {
+		Permits permitList `json:"permits"`
+	}
+	if bad := s.receive(w, r, bounds.MaxMessage, &in); bad != nil {
+		problem.Write(w, bad)
+		return
+	}
+	ttl, err := s.cfg.Limiter.Renew(r.Context(), in.Permits)
+	if err != nil {
+		problem.Write(w, problem.Of(err))
+		return
+	}
+	problem.WriteJSON(w, http.StatusOK, "application/json", map[string]float64{"ttl": ttl.Seconds()})
 }
 
 // reset answers POST /v1/keys/reset.

@@ -37,7 +37,7 @@ func TestReleaseAndReset(t *testing.T) {
 		{"/v1/check", key, 200, `"allowed":true`},
 		{"/v1/keys/reset", `{"domain":"other","attributes":null}`, 200, `{"limits":[]}`},
 		{"/v1/keys/reset", `{"domain":"d","attributes":{"user":"a","user":"b"}}`, 400, "given twice"},
-		{"/v1/keys/reset", `{"domain":"d","attributes":{"user":1}}`, 400, "not a text"},
+		{"/v1/keys/reset", `{"domain":"d","attributes":{"user":[1]}}`, 400, "not a string"},
 		{"/v1/keys/reset", `{"domain":"d","attributes":{` + many.String() + `"a":"b"}}`, 400, "at most 32"},
 		{"/v1/release", `{}`, 400, "missing"},
 		{"/v1/release", `{"permits":"AQ=="}`, 400, "not a list"},

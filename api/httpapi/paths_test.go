@@ -10,10 +10,19 @@ import (
 	"github.com/weir-io/weir/api/decide"
 )
 
-// avoidFastPath makes the default client send Connection: close, which only net/http answers. The test must not be parallel.
+// An unusualClient sends an option in Connection that only net/http answers.
+type unusualClient struct{ http.Transport }
+
+func (c *unusualClient) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Connection", "close, unusual")
+	return c.Transport.RoundTrip(r)
+}
+
+// avoidFastPath makes the default client an unusualClient. The test must not be parallel.
 func avoidFastPath(t *testing.T) {
 	usual := http.DefaultClient.Transport
-	http.DefaultClient.Transport = &http.Transport{DisableKeepAlives: true}
+	http.DefaultClient.Transport = &unusualClient{http.Transport{DisableKeepAlives: true}}
 	t.Cleanup(func() { http.DefaultClient.Transport = usual })
 }
 

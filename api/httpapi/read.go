@@ -13,11 +13,9 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
 )
 
 // A reader reads a check, and nothing else, from JSON.
@@ -44,6 +42,8 @@ func bad(field, format string, args ...any) *limiter.Error {
 // fieldsOfCheck are the names of the fields of a check.
 var fieldsOfCheck = [...]string{
 	"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free", "reservation_id",
+	"describe", "age", "requests",
+	"max_wait", "quiet",
 }
 
 // readCheck reads a body into r, whose attributes are appended to r.Attributes[:0]. Strings
@@ -80,6 +80,9 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			return bad(name, "is there twice: send each field once")
 		}
 		seen[field] = true
+		if in.skipNull() {
+			return nil
+		}
 		switch name {
 		case "domain":
 			r.Domain, err = in.string(name)
@@ -101,6 +104,18 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			r.IdempotencyKey, err = in.string(name)
 		case "reservation_id":
 			r.ReservationID, err = in.string(name)
+		case "describe":
+			r.Describe, err = in.bool(name)
+		case "age":
+			r.Age, err = in.number(name, false)
+		case "quiet":
+			r.Quiet, err = in.bool(name)
+		case "requests":
+			r.Requests, err = in.requestCount()
+		case "max_wait":
+			var seconds float64
+			seconds, err = in.number(name, false)
+			r.SetMaxWait(seconds)
 		case "limit":
 			r.Inline, err = in.inline()
 		}
@@ -111,26 +126,6 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 	}
 	r.SetIntent(report, refund)
 	return nil
-}
-
-func (r *reader) attributes(all []policy.Attribute) ([]policy.Attribute, *limiter.Error) {
-	err := r.object("attributes", func(name string) *limiter.Error {
-		for _, a := range all {
-			if a.Key == name {
-				return bad("attributes."+name, "is there twice: send each attribute once")
-			}
-		}
-		value, err := r.string("attributes.")
-		if err != nil && err.Field != "" { // joining the name beforehand would allocate for every attribute
-			err.Field += name
-		}
-		if err != nil || len(all) > bounds.MaxAttributes { // one too many is enough to be refused
-			return err
-		}
-		all = append(all, policy.Attribute{Key: name, Value: value})
-		return nil
-	})
-	return all, err
 }
 
 // syntax returns the error of a body that is not JSON at the next byte.
@@ -165,7 +160,10 @@ func (r *reader) object(field string, member func(name string) *limiter.Error) *
 		if field == "" {
 			return r.syntax(`an object must begin, like {"domain":"shop-api","attributes":{"client":"acme"}}`)
 		}
-		return bad(field, "is not an object: give names and values as strings")
+		if r.skip('[') && r.skip(']') { // PHP writes an empty map like this
+			return nil
+		}
+		return bad(field, "is not an object: write names and values in braces")
 	}
 	if r.skip('}') {
 		return nil
@@ -282,30 +280,18 @@ func (r *reader) hex4() (rune, bool) {
 	return rune(n), err == nil
 }
 
-// hits reads a whole number of 32 bits.
-func (r *reader) hits() (int64, *limiter.Error) {
-	r.next()
-	start := r.i
-	for r.i < len(r.b) && (r.b[r.i] >= '0' && r.b[r.i] <= '9') {
-		r.i++
+// requestCount reads the number of requests that a report stands for.
+func (r *reader) requestCount() (uint32, *limiter.Error) {
+	n, err := r.number("requests", true)
+	if err == nil && n > math.MaxUint32 {
+		return 0, bad("requests", "is more than 4294967295: report fewer at once")
 	}
-	digits := view(r.b[start:r.i])
-	n, err := strconv.ParseUint(digits, 10, 32)
-	ended := r.next()
-	if err != nil || len(digits) > 1 && digits[0] == '0' || ended != ',' && ended != '}' {
-		return 0, bad("hits", "is not a whole number from 0 to 4294967295: give what the request costs; 0 means 1")
-	}
-	return int64(n), nil
+	return uint32(n), err
 }
 
 // number reads a number that is not negative, and at most 2^53 if it is to be whole.
 func (r *reader) number(field string, whole bool) (float64, *limiter.Error) {
-	r.next()
-	start := r.i
-	for r.i < len(r.b) && strings.IndexByte("0123456789+-.eE", r.b[r.i]) >= 0 {
-		r.i++
-	}
-	digits := r.b[start:r.i]
+	digits := r.digits()
 	n, err := strconv.ParseFloat(view(digits), 64)
 	if err != nil || n < 0 || !json.Valid(digits) {
 		return 0, bad(field, "is not a number from 0 on")
@@ -331,6 +317,13 @@ func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 				"is not a field of a limit: the fields are name, key, algorithm, count, period and burst")
 		}
 		field := fieldsOfLimit[i]
+		if seen[i] {
+			return bad(field, "is there twice: send each field once")
+		}
+		seen[i] = true
+		if r.skipNull() {
+			return nil
+		}
 		switch name {
 		case "name":
 			in.Name, err = r.string(field)
@@ -345,10 +338,6 @@ func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 		case "burst":
 			burst, err = r.number(field, true)
 		}
-		if seen[i] {
-			return bad(field, "is there twice: send each field once")
-		}
-		seen[i] = true
 		return err
 	})
 	if err == nil {

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -18,6 +21,7 @@ func FuzzCheckJSON(f *testing.F) {
 		`{"domain":"shop-api","attributes":{"client":"acme","method":"GET","path":"/v1/orders/7"},"hits":1,"peek":false}`,
 		`{}`, ` { "domain" : "\u00e4\ud83d\ude00\n\"" } `, `{"hits":4294967295}`, `{"hits":4294967296}`, `{"hits":-1}`, `{"hits":1e2}`, `{"hits":01}`,
 		`{"domain":"a","domain":"b"}`, `{"attributes":{"a":"1","a":"2"}}`, `{"unknown":1}`, `{"domain":null}`, `{"peek":tru}`, `{"domain":"\ud800"}`, `{}{}`, `[`,
+		`{"attributes":{"a":1.50,"b":null,"c":false,"d":-0},"hits":"7"}`, `{"attributes":[],"limit":null}`, `{"attributes":{"a":1.}}`,
 		`{"report":true,"refund":true}`, `{"reserve":true,"limit":{"name":"a","key":"k","algorithm":"token_bucket","count":30,"period":1.5e1,"burst":15}}`,
 		`{"limit":{"algorithm":"sliding_log","count":1.5}}`, `{"limit":{"count":01}}`, `{"limit":{"period":-0}}`, `{"limit":[]}`, "{\"domain\":\"\x01\"}",
 	} {
@@ -28,13 +32,13 @@ func FuzzCheckJSON(f *testing.F) {
 		refused := readCheck(body, &got)
 
 		var theirs struct {
-			Domain     string            `json:"domain"`
-			Attributes map[string]string `json:"attributes"`
-			Hits       uint32            `json:"hits"`
-			Peek       bool              `json:"peek"`
-			Report     bool              `json:"report"`
-			Refund     bool              `json:"refund"`
-			Reserve    bool              `json:"reserve"`
+			Domain     string             `json:"domain"`
+			Attributes strictjson.Scalars `json:"attributes"`
+			Hits       *strictjson.Scalar `json:"hits"`
+			Peek       bool               `json:"peek"`
+			Report     bool               `json:"report"`
+			Refund     bool               `json:"refund"`
+			Reserve    bool               `json:"reserve"`
 			Limit      *struct {
 				Name      string  `json:"name"`
 				Key       string  `json:"key"`
@@ -51,12 +55,17 @@ func FuzzCheckJSON(f *testing.F) {
 			if refused.Message == "" {
 				t.Error("refused without a reason")
 			}
-			return // stricter about what is there twice, null, and names in another case
+			return // stricter about what is there twice, and names in another case
 		}
 		if err != nil || d.More() {
 			t.Fatalf("%q is taken; encoding/json says %v", body, err)
 		}
-		if got.Domain != theirs.Domain || got.Hits != int64(theirs.Hits) || got.Peek != theirs.Peek || len(got.Attributes) != len(theirs.Attributes) {
+		maps.DeleteFunc(theirs.Attributes, func(_ string, value *strictjson.Scalar) bool { return value == nil })
+		var hits int64
+		if theirs.Hits != nil {
+			hits, _ = strconv.ParseInt(string(*theirs.Hits), 10, 64)
+		}
+		if got.Domain != theirs.Domain || got.Hits != hits || got.Peek != theirs.Peek || len(got.Attributes) != len(theirs.Attributes) {
 			t.Fatalf("%q is read as %+v, by encoding/json as %+v", body, got, theirs)
 		}
 		if got.Reserve != theirs.Reserve || got.Err == nil && (got.Intent == bucket.Report) != theirs.Report || (got.Inline != nil) != (theirs.Limit != nil) {
@@ -69,8 +78,8 @@ func FuzzCheckJSON(f *testing.F) {
 			}
 		}
 		for _, a := range got.Attributes {
-			if v, ok := theirs.Attributes[a.Key]; !ok || v != a.Value {
-				t.Errorf("%q: attribute %q is %q, by encoding/json %q", body, a.Key, a.Value, v)
+			if v, ok := theirs.Attributes[a.Key]; !ok || string(*v) != a.Value {
+				t.Errorf("%q: attribute %q is %q, but not by encoding/json", body, a.Key, a.Value)
 			}
 		}
 	})

@@ -1,5 +1,5 @@
 // Package httpapi is the HTTP server of a node: POST /v1/check, /v1/check/batch, /v1/settle, /v1/release,
-// /v1/keys/reset and /v1/report, health and metrics, and every path that is added to it.
+// /v1/renew, /v1/pause, /v1/keys/reset and /v1/report, health and metrics, and every path that is added to it.
 //
 // It translates JSON to a [limiter.Batch] and back; package limiter decides. Errors are
 // problem documents, written by package problem. Plain requests for the routes of checks reach
@@ -71,6 +71,7 @@ type Server struct {
 	private map[string]bool // those of HandlePrivate
 	pages   string          // the prefix of HandlePages
 	server  *fastpath.Server
+	fast    []fastRoute
 
 	mu       sync.Mutex
 	shut     bool           // guarded by mu: no request may begin
@@ -92,6 +93,12 @@ var fastRoutes = []string{
 	"POST " + decidePath, "HEAD " + decidePath,
 }
 
+// A fastRoute is one of fastRoutes with its handler. Finding it among those few costs less than asking the mux.
+type fastRoute struct {
+	method, path string
+	handler      http.HandlerFunc
+}
+
 // New returns a server that listens nowhere yet: add further paths with Handle, then call Serve.
 func New(cfg Config) *Server {
 	if cfg.Logger == nil {
@@ -104,6 +111,7 @@ func New(cfg Config) *Server {
 		MaxHeaderBytes: maxHeaderBytes, ConnContext: admission.ConnContext,
 		ErrorLog: log.New(newErrorLog(cfg.Logger, cfg.Metrics), "", 0),
 	}, fastRoutes...)
+	s.server.OnHandover = countHandovers(cfg.Metrics)
 	s.route("/v1/check", map[string]http.HandlerFunc{http.MethodPost: s.check}, bounds.MaxMessage)
 	s.route("/v1/check/batch", map[string]http.HandlerFunc{http.MethodPost: s.checkBatch}, bounds.MaxMessage)
 	s.route("/v1/settle", map[string]http.HandlerFunc{http.MethodPost: s.settle}, maxSettle)
@@ -175,6 +183,9 @@ func (s *Server) route(path string, methods map[string]http.HandlerFunc, most in
 			handler = s.privately(handler)
 		}
 		s.mux.HandleFunc(method+" "+path, handler)
+		if slices.Contains(fastRoutes, method+" "+path) {
+			s.fast = append(s.fast, fastRoute{method, path, handler})
+		}
 		allowed = append(allowed, method)
 	}
 	// The mux refuses a fixed path for all methods beside a wildcard for one. The wildcard's 405 then serves both.
@@ -200,6 +211,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if why := s.foreignPage(r); why != "" {
 		problem.WriteStatus(w, http.StatusForbidden, why, "")
 		return
+	}
+	for _, route := range s.fast {
+		if r.URL.Path == route.path && r.Method == route.method && r.URL.RawPath == "" {
+			route.handler(w, r)
+			return
+		}
 	}
 	s.mux.ServeHTTP(w, r)
 }

@@ -1,9 +1,12 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"net/http"
+	"strconv"
 
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -13,29 +16,40 @@ const maxSettle = 10 << 10
 
 // sentCosts are the costs of a settlement as they are written in JSON.
 type sentCosts struct {
-	Hits  *float64            `json:"hits"`
-	Costs map[string]*float64 `json:"costs"`
+	Hits  *strictjson.Scalar `json:"hits"`
+	Costs strictjson.Scalars `json:"costs"`
 }
 
 // byName returns the costs as the limiter takes them.
-func (c *sentCosts) byName() (map[string]float64, *limiter.Error) {
+func (c *sentCosts) byName() (costs map[string]float64, err *limiter.Error) {
 	if c.Hits == nil && len(c.Costs) == 0 {
 		return nil, settleError("hits and costs are missing")
 	}
-	costs := map[string]float64{}
+	costs = map[string]float64{}
 	for name, cost := range c.Costs {
 		if name == "" || cost == nil {
 			return nil, settleError("each of costs needs a name and a number")
 		}
-		if *cost < 0 {
-			return nil, bad("costs", "%v is negative: give what the request cost", *cost)
+		if costs[name], err = costOf("costs", *cost); err != nil {
+			return nil, err
 		}
-		costs[name] = *cost
 	}
 	if c.Hits != nil {
-		costs[""] = *c.Hits
+		costs[""], err = costOf("hits", *c.Hits)
 	}
-	return costs, nil
+	return costs, err
+}
+
+// costOf reads a cost, which may have been in quotes as it is in the attributes of a check.
+func costOf(field string, sent strictjson.Scalar) (float64, *limiter.Error) {
+	cost, err := strconv.ParseFloat(string(sent), 64)
+	switch {
+	case err != nil || !json.Valid([]byte(sent)):
+		return 0, bad(field, "%.40q is not a number: give what the request cost", sent)
+	case cost < 0:
+		return 0, bad(field, "%v is negative: give what the request cost", cost)
+	}
+	return cost, nil
 }
 
 // settle answers POST /v1/settle.

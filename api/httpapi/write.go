@@ -26,6 +26,9 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 		deciding = &v.Limits[v.Deciding]
 		b = appendLimit(b, deciding, v.Wait, batch.At)
 	}
+	if v.BlockedFor > 0 {
+		b = appendSeconds(append(b, `,"retry_after":`...), v.BlockedFor)
+	}
 	b = append(b, `,"degraded":`...)
 	b = strconv.AppendBool(b, v.Degraded != 0)
 	if v.Degraded != 0 {
@@ -52,11 +55,21 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 	if r := &batch.Requests[i]; r.Reserve && (v.Allowed || r.Peek) {
 		b = appendBytes(append(b, `,"reservation":`...), v.AppendReservation(nil))
 	}
+	if turn := v.AppendTurn(nil); len(turn) > 0 {
+		b = appendBytes(append(b, `,"turn":`...), turn)
+	}
+	if v.Borrowed {
+		b = append(b, `,"borrowed":true`...)
+	}
 	if v.By != "" {
 		b = appendString(append(b, `,"by":`...), v.By)
 	}
 	if r := v.Response(); r != nil {
 		b = appendResponse(append(b, `,"response":`...), r)
+	}
+	if v.Description != nil {
+		text, _ := json.Marshal(v.Description) // it has only strings and finite numbers
+		b = append(append(b, `,"description":`...), text...)
 	}
 	return append(b, '}')
 }

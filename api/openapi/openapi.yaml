@@ -4,6 +4,8 @@ info:
   version: "1"
   description: The HTTP API of the clustered rate limiter weir. Any node answers for the whole cluster. Unknown fields in requests are errors. Later versions may add fields to responses.
 
+servers: [{url: "http://127.0.0.1:7072", description: A node with the default address.}]
+
 # The empty requirement stands for a node with auth off, and for a client certificate.
 security: [{key: []}, {}]
 
@@ -52,6 +54,26 @@ paths:
         "200": {description: The permits are free., content: {application/json: {schema: {$ref: "#/components/schemas/Released"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/renew:
+    post:
+      operationId: renew
+      tags: [checks]
+      summary: Let up to 64 permits last for another ttl
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Release"}}}}
+      responses:
+        "200": {description: Whether the permits are still held., content: {application/json: {schema: {$ref: "#/components/schemas/Renewed"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/pause:
+    post:
+      operationId: pause
+      tags: [checks]
+      summary: Hold back the requests of one key of a policy, or ask for how long they are held back
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Pause"}}}}
+      responses:
+        "200": {description: The state of the pause., content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/keys/inspect:
     post:
       operationId: inspectKey
@@ -73,11 +95,12 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/decide:
-    description: "For proxies. The query may also have header.NAME=Header and attr.NAME=value, which set the attribute NAME."
+    description: "For proxies. The query may also have header.NAME=Header, jwt.NAME=claim and attr.NAME=value, which set the attribute NAME."
     parameters:
       - {name: domain, in: query, required: true, schema: {type: string}}
-      - {name: hits, in: query, schema: {type: integer, minimum: 0}, description: The cost of the request; 1 if absent.}
-      - {name: deny, in: query, schema: {type: integer, minimum: 400, maximum: 599}, description: The status of denials.}
+      - {name: hits, in: query, schema: {type: integer, format: int64, minimum: 0}, description: The cost of the request; 1 if absent.}
+      - {name: deny, in: query, schema: {type: integer, format: int64, minimum: 400, maximum: 599}, description: The status of denials.}
+      - {name: token, in: query, schema: {type: string, enum: [required]}, description: Refuses requests without a valid token of a user.}
       - {name: legacy, in: query, schema: {type: string, enum: ["1"]}, description: Adds the X-RateLimit headers.}
       - {name: X-Forwarded-For, in: header, schema: {type: string}, description: The source of the attribute client_ip.}
       - {name: X-Forwarded-Method, in: header, schema: {type: string}, description: The source of the attribute method.}
@@ -164,7 +187,7 @@ paths:
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h, 24h or 7d; empty for 10m."}
         - {name: domain, in: query, schema: {type: string}, description: Only checks of this domain.}
         - {name: policy, in: query, schema: {type: string}, description: Only checks that this policy of the domain applied to.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of policies: up to 10000, 0 for 100."}
+        - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "Maximum number of policies: up to 10000, 0 for 100."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Stats"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -179,7 +202,7 @@ paths:
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h or 24h; empty for 10m."}
         - {name: domain, in: query, schema: {type: string}, description: Only keys of this domain's policies.}
         - {name: policy, in: query, schema: {type: string}, description: Only keys of policies with this name.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of keys: up to 1000, 0 for 20."}
+        - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "Maximum number of keys: up to 1000, 0 for 20."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/TopKeys"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -193,7 +216,7 @@ paths:
         - {name: by, in: query, schema: {type: string}, description: "One of watch_attributes, or domain, policy or hour; empty for domain."}
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h or 24h, and by domain, policy or hour also 7d; empty for 10m, and by hour for 24h."}
         - {name: domain, in: query, schema: {type: string}, description: Only checks of this domain.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of rows: up to 1000, 0 for 20. By hour, 0 is for all."}
+        - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "Maximum number of rows: up to 1000, 0 for 20. By hour, 0 is for all."}
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: "With csv, the field Weir-Missing names members that did not answer."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/UsageRows"}}, text/csv: {}}}
@@ -210,7 +233,7 @@ paths:
         - {name: by, in: query, schema: {type: string}, description: "day, month, or total for the whole period; empty for the unit in which period is written, or month."}
         - {name: key, in: query, schema: {type: string}, description: "Only one customer: a value of a key or a label, such as acme or client=acme. A value that fits several customers is refused."}
         - {name: policy, in: query, schema: {type: string}, description: Only this policy.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Approximate maximum number of rows per page: up to 5000, 0 for 1000."}
+        - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "Approximate maximum number of rows per page: up to 5000, 0 for 1000."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
         - {name: as_billed, in: query, schema: {type: boolean}, description: "Totals as a bill has them, which /v1/billing adds up."}
         - {name: with_earlier, in: query, schema: {type: boolean}, description: "With as_billed and the period closed: also the earlier periods of the last two months."}
@@ -248,7 +271,7 @@ paths:
         - {name: attribute, in: query, schema: {type: string}, description: "NAME:VALUE: only those whose key, attributes or client's record have this value."}
         - {name: customer, in: query, schema: {type: string}, description: "Only those of one customer: the name, a label's value, the id or its hash in the records of its clients."}
         - {name: since, in: query, schema: {type: string}, description: "Only those whose last denial is of this time or later. RFC 3339, or a duration before now, such as 10m."}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0}, description: "Maximum number of violations per page: up to 1000, 0 for 100."}
+        - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "Maximum number of violations per page: up to 1000, 0 for 100."}
         - {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the page before.}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Violations"}}}}
@@ -322,7 +345,7 @@ paths:
         - {name: id, in: query, schema: {type: string}, description: Only the incident with this id.}
         - {name: kind, in: query, schema: {type: string}, description: Only incidents of this kind.}
         - {name: open, in: query, schema: {type: boolean}, description: Only open incidents.}
-        - {name: limit, in: query, schema: {type: integer, minimum: 0, maximum: 1000}, description: Maximum number of incidents; 0 for 100.}
+        - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0, maximum: 1000}, description: Maximum number of incidents; 0 for 100.}
       responses:
         "200": {description: The incidents of the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Incidents"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -395,7 +418,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
-        - {name: after_index, in: query, schema: {type: integer, minimum: 0}, description: Only records with a higher index.}
+        - {name: after_index, in: query, schema: {type: integer, format: int64, minimum: 0}, description: Only records with a higher index.}
         - {name: since, in: query, schema: {type: string, format: date-time}, description: Only records of this time or later.}
         - {name: actor, in: query, schema: {type: string}, description: Only records of this actor.}
         - {name: action, in: query, schema: {type: string}, description: "Only records of this action, or of all that begin with it and a dot."}
@@ -510,8 +533,8 @@ paths:
       tags: [policies]
       summary: Compare two versions of a domain
       parameters:
-        - {name: from, in: query, required: true, schema: {type: integer, minimum: 0}}
-        - {name: to, in: query, schema: {type: integer, minimum: 0}, description: "By default, the newest version."}
+        - {name: from, in: query, required: true, schema: {type: integer, format: int64, minimum: 0}}
+        - {name: to, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "By default, the newest version."}
       responses:
         "200": {description: The changes of a domain between two versions., content: {application/json: {schema: {$ref: "#/components/schemas/Diff"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -857,13 +880,13 @@ components:
     domain: {name: domain, in: path, required: true, schema: {type: string}, description: "A domain, or * for the one that all domains see."}
     id: {name: id, in: path, required: true, schema: {type: string}, description: The id of the client.}
     name: {name: name, in: path, required: true, schema: {type: string}, description: The name of the list or emergency.}
-    version: {name: version, in: query, schema: {type: integer, minimum: 0}, description: An earlier policy version.}
+    version: {name: version, in: query, schema: {type: integer, format: int64, minimum: 0}, description: An earlier policy version.}
     force: {name: force, in: query, schema: {type: boolean}, description: Make the change even if it changes what clients have left of prepaid balances.}
     dry_run: {name: dry_run, in: query, schema: {type: boolean}, description: Only plan the change.}
     if_version:
       name: if_version
       in: query
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
       description: Refuse the change if the domain has changed after this version.
     If-Match: {name: If-Match, in: header, schema: {type: string}, description: An ETag; it means the same as if_version.}
     recordIfMatch: {name: If-Match, in: header, schema: {type: string}, description: "The ETag of the record's GET. The answer is 412 if it has changed since."}
@@ -871,7 +894,7 @@ components:
     usage: {name: usage, in: query, schema: {$ref: "#/components/schemas/Usage"}}
     actor: {name: actor, in: query, schema: {type: string}, description: "Author of the change, for the history."}
     change_reason: {name: change_reason, in: query, schema: {type: string}, description: "Reason for the change, for the history."}
-    limit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000}, description: Size of the page; 100 if absent.}
+    limit: {name: limit, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000}, description: Size of the page; 100 if absent.}
     cursor: {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the previous page.}
     policy: {name: policy, in: query, schema: {type: string}, description: Only changes of this policy.}
     prefix: {name: prefix, in: query, schema: {type: string}, description: Only records whose id or name begins with this text.}
@@ -880,11 +903,11 @@ components:
       description: An error with the code of gRPC, as Gubernator writes it. A refused credential is a problem document.
       content:
         application/json:
-          schema: {type: object, properties: {code: {type: integer}, message: {type: string}, details: {type: array, items: {}}}}
+          schema: {type: object, properties: {code: {type: integer, format: int64}, message: {type: string}, details: {type: array, items: {}}}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
     Problem:
       description: "400: invalid. 404: no such thing. 409: in conflict with another change. 413: too large. 503: ask again, or ask another node. 504: the deadline passed and the outcome is not known."
-      headers: {Retry-After: {schema: {type: integer, minimum: 0}, description: "Seconds to wait, if waiting helps."}}
+      headers: {Retry-After: {schema: {type: integer, format: int64, minimum: 0}, description: "Seconds to wait, if waiting helps."}}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Passed:
       description: The request may pass.
@@ -896,7 +919,7 @@ components:
       headers:
         RateLimit: {schema: {type: string}, description: The remaining quota.}
         RateLimit-Policy: {schema: {type: string}, description: The limits that apply.}
-        Retry-After: {schema: {type: integer, minimum: 0}, description: "Seconds to wait, if waiting helps."}
+        Retry-After: {schema: {type: integer, format: int64, minimum: 0}, description: "Seconds to wait, if waiting helps."}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}, "*/*": {}}
   schemas:
     Algorithm: {type: string, enum: [token_bucket, leaky_bucket, fixed_window, sliding_window, sliding_log, concurrency]}
@@ -909,13 +932,14 @@ components:
       description: "Changed fields, by policy, limit and field."
     Check:
       description: "A request to decide. At most one of peek, report, refund and reserve is set, except that peek and reserve go together."
+      examples: [{domain: demo, attributes: {user: ann, path: /login}}]
       type: object
       additionalProperties: false
       required: [domain]
       properties:
         domain: {type: string}
-        attributes: {type: object, additionalProperties: {type: string}, description: At most 32 names with their values.}
-        hits: {type: integer, minimum: 0, maximum: 4294967295, description: The cost of the request; 1 if absent.}
+        attributes: {type: object, additionalProperties: {type: string}, description: "At most 32 names with their values. A node also takes numbers and booleans, and null as absent."}
+        hits: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: The cost of the request; 1 if absent.}
         free: {type: boolean, description: "Make the hits 0. Fixed costs and those of attributes still count."}
         peek: {type: boolean, description: Consume nothing.}
         report: {type: boolean, description: Count the hits even if they exceed the limit.}
@@ -923,6 +947,11 @@ components:
         reserve: {type: boolean, description: "Return a reservation for /v1/settle. With peek, it has taken nothing, and comes with a denial too."}
         idempotency_key: {type: string, maxLength: 255, description: A further report or refund with this key changes nothing.}
         reservation_id: {type: string, maxLength: 255, description: "A new name for each reservation. The same request with refund cancels it."}
+        describe: {type: boolean, description: Return a description of the policies that applied.}
+        age: {type: number, minimum: 0, maximum: 604800, description: "Report hits that happened so many seconds ago. It needs an idempotency_key."}
+        requests: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: "For how many requests a report or refund stands; hits is their sum."}
+        quiet: {type: boolean, description: "With age: send no notice for the shares of quotas that these hits reach."}
+        max_wait: {type: number, minimum: 0, description: "Seconds that the caller would wait for a turn; more than 600 count as 600."}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
       description: A limit that applies in place of policies. It needs the setting inline_limits.
@@ -932,13 +961,13 @@ components:
         name: {type: string}
         key: {type: string}
         algorithm: {$ref: "#/components/schemas/Algorithm"}
-        count: {type: integer, minimum: 0}
+        count: {type: integer, format: int64, minimum: 0}
         period: {type: number, description: Seconds.}
-        burst: {type: integer, minimum: 0}
+        burst: {type: integer, format: int64, minimum: 0}
     Verdict:
       description: The answer to a check. The fields from policy to window are absent if no limit decided.
+      examples: [{allowed: false, reason: limited, policy: login, limit_name: tries, algorithm: sliding_window, limit: 5, remaining: 0, reset: 58.2, retry_after: 57.9, wait: 0, window: 60, degraded: false, policy_version: 1, others: []}]
       type: object
-      additionalProperties: false
       required: [allowed, reason, degraded, policy_version, others]
       properties:
         allowed: {type: boolean}
@@ -946,32 +975,66 @@ components:
         policy: {type: string}
         limit_name: {type: string}
         algorithm: {$ref: "#/components/schemas/Algorithm"}
-        limit: {type: integer, minimum: 0, description: The most hits that are available at once.}
-        remaining: {type: integer, minimum: 0}
+        limit: {type: integer, format: int64, minimum: 0, description: The most hits that are available at once.}
+        remaining: {type: integer, format: int64, minimum: 0}
         reset: {type: number, description: Seconds until the whole limit is available again.}
         retry_after: {type: number, description: Seconds until the hits would be allowed; -1 if they never would.}
-        wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
+        wait: {type: number, description: "Seconds until the turn that was booked, or that in a leaky bucket."}
         window: {type: number, description: Seconds in which the whole limit is replenished.}
         degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
         permit: {type: string, contentEncoding: base64, description: Identifies the permits that were taken from a concurrency limit.}
         degraded: {type: boolean, description: "The owner of the key did not decide in the normal way, or assumes a count that was lost."}
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         others: {type: array, items: {$ref: "#/components/schemas/LimitStatus"}}
         reservation: {type: string, contentEncoding: base64}
+        borrowed: {type: boolean, description: A cap had room for a request beyond its own limit.}
+        turn: {type: string, contentEncoding: base64, description: Settle it with 0 hits to give back a turn that is not used.}
         by: {type: string, description: "client, list:NAME or emergency:NAME, if one of them decided."}
         response: {$ref: "#/components/schemas/Denial"}
+        description: {$ref: "#/components/schemas/Description"}
+    Description:
+      description: What a client needs in order to go on counting by itself.
+      type: object
+      required: [policies]
+      properties:
+        policies: {type: array, items: {$ref: "#/components/schemas/AppliedPolicy"}}
+    AppliedPolicy:
+      description: "An enforcing policy that applied, or the record or list that decided."
+      type: object
+      required: [name]
+      properties:
+        name: {type: string}
+        group: {type: string, description: DOMAIN/GROUP.}
+        rank: {type: integer, format: int64, minimum: 0, description: "Of the policies of a group that match, the lowest rank applies."}
+        key: {type: array, items: {type: string}, description: The attributes of the key.}
+        normalized: {type: boolean, description: Different values of the key may share a count.}
+        match: {type: object, additionalProperties: {type: string}, description: Regular expressions for the whole values of attributes.}
+        partial: {type: boolean, description: The policy has further conditions that only nodes can evaluate.}
+        depends_on: {type: array, items: {type: string}, description: The attributes that those conditions read.}
+        access: {type: string, enum: [allow, block]}
+        limits: {type: array, items: {$ref: "#/components/schemas/AppliedLimit"}}
+    AppliedLimit:
+      description: "A limit of a described policy, with the numbers of a client without overrides or grants."
+      type: object
+      required: [place, limit, window]
+      properties:
+        place: {type: integer, format: int64, minimum: 0, description: "0 is the deciding limit, and 1 the first of others."}
+        limit: {type: integer, format: int64, minimum: 0}
+        window: {type: number}
+        prepaid: {type: boolean}
+        fixed_cost: {type: integer, format: int64, minimum: 0}
+        weights: {type: object, additionalProperties: {type: number}, description: The price of each attribute of the cost.}
     LimitStatus:
       description: The answer of a limit other than the deciding one.
       type: object
-      additionalProperties: false
       required: [allowed, policy, limit_name, algorithm, limit, remaining, reset, retry_after, wait, window, mode]
       properties:
         allowed: {type: boolean}
         policy: {type: string}
         limit_name: {type: string}
         algorithm: {$ref: "#/components/schemas/Algorithm"}
-        limit: {type: integer, minimum: 0, description: The most hits that are available at once.}
-        remaining: {type: integer, minimum: 0}
+        limit: {type: integer, format: int64, minimum: 0, description: The most hits that are available at once.}
+        remaining: {type: integer, format: int64, minimum: 0}
         reset: {type: number, description: Seconds until the whole limit is available again.}
         retry_after: {type: number, description: Seconds until the hits would be allowed; -1 if they never would.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
@@ -983,15 +1046,15 @@ components:
     Denial:
       description: The HTTP response that the policy wants for a denied request.
       type: object
-      additionalProperties: false
       required: [status]
       properties:
-        status: {type: integer, minimum: 400, maximum: 599}
+        status: {type: integer, format: int64, minimum: 400, maximum: 599}
         content_type: {type: string}
         body: {type: string}
         headers: {type: object, additionalProperties: {type: string}}
     Batch:
       description: "Up to 10,000 checks."
+      examples: [{requests: [{domain: demo, attributes: {user: ann}}, {domain: demo, attributes: {user: bob}, hits: 3}]}]
       type: object
       additionalProperties: false
       required: [requests]
@@ -1001,7 +1064,6 @@ components:
     BatchResult:
       description: "The answers to a batch, in the order of its requests."
       type: object
-      additionalProperties: false
       required: [responses]
       properties:
         responses:
@@ -1010,21 +1072,20 @@ components:
     FailedCheck:
       description: A request of a batch that could not be decided.
       type: object
-      additionalProperties: false
       required: [error]
       properties:
         error: {$ref: "#/components/schemas/ItemError"}
     ItemError:
       description: Why a request could not be decided.
       type: object
-      additionalProperties: false
       required: [code, message]
       properties:
-        code: {type: integer, minimum: 0, description: A status code of gRPC.}
+        code: {type: integer, format: int64, minimum: 0, description: A status code of gRPC.}
         message: {type: string}
         field: {type: string}
     Settlement:
       description: The final cost of a reserved request.
+      examples: [{reservation: AQIDBA==, hits: 400}]
       type: object
       additionalProperties: false
       required: [reservation]
@@ -1037,7 +1098,7 @@ components:
           type: object
           maxProperties: 32
           additionalProperties: {type: number, minimum: 0, maximum: 4294967295}
-        revision: {type: integer, minimum: 0, maximum: 4294967295, description: "The number of a correction, from 1 on. Each has its effect once."}
+        revision: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: "The number of a correction, from 1 on. Each has its effect once."}
         previous:
           description: The hits and costs of the settlement that a correction replaces.
           type: object
@@ -1048,24 +1109,24 @@ components:
         repeat: {type: boolean, description: "Set it if this settlement may have been sent before. It is then refused if a node of v0.3.0 or earlier could apply it twice."}
     Settled:
       description: What is left after a settlement.
+      examples: [{limits: [{policy: plan, limit_name: budget, limit: 1000, remaining: 600, reset: 86400, degraded: false}]}]
       type: object
-      additionalProperties: false
       required: [limits]
       properties:
         limits: {type: array, items: {$ref: "#/components/schemas/SettledLimit"}}
     SettledLimit:
       description: One limit after a settlement. An inline limit has no names.
       type: object
-      additionalProperties: false
       required: [policy, limit_name, limit, remaining, reset, degraded]
       properties:
         policy: {type: string}
         limit_name: {type: string}
-        limit: {type: integer, minimum: 0}
-        remaining: {type: integer, minimum: 0}
+        limit: {type: integer, format: int64, minimum: 0}
+        remaining: {type: integer, format: int64, minimum: 0}
         reset: {type: number, description: Seconds until remaining equals limit.}
         degraded: {type: boolean, description: remaining is an estimate.}
     Release:
+      examples: [{permits: [AQIDBA==]}]
       type: object
       additionalProperties: false
       required: [permits]
@@ -1073,12 +1134,31 @@ components:
         permits: {type: array, maxItems: 10000, items: {type: string, contentEncoding: base64}}
     Released:
       type: object
-      additionalProperties: false
       required: [released]
       properties:
-        released: {type: integer, minimum: 0, description: Permits that were held; the others had expired or were released before.}
+        released: {type: integer, format: int64, minimum: 0, description: Permits that were held; the others had expired or were released before.}
+    Renewed:
+      type: object
+      required: [ttl]
+      properties:
+        ttl: {type: number, minimum: 0, description: Seconds until the first permit expires; 0 if one has expired or was released.}
+    Pause:
+      type: object
+      additionalProperties: false
+      required: [domain]
+      properties:
+        domain: {type: string}
+        attributes: {type: object, maxProperties: 32, additionalProperties: {type: string}}
+        policy: {type: string, description: "The policy whose key pauses. Without seconds it may be left out, for those that apply."}
+        seconds: {type: number, minimum: 0, maximum: 3600, description: A pause that ends later stays as it is. 0 only asks.}
+    Paused:
+      type: object
+      required: [paused]
+      properties:
+        paused: {type: number, minimum: 0, description: Seconds for which the key is paused or blocked from now on.}
     Key:
       description: Names the buckets that a request would charge.
+      examples: [{domain: demo, attributes: {user: ann}, policy: login}]
       type: object
       additionalProperties: false
       required: [domain]
@@ -1089,23 +1169,21 @@ components:
         force: {type: boolean, description: "Only in a reset, with policy: reset its prepaid balances too."}
     Inspection:
       type: object
-      additionalProperties: false
       required: [buckets, policy_version]
       properties:
         buckets: {type: array, items: {$ref: "#/components/schemas/Bucket"}}
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
     Bucket:
       description: The state of one limit for a key and the node that counts it.
       type: object
-      additionalProperties: false
       required: [allowed, policy, limit_name, algorithm, limit, remaining, reset, retry_after, wait, window, mode, partition, owner]
       properties:
         allowed: {type: boolean}
         policy: {type: string}
         limit_name: {type: string}
         algorithm: {$ref: "#/components/schemas/Algorithm"}
-        limit: {type: integer, minimum: 0, description: The most hits that are available at once.}
-        remaining: {type: integer, minimum: 0}
+        limit: {type: integer, format: int64, minimum: 0, description: The most hits that are available at once.}
+        remaining: {type: integer, format: int64, minimum: 0}
         reset: {type: number, description: Seconds until the whole limit is available again.}
         retry_after: {type: number, description: Seconds until the hits would be allowed; -1 if they never would.}
         wait: {type: number, description: Seconds until the turn of the request in a leaky bucket.}
@@ -1113,25 +1191,22 @@ components:
         degraded_reason: {type: string, enum: [unleased, replica, own_right, open, closed, memory, cold, region]}
         degraded: {type: boolean}
         mode: {type: string, enum: [enforce, shadow]}
-        partition: {type: integer, minimum: 0}
+        partition: {type: integer, format: int64, minimum: 0}
         owner: {type: string}
     Reset:
       type: object
-      additionalProperties: false
       required: [limits]
       properties:
         limits: {type: array, items: {$ref: "#/components/schemas/LimitName"}}
         unreached_regions: {type: array, items: {type: string}, description: The regions that did not confirm the reset of a global policy. Repeat it when they are back.}
     LimitName:
       type: object
-      additionalProperties: false
       required: [policy, limit_name]
       properties:
         policy: {type: string}
         limit_name: {type: string}
     Regions:
       type: object
-      additionalProperties: false
       required: [region, regions, missing]
       properties:
         region: {type: string, description: The name of this region; empty if it has none.}
@@ -1153,7 +1228,6 @@ components:
               unjoined_regions: {type: array, items: {type: string}}
     Members:
       type: object
-      additionalProperties: false
       required: [cluster_id, leader, members, node_id, policy_hash, policy_version, table_epoch]
       properties:
         cluster_id: {type: string}
@@ -1161,30 +1235,29 @@ components:
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         node_id: {type: string, description: The node that answers.}
         policy_hash: {type: string}
-        policy_version: {type: integer, minimum: 0}
-        table_epoch: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
+        table_epoch: {type: integer, format: int64, minimum: 0}
         others: {type: array, items: {$ref: "#/components/schemas/Member"}, description: "Voters and live nodes that the table does not list."}
         quorum_warning: {type: string, description: "Why there is no leader, or that one more failure would lose the quorum."}
     Member:
       type: object
-      additionalProperties: false
       required: [node_id, boot, state, grpc_addr, http_addr, peer_addr, owned, replicated, raft_suffrage, leader]
       properties:
         node_id: {type: string}
-        boot: {type: integer, minimum: 0}
+        boot: {type: integer, format: int64, minimum: 0}
         state: {type: string}
         grpc_addr: {type: string}
         http_addr: {type: string}
         peer_addr: {type: string}
         zone: {type: string}
-        owned: {type: integer, minimum: 0, description: Partitions that it owns.}
-        replicated: {type: integer, minimum: 0, description: Partitions whose replica it is.}
+        owned: {type: integer, format: int64, minimum: 0, description: Partitions that it owns.}
+        replicated: {type: integer, format: int64, minimum: 0, description: Partitions whose replica it is.}
         raft_suffrage: {type: string, enum: [voter, non-voter, none]}
         leader: {type: boolean}
         version: {type: string}
-        cold: {type: integer, minimum: 0, description: Partitions in which it assumes usage because counts were lost.}
+        cold: {type: integer, format: int64, minimum: 0, description: Partitions in which it assumes usage because counts were lost.}
         quarantined: {type: array, items: {type: string}, description: Documents that it cannot put in force.}
-        snapshot_lag_seconds: {type: integer, minimum: 0}
+        snapshot_lag_seconds: {type: integer, format: int64, minimum: 0}
         clock_skew_seconds: {type: number}
         absence: {type: string, enum: [unreachable, joining], description: Absent if the process that the table names answers.}
     Warm:
@@ -1197,10 +1270,9 @@ components:
         change_reason: {type: string}
     Warmed:
       type: object
-      additionalProperties: false
       required: [policy_version, warnings]
       properties:
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         warnings: {type: array, items: {type: string}}
     Drain:
       type: object
@@ -1209,12 +1281,11 @@ components:
         undo: {type: boolean, description: Give the node partitions again.}
     Drained:
       type: object
-      additionalProperties: false
       required: [node_id, undo, epoch]
       properties:
         node_id: {type: string}
         undo: {type: boolean}
-        epoch: {type: integer, minimum: 0, description: The epoch of the table that has the change.}
+        epoch: {type: integer, format: int64, minimum: 0, description: The epoch of the table that has the change.}
     Report:
       description: The latency and errors of a service since its previous report.
       type: object
@@ -1223,27 +1294,25 @@ components:
       properties:
         domain: {type: string}
         signal: {type: string}
-        count: {type: integer, minimum: 0, maximum: 4294967295, description: Requests that ended.}
-        errors: {type: integer, minimum: 0, maximum: 4294967295, description: Those of them that failed.}
+        count: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: Requests that ended.}
+        errors: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: Those of them that failed.}
         latency_sum: {type: number, description: "Their durations added up, in seconds."}
-        in_flight: {type: integer, minimum: 0, maximum: 4294967295, description: Requests that have not ended.}
+        in_flight: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: Requests that have not ended.}
     ReportResult:
       description: The present factor of the signal.
       type: object
-      additionalProperties: false
       required: [factor]
       properties:
         factor: {type: number}
     Stats:
       description: Counts of checks in a window.
       type: object
-      additionalProperties: false
       required: [nodes, missing, window, step, totals, series, policies]
       properties:
         nodes: {type: array, items: {type: string}, description: The members that answered.}
         missing: {type: array, items: {type: string}, description: The members that did not; their checks are missing.}
         window: {type: string, description: The window that was used.}
-        step: {type: integer, minimum: 0, description: The seconds that a point of the series covers.}
+        step: {type: integer, format: int64, minimum: 0, description: The seconds that a point of the series covers.}
         totals: {$ref: "#/components/schemas/CheckCounts"}
         series: {type: array, items: {$ref: "#/components/schemas/CheckCounts"}, description: "A point for each step, the oldest first. The last one is still growing."}
         policies: {type: array, items: {$ref: "#/components/schemas/PolicyCounts"}, description: "The policies that applied to checks: the most denying first, then the busiest."}
@@ -1251,43 +1320,39 @@ components:
     Accuracy:
       description: "The accuracy of the checks of a few sampled keys, over all domains. Only callers with the scope * get it."
       type: object
-      additionalProperties: false
       required: [judged, over, under, left_out]
       properties:
-        judged: {type: integer, minimum: 0, description: "Checks that were evaluated, the wrong ones included."}
-        over: {type: integer, minimum: 0, description: Checks that were allowed although they exceeded the limit.}
-        under: {type: integer, minimum: 0, description: Checks that were denied although they were within the limit.}
-        left_out: {type: integer, minimum: 0, description: Checks that could not be evaluated.}
+        judged: {type: integer, format: int64, minimum: 0, description: "Checks that were evaluated, the wrong ones included."}
+        over: {type: integer, format: int64, minimum: 0, description: Checks that were allowed although they exceeded the limit.}
+        under: {type: integer, format: int64, minimum: 0, description: Checks that were denied although they were within the limit.}
+        left_out: {type: integer, format: int64, minimum: 0, description: Checks that could not be evaluated.}
     CheckCounts:
       description: "The checks of a span of time. Checks are allowed, denied or errors."
       type: object
-      additionalProperties: false
       required: [time, checks, allowed, denied, errors, degraded, shadow_denied, p50, p99]
       properties:
         time: {type: string, format: date-time, description: When the span begins.}
-        checks: {type: integer, minimum: 0, description: All checks.}
-        allowed: {type: integer, minimum: 0, description: Checks that were allowed.}
-        denied: {type: integer, minimum: 0, description: Checks that were denied.}
-        errors: {type: integer, minimum: 0, description: Checks that were not decided.}
-        degraded: {type: integer, minimum: 0, description: Checks that the owner did not decide in the normal way.}
-        shadow_denied: {type: integer, minimum: 0, description: Checks that a shadow policy would have denied.}
+        checks: {type: integer, format: int64, minimum: 0, description: All checks.}
+        allowed: {type: integer, format: int64, minimum: 0, description: Checks that were allowed.}
+        denied: {type: integer, format: int64, minimum: 0, description: Checks that were denied.}
+        errors: {type: integer, format: int64, minimum: 0, description: Checks that were not decided.}
+        degraded: {type: integer, format: int64, minimum: 0, description: Checks that the owner did not decide in the normal way.}
+        shadow_denied: {type: integer, format: int64, minimum: 0, description: Checks that a shadow policy would have denied.}
         p50: {type: number, description: "The median time of a call in seconds, over all domains; 0 without calls."}
         p99: {type: number, description: Its 99th percentile.}
     PolicyCounts:
       description: The checks that one policy applied to.
       type: object
-      additionalProperties: false
       required: [domain, policy, checks, denied, shadow_denied]
       properties:
         domain: {type: string, description: The domain of the policy.}
         policy: {type: string, description: Its name.}
-        checks: {type: integer, minimum: 0, description: Checks that it applied to.}
-        denied: {type: integer, minimum: 0, description: Checks that it denied.}
-        shadow_denied: {type: integer, minimum: 0, description: "Checks that it would have denied in shadow mode."}
+        checks: {type: integer, format: int64, minimum: 0, description: Checks that it applied to.}
+        denied: {type: integer, format: int64, minimum: 0, description: Checks that it denied.}
+        shadow_denied: {type: integer, format: int64, minimum: 0, description: "Checks that it would have denied in shadow mode."}
     TopKeys:
       description: "The top keys, the highest first."
       type: object
-      additionalProperties: false
       required: [nodes, missing, looked_at, keys]
       properties:
         nodes: {type: array, items: {type: string}, description: The members that answered.}
@@ -1298,49 +1363,45 @@ components:
     TopKey:
       description: One key of one policy.
       type: object
-      additionalProperties: false
       required: [domain, policy, key, checks, denied, error, mode, customer]
       properties:
         domain: {type: string, description: The domain of the policy.}
         policy: {type: string, description: Its name.}
         key: {type: object, additionalProperties: {type: string}, description: The attributes of the key. Secret values are hashes.}
-        checks: {type: integer, minimum: 0, description: Its checks.}
-        denied: {type: integer, minimum: 0, description: "Those that the policy denied, or would have denied in shadow mode."}
-        error: {type: integer, minimum: 0, description: How far the count that was asked for may be off.}
+        checks: {type: integer, format: int64, minimum: 0, description: Its checks.}
+        denied: {type: integer, format: int64, minimum: 0, description: "Those that the policy denied, or would have denied in shadow mode."}
+        error: {type: integer, format: int64, minimum: 0, description: How far the count that was asked for may be off.}
         mode: {type: string, description: enforce or shadow.}
         customer: {type: string, description: "The label name, or else account, in the record of the key's client."}
     Ledger:
       description: One page of metered usage.
       type: object
-      additionalProperties: false
       required: [rows, next_cursor, lossy]
       properties:
         rows: {type: array, items: {$ref: "#/components/schemas/LedgerRow"}}
         next_cursor: {type: string, description: Empty on the last page. Other pages may have no rows.}
         lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
-        lossy_periods:
-          description: The periods in which keys may be missing.
-          type: [object, "null"]
-          additionalProperties: false
-          properties: {first: {type: string}, last: {type: string}}
+        lossy_periods: {$ref: "#/components/schemas/PeriodRange"}
         closed_until: {type: string, description: "For the period closed:TIME..: the time up to which the answer has the periods that closed."}
         losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: When and why keys may be missing.}
+    PeriodRange:
+      description: The periods in which keys may be missing.
+      type: [object, "null"]
+      properties: {first: {type: string}, last: {type: string}}
     Loss:
       description: A span of time of which the ledger may lack hits, settlements or refunds.
       type: object
-      additionalProperties: false
       required: [cause, from, to, seconds]
       properties:
-        cause: {type: string, description: "failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed, pending and expired."}
+        cause: {type: string, description: "failover, restore, crash, recovery, removal, memory, no-copy or unknown. Outside rows also unnamed, pending, expired and regional."}
         from: {type: string, description: "When it began at the earliest, in RFC 3339; empty if that is not known."}
         to: {type: string, description: When it ended at the latest; empty if a node of an earlier release does not tell.}
-        seconds: {type: integer, minimum: 0, description: Its length; 0 if from is empty.}
-        periods: {$ref: "#/components/schemas/Ledger/properties/lossy_periods"}
+        seconds: {type: integer, format: int64, minimum: 0, description: Its length; 0 if from is empty.}
+        periods: {$ref: "#/components/schemas/PeriodRange"}
         accepted: {type: boolean, description: An operator has accepted it. Rows leave it out.}
     Billing:
       description: What accounts have used.
       type: object
-      additionalProperties: false
       required: [rows, lossy]
       properties:
         rows:
@@ -1348,7 +1409,6 @@ components:
           items:
             description: What the keys of one account have used of one limit, from the first day of a period to its last.
             type: object
-            additionalProperties: false
             required: [account, policy, limit_name, from, to, used, unit, denied, unsettled, marks, labels]
             properties:
               account: {type: string}
@@ -1356,30 +1416,28 @@ components:
               limit_name: {type: string}
               from: {type: string}
               to: {type: string}
-              used: {type: integer}
+              used: {type: integer, format: int64}
               unit: {type: string}
-              denied: {type: integer, minimum: 0}
-              unsettled: {type: integer}
+              denied: {type: integer, format: int64, minimum: 0}
+              unsettled: {type: integer, format: int64}
               marks: {type: array, items: {type: string}, description: Empty if the row is exact.}
               losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
               labels: {type: object, additionalProperties: {type: string}}
               row_id: {type: string, description: "Identifies the row in every export. Empty while the period is open, and once its key was forgotten."}
               closed_at: {type: string, description: When the row became final. Empty while the period is open.}
-              adjusted: {type: integer, description: The part of used that corrects earlier periods.}
+              adjusted: {type: integer, format: int64, description: The part of used that corrects earlier periods.}
               tiers: {type: array, items: {$ref: "#/components/schemas/TierDays"}}
         next_since: {type: string, description: "With since: that of the next export."}
         lossy: {type: boolean, description: "Counts may have been lost, so keys may be missing altogether."}
-        lossy_periods: {$ref: "#/components/schemas/Ledger/properties/lossy_periods"}
+        lossy_periods: {$ref: "#/components/schemas/PeriodRange"}
         losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: When and why keys may be missing.}
     TierDays:
       description: The days on which a client had a tier.
       type: object
-      additionalProperties: false
       properties: {tier: {type: string}, from: {type: string}, to: {type: string}}
     LedgerRow:
       description: What one key has used of one limit in one day or month.
       type: object
-      additionalProperties: false
       required: [period, policy, limit_name, key, client, used, unit, denied, mark, id]
       properties:
         period: {type: string}
@@ -1387,13 +1445,13 @@ components:
         limit_name: {type: string}
         key: {type: object, additionalProperties: {type: string}, description: Secret values are hashed.}
         client: {type: object, additionalProperties: {type: string}, description: The tier and the labels of the client's record.}
-        used: {type: integer, description: "The sum of admitted costs, after settlements and refunds."}
+        used: {type: integer, format: int64, description: "The sum of admitted costs, after settlements and refunds."}
         unit: {type: string}
-        denied: {type: integer, minimum: 0}
+        denied: {type: integer, format: int64, minimum: 0}
         mark: {type: string, enum: ["", lost, expired, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
         marks: {type: array, items: {type: string}, description: "All reasons why the row may not be exact, the gravest first."}
         losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
-        unsettled: {type: integer, description: The part of used that is the estimate of reservations which are not settled.}
+        unsettled: {type: integer, format: int64, description: The part of used that is the estimate of reservations which are not settled.}
         keyed: {type: boolean, description: "The cluster has other regions, and the row has a call with an idempotency key."}
         id: {type: string, description: Identifies the key and limit in all periods.}
         global: {type: boolean, description: "It was counted by a global policy, so the key has this id in all regions."}
@@ -1402,40 +1460,36 @@ components:
         billed:
           description: Set with as_billed.
           type: [object, "null"]
-          additionalProperties: false
           properties:
             name: {type: string, description: The same for all keys that have the period.}
             closed_at: {type: string}
-            adjusted: {type: integer}
+            adjusted: {type: integer, format: int64}
             tiers: {type: array, items: {$ref: "#/components/schemas/TierDays"}}
             earlier: {type: boolean, description: The row is there only because of with_earlier.}
             forgotten: {type: boolean, description: The key was erased.}
     UsageRows:
       description: "Usage: the busiest value first, or the oldest hour."
       type: object
-      additionalProperties: false
       required: [nodes, missing, looked_at, rows, distinct]
       properties:
         nodes: {type: array, items: {type: string}, description: The members that answered.}
         missing: {type: array, items: {type: string}, description: The members that did not; their checks are missing.}
         looked_at: {type: number, description: "The share of checks that was looked at. Below 1, counts are scaled up from a sample."}
         rows: {type: array, items: {$ref: "#/components/schemas/UsageRow"}, description: The rows.}
-        distinct: {type: integer, minimum: 0, description: How many different values there were; an estimate for attributes.}
+        distinct: {type: integer, format: int64, minimum: 0, description: How many different values there were; an estimate for attributes.}
         since: {type: string, format: date-time, description: Set if a member has started within the window. It has forgotten the keys and values of earlier checks.}
     UsageRow:
       description: The checks with one value.
       type: object
-      additionalProperties: false
       required: [value, checks, denied, error]
       properties:
         value: {type: string, description: "The attribute's value, a domain, DOMAIN/POLICY, or the start of an hour in RFC 3339."}
-        checks: {type: integer, minimum: 0, description: Its checks.}
-        denied: {type: integer, minimum: 0, description: Those that were denied.}
-        error: {type: integer, minimum: 0, description: How far checks may be off.}
+        checks: {type: integer, format: int64, minimum: 0, description: Its checks.}
+        denied: {type: integer, format: int64, minimum: 0, description: Those that were denied.}
+        error: {type: integer, format: int64, minimum: 0, description: How far checks may be off.}
     Violations:
       description: One page of violations.
       type: object
-      additionalProperties: false
       required: [nodes, missing, violations, next_cursor]
       properties:
         nodes: {type: array, items: {type: string}, description: The members that answered.}
@@ -1445,7 +1499,6 @@ components:
     Violation:
       description: "An episode: a key that a policy denies, or would deny in shadow mode, from its first denial until a minute passes without one."
       type: object
-      additionalProperties: false
       required: [id, since, last, ended, domain, policy, limit_name, key, denied, hits, limit, retry_after, reason, mode, nodes, owner, policy_version, attributes, customer]
       properties:
         id: {type: string, description: Names the episode.}
@@ -1456,15 +1509,15 @@ components:
         policy: {type: string, description: Its name.}
         limit_name: {type: string, description: The limit that refused last.}
         key: {type: object, additionalProperties: {type: string}, description: The attributes of the key. Secret values are hashes.}
-        denied: {type: integer, minimum: 0, description: The checks that were denied.}
-        hits: {type: integer, minimum: 0, description: The hits that they asked for.}
-        limit: {type: integer, minimum: 0, description: The count of the limit.}
+        denied: {type: integer, format: int64, minimum: 0, description: The checks that were denied.}
+        hits: {type: integer, format: int64, minimum: 0, description: The hits that they asked for.}
+        limit: {type: integer, format: int64, minimum: 0, description: The count of the limit.}
         retry_after: {type: number, description: Seconds from the latest denial until its hits would be allowed; -1 for never.}
         reason: {type: string, description: "limited, blocked or unavailable."}
         mode: {type: string, description: enforce or shadow.}
         nodes: {type: array, items: {type: string}, description: The nodes that were asked.}
         owner: {type: string, description: The node that owns the key.}
-        policy_version: {type: integer, minimum: 0, description: The version of the policies at the latest denial.}
+        policy_version: {type: integer, format: int64, minimum: 0, description: The version of the policies at the latest denial.}
         attributes: {type: object, additionalProperties: {type: string}, description: The watch_attributes of a denied request.}
         customer: {type: string, description: "The label name, or else account, in the record of the key's client."}
     Forget:
@@ -1479,16 +1532,14 @@ components:
     Forgotten:
       description: What was erased.
       type: object
-      additionalProperties: false
       required: [nodes, missing, erased]
       properties:
         nodes: {type: array, items: {type: string}, description: The members that have erased it.}
         missing: {type: array, items: {type: string}, description: "The members that did not answer: ask again."}
-        erased: {type: integer, minimum: 0, description: How many entries they had.}
+        erased: {type: integer, format: int64, minimum: 0, description: How many entries they had.}
     Costs:
       description: "What the nodes have used in a window, by domain."
       type: object
-      additionalProperties: false
       required: [nodes, missing, window, priced, totals, domains, never_matched, never_denied, unsure]
       properties:
         nodes: {type: array, items: {type: string}, description: The members that answered.}
@@ -1503,19 +1554,17 @@ components:
     DomainCost:
       description: What one domain has used.
       type: object
-      additionalProperties: false
       required: [domain, evaluations, cpu_seconds, memory_bytes, money, money_per_million]
       properties:
         domain: {type: string, description: Its name; empty in the totals.}
-        evaluations: {type: integer, minimum: 0, description: "The requests that were evaluated, with peeks, reports and refunds."}
+        evaluations: {type: integer, format: int64, minimum: 0, description: "The requests that were evaluated, with peeks, reports and refunds."}
         cpu_seconds: {type: number, description: Its part of the processes' CPU time.}
-        memory_bytes: {type: integer, minimum: 0, description: The memory of its buckets and their copies now.}
+        memory_bytes: {type: integer, format: int64, minimum: 0, description: The memory of its buckets and their copies now.}
         money: {type: number, description: "CPU time and memory over the window, at the prices."}
         money_per_million: {type: number, description: That money for a million evaluations; 0 without any.}
     Alerts:
       description: The alerts of the cluster. A caller that is limited to domains gets those of its domains, and no receivers.
       type: object
-      additionalProperties: false
       required: [judge, alerts, receivers]
       properties:
         judge: {type: string, description: "The node that evaluates them: the leader, or another while there is none."}
@@ -1540,7 +1589,6 @@ components:
     Silenced:
       description: The result of a change of a silence.
       type: object
-      additionalProperties: false
       required: [silence, missing]
       properties:
         silence: {$ref: "#/components/schemas/Silence"}
@@ -1548,7 +1596,6 @@ components:
     Silence:
       description: A silence of an alert or of some of its instances.
       type: object
-      additionalProperties: false
       required: [alert, labels, until, reason, actor, changed]
       properties:
         alert: {type: string, description: The name of the alert.}
@@ -1560,7 +1607,6 @@ components:
     Alert:
       description: "One alert, or one instance of it."
       type: object
-      additionalProperties: false
       required: [name, severity, state, labels, summary, description, runbook_url]
       properties:
         name: {type: string, description: "As in deploy/prometheus, like WeirNodeDown."}
@@ -1575,26 +1621,23 @@ components:
     AlertReceiver:
       description: One receiver of notifications.
       type: object
-      additionalProperties: false
       required: [name, type, waiting, failure]
       properties:
         name: {type: string, description: Its name in the file of notify.}
         type: {type: string, enum: [webhook, slack, pagerduty, alertmanager]}
-        waiting: {type: integer, minimum: 0, description: The messages that wait to be delivered to it.}
+        waiting: {type: integer, format: int64, minimum: 0, description: The messages that wait to be delivered to it.}
         failure: {type: string, description: Why the latest attempt failed; empty if it did not.}
     AuditRecords:
       type: object
-      additionalProperties: false
       required: [records]
       properties:
         records: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}
         next_cursor: {type: string, description: The cursor of the next page; absent after the last.}
     AuditRecord:
       type: object
-      additionalProperties: false
       required: [index, time, actor, credential, address, action, object, before, after, reason, outcome, prev, hash]
       properties:
-        index: {type: integer, minimum: 0, description: Its place in the replicated log.}
+        index: {type: integer, format: int64, minimum: 0, description: Its place in the replicated log.}
         time: {type: string, format: date-time}
         actor: {type: string, description: "The principal. Without a credential it is what the client claimed, or a node."}
         credential: {type: string}
@@ -1609,25 +1652,22 @@ components:
         hash: {type: string, description: SHA-256 of its line in audit.jsonl up to this field.}
     AuditHead:
       type: object
-      additionalProperties: false
       required: [index, hash, records]
       properties:
-        index: {type: integer, minimum: 0, description: Of the newest record; 0 if there is none.}
+        index: {type: integer, format: int64, minimum: 0, description: Of the newest record; 0 if there is none.}
         hash: {type: string, description: Of the newest record; 64 zeros if there is none.}
-        records: {type: integer, minimum: 0, description: How many records the chain has had since it began.}
+        records: {type: integer, format: int64, minimum: 0, description: How many records the chain has had since it began.}
     Factors:
       description: The factors of adaptive limits on this node.
       type: object
-      additionalProperties: false
       required: [round, factors]
       properties:
         next_cursor: {type: string, description: Absent on the last page.}
-        round: {type: integer, minimum: 0, description: Number of the latest round of the leader that the node has heard of.}
+        round: {type: integer, format: int64, minimum: 0, description: Number of the latest round of the leader that the node has heard of.}
         factors: {type: array, items: {$ref: "#/components/schemas/Factor"}}
     Factor:
       description: "The factor of one signal, with its latest measurements."
       type: object
-      additionalProperties: false
       required: [domain, signal, control, factor, state, latency, errors, cpu]
       properties:
         domain: {type: string}
@@ -1654,7 +1694,7 @@ components:
       properties:
         documents: {type: array, items: {$ref: "#/components/schemas/Source"}}
         dry_run: {type: boolean, description: Only plan the change.}
-        if_version: {type: integer, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
+        if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
         force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
@@ -1665,9 +1705,9 @@ components:
       additionalProperties: false
       required: [to]
       properties:
-        to: {type: integer, minimum: 0, description: The policy version whose document becomes the newest.}
+        to: {type: integer, format: int64, minimum: 0, description: The policy version whose document becomes the newest.}
         dry_run: {type: boolean, description: Only plan the change.}
-        if_version: {type: integer, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
+        if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
         force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
@@ -1675,17 +1715,15 @@ components:
     Plan:
       description: The effect of a change.
       type: object
-      additionalProperties: false
       required: [policy_version, applied, plan, warnings]
       properties:
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         applied: {type: boolean, description: False for a dry run and if nothing changes.}
         plan: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}}
         warnings: {type: array, items: {type: string}}
     PlanEntry:
       description: The effect of a change on one policy.
       type: object
-      additionalProperties: false
       required: [domain, policy, action]
       properties:
         domain: {type: string}
@@ -1696,31 +1734,28 @@ components:
     Diff:
       description: The changes of a domain between two versions.
       type: object
-      additionalProperties: false
       required: [from, to, plan]
       properties:
-        from: {type: integer, minimum: 0}
-        to: {type: integer, minimum: 0}
+        from: {type: integer, format: int64, minimum: 0}
+        to: {type: integer, format: int64, minimum: 0}
         plan: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}}
     Policies:
       description: The documents of all domains.
       type: object
-      additionalProperties: false
       required: [documents, policy_version, policy_hash, quarantined]
       properties:
         next_cursor: {type: string, description: Absent on the last page.}
         documents: {type: array, items: {$ref: "#/components/schemas/Document"}}
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         policy_hash: {type: string}
         quarantined: {type: array, items: {$ref: "#/components/schemas/Quarantined"}}
     Document:
       description: "A document as it was written, and the change that brought it."
       type: object
-      additionalProperties: false
       required: [domain, version, actor, change_reason, text]
       properties:
         domain: {type: string}
-        version: {type: integer, minimum: 0}
+        version: {type: integer, format: int64, minimum: 0}
         actor: {type: string}
         change_reason: {type: string}
         time: {type: string, format: date-time}
@@ -1729,27 +1764,24 @@ components:
     Quarantined:
       description: A document that this node cannot put in force.
       type: object
-      additionalProperties: false
       required: [domain, version, reason]
       properties:
         domain: {type: string}
-        version: {type: integer, minimum: 0}
+        version: {type: integer, format: int64, minimum: 0}
         reason: {type: string}
     History:
       description: "A page of changes, the newest first."
       type: object
-      additionalProperties: false
       required: [changes]
       properties:
         changes: {type: array, items: {$ref: "#/components/schemas/Revision"}}
-        next_cursor: {type: integer, minimum: 0, description: Absent on the last page.}
+        next_cursor: {type: integer, format: int64, minimum: 0, description: Absent on the last page.}
     Revision:
       description: One change.
       type: object
-      additionalProperties: false
       required: [version, kind, actor, change_reason, domains, plan, text_kept]
       properties:
-        version: {type: integer, minimum: 0}
+        version: {type: integer, format: int64, minimum: 0}
         kind: {type: string, description: "policies, rollback, clients, lists, emergency, rollout or warm; empty if the node does not know it."}
         actor: {type: string}
         change_reason: {type: string}
@@ -1757,34 +1789,34 @@ components:
         domains: {type: array, items: {type: string}}
         plan: {type: array, items: {type: string}}
         text_kept: {type: boolean, description: Its documents can still be shown and brought back.}
-        rollback_to: {type: integer, minimum: 0}
+        rollback_to: {type: integer, format: int64, minimum: 0}
     Written:
       description: The policy version that the change created.
       type: object
-      additionalProperties: false
       required: [policy_version]
       properties:
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         created: {type: boolean, description: "Only from PATCH, as are the next four: the client had no record."}
         changes: {type: array, items: {type: string}, description: "A line for each field that was added (+), changed (~) or removed (-)."}
         warnings: {type: array, items: {type: string}, description: "What is valid and probably not meant, such as a tier that no policy names."}
         period: {type: string, description: "The billing period of a client with a month of its own, as 2027-01-17..2027-02-16."}
-        available: {type: object, additionalProperties: {type: integer}, description: "After a grant: what the client can now use, by POLICY/LIMIT."}
+        available: {type: object, additionalProperties: {type: integer, format: int64}, description: "After a grant: what the client can now use, by POLICY/LIMIT."}
     Grant:
       description: Credit for one limit of a client.
+      examples: [{limit: plan/budget, amount: 2000000}]
       type: object
-      additionalProperties: false
       required: [limit, amount]
       properties:
         limit: {type: string, description: "POLICY/LIMIT, by the policy's name or id."}
-        amount: {type: integer, description: A negative amount withdraws credit.}
+        amount: {type: integer, format: int64, description: A negative amount withdraws credit.}
         until: {type: string, format: date-time, description: By default the end of the client's period. A prepaid balance has none.}
         of_period: {type: boolean, description: The grant ends with the period; set by the cluster.}
         given: {type: string, format: date-time, description: Set by the cluster.}
     Client:
       description: The record of a client. A PUT may leave out domain and id.
+      x-go-name: ClientRecord # generators for Go call their own type Client
+      examples: [{domain: api, id: acme, tier: pro, month: {day: 17, zone: Europe/Berlin}, labels: {name: Acme}}]
       type: object
-      additionalProperties: false
       properties:
         domain: {type: string}
         id: {type: string, description: At most 256 bytes.}
@@ -1800,28 +1832,26 @@ components:
         month:
           description: When the client's monthly quotas begin.
           type: object
-          additionalProperties: false
-          properties: {day: {type: integer, minimum: 1, maximum: 31}, zone: {type: string}}
-        moves: {type: object, additionalProperties: {type: integer}, description: "The dates on which the day was moved, with the day before; set by the cluster."}
+          properties: {day: {type: integer, format: int64, minimum: 1, maximum: 31}, zone: {type: string}}
+        moves: {type: object, additionalProperties: {type: integer, format: int64}, description: "The dates on which the day was moved, with the day before; set by the cluster."}
         grants: {type: object, additionalProperties: {$ref: "#/components/schemas/Grant"}, description: By their ids. A PUT keeps those that it does not name.}
         labels: {type: object, additionalProperties: {type: string}}
         expires: {type: string, format: date-time, description: From then on the record counts as absent.}
         note: {type: string}
-        version: {type: integer, minimum: 0, description: Policy version of the latest change; set by the cluster.}
+        version: {type: integer, format: int64, minimum: 0, description: Policy version of the latest change; set by the cluster.}
         updated: {type: string, format: date-time, description: Time of that change; set by the cluster.}
     Clients:
       description: "A page of clients, in the order of their ids."
       type: object
-      additionalProperties: false
       required: [clients, policy_version]
       properties:
         clients: {type: array, items: {$ref: "#/components/schemas/Client"}}
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         next_cursor: {type: string, description: Absent on the last page.}
     List:
       description: Values of an attribute. A PUT may leave out domain and name.
+      examples: [{attribute: client_ip, action: block, entries: [{value: 198.51.100.0/24}]}]
       type: object
-      additionalProperties: false
       required: [attribute]
       properties:
         domain: {type: string}
@@ -1829,12 +1859,11 @@ components:
         attribute: {type: string}
         action: {$ref: "#/components/schemas/Access"}
         entries: {type: array, items: {$ref: "#/components/schemas/Entry"}}
-        version: {type: integer, minimum: 0, description: Policy version of the latest change; set by the cluster.}
+        version: {type: integer, format: int64, minimum: 0, description: Policy version of the latest change; set by the cluster.}
         updated: {type: string, format: date-time, description: Time of that change; set by the cluster.}
     Entry:
       description: One value of a list.
       type: object
-      additionalProperties: false
       required: [value]
       properties:
         value: {type: string, description: "In a list of client_ip, an address or a network."}
@@ -1851,11 +1880,10 @@ components:
     Lists:
       description: "A page of lists, in the order of their names."
       type: object
-      additionalProperties: false
       required: [lists, policy_version]
       properties:
         lists: {type: array, items: {$ref: "#/components/schemas/List"}}
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         next_cursor: {type: string, description: Absent on the last page.}
     RolloutStart:
       description: A candidate document and the terms of its rollout.
@@ -1864,15 +1892,15 @@ components:
       required: [documents]
       properties:
         documents: {type: array, items: {$ref: "#/components/schemas/Source"}}
-        stages: {type: array, items: {anyOf: [{type: string}, {type: integer, minimum: 0}]}, description: The word canary and rising percentages.}
+        stages: {type: array, items: {anyOf: [{type: string}, {type: integer, format: int64, minimum: 0}]}, description: The word canary and rising percentages.}
         step: {type: string, description: "Duration of a stage, such as 1m. Without it nothing advances by itself."}
         canary: {type: string, description: The node of the canary stage; by default the leader.}
         abort_if:
           anyOf: [{type: string}, {type: object}]
           description: "Bounds as \"deny_ratio=2,errors=1%,p99=20%\", or an object with these names."
-        min_compared: {type: integer, minimum: 0, description: Requests to compare before the bounds apply.}
+        min_compared: {type: integer, format: int64, minimum: 0, description: Requests to compare before the bounds apply.}
         dry_run: {type: boolean, description: Only plan the change.}
-        if_version: {type: integer, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
+        if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
         force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
@@ -1887,15 +1915,13 @@ components:
     Move:
       description: The rollout after the change.
       type: object
-      additionalProperties: false
       required: [policy_version, rollout]
       properties:
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         rollout: {$ref: "#/components/schemas/Rollout"}
     Rollouts:
       description: The newest rollout of each domain.
       type: object
-      additionalProperties: false
       required: [rollouts]
       properties:
         next_cursor: {type: string, description: Absent on the last page.}
@@ -1903,15 +1929,14 @@ components:
     Rollout:
       description: A candidate document beside the current one of its domain.
       type: object
-      additionalProperties: false
       required: [domain, version, base_version, state, stage, percent, since, why, compared, groups]
       properties:
         domain: {type: string}
-        version: {type: integer, minimum: 0}
-        base_version: {type: integer, minimum: 0}
+        version: {type: integer, format: int64, minimum: 0}
+        base_version: {type: integer, format: int64, minimum: 0}
         state: {type: string, enum: [running, promoted, aborted]}
         stage: {type: string}
-        percent: {type: integer, minimum: 0, maximum: 100}
+        percent: {type: integer, format: int64, minimum: 0, maximum: 100}
         canary: {type: string}
         since: {type: string, format: date-time}
         why: {type: string}
@@ -1921,29 +1946,27 @@ components:
     Comparison:
       description: "The answers of both documents to the same requests, summed over all nodes."
       type: object
-      additionalProperties: false
       required: [requests, denied_current, denied_candidate, now_denied, now_allowed, errors, p99_current, p99_candidate]
       properties:
-        requests: {type: integer, minimum: 0}
-        denied_current: {type: integer, minimum: 0}
-        denied_candidate: {type: integer, minimum: 0}
-        now_denied: {type: integer, minimum: 0, description: Requests that only the candidate denies.}
-        now_allowed: {type: integer, minimum: 0, description: Requests that only the candidate allows.}
-        errors: {type: integer, minimum: 0}
+        requests: {type: integer, format: int64, minimum: 0}
+        denied_current: {type: integer, format: int64, minimum: 0}
+        denied_candidate: {type: integer, format: int64, minimum: 0}
+        now_denied: {type: integer, format: int64, minimum: 0, description: Requests that only the candidate denies.}
+        now_allowed: {type: integer, format: int64, minimum: 0, description: Requests that only the candidate allows.}
+        errors: {type: integer, format: int64, minimum: 0}
         p99_current: {type: number, description: Seconds.}
         p99_candidate: {type: number, description: Seconds.}
     GroupComparison:
       description: The answers of one group of policies.
       type: object
-      additionalProperties: false
       required: [group, requests, denied_current, denied_candidate, now_denied, now_allowed]
       properties:
         group: {type: string}
-        requests: {type: integer, minimum: 0}
-        denied_current: {type: integer, minimum: 0}
-        denied_candidate: {type: integer, minimum: 0}
-        now_denied: {type: integer, minimum: 0, description: Requests that only the candidate denies.}
-        now_allowed: {type: integer, minimum: 0, description: Requests that only the candidate allows.}
+        requests: {type: integer, format: int64, minimum: 0}
+        denied_current: {type: integer, format: int64, minimum: 0}
+        denied_candidate: {type: integer, format: int64, minimum: 0}
+        now_denied: {type: integer, format: int64, minimum: 0, description: Requests that only the candidate denies.}
+        now_allowed: {type: integer, format: int64, minimum: 0, description: Requests that only the candidate allows.}
     EmergencyStart:
       description: "An emergency, with either documents or bypass."
       type: object
@@ -1959,7 +1982,6 @@ components:
     Emergencies:
       description: The emergencies that have not ended.
       type: object
-      additionalProperties: false
       required: [emergencies]
       properties:
         next_cursor: {type: string, description: Absent on the last page.}
@@ -1967,14 +1989,13 @@ components:
     Emergency:
       description: Policies that are added or switched off for a time.
       type: object
-      additionalProperties: false
       required: [name, until, domains, version, actor, change_reason]
       properties:
         name: {type: string}
         until: {type: string, format: date-time}
         domains: {type: array, items: {type: string}}
         bypass: {type: array, items: {type: string}}
-        version: {type: integer, minimum: 0}
+        version: {type: integer, format: int64, minimum: 0}
         actor: {type: string}
         change_reason: {type: string}
     Question:
@@ -1985,17 +2006,16 @@ components:
       properties:
         domain: {type: string}
         attributes: {type: object, additionalProperties: {type: string}}
-        hits: {type: integer, minimum: 0, maximum: 4294967295}
+        hits: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
         at: {type: string, format: date-time, description: "By default, now."}
-        version: {type: integer, minimum: 0, description: Use the documents of this policy version.}
+        version: {type: integer, format: int64, minimum: 0, description: Use the documents of this policy version.}
         documents: {type: array, items: {$ref: "#/components/schemas/Source"}}
     Explanation:
       description: "Which policies apply to a request, and why. It has a verdict only for the current time and the policies in force."
       type: object
-      additionalProperties: false
       required: [policy_version, at, reason, derived, ignored, client, lists, groups, charges]
       properties:
-        policy_version: {type: integer, minimum: 0}
+        policy_version: {type: integer, format: int64, minimum: 0}
         at: {type: string, format: date-time}
         verdict: {$ref: "#/components/schemas/Verdict"}
         reason: {$ref: "#/components/schemas/Reason"}
@@ -2010,7 +2030,6 @@ components:
     ExplainedClient:
       description: The record of the client that asks.
       type: object
-      additionalProperties: false
       required: [id, access]
       properties:
         id: {type: string}
@@ -2021,7 +2040,6 @@ components:
     ExplainedList:
       description: A list that holds a value of the request.
       type: object
-      additionalProperties: false
       required: [list, value, action]
       properties:
         list: {type: string}
@@ -2030,7 +2048,6 @@ components:
     ExplainedGroup:
       description: "The policies of a group, in the order in which they win."
       type: object
-      additionalProperties: false
       required: [domain, group, policies]
       properties:
         domain: {type: string}
@@ -2039,7 +2056,6 @@ components:
     ExplainedPolicy:
       description: The outcome for one policy.
       type: object
-      additionalProperties: false
       required: [policy, outcome, why]
       properties:
         policy: {type: string}
@@ -2049,15 +2065,14 @@ components:
     ExplainedCharge:
       description: A limit that the request is counted against.
       type: object
-      additionalProperties: false
       required: [policy, limit_name, mode, key, cost, partition]
       properties:
         policy: {type: string}
         limit_name: {type: string}
         mode: {type: string, enum: [enforce, shadow]}
         key: {type: object, additionalProperties: {type: string}}
-        cost: {type: integer, minimum: 0}
-        partition: {type: integer, minimum: 0, maximum: 1023}
+        cost: {type: integer, format: int64, minimum: 0}
+        partition: {type: integer, format: int64, minimum: 0, maximum: 1023}
         owner: {type: string}
         global: {type: boolean, description: The hits of all regions count.}
         signal: {type: string}
@@ -2065,12 +2080,11 @@ components:
     Problem:
       description: An error as defined by RFC 9457.
       type: object
-      additionalProperties: false
       required: [type, title, status, detail]
       properties:
         type: {type: string}
         title: {type: string}
-        status: {type: integer, minimum: 400, maximum: 599}
+        status: {type: integer, format: int64, minimum: 400, maximum: 599}
         detail: {type: string}
         field: {type: string, description: The field or parameter that is wrong.}
         problems: {type: array, items: {$ref: "#/components/schemas/TextProblem"}}
@@ -2080,18 +2094,16 @@ components:
     TextProblem:
       description: A mistake in a document or in a line of records.
       type: object
-      additionalProperties: false
       required: [file, line, column, path, message]
       properties:
         file: {type: string}
-        line: {type: integer, minimum: 0}
-        column: {type: integer, minimum: 0}
+        line: {type: integer, format: int64, minimum: 0}
+        column: {type: integer, format: int64, minimum: 0}
         path: {type: string}
         message: {type: string}
     Incidents:
       type: object
       description: "Incidents."
-      additionalProperties: false
       required: [incidents, missing]
       properties:
         incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}, description: "The open ones first, then the newest."}
@@ -2100,7 +2112,6 @@ components:
     Incident:
       type: object
       description: "One attack. It covers the checks between since and until that have one of its subjects and its target."
-      additionalProperties: false
       required: [id, kind, severity, since, until, detected, subjects, target, checks, confidence, evidence, proposal, domain, state]
       properties:
         id: {type: string, description: "Identifies the incident."}
@@ -2111,7 +2122,7 @@ components:
         detected: {type: string, format: date-time, description: "When the alarm was raised."}
         subjects: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Who attacks: at most 2000 values of one attribute."}
         target: {$ref: "#/components/schemas/IncidentTarget", description: "What is attacked."}
-        checks: {type: integer, description: "How many checks it covers; an estimate if checks were sampled."}
+        checks: {type: integer, format: int64, description: "How many checks it covers; an estimate if checks were sampled."}
         confidence: {type: number, description: "A score from 0 to 1."}
         evidence: {type: array, items: {$ref: "#/components/schemas/IncidentEvidence"}, description: "The figures that raised it."}
         proposal: {oneOf: [{$ref: "#/components/schemas/Proposal"}, {type: "null"}], description: "The response; null for severity info, and in a domain with respond: off."}
@@ -2121,7 +2132,6 @@ components:
     IncidentSubject:
       type: object
       description: "A value of an attribute."
-      additionalProperties: false
       required: [attribute, value]
       properties:
         attribute: {type: string, description: "client_ip, user, user_agent or path; client or api_key if checks have neither address nor user."}
@@ -2129,13 +2139,11 @@ components:
     IncidentTarget:
       type: object
       description: "What is attacked."
-      additionalProperties: false
       properties:
         path: {type: string, description: "A path, or the start of paths and a star; absent for all paths."}
     IncidentEvidence:
       type: object
       description: "One figure beside the usual one."
-      additionalProperties: false
       required: [what, value, baseline]
       properties:
         what: {type: string, description: "What was measured, with its unit."}
@@ -2144,7 +2152,6 @@ components:
     Proposal:
       type: object
       description: "An emergency policy against an incident, and what it would have done to the last minutes."
-      additionalProperties: false
       required: [action, state, summary, reason, emergency, document, seconds, attack_checks, attack_denied, other_clients, others_hit, hit]
       properties:
         action: {type: string, description: "deny refuses the subjects at the target; limit slows each client there."}
@@ -2153,13 +2160,13 @@ components:
         reason: {type: string, description: "Why it was refused, waits for an operator, or could not be applied."}
         emergency: {type: string, description: "The name of the emergency."}
         document: {type: string, description: "The emergency's document, in YAML."}
-        seconds: {type: integer, description: "How long it lasts once it is applied: an hour at most."}
+        seconds: {type: integer, format: int64, description: "How long it lasts once it is applied: an hour at most."}
         until: {type: string, format: date-time, description: "When it ends or has ended, once it was applied."}
-        attack_checks: {type: integer, description: "The simulated checks of the attack."}
-        attack_denied: {type: integer, description: "Those of them that it would have denied."}
-        other_clients: {type: integer, description: "The other clients of the domain in the simulated time."}
+        attack_checks: {type: integer, format: int64, description: "The simulated checks of the attack."}
+        attack_denied: {type: integer, format: int64, description: "Those of them that it would have denied."}
+        other_clients: {type: integer, format: int64, description: "The other clients of the domain in the simulated time."}
         others_unknown: {type: string, description: "Why it may hit more clients than others_hit says; absent if that count is complete."}
-        others_hit: {type: integer, description: "Those of them that it would have denied at least once."}
+        others_hit: {type: integer, format: int64, description: "Those of them that it would have denied at least once."}
         hit: {type: array, items: {$ref: "#/components/schemas/IncidentSubject"}, description: "Up to 10 of those."}
     IncidentAnswer:
       type: object
@@ -2171,7 +2178,6 @@ components:
     AnsweredIncident:
       type: object
       description: "The result of an action on an incident."
-      additionalProperties: false
       required: [incident]
       properties:
         incident: {$ref: "#/components/schemas/Incident", description: "The incident as it is now."}

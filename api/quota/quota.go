@@ -20,7 +20,7 @@ func Of(v *limiter.Verdict, at int64, limits []httpverdict.Limit) httpverdict.Ve
 			limits = append(limits, limitOf(&v.Limits[i], at))
 		}
 	}
-	said := httpverdict.Verdict{Allowed: v.Allowed, Unavailable: v.Reason == limiter.Unavailable, Limits: limits}
+	said := httpverdict.Verdict{Allowed: v.Allowed, Unavailable: v.Reason == limiter.Unavailable, Limits: limits, BlockedFor: v.BlockedFor}
 	if r := v.Response(); r != nil {
 		said.Response = &httpverdict.Response{Status: r.Status, ContentType: r.ContentType, Body: r.Body, Headers: map[string]string{}}
 		for _, h := range r.Headers {

@@ -30,6 +30,9 @@ func appendVerdict(b []byte, v *limiter.Verdict) []byte {
 			numbers[3] = httpverdict.Seconds(l.RetryAfter)
 		}
 	}
+	if v.BlockedFor > 0 {
+		numbers[3] = httpverdict.Seconds(v.BlockedFor)
+	}
 	b = append(b, "*5\r\n"...)
 	for _, n := range numbers {
 		b = append(strconv.AppendInt(append(b, ':'), n, 10), "\r\n"...)

@@ -28,6 +28,8 @@ const (
 	post = "POST /a HTTP/1.1\r\nHost: x\r\n"
 	next = get + "\r\n"
 
+	chunked = post + "Transfer-Encoding: chunked\r\n\r\n"
+
 	unread = "POST /a?unread HTTP/1.1\r\nHost: x\r\nContent-Length: 20000\r\n\r\n"
 )
 
@@ -66,9 +68,11 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	if query.Has("panic") {
 		panic("asked for")
 	}
-	_, _ = w.Write(fmt.Appendf(nil, "%s %q %#v %s %q %q %d %q %t %q %t %s %v %v", r.Method, r.RequestURI, *r.URL, r.Proto, r.Host,
-		r.Header, r.ContentLength, r.TransferEncoding, r.Close, body, err == nil, r.RemoteAddr,
-		r.Context().Value(http.LocalAddrContextKey), r.Context().Value(connKey{})))
+	target := *r.URL
+	target.User = nil // it would be printed as an address
+	_, _ = w.Write(fmt.Appendf(nil, "%s %q %#v %q %s %q %q %d %q %t %q %t %s %v %v", r.Method, r.RequestURI, target, r.URL.User,
+		r.Proto, r.Host, r.Header, r.ContentLength, r.TransferEncoding, r.Close, body, err == nil,
+		r.RemoteAddr, r.Context().Value(http.LocalAddrContextKey), r.Context().Value(connKey{})))
 }
 
 // A script is a connection whose client sends some bytes, a few at a time, and then closes its half.
@@ -154,42 +158,75 @@ var streams = map[string]int{
 	post + "Content-Length: 261121\r\n\r\nb":                                   0,
 	unread + strings.Repeat("b", 20000) + next:                                 2,
 	unread + next: 1,
-	get + "A: " + strings.Repeat("b", 8192) + "\r\n\r\n" + next:                      0,
-	get + strings.Repeat("A: b\r\n", maxFields) + "\r\n" + next:                      0,
-	post + "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n" + next:           0,
-	post + "Content-Length: 3\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n" + next: 0,
-	post + "Transfer-Encoding: identity\r\n\r\n" + next:                              0,
-	post + "Transfer-Encoding : chunked\r\n\r\n0\r\n\r\n" + next:                     0,
-	post + "Content-Length: 2\r\nContent-Length: 2\r\n\r\nab" + next:                 0,
-	post + "Content-Length: 0\r\nContent-Length: 28\r\n\r\n" + next:                  0,
-	post + "Content-Length: +2\r\n\r\nab" + next:                                     0,
-	post + "Content-Length: -1\r\n\r\nab" + next:                                     0,
-	post + "Content-Length: 2, 2\r\n\r\nab" + next:                                   0,
-	post + "Content-Length:\r\n\r\nab" + next:                                        0,
-	post + "Content-Length: 9223372036854775807\r\n\r\nab" + next:                    0,
-	post + "Content-Length: 18446744073709551618\r\n\r\nab" + next:                   0,
-	post + "Content-Length : 2\r\n\r\nab" + next:                                     0,
-	post + "Content\rLength: 2\r\n\r\nab" + next:                                     0,
-	post + "A: b\r\n Content-Length: 2\r\n\r\nab" + next:                             0,
-	post + "A: b\nContent-Length: 2\r\n\r\nab" + next:                                0,
-	post + "A: b\rContent-Length: 2\r\n\r\nab" + next:                                0,
-	post + "Expect: 100-continue\r\nContent-Length: 2\r\n\r\nab" + next:              0,
-	get + "Connection: close\r\n\r\n" + next:                                         0,
-	get + "Connection: Upgrade\r\nUpgrade: h2c\r\n\r\n" + next:                       0,
-	get + "Host: y\r\n\r\n" + next:                                                   0,
-	get + "A b: c\r\n\r\n" + next:                                                    0,
-	get + "A: \x00\r\n\r\n" + next:                                                   0,
-	get + "A: \x7f\r\n\r\n" + next:                                                   0,
-	get + "\n" + next:                                                                0,
-	"GET /a HTTP/1.1\r\n\r\n" + next:                                                 0,
-	"GET /a HTTP/1.1\r\nHost: a/b\r\n\r\n" + next:                                    0,
-	"GET /a?b c HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                  0,
-	"GET /a? HTTP/1.1 HTTP/1.1\r\nHost: x\r\n\r\n" + next:                            0,
-	"GET /a?\x01 HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                 0,
-	"GET /%61 HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                    0,
-	"GET http://y/a HTTP/1.1\r\nHost: x\r\n\r\n" + next:                              0,
-	"GET /a HTTP/1.0\r\nConnection: keep-alive\r\n\r\n" + next:                       0,
-	"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n":                                               0,
+	get + "A: " + strings.Repeat("b", 8192) + "\r\n\r\n" + next:                                      0,
+	get + strings.Repeat("A: b\r\n", maxFields) + "\r\n" + next:                                      0,
+	post + "Content-Length: 3\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n" + next:                 0,
+	post + "Transfer-Encoding: identity\r\n\r\n" + next:                                              0,
+	post + "Transfer-Encoding : chunked\r\n\r\n0\r\n\r\n" + next:                                     0,
+	post + "Content-Length: 2\r\nContent-Length: 2\r\n\r\nab" + next:                                 0,
+	post + "Content-Length: 0\r\nContent-Length: 28\r\n\r\n" + next:                                  0,
+	post + "Content-Length: +2\r\n\r\nab" + next:                                                     0,
+	post + "Content-Length: -1\r\n\r\nab" + next:                                                     0,
+	post + "Content-Length: 2, 2\r\n\r\nab" + next:                                                   0,
+	post + "Content-Length:\r\n\r\nab" + next:                                                        0,
+	post + "Content-Length: 9223372036854775807\r\n\r\nab" + next:                                    0,
+	post + "Content-Length: 18446744073709551618\r\n\r\nab" + next:                                   0,
+	post + "Content-Length : 2\r\n\r\nab" + next:                                                     0,
+	post + "Content\rLength: 2\r\n\r\nab" + next:                                                     0,
+	post + "A: b\r\n Content-Length: 2\r\n\r\nab" + next:                                             0,
+	post + "A: b\nContent-Length: 2\r\n\r\nab" + next:                                                0,
+	post + "A: b\rContent-Length: 2\r\n\r\nab" + next:                                                0,
+	post + "Expect: 100-continue\r\nContent-Length: 2\r\n\r\nab" + next:                              0,
+	get + "Connection: close\r\n\r\n" + next:                                                         1,
+	next + get + "Connection: TE, Close\r\nTE: gzip\r\n\r\n" + next:                                  2,
+	"GET /a?size=5000 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n":                              1,
+	"HEAD /a?size=5000 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n":                             1,
+	get + "Connection: keep-alive close\r\n\r\n" + next:                                              0,
+	get + "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AA\r\n\r\n" + next: 2,
+	get + "Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n" + next:                                 0,
+	get + "A: " + strings.Repeat("b", 5000) + "\r\n\r\n" + next:                                      2,
+	get + "k: 1\r\n\r\n" + get + "K: 1\r\n\r\n" + get + "\u212a: 1\r\n\r\n":                          2,
+	get + "A: 1\r\nB: 2\r\n\r\n" + get + "B: 2\r\n\r\n" + get + "B: \r2\r\n\r\n":                     2,
+	get + "A: x\r\n\r\n" + get + "Host: x\r\n\r\n":                                                   1,
+	get + ":\r\n\r\n" + next:                                                                         0,
+	get + "A\r\n\r\n" + next:                                                                         0,
+	get + "Host: y\r\n\r\n" + next:                                                                   0,
+	get + "A b: c\r\n\r\n" + next:                                                                    0,
+	get + "A: \x00\r\n\r\n" + next:                                                                   0,
+	get + "A: \x7f\r\n\r\n" + next:                                                                   0,
+	get + "\n" + next:                                                                                0,
+	"GET /a HTTP/1.1\r\n\r\n" + next:                                                                 0,
+	"GET /a HTTP/1.1\r\nHost: a/b\r\n\r\n" + next:                                                    0,
+	"GET /a?b c HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                                  0,
+	"GET /a? HTTP/1.1 HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                            0,
+	"GET /a?\x01 HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                                 0,
+	"GET /%61 HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                                    0,
+	"GET http://y/a HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                              0,
+	"GET http://u@y/a HTTP/1.1\r\nHost: x\r\n\r\n" + next:                                            0,
+	"GET /a HTTP/1.0\r\nConnection: keep-alive\r\n\r\n" + next:                                       0,
+	"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n":                                                               0,
+
+	chunked + "2\r\nab\r\n0\r\n\r\n" + next:                                      2,
+	chunked + "0\r\n\r\n" + chunked + "1\r\na\r\n0\r\n\r\n" + next:               3,
+	chunked + "00A\r\n0\r\n\r\n56789\r\n1\r\nb\r\n00\r\n\r\n" + next:             2,
+	chunked + strings.Repeat("1\r\na\r\n", 1300) + "0\r\n\r\n" + next:            2,
+	chunked + strings.Repeat("1\r\na\r\n", 1400) + "0\r\n\r\n" + next:            0,
+	chunked + "2000\r\n" + strings.Repeat("b", 0x2000) + "\r\n0\r\n\r\n":         0,
+	chunked + "00000000000000002\r\nab\r\n0\r\n\r\n" + next:                      0,
+	chunked + "ffffffffffffffff\r\nab\r\n0\r\n\r\n" + next:                       0,
+	chunked + "+2\r\nab\r\n0\r\n\r\n" + next:                                     0,
+	chunked + "0x2\r\nab\r\n0\r\n\r\n" + next:                                    0,
+	chunked + "2 \r\nab\r\n0\r\n\r\n" + next:                                     0,
+	chunked + "2;a=b\r\nab\r\n0\r\n\r\n" + next:                                  0,
+	chunked + "2\nab\r\n0\r\n\r\n" + next:                                        0,
+	chunked + "2\r\nabc\r\n0\r\n\r\n" + next:                                     0,
+	chunked + "\r\n\r\n" + next:                                                  0,
+	chunked + "0\r\nA: b\r\n\r\n" + next:                                         0,
+	chunked + "2\r\nab\r\n0\r\n":                                                 0,
+	get + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n" + next:         2,
+	post + "Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n" + next:            0,
+	post + "Transfer-Encoding: chunked\r\nContent-Length: 0\r\n\r\n0\r\n\r\n":    0,
+	post + strings.Repeat("Transfer-Encoding: chunked\r\n", 2) + "\r\n0\r\n\r\n": 0,
 }
 
 func TestWhichRequestsArePlain(t *testing.T) {
@@ -208,6 +245,31 @@ func TestWhichRequestsArePlain(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestAHandoverHasItsReason(t *testing.T) {
+	for sent, want := range map[string]Reason{
+		next + next:                                  "",
+		"GET /b HTTP/1.1\r\nHost: x\r\n\r\n":         Route,
+		"GET /a HTTP/1.0\r\n\r\n":                    Version,
+		post + "Expect: 100-continue\r\n\r\n":        Header,
+		post + "Content-Length: 261121\r\n\r\n":      Size,
+		get + "A: " + strings.Repeat("b", 8192):      Size,
+		post + "Content-Length: 9\r\n\r\nab":         Incomplete,
+		chunked + "2;a=b\r\n":                        Header,
+		chunked + "2000\r\n":                         Size,
+		chunked + strings.Repeat("1\r\na\r\n", 1400): Size,
+		chunked + "2\r\nab\r\n":                      Incomplete,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var got Reason
+			s := New(standard(echo), routes...)
+			s.OnHandover = func(why Reason) { got = why }
+			if play(s, sent, 1<<20); got != want {
+				t.Errorf("%.80q: got the reason %q, want %q", sent, got, want)
+			}
+		})
 	}
 }
 

@@ -5,10 +5,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/textproto"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/net/http/httpguts"
 )
 
 // maxUnchunked is the size in bytes up to which a body is sent with its length, as net/http does. A larger one is sent
@@ -65,7 +70,30 @@ func (a *answer) WriteHeader(status int) {
 	}
 	b := strconv.AppendInt(append(a.out.AvailableBuffer(), "HTTP/1.1 "...), int64(status), 10)
 	_, _ = a.out.Write(append(append(append(b, ' '), text...), "\r\n"...))
-	_ = a.header.Write(a.out)
+	if fields, plain := appendFields(a.out.AvailableBuffer(), a.header); plain {
+		_, _ = a.out.Write(fields)
+	} else {
+		_ = a.header.Write(a.out)
+	}
+}
+
+// appendFields appends what [http.Header.Write] writes, at less cost. It reports false if that would drop or clean a field.
+func appendFields(b []byte, header http.Header) (fields []byte, plain bool) {
+	names := make([]string, 0, 8)
+	for name := range header {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		for _, value := range header[name] {
+			hasLineEnd := strings.IndexByte(value, '\n') >= 0 || strings.IndexByte(value, '\r') >= 0
+			if hasLineEnd || !httpguts.ValidHeaderFieldName(name) {
+				return nil, false
+			}
+			b = append(append(append(append(b, name...), ": "...), textproto.TrimString(value)...), "\r\n"...)
+		}
+	}
+	return b, true
 }
 
 // Write adds to the body.
@@ -102,15 +130,14 @@ func (a *answer) endHead() {
 		a.date, a.dated = now.UTC().AppendFormat(a.date[:0], http.TimeFormat), now.Unix()
 	}
 	b := append(append(a.out.AvailableBuffer(), "Date: "...), a.date...)
-	switch {
-	case a.bodiless && (a.chunked || len(a.held) == 0):
-	case a.chunked:
-		b = append(b, "\r\nTransfer-Encoding: chunked"...)
-	default:
+	if hasLength := !a.chunked && (!a.bodiless || len(a.held) > 0); hasLength {
 		b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(a.held)), 10)
 	}
 	if a.last || a.stopping.Load() {
 		b = append(b, "\r\nConnection: close"...)
+	}
+	if a.chunked && !a.bodiless {
+		b = append(b, "\r\nTransfer-Encoding: chunked"...)
 	}
 	_, _ = a.out.Write(append(b, "\r\n\r\n"...))
 }

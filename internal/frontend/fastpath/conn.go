@@ -17,6 +17,9 @@ import (
 // maxRequest is the most bytes of a request that are received before it is handled, and so of a plain request's head.
 const maxRequest = 8 << 10
 
+// firstBuffer is the bytes that a connection has for requests until one needs more. Most connections are idle most of the time.
+const firstBuffer = 1 << 10
+
 // A conn is a connection on the fast path. Other goroutines than its own use only raw and idle.
 type conn struct {
 	server *Server
@@ -52,11 +55,8 @@ func (c *conn) serve() net.Conn {
 			standard.ErrorLog.Printf("http: panic serving %v: %v\n%s", c.raw.RemoteAddr(), cause, debug.Stack())
 		}
 	}()
-	base := context.WithValue(context.Background(), http.LocalAddrContextKey, c.raw.LocalAddr())
-	c.ctx = newConnContext(standard.ConnContext(base, c.raw), c)
+	c.prepare()
 	defer c.ctx.cancel()
-	c.in, c.head = make([]byte, 0, maxRequest), newHead(c.raw.RemoteAddr().String())
-	c.answer = answer{conn: c.raw, header: http.Header{}, stopping: &c.server.stopping}
 
 	began := time.Now()
 	c.setReadDeadline(began.Add(standard.ReadHeaderTimeout))
@@ -64,8 +64,9 @@ func (c *conn) serve() net.Conn {
 		return nil
 	}
 	for {
-		size, plain := c.receive(began)
-		if !plain {
+		size, unusual := c.receive(began)
+		if unusual != "" {
+			c.server.OnHandover(unusual)
 			rest := &handedConn{Conn: c.raw, unread: c.in, pooled: c.pooled}
 			rest.waited.Store(int64(time.Since(began)))
 			return rest
@@ -79,6 +80,15 @@ func (c *conn) serve() net.Conn {
 		c.crowded = c.server.crowd.gather()
 		began = time.Now()
 	}
+}
+
+// prepare makes the context and the buffers. It is apart from serve so that an idle goroutine uses less than a quarter
+// of its stack, which the garbage collector then halves.
+func (c *conn) prepare() {
+	base := context.WithValue(context.Background(), http.LocalAddrContextKey, c.raw.LocalAddr())
+	c.ctx = newConnContext(c.server.standard.ConnContext(base, c.raw), c)
+	c.in, c.head = make([]byte, 0, firstBuffer), newHead(c.raw.RemoteAddr().String())
+	c.answer = answer{conn: c.raw, header: http.Header{}, stopping: &c.server.stopping}
 }
 
 // lookAhead is how many bytes end a connection's idle time. After a POST, line ends among them are skipped, because old
@@ -100,17 +110,29 @@ func (c *conn) await(n int) bool {
 }
 
 // receive waits for the rest of a request whose time began to run at began. If that is plain, it returns how many bytes
-// of c.in it takes. A request that fits into c.in, but does not arrive whole and in time, is not plain.
-func (c *conn) receive(began time.Time) (size int, plain bool) {
+// of c.in it takes, and otherwise why it is not. A request that fits into c.in, but does not arrive whole and in time, is not plain.
+func (c *conn) receive(began time.Time) (size int, unusual Reason) {
 	standard := c.server.standard
 	lines := lines{routes: c.server.routes}
 	for !lines.scan(c.in) {
-		if lines.unusual || !c.readBy(began.Add(standard.ReadHeaderTimeout)) {
-			return 0, false
+		switch {
+		case lines.unusual != "":
+			return 0, lines.unusual
+		case len(c.in) == maxRequest:
+			return 0, Size
+		}
+		if !c.readBy(began.Add(standard.ReadHeaderTimeout)) {
+			return 0, Incomplete
 		}
 	}
-	if !c.head.parse(c.in[:lines.end]) || c.head.request.ContentLength > maxBody {
-		return 0, false
+	if !c.head.parse(c.in[:lines.end]) {
+		return 0, Header
+	}
+	if c.head.request.ContentLength < 0 {
+		return c.receiveChunks(began, lines.end)
+	}
+	if c.head.request.ContentLength > maxBody {
+		return 0, Size
 	}
 	size = lines.end + int(c.head.request.ContentLength)
 	if size > maxRequest {
@@ -118,16 +140,35 @@ func (c *conn) receive(began time.Time) (size int, plain bool) {
 		c.in = c.in[:0] // nothing is appended before the body is read
 		c.renewDeadlines(began)
 		c.setReadDeadline(began.Add(standard.ReadTimeout))
-		return 0, true
+		return 0, ""
 	}
 	for len(c.in) < size {
 		if !c.readBy(began.Add(standard.ReadTimeout)) {
-			return 0, false
+			return 0, Incomplete
 		}
 	}
 	c.body = body{buffered: c.in[lines.end:size]}
 	c.renewDeadlines(began)
-	return size, true
+	return size, ""
+}
+
+// receiveChunks is the rest of receive for a chunked body, which begins at the offset start of c.in.
+func (c *conn) receiveChunks(began time.Time, start int) (size int, unusual Reason) {
+	chunks := chunks{end: start}
+	for !chunks.scan(c.in) {
+		switch {
+		case chunks.unusual != "":
+			return 0, chunks.unusual
+		case len(c.in) == maxRequest:
+			return 0, Size
+		}
+		if !c.readBy(began.Add(c.server.standard.ReadTimeout)) {
+			return 0, Incomplete
+		}
+	}
+	c.body = body{buffered: chunks.data}
+	c.renewDeadlines(began)
+	return chunks.end, ""
 }
 
 // handle answers the request of size bytes that was received, and reports whether the connection may carry another.
@@ -141,12 +182,12 @@ func (c *conn) handle(size int) bool {
 	defer c.ctx.end()
 	r := &c.request
 	*r = *c.head.request.WithContext(c.ctx) // allocates nothing
-	if r.ContentLength > 0 {
+	if r.ContentLength != 0 {
 		r.Body = &c.body
 	}
 	c.answer.begin(r.Method)
 	pipelined := len(c.in) > size // the next request has been sent, and would be lost
-	c.answer.last = c.pooled.Expired() && !pipelined
+	c.answer.last = r.Close || (c.pooled.Expired() && !pipelined)
 	c.server.handler.ServeHTTP(&c.answer, r)
 	if !c.body.skip() {
 		c.answer.last = true
@@ -186,8 +227,11 @@ func (c *conn) readBy(deadline time.Time) bool {
 
 // read appends what arrives next to c.in. It returns [io.ErrShortBuffer] if there is no room.
 func (c *conn) read() error {
-	if len(c.in) == cap(c.in) {
+	if len(c.in) == maxRequest {
 		return io.ErrShortBuffer
+	}
+	if len(c.in) == cap(c.in) {
+		c.in = append(make([]byte, 0, 2*cap(c.in)), c.in...)
 	}
 	n, err := c.raw.Read(c.in[len(c.in):cap(c.in)])
 	c.in = c.in[:len(c.in)+n]

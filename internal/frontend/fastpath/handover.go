@@ -12,6 +12,26 @@ import (
 	"github.com/weir-io/weir/internal/base/connections"
 )
 
+// A Reason says why a connection has left the fast path.
+type Reason string
+
+// The reasons.
+const (
+	// Route is a request for another route, such as a page or the metrics.
+	Route Reason = "route"
+	// Version is a request of HTTP/1.0 or HTTP/2.
+	Version Reason = "version"
+	// Header is a request with a field such as Expect, with a malformed one, or with chunks that have extensions or trailers.
+	Header Reason = "header"
+	// Size is a request whose head or body is too large.
+	Size Reason = "size"
+	// Incomplete is a request that did not arrive whole and in time.
+	Incomplete Reason = "incomplete"
+)
+
+// Reasons has all of them.
+var Reasons = []Reason{Route, Version, Header, Size, Incomplete}
+
 // A handover is the listener from which net/http accepts the connections that leave the fast path.
 type handover struct {
 	net.Listener
@@ -73,7 +93,7 @@ const maxPlainRow = 1000
 func (s *Server) serveHanded(w http.ResponseWriter, r *http.Request) {
 	if c, ok := r.Context().Value(handedKey{}).(*handedConn); ok && r.ProtoMajor == 1 {
 		c.plainRow++
-		small := r.ProtoMinor == 1 && r.ContentLength >= 0 && r.ContentLength <= maxBody
+		small := r.ProtoMinor == 1 && r.ContentLength <= maxBody
 		if !small || !slices.Contains(s.routes, r.Method+" "+r.URL.Path) {
 			c.plainRow = 0
 		}

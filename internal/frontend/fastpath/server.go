@@ -6,8 +6,8 @@
 // large, and leaves no doubt about where it ends. The fast path refuses nothing itself, so the answer to a malformed
 // request always comes from net/http. A client that has gone back to plain requests is soon asked to connect anew.
 //
-// fasthttp parses the heads. Its server is not used, because that can neither hand a request over unread nor tell a
-// handler that its client has disconnected.
+// FuzzAgreesWithNetHTTP checks that any bytes get the same answers with and without the fast path.
+// docs/adr/0066-the-fast-path.md has the reasons for the design.
 //
 // # Handlers
 //
@@ -34,6 +34,9 @@ import (
 
 // A Server is an [http.Server] with a fast path in front of it.
 type Server struct {
+	// OnHandover is called for each connection that leaves the fast path. It may be replaced before Serve is called.
+	OnHandover func(Reason)
+
 	standard *http.Server
 	// handler is the one that standard came with.
 	handler http.Handler
@@ -61,6 +64,7 @@ func New(standard *http.Server, routes ...string) *Server {
 		return connContext(ctx, c)
 	}
 	s := &Server{standard: standard, handler: standard.Handler, routes: routes, conns: map[*conn]struct{}{}}
+	s.OnHandover = func(Reason) {}
 	standard.Handler = http.HandlerFunc(s.serveHanded)
 	return s
 }

@@ -198,11 +198,33 @@ func TestServeEndsWithItsListener(t *testing.T) {
 // A pooled connection does not stay on the slow path because of one request for another route.
 func TestClientComesBackToTheFastPath(t *testing.T) {
 	const other = "GET /b HTTP/1.1\r\nHost: x\r\n\r\n"
-	synctest.Test(t, func(t *testing.T) {
-		sent := other + strings.Repeat(next, maxPlainRow-1) + other + strings.Repeat(next, maxPlainRow+5)
-		answers := strings.Split(play(New(standard(echo), routes...), sent, 1<<20), "HTTP/1.1 200 OK")[1:]
-		if want := 2*maxPlainRow + 1; len(answers) != want || !strings.Contains(answers[want-1], "Connection: close\r\n") {
-			t.Errorf("got %d answers, want %d, and Connection: close in the last", len(answers), want)
+	for _, plain := range []string{next, chunked + "1\r\na\r\n0\r\n\r\n"} {
+		synctest.Test(t, func(t *testing.T) {
+			sent := other + strings.Repeat(plain, maxPlainRow-1) + other + strings.Repeat(plain, maxPlainRow+5)
+			answers := strings.Split(play(New(standard(echo), routes...), sent, 1<<20), "HTTP/1.1 200 OK")[1:]
+			if want := 2*maxPlainRow + 1; len(answers) != want || !strings.Contains(answers[want-1], "Connection: close\r\n") {
+				t.Errorf("%q: got %d answers, want %d, and Connection: close in the last", plain, len(answers), want)
+			}
+		})
+	}
+}
+
+func TestFieldsAreWrittenAsNetHTTPDoes(t *testing.T) {
+	for _, c := range []struct {
+		header http.Header
+		plain  bool
+	}{
+		{http.Header{"B": {"2", " 3\t"}, "A": {""}, "C": nil}, true},
+		{http.Header{"A": {"1\r\nB: 2"}}, false},
+		{http.Header{"A": {"1\r"}}, false},
+		{http.Header{"A B": {"1"}}, false},
+	} {
+		var want strings.Builder
+		if err := c.header.Write(&want); err != nil {
+			t.Fatal(err)
 		}
-	})
+		if got, plain := appendFields(nil, c.header); plain != c.plain || (plain && string(got) != want.String()) {
+			t.Errorf("%v: got %q, %t; want %q, %t", c.header, got, plain, &want, c.plain)
+		}
+	}
 }

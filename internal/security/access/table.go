@@ -59,6 +59,8 @@ var table = slices.Concat(
 		limiterService+"Check", "POST /v1/check",
 		limiterService+"CheckBatch", limiterService+"CheckStream", "POST /v1/check/batch",
 		limiterService+"Release", "POST /v1/release",
+		limiterService+"Renew", "POST /v1/renew",
+		limiterService+"Pause", "POST /v1/pause",
 		limiterService+"Settle", "POST /v1/settle",
 		limiterService+"ReportSignal", "POST /v1/report",
 		"GET /v1/decide", "POST /v1/decide",

@@ -42,7 +42,7 @@ const (
 	origin = `"actor":"ann","change_reason":"test"`
 )
 
-// calls are made in order. RESERVATION stands for the latest one that the node has given, and INCIDENT for a flood.
+// calls are made in order. RESERVATION and PERMIT stand for the latest ones that the node has given, and INCIDENT for a flood.
 var calls = []struct {
 	call, body string
 	status     int
@@ -86,6 +86,10 @@ var calls = []struct {
 	{"POST /v1/settle", `{"reservation":"RESERVATION","hits":1}`, 200},
 	{"POST /v1/settle", `{"reservation":"RESERVATION","costs":{"tokens":1}}`, 200},
 	{"POST /v1/release", `{"permits":[]}`, 200},
+	{"POST /v1/check", `{"domain":"shop","attributes":{"job":"renewed"}}`, 200},
+	{"POST /v1/renew", `{"permits":["PERMIT"]}`, 200},
+	{"POST /v1/pause", `{"domain":"shop","attributes":{"client":"paused"},"policy":"pace","seconds":5}`, 200},
+	{"POST /v1/check", `{"domain":"shop","attributes":{"client":"paused"},"max_wait":30}`, 200},
 	{"POST /v1/keys/inspect", `{"domain":"shop","attributes":{"client":"r"}}`, 200},
 	{"POST /v1/keys/reset", `{"domain":"shop","attributes":{"client":"r"},"policy":"pace"}`, 200},
 	{"POST /v1/keys/reset", `{"domain":"shop","policy":"none"}`, 404},
@@ -241,23 +245,26 @@ func TestContract(t *testing.T) {
 	}
 	untried := maps.Clone(d.routes)
 	var incident string
-	var latest struct{ Reservation string }
+	var examples []example
+	var latest struct{ Reservation, Permit string }
 	for _, c := range calls {
 		if incident == "" && strings.Contains(c.call, "INCIDENT") {
 			incident = s.flood(t, clock)
 		}
 		c.call = strings.Replace(c.call, "INCIDENT", incident, 1)
-		body := strings.Replace(c.body, "RESERVATION", latest.Reservation, 1)
+		body := strings.NewReplacer("RESERVATION", latest.Reservation, "PERMIT", latest.Permit).Replace(c.body)
 		resp, text := s.do(t, c.call, body)
 		_ = json.Unmarshal(text, &latest) // most answers have none
 		r := s.request(t, c.call, body)
 		if err := errors.Join(d.checkRequest(r), d.checkResponse(r, resp)); err != nil || resp.StatusCode != c.status {
 			t.Errorf("%s: status %d, want %d; departures from the description: %v\n%.2000s", c.call, resp.StatusCode, c.status, err, text)
 		}
-		if c.status == http.StatusOK {
+		if c.status == http.StatusOK && untried[r.Pattern] != nil {
+			examples = append(examples, example{untried[r.Pattern], c.call, body, r.Header.Get("Content-Type"), resp.Header, text})
 			delete(untried, r.Pattern)
 		}
 	}
+	checkRoutesPage(t, examples)
 	if len(untried) > 0 {
 		t.Errorf("no successful call tries %q", slices.Sorted(maps.Keys(untried)))
 	}

@@ -3,13 +3,18 @@ package schemas
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
+
+	"github.com/weir-io/weir/api/openapi"
 )
 
 // A description judges requests and responses by an OpenAPI document.
@@ -27,6 +32,9 @@ func describe(t *testing.T, text []byte) *description {
 	if err := doc.Validate(t.Context(), openapi3.EnableSchemaFormatValidation()); err != nil {
 		t.Fatalf("the description is not valid: %v", err)
 	}
+	for _, s := range doc.Components.Schemas {
+		forbidOtherFields(s)
+	}
 	openapi3filter.RegisterBodyDecoder("application/yaml", openapi3filter.PlainBodyDecoder)    // a document is described as a text
 	openapi3filter.RegisterBodyDecoder("application/x-ndjson", openapi3filter.JSONBodyDecoder) // the calls send one line
 	d := &description{map[string]*routers.Route{}, http.NewServeMux()}
@@ -37,6 +45,68 @@ func describe(t *testing.T, text []byte) *description {
 		}
 	}
 	return d
+}
+
+// forbidOtherFields closes the objects of a schema. The description leaves responses open for later releases, but this
+// tree's node must send only what is described.
+func forbidOtherFields(ref *openapi3.SchemaRef) {
+	if ref == nil || ref.Ref != "" {
+		return
+	}
+	s := ref.Value
+	if len(s.Properties) > 0 && s.AdditionalProperties.Schema == nil {
+		s.AdditionalProperties.Has = new(false)
+	}
+	for _, inner := range s.Properties {
+		forbidOtherFields(inner)
+	}
+	forbidOtherFields(s.Items)
+	forbidOtherFields(s.AdditionalProperties.Schema)
+}
+
+// A generated client must read amounts above 32 bits, and the responses of later releases.
+func TestTheDescriptionSuitsGenerators(t *testing.T) {
+	served := httptest.NewRecorder()
+	openapi.Methods()[http.MethodGet](served, nil)
+	doc, err := openapi3.NewLoader().LoadFromData(served.Body.Bytes())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := served.Body.String(); strings.Count(text, `"integer"`) != strings.Count(text, `"int64"`) {
+		t.Error("an integer lacks format: int64")
+	}
+	if strings.Contains(served.Body.String(), "/properties/") {
+		t.Error("a reference leads into a schema, which generators cannot name: make its target a schema of its own")
+	}
+	var wantOpen func(where string, ref *openapi3.SchemaRef)
+	wantOpen = func(where string, ref *openapi3.SchemaRef) {
+		if ref == nil {
+			return
+		}
+		s := ref.Value
+		if has := s.AdditionalProperties.Has; has != nil && !*has {
+			t.Errorf("a response of %s forbids further fields in %s", where, ref.Ref)
+		}
+		for _, inner := range slices.Concat(slices.Collect(maps.Values(s.Properties)), s.OneOf, s.AnyOf, []*openapi3.SchemaRef{s.Items}) {
+			wantOpen(where, inner)
+		}
+	}
+	for path, item := range doc.Paths.Map() {
+		for _, operation := range item.Operations() {
+			for _, response := range operation.Responses.Map() {
+				for _, content := range response.Value.Content {
+					wantOpen(path, content.Schema)
+				}
+			}
+		}
+	}
+	for name, s := range doc.Components.Schemas {
+		for _, example := range s.Value.Examples {
+			if err := s.Value.VisitJSON(example); err != nil {
+				t.Errorf("the example of %s: %v", name, err)
+			}
+		}
+	}
 }
 
 // input finds the operation of a request, and sets its Pattern.
