@@ -1,8 +1,11 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +25,17 @@ policies:
     match: {path: /slots}
     key: []
     limits: [{algorithm: concurrency, permits: 1}]
+  - name: many
+    match: {path: /many/**}
+    key: [client]
+    limits:
+      - {name: hits, algorithm: fixed_window, rate: 2000/366d}
+      - {name: calls, algorithm: fixed_window, rate: 3000/366d, cost: 3}
+      - {name: tokens, algorithm: fixed_window, rate: 100_000/366d, cost: {attribute: tokens}}
+  - name: mail
+    match: {path: /mail}
+    key: [{client: [lower]}]
+    limits: [{algorithm: token_bucket, rate: 3/1h}]
 `
 
 // startAsync returns an Async at a cluster of one node.
@@ -36,6 +50,7 @@ func startAsync(t *testing.T) (*client.Async, *client.Client, *nodetest.Cluster)
 		t.Fatal(err)
 	}
 	a := client.NewAsync(c, client.AsyncOptions{OnError: func(err error) { t.Log(err) }})
+	client.SetAskTimeout(a, poll.Patience)
 	t.Cleanup(func() {
 		if err := errors.Join(a.Close(), c.Close()); err != nil {
 			t.Error(err)
@@ -48,7 +63,7 @@ func ask(who, path string) client.Request {
 	return client.Request{Domain: "site", Attributes: []client.Attribute{client.Attr("client", who), client.Attr("path", path)}}
 }
 
-// Requests that pass before the first verdict are counted, and delay later ones.
+// Requests that pass without a node are counted.
 func TestAsyncCountsWhatPassed(t *testing.T) {
 	t.Parallel()
 	a, c, _ := startAsync(t)
@@ -67,8 +82,8 @@ func TestAsyncCountsWhatPassed(t *testing.T) {
 		}
 		return nil
 	})
-	if passed < 5 {
-		t.Errorf("%d passed, want at least the 5 of the limit", passed)
+	if passed != 5 {
+		t.Errorf("%d passed, want the 5 of the limit", passed)
 	}
 	poll.Eventually(t, "the reports", func() error {
 		peek := ask("ann", "/few/1")
@@ -94,6 +109,103 @@ func TestAsyncCountsWhatPassed(t *testing.T) {
 	}
 	if v, err := a.Check(t.Context(), ask("ann", "/free")); err != nil || !v.Allowed {
 		t.Errorf("without a limit: %+v, %v", v, err)
+	}
+}
+
+// One Async admits exactly the limit, whatever the paths and costs of concurrent requests, and the node counts all of it.
+func TestAsyncIsExact(t *testing.T) {
+	t.Parallel()
+	a, c, _ := startAsync(t)
+	var passed, tokens atomic.Uint64
+	var wg sync.WaitGroup
+	for worker := range 8 {
+		wg.Go(func() {
+			for i := range 150 {
+				r, cost := ask("ann", fmt.Sprint("/many/", worker*i%50)), uint64(1+i%7)
+				r.Attributes = append(r.Attributes, client.Attr("tokens", fmt.Sprint(cost)))
+				if v, err := a.Check(t.Context(), r); err != nil {
+					t.Error(err)
+				} else if v.Allowed {
+					passed.Add(1)
+					tokens.Add(cost)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	peek := ask("ann", "/many/1")
+	peek.Peek = true
+	v, err := c.Check(t.Context(), peek)
+	if err != nil || passed.Load() != 1000 {
+		t.Fatalf("%d passed, want 1000; %v", passed.Load(), err)
+	}
+	if v.Remaining != 0 || v.Others[0].Remaining != 1000 || v.Others[1].Remaining != 100_000-tokens.Load() {
+		t.Errorf("after %d tokens the node has %+v", tokens.Load(), v)
+	}
+}
+
+// Far from a limit, and for a key's first request, an Async needs no node.
+func TestAsyncDoesNotWait(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	o.cluster.Apply(o.node, asyncPolicies)
+	a := patientAsync(t, o.local)
+	for range 2 {
+		if _, err := a.Check(t.Context(), ask("ann", "/many/1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // a request that asked a node would fail
+	for i, who := range []string{"bob", "ann", "ann", "ann", "ann", "ann", "ann", "ann", "ann"} {
+		if v, err := a.Check(ended, ask(who, fmt.Sprint("/many/", i))); err != nil || !v.Allowed {
+			t.Errorf("request %d: got %+v, %v", i, v, err)
+		}
+	}
+}
+
+// Another spelling of a key that nodes normalise is no first request.
+func TestAsyncAsksForNormalisedKeys(t *testing.T) {
+	t.Parallel()
+	a, _, _ := startAsync(t)
+	for i, who := range []string{"ann", "ann", "Ann", "aNn", "anN", "ANN"} {
+		if v, err := a.Check(t.Context(), ask(who, "/mail")); err != nil || v.Allowed != (i < 3) {
+			t.Errorf("request %d: got %+v, %v", i, v, err)
+		}
+	}
+}
+
+// A node that is too slow for the requests that wait frees no limit.
+func TestAsyncAtASlowNode(t *testing.T) {
+	t.Parallel()
+	var frozen atomic.Bool
+	s := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		if frozen.Load() {
+			<-ctx.Done()
+		}
+		return &weirv1.CheckResponse{
+			Allowed: true, Policy: "p", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Limit: 5, Remaining: 3, Window: 3600, Reset_: 3600,
+		}, ctx.Err()
+	})
+	c, err := client.New([]string{s.addr}, client.WithTimeout(poll.Patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := client.NewAsync(c, client.AsyncOptions{OnError: func(error) {}})
+	defer func() { _ = errors.Join(c.Close(), a.Close()) }() // the client first, since a report hangs
+	client.SetAskTimeout(a, poll.Patience)
+	passed := 0
+	for i := range 12 {
+		if i == 2 {
+			frozen.Store(true)
+			client.SetAskTimeout(a, 10*time.Millisecond)
+		}
+		if v, err := a.Check(t.Context(), ask("ann", "/")); err != nil || v.Allowed {
+			passed++
+		}
+	}
+	if passed != 5 {
+		t.Errorf("%d passed, want the 2 before the node froze and the 3 that remained", passed)
 	}
 }
 
@@ -131,10 +243,11 @@ func TestAsyncWithoutNodes(t *testing.T) {
 	})
 }
 
-// BenchmarkAsync measures an answer from what is known.
+// BenchmarkAsync measures a check far from its limit.
 func BenchmarkAsync(b *testing.B) {
-	s := startServer(b, allow)
-	c, err := client.Dial(s.addr)
+	cluster := nodetest.Start(b, 1)
+	cluster.Apply(cluster.Nodes[0], "domain: site\npolicies: [{name: p, key: [client_ip], limits: [{algorithm: token_bucket, rate: 10_000_000_000/s}]}]")
+	c, err := client.Dial(cluster.Nodes[0].Addresses().GRPC)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
-	"math"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,15 +19,21 @@ const (
 
 // run reports until ctx ends, and then what is left.
 func (a *Async) run(ctx context.Context) {
+	defer a.report(true)
 	for {
 		select {
 		case <-a.wake:
-			a.report(false)
-			_ = pause(ctx, a.interval()) // its error is ctx's
 		case <-ctx.Done():
-			a.report(true)
 			return
 		}
+		a.report(false)
+		next := time.NewTimer(a.interval())
+		select {
+		case <-next.C:
+		case <-a.urgent:
+		case <-ctx.Done():
+		}
+		next.Stop()
 	}
 }
 
@@ -44,26 +50,26 @@ func (a *Async) interval() time.Duration {
 // report tells the nodes what passed, and learns what they say now. last says that no report follows.
 func (a *Async) report(last bool) {
 	a.mu.Lock()
-	due, uncounted := a.due, a.uncounted
-	a.due, a.uncounted = nil, 0
-	now := time.Now()
+	due, reported := a.due, a.reported
+	a.due, a.reported = nil, make(chan struct{})
+	defer close(reported)
+	select {
+	case <-a.urgent: // this report serves it
+	default:
+	}
+	now := a.client.memory.now()
 	due = slices.DeleteFunc(due, func(k *asyncKey) bool {
-		waits := !last && k.hits == 0 && k.denies(now) && now.Sub(k.at) < refreshDenied
-		if waits { // it has only denials to tell of
-			k.due = false
+		idle := k.pending.requests == 0 && !a.failing && a.refused[k.request.Domain] == nil
+		waits := idle && !last && k.denies(now) && now-k.at < refreshDenied.Seconds() // it has only denials to tell of
+		current := idle && k.local == decided{} && k.told && now-k.at < reportEvery.Seconds()
+		k.due = !waits && !current
+		if waits {
 			a.enqueue(k)
 		}
-		return waits
+		return waits || current
 	})
-	for caller, until := range a.denied {
-		if !now.Before(until) {
-			delete(a.denied, caller)
-		}
-	}
+	maps.DeleteFunc(a.denied, func(_ string, until float64) bool { return until <= now })
 	a.mu.Unlock()
-	if uncounted > 0 {
-		a.onError(fmt.Errorf("%d requests were not counted: their attributes differ in more than %d ways within %v", uncounted, maxAsyncKeys, reportEvery))
-	}
 	for len(due) > 0 {
 		n, size := 0, 0
 		for n < min(len(due), maxReportKeys) && (n == 0 || size+len(due[n].text) <= maxReportBytes) {
@@ -75,76 +81,110 @@ func (a *Async) report(last bool) {
 	}
 }
 
+// A flight is what one report has of a key.
+type flight struct {
+	tally
+	key     *asyncKey
+	since   float64
+	local   decided
+	charges []asyncCharge // that hold its hits
+}
+
 // send reports the hits of some keys, and asks whether one hit more would fit.
 func (a *Async) send(keys []*asyncKey, last bool) {
-	requests := make([]Request, 0, 2*len(keys))
-	total := 0
+	flights, requests := a.take(keys)
+	verdicts, err := a.client.CheckBatch(context.Background(), requests) // within the client's timeout
 	a.mu.Lock()
-	for _, k := range keys {
-		ask := k.request
-		ask.Peek, ask.local, k.local = true, k.local, decided{}
-		if k.hits > 0 {
-			passed := k.request
-			passed.Hits, passed.intent = k.hits, report
-			requests = append(requests, passed)
-			total += int(k.hits)
+	a.failing = err != nil
+	if onlyOverloaded(err) && !last {
+		a.keep(flights)
+		a.mu.Unlock()
+		return
+	}
+	a.down = err
+	var lost uint64
+	var why error
+	for i := range flights {
+		f, failure := &flights[i], err
+		hold(f.charges, f.tally, confirmed)
+		f.key.unconfirmed -= f.requests
+		delete(a.unknown, f.key.caller)
+		if err == nil && f.requests > 0 {
+			failure, verdicts = verdicts[0].Err, verdicts[1:]
 		}
-		requests = append(requests, ask)
-		k.hits, k.due = 0, false
+		if err == nil {
+			a.heard(f.key, verdicts[0])
+			verdicts = verdicts[1:]
+		}
+		switch {
+		case failure == nil || f.requests == 0:
+		case status.Code(failure) == codes.InvalidArgument: // as under a concurrency limit
+			f.key.rejected = true
+		case f.key.fallsBack:
+			a.reportLater(f)
+		default:
+			spend(f.charges, f.tally, a.client.memory.now())
+			lost, why = lost+f.hits, failure
+		}
 	}
 	a.mu.Unlock()
-	verdicts, err := a.client.CheckBatch(context.Background(), requests) // within the client's timeout
-	if onlyOverloaded(err) && !last {
-		a.keep(keys, requests)
-		return
+	if lost > 0 {
+		a.onError(fmt.Errorf("%d hits were not counted: %w", lost, why))
 	}
-	if err != nil && total > 0 {
-		a.onError(fmt.Errorf("%d hits were not counted: %w", total, err))
-	}
+}
+
+// take removes what is pending from keys, and returns it with the requests that report it.
+func (a *Async) take(keys []*asyncKey) (flights []flight, requests []Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.down = err; err != nil {
-		return
-	}
-	now := time.Now()
 	for _, k := range keys {
-		if requests[0].intent == report {
-			switch err := verdicts[0].Err; {
-			case status.Code(err) == codes.InvalidArgument: // as under a concurrency limit
-				k.asks = true
-			case err != nil:
-				a.onError(fmt.Errorf("%d hits were not counted: %w", requests[0].Hits, err))
-			}
-			requests, verdicts = requests[1:], verdicts[1:]
+		flights = append(flights, flight{k.pending, k, k.pendingSince, k.local, k.charges})
+		if k.pending.requests > 0 {
+			passed := k.request
+			passed.Hits, passed.requests, passed.intent = uint32(k.pending.hits), k.pending.requests, report
+			requests = append(requests, passed)
 		}
-		switch err := verdicts[0].Err; {
-		case err == nil:
-			delete(a.refused, k.request.Domain)
-			a.learn(k, verdicts[0], now)
-		case refuses(status.Code(err)) && len(a.refused) < maxAsyncKeys:
-			a.refused[k.request.Domain] = err
-		}
-		requests, verdicts = requests[1:], verdicts[1:]
+		ask := k.request
+		ask.Peek, ask.local, ask.remembered = true, k.local, true
+		requests = append(requests, ask)
+		k.pending, k.local, k.due = tally{}, decided{}, false
+	}
+	return flights, requests
+}
+
+// heard acts on the answer to the peek of a report. mu is held.
+func (a *Async) heard(k *asyncKey, v Verdict) {
+	switch {
+	case v.Err == nil:
+		delete(a.refused, k.request.Domain)
+		a.learn(k, v, 1)
+	case refuses(status.Code(v.Err)) && len(a.refused) < maxAsyncKeys:
+		a.refused[k.request.Domain] = v.Err
 	}
 }
 
 // keep has the next report take the hits of one that was refused for overload. The last verdicts stay in use meanwhile.
-func (a *Async) keep(keys []*asyncKey, requests []Request) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, k := range keys {
-		var hits uint32
-		if requests[0].intent == report {
-			hits, requests = requests[0].Hits, requests[1:]
+// mu is held.
+func (a *Async) keep(flights []flight) {
+	for i := range flights {
+		f, k := &flights[i], flights[i].key
+		hold(f.charges, f.tally, confirmed)
+		hold(k.charges, f.tally, admitted)
+		k.pending.add(f.tally)
+		if f.requests > 0 {
+			k.pendingSince = f.since
 		}
-		local := requests[0].local
-		requests = requests[1:]
-		if k = a.keys[k.text]; k == nil { // it was evicted meanwhile
-			a.uncounted += int(hits)
-			continue
-		}
-		k.hits = uint32(min(uint64(k.hits)+uint64(hits), math.MaxUint32))
-		k.local = decided{k.local.allowed + local.allowed, k.local.denied + local.denied}
+		k.local = decided{k.local.allowed + f.local.allowed, k.local.denied + f.local.denied}
 		a.enqueue(k)
 	}
+}
+
+// reportLater hands the hits of a failed report to [FailLocal]. mu is held.
+func (a *Async) reportLater(f *flight) {
+	spend(f.charges, f.tally, a.client.memory.now())
+	charges := make([]charge, len(f.charges))
+	for i := range f.charges {
+		charges[i] = f.charges[i].charge
+	}
+	a.client.owe(&f.key.request, f.tally, charges, f.since)
 }

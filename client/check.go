@@ -25,9 +25,16 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if r.intent == reserve && !r.Peek {
 		r.reservationID = rand.Text()
 	}
+	r.fallsBack = (r.fallsBack || c.fallsBack()) && r.intent != report
+	r.remembered = r.remembered || r.fallsBack
+	asked := c.memory.now()
 	resp, err := c.ask(ctx, "check", r.proto())
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelSoon(r)
+	}
+	leftToAsync := r.byCounts && errors.Is(err, ErrNoNode)
+	if r.fallsBack && lacksAnswer(err) && !leftToAsync {
+		return c.decideLocally(&r, err), nil
 	}
 	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
 		v, err := c.unanswered(unreserved{err, c})
@@ -41,7 +48,10 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if v.Err != nil {
 		return Verdict{}, fmt.Errorf("check: %w", v.Err)
 	}
-	if r.intent == reserve || r.followedUp {
+	if r.remembered {
+		v.charges = c.memory.learn(&r, &v, resp.GetDescription(), asked)
+	}
+	if r.intent == reserve || r.followedUp || v.permitTTL() > 0 {
 		v.from = c
 	}
 	return v, nil
@@ -130,20 +140,27 @@ func (c *Client) giveUp(n *node, since time.Time) {
 // reasonNoAnswer is the DegradedReason of a verdict that [WithNoAnswer] gave.
 const reasonNoAnswer = "no_answer"
 
+// lacksAnswer reports whether a [FailMode] decides a check that has ended with err.
+func lacksAnswer(err error) bool {
+	if err == nil || errors.Is(err, context.Canceled) {
+		return false
+	}
+	return refuses(status.Code(err)) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)
+}
+
+// fallsBack reports whether the client's own mode is [FailLocal].
+func (c *Client) fallsBack() bool { return c.noAnswer != nil && *c.noAnswer == FailLocal }
+
 // unanswered returns what a check comes to that failed with err.
 func (c *Client) unanswered(err error) (Verdict, error) {
-	if c.noAnswer == nil || errors.Is(err, context.Canceled) {
-		return Verdict{}, err
-	}
-	refused := refuses(status.Code(err))
-	if !refused && !errors.Is(err, ErrNoNode) && !errors.Is(err, ErrUnknownOutcome) {
+	if c.noAnswer == nil || c.fallsBack() || !lacksAnswer(err) {
 		return Verdict{}, err
 	}
 	v := Verdict{LimitStatus: LimitStatus{Degraded: true, DegradedReason: reasonNoAnswer}, Reason: Unavailable}
 	if *c.noAnswer == FailOpen {
 		v.Allowed, v.Reason = true, NoPolicy
 	}
-	if refused || failedTLS(err) {
+	if refuses(status.Code(err)) || failedTLS(err) {
 		v.refusal = err
 		c.hidden.undecided(err)
 	}
@@ -206,6 +223,7 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 	if len(places) == 0 {
 		return verdicts, nil
 	}
+	asked := c.memory.now()
 	err := c.do(ctx, "check a batch", func(ctx context.Context, n *node, last bool) error {
 		var resp *weirv1.CheckBatchResponse
 		err := unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
@@ -220,7 +238,11 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		}
 		for i, r := range resp.GetResponses() {
 			c.heard(n, batch.Requests[i], r)
-			verdicts[places[i]] = verdict(r)
+			request, v := &requests[places[i]], &verdicts[places[i]]
+			*v = verdict(r)
+			if request.remembered {
+				v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
+			}
 			if r.GetError().GetCode() == int32(codes.PermissionDenied) {
 				n.refused(ctx)
 			}

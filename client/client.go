@@ -28,6 +28,9 @@ const (
 	// maxBackoff lies between two attempts to connect to a node that is away. A node
 	// that restarts should be found again within about a second.
 	maxBackoff = time.Second
+
+	// receiveWindow is how many bytes a node may send before the client has read them.
+	receiveWindow = 4 << 20
 )
 
 // A Client talks to the nodes of one cluster.
@@ -42,6 +45,11 @@ type Client struct {
 	// owed counts the settlements that settleSoon has begun and not ended.
 	owed   atomic.Int64
 	hidden warning // of errors that noAnswer turns into verdicts
+
+	memory  *memory
+	backlog backlog
+	// unreported and overflowed warn of requests that nodes refused to count later, and that the backlog had no room for.
+	unreported, overflowed warning
 }
 
 // A life is the time between New and Close, and owns the client's goroutines.
@@ -127,6 +135,9 @@ func WithRoundRobin() Option {
 // degraded by "no_answer", and nothing is counted. Reserve and Report also return such a
 // verdict in place of [ErrUnknownOutcome]; their hits may have been counted then.
 //
+// With [FailLocal], the client goes on limiting by its last verdicts, and reports later what it has admitted.
+// Report returns its error then.
+//
 // The mode also decides if nodes refuse the client's credential or TLS fails. Waiting does not
 // mend that, so it is logged to [log/slog.Default], at most once a minute.
 func WithNoAnswer(mode FailMode) Option {
@@ -170,11 +181,13 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxBackoff},
 			MinConnectTimeout: maxBackoff,
 		}),
+		// Fixed windows turn off gRPC's estimate of the bandwidth, which sends a ping after most responses.
+		grpc.WithStaticStreamWindowSize(receiveWindow), grpc.WithStaticConnWindowSize(receiveWindow),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(bounds.MaxAnswer)),
 	}, s.grpc...)
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, unary: len(s.grpc) > 0 && !s.frames, life: &life{ctx: ctx, stop: stop}}
-	c.late = c.cancelLate
+	c.late, c.memory, c.backlog.latest = c.cancelLate, newMemory(), map[string]*lateReport{}
 	c.pool = pool{
 		given: addrs, roundRobin: s.roundRobin, lookUp: s.lookUp,
 		connect: func(at endpoint) (*node, error) { return s.connect(at, dial) },
@@ -241,7 +254,9 @@ func (c *Client) awaitAny(ctx context.Context) error {
 }
 
 // Close closes the connections and waits for the client's goroutines. Calls under way fail.
+// It first makes one more attempt to report what [FailLocal] has admitted.
 func (c *Client) Close() error {
 	c.life.end()
+	c.flushBacklog()
 	return c.pool.close()
 }

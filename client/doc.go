@@ -13,7 +13,7 @@
 // Calls that promise more than a verdict fail on a denial, with [ErrDenied]: [Client.Wait] for
 // room, [Client.Reserve] for a cost that is known later, [Client.Acquire] for a place.
 // [Client.Report] and [Client.Refund] correct what was counted. An [Async] answers without waiting
-// for a node, and counts afterwards.
+// for a node while a key is far from its limits. With [FailLocal], limits go on while no node answers.
 //
 // [Middleware] puts an http.Handler behind limits, [UnaryServerInterceptor] and the other
 // interceptors a gRPC server or client.

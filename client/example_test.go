@@ -143,3 +143,34 @@ func ExampleClient_Release() {
 		log.Print("the ttl will free it: ", err)
 	}
 }
+
+func ExampleFromJWT() {
+	weir, err := client.Dial("127.0.0.1:7070")
+	if err != nil {
+		log.Fatal(err)
+	}
+	tokens, err := client.NewJWTVerifier(client.JWTOptions{Issuer: "https://id.example.com", Audience: "shop-api"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer tokens.Close()
+	user := client.FromJWT(tokens, map[string]string{"user": "sub", "client.tier": "account.plan"})
+	limit := client.Middleware(weir, client.HTTPRequest("users", client.FromHTTP(nil), user), client.MiddlewareOptions{})
+	log.Print(http.ListenAndServe("127.0.0.1:8080", tokens.Require(limit(http.DefaultServeMux))))
+}
+
+func ExampleClient_Transport() {
+	weir, err := client.Dial("127.0.0.1:7070")
+	if err != nil {
+		log.Fatal(err)
+	}
+	web := &http.Client{Transport: weir.Transport(nil, "provider", func(r *http.Request) client.Request {
+		tokens := uint32(max(r.ContentLength/4, 1))
+		return client.Request{Domain: "outgoing", Attributes: []client.Attribute{client.Attr("api", "llm")}, Hits: tokens}
+	})}
+	resp, err := web.Get("https://llm.example/v1/models")
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Print(resp.Status, resp.Body.Close())
+}

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
 )
@@ -10,4 +12,35 @@ func SetCallAge(t *testing.T, age time.Duration) {
 	before := callAge
 	callAge = age
 	t.Cleanup(func() { callAge = before })
+}
+
+// SetAskTimeout changes how long the requests of an Async wait for a node. None may be under way.
+func SetAskTimeout(a *Async, d time.Duration) { a.askTimeout = d }
+
+// Recovered returns an error while a Client or an Async has late reports, or has not heard from a node again.
+func Recovered(checker Checker) error {
+	c, _ := checker.(*Client)
+	a, async := checker.(*Async)
+	if async {
+		c = a.client
+		_, _ = a.Check(context.Background(), Request{Domain: "probe", Peek: true}) // it causes a report
+	}
+	c.memory.mu.Lock()
+	defer c.memory.mu.Unlock()
+	if c.backlog.count > 0 || (async && a.failing) {
+		return fmt.Errorf("%d late reports are left, or reports fail", c.backlog.count)
+	}
+	return nil
+}
+
+// Reported returns an error while an Async has hits that no node has confirmed.
+func Reported(a *Async) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, k := range a.keys {
+		if k.unconfirmed > 0 {
+			return fmt.Errorf("%d requests are not confirmed", k.unconfirmed)
+		}
+	}
+	return nil
 }

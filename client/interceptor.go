@@ -146,7 +146,9 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 	if g.opts.Skip(method) {
 		return ctx, end, nil
 	}
-	v, err := g.checker.Check(ctx, checkable(g.request(ctx, method)))
+	request := checkable(g.request(ctx, method))
+	request.fallsBack = g.opts.NoAnswer == FailLocal
+	v, err := g.checker.Check(ctx, request)
 	if err != nil {
 		g.opts.OnError(ctx, method, err)
 		switch code := status.Code(err); {
@@ -163,7 +165,13 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 		g.opts.OnError(ctx, method, v.whyUnanswered())
 	}
 	if held := v.Permits(); len(held) > 0 {
-		end = func() { g.release(ctx, method, held) }
+		checked := ctx
+		var kept *renewal
+		ctx, kept = keepDuring(checked, &v, func(err error) { g.opts.OnError(checked, method, err) })
+		end = func() {
+			kept.stop()
+			g.release(checked, method, held)
+		}
 	}
 	if !v.Allowed {
 		end()

@@ -40,6 +40,10 @@ const (
 	FailOpen FailMode = iota
 	// FailClosed answers 503 with a Retry-After: nothing passes unlimited.
 	FailClosed
+	// FailLocal goes on limiting by what the client's last verdicts said, and reports later what it has admitted. Each
+	// process may then admit the whole limit. docs/no-answer.md has the rules. In the options of a middleware or an
+	// interceptor it needs a Checker that passes its Request to a [Client]; with any other it is FailOpen.
+	FailLocal
 )
 
 // MiddlewareOptions change how [Middleware] works. The zero value is ready. Its functions
@@ -85,7 +89,8 @@ type MiddlewareOptions struct {
 //     is never earlier than the verdict's. If no waiting would help there is no
 //     Retry-After, and the body says so.
 //   - A leaky bucket's wait is slept before the handler runs.
-//   - Permits of concurrency limits are given back when the handler has returned.
+//   - Permits of concurrency limits are renewed while the handler runs, and given back when it has
+//     returned. OnError and [PermitLost] tell of one that is lost.
 //   - If the verdict is that no node may decide (reason unavailable) the answer is 503,
 //     since no quota was exceeded.
 //   - If no verdict could be had, [MiddlewareOptions.NoAnswer] decides. A request
@@ -147,6 +152,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		request.intent = reserve
 	}
 	request = checkable(request)
+	request.fallsBack = m.opts.NoAnswer == FailLocal
 	otherPaths := m.paths.others(r, request.Attributes)
 	request.followedUp = len(otherPaths) > 0
 	v, err := m.checker.Check(r.Context(), request)
@@ -163,6 +169,10 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	}
 	if held := v.Permits(); len(held) > 0 {
 		defer m.release(r, held)
+		checked := r
+		ctx, kept := keepDuring(r.Context(), &v, func(err error) { m.opts.OnError(checked, err) })
+		defer kept.stop()
+		r = r.WithContext(ctx)
 	}
 	r = r.WithContext(context.WithValue(r.Context(), verdictKey{}, v))
 	said := v.http()
@@ -170,7 +180,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	if !v.Allowed {
 		refuse(r)
 	}
-	reserved := request.intent == reserve && (v.Policy != "" || len(v.Others) > 0)
+	reserved := request.intent == reserve && (v.Policy != "" || len(v.Others) > 0 || v.Local)
 	switch {
 	case v.Allowed && pause(r.Context(), v.Wait) != nil:
 		refuse(r)
@@ -180,7 +190,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		unavailable(w) // the client may have disconnected
 	case v.Allowed && reserved:
 		m.serveReserved(w, r, next, &admission{request: request, verdict: v})
-	case v.Allowed && v.DegradedReason == reasonNoAnswer && v.from != nil:
+	case v.Allowed && v.DegradedReason == reasonNoAnswer && v.from != nil && !v.Local:
 		m.serveReserved(w, r, next, &admission{request: request, verdict: v, unanswered: true})
 	case v.Allowed:
 		next.ServeHTTP(w, r)
@@ -275,6 +285,9 @@ func appendEnds(all []Attribute, attribute, text string) []Attribute {
 // decided first.
 func (v *Verdict) http() *httpverdict.Verdict {
 	said := &httpverdict.Verdict{Allowed: v.Allowed, Unavailable: !v.Allowed && v.Reason == Unavailable, Response: (*httpverdict.Response)(v.Response)}
+	if v.Reason == Blocked {
+		said.BlockedFor = max(v.RetryAfter, 0)
+	}
 	add := func(l *LimitStatus) {
 		if l.Policy != "" && !l.Shadow {
 			said.Limits = append(said.Limits, httpverdict.Limit{
@@ -294,7 +307,7 @@ func (v *Verdict) http() *httpverdict.Verdict {
 func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http.Handler, request Request, err error) {
 	m.opts.OnError(r, err)
 	lost, settles := errors.AsType[unreserved](err)
-	passes := m.opts.NoAnswer == FailOpen && r.Context().Err() == nil
+	passes := m.opts.NoAnswer != FailClosed && r.Context().Err() == nil
 	switch code := status.Code(err); {
 	case code == codes.InvalidArgument, code == codes.ResourceExhausted: // malformed, or too large a message
 		refuse(r)

@@ -173,6 +173,10 @@ func (a *admission) commit(ctx context.Context, costs map[string]float64) error 
 		}
 	}
 	in := &weirv1.SettleRequest{Costs: named}
+	if local := a.verdict.admission; local != nil {
+		a.verdict.from.settleLocally(local, in)
+		return nil
+	}
 	if a.unanswered {
 		return a.verdict.from.settleUnreserved(ctx, a.request, in)
 	}

@@ -26,7 +26,7 @@ const callerVariable = "CLIENT_TEST_CALLER"
 const sharedLimit = 60
 
 // Three processes ask for ten times the limit of one key. If they wait for verdicts,
-// exactly the limit passes. With an Async more passes, and all of the excess becomes debt.
+// exactly the limit passes. With an Async a few more may pass, and all of the excess becomes debt.
 // The excess depends on the scheduler here; TestAsyncBounds of package proxy bounds it in virtual time.
 func TestProcessesShareALimit(t *testing.T) {
 	t.Parallel()
@@ -75,6 +75,7 @@ func runCaller(settings string) (passed int, err error) {
 	var checker client.Checker = c
 	if mode == "async" {
 		a := client.NewAsync(c, client.AsyncOptions{})
+		client.SetAskTimeout(a, poll.Patience)
 		defer func() { err = errors.Join(err, a.Close()) }()
 		checker = a
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,14 @@ func (c *Client) Refund(ctx context.Context, r Request) (Verdict, error) {
 	return verdict(resp), nil
 }
 
+// ResetLimit clears what a key has used of a [Limit], as after a correct login. It leaves concurrency limits alone.
+func (c *Client) ResetLimit(ctx context.Context, domain string, limit Limit) error {
+	r := Request{Domain: domain, Limit: &limit, Hits: math.MaxUint32}
+	c.memory.forget(&r)
+	_, err := c.Refund(ctx, r)
+	return err
+}
+
 // A Reservation is hits that were taken for a cost that is not known yet. Settle it once, by
 // [Reservation.Commit] or [Reservation.Cancel]; one that is not settled stays taken whole.
 type Reservation struct {
@@ -58,6 +67,7 @@ type Reservation struct {
 
 	client  *Client
 	token   []byte
+	hold    *Hold // of its places in concurrency limits
 	settled atomic.Bool
 	sent    bool // a settlement may have arrived; guarded by settled
 	left    atomic.Pointer[weirv1.SettleResponse]
@@ -68,7 +78,7 @@ type Reservation struct {
 // Reserve takes the hits of a request, as many as it may cost. The error wraps [ErrDenied] if
 // there is no room. It is never made twice: if the node breaks off, the error wraps
 // [ErrUnknownOutcome], and the client cancels the reservation in the background.
-// Places in concurrency limits are held until the reservation is settled.
+// Places in concurrency limits are held and renewed until the reservation is settled.
 //
 //	r, err := c.Reserve(ctx, client.Request{Domain: "llm", Attributes: …, Hits: 4000})
 //	if err != nil {
@@ -89,10 +99,11 @@ func (c *Client) Reserve(ctx context.Context, r Request) (*Reservation, error) {
 		return nil, &DeniedError{Verdict: v}
 	}
 	reserved := &Reservation{Verdict: v, client: c, token: v.reservation}
-	if v.DegradedReason == reasonNoAnswer {
+	if v.DegradedReason == reasonNoAnswer && !v.Local {
 		r.Attributes = slices.Clone(r.Attributes)
 		reserved.owed = &r
 	}
+	reserved.hold = c.newHold(v, c.keep(&v, nil))
 	return reserved, nil
 }
 
@@ -116,6 +127,9 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	if !r.settled.CompareAndSwap(false, true) {
 		return ErrSettled
 	}
+	if a := r.Verdict.admission; a != nil {
+		r.client.settleLocally(a, in)
+	}
 	cancels := in.GetCosts() == nil && in.GetHits() == 0
 	if r.owed != nil && !cancels {
 		r.client.soon(func(ctx context.Context) error { return r.client.settleUnreserved(ctx, *r.owed, in) })
@@ -127,7 +141,7 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	r.left.Store(left)
 	r.settled.Store(err == nil)
 	if len(r.Verdict.Permits()) > 0 {
-		err = errors.Join(err, (&Hold{Verdict: r.Verdict, client: r.client}).Release())
+		err = errors.Join(err, r.hold.release())
 	}
 	return err
 }
@@ -146,17 +160,18 @@ func (r *Reservation) Left() (limits []LimitStatus) {
 // Cancel gives everything back.
 func (r *Reservation) Cancel(ctx context.Context) error { return r.Commit(ctx, 0) }
 
-// A Hold is places taken in concurrency limits.
+// A Hold is places taken in concurrency limits. They are renewed until they are released.
 type Hold struct {
 	Verdict Verdict // that allowed it
 
 	client   *Client
+	kept     *renewal
 	released atomic.Bool
 }
 
 // Acquire takes places in the concurrency limits that apply to a request. The error wraps
 // [ErrDenied] if there is none: a place comes free when its holder releases it, which no
-// verdict can foresee.
+// verdict can foresee. [Client.WaitAcquire] waits for that.
 //
 //	h, err := c.Acquire(ctx, client.Request{Domain: "reports", Attributes: …})
 //	if err != nil {
@@ -171,11 +186,13 @@ func (c *Client) Acquire(ctx context.Context, r Request) (*Hold, error) {
 	if !v.Allowed {
 		return nil, &DeniedError{Verdict: v}
 	}
-	h := &Hold{Verdict: v, client: c}
-	if err := c.sleepTurn(ctx, r, &v); err != nil { // places are given back then
+	kept := c.keep(&v, nil)
+	if err := sleepTurn(ctx, &v); err != nil {
+		kept.stop()
+		c.giveBack(ctx, r, &v)
 		return nil, err
 	}
-	return h, nil
+	return c.newHold(v, kept), nil
 }
 
 // Release gives the places back, also after the context of Acquire has ended; a second call
@@ -184,6 +201,11 @@ func (h *Hold) Release() error {
 	if !h.released.CompareAndSwap(false, true) {
 		return nil
 	}
+	return h.release()
+}
+
+func (h *Hold) release() error {
+	h.kept.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	_, err := h.client.Release(ctx, h.Verdict.Permits()...)

@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -40,11 +41,22 @@ type Request struct {
 	IdempotencyKey string
 
 	intent intent
+	// maxWait is how far ahead a turn may be booked.
+	maxWait time.Duration
 	// reservationID names a reservation, so that it can be cancelled without its answer.
 	reservationID string
 	// followedUp asks for a verdict that names its Client.
 	followedUp bool
 	local      decided
+	// fallsBack asks for [FailLocal], whatever the client's own mode is.
+	fallsBack bool
+	// byCounts says that an [Async] decides in place of [FailLocal] if no node answers, and reports before its next verdict.
+	byCounts bool
+	// remembered has the verdict described, and kept in the client's memory.
+	remembered bool
+	// requests and age are those of a report for several requests, and of a late one.
+	requests uint32
+	age      float64
 }
 
 // An intent says what is done with the hits of a request.
@@ -122,7 +134,9 @@ func (r *Request) proto() *weirv1.CheckRequest {
 		Report: r.intent == report, Refund: r.intent == refund || r.intent == withdraw,
 		Reserve: r.intent == reserve || r.intent == withdraw, ReservationId: r.reservationID,
 		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
+		Describe: r.remembered, Requests: r.requests, Age: r.age,
 	}
+	p.MaxWait = r.maxWait.Seconds()
 	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))
 	for _, a := range r.Attributes {
 		if a.Value != "" {
@@ -163,9 +177,9 @@ type LimitStatus struct {
 	Reset     time.Duration
 	Window    time.Duration // in which Limit hits come back; 0 for permits
 	// RetryAfter is the time until this very request would fit if nothing else comes;
-	// 0 when it does, Never when it cannot.
+	// 0 when it does, Never when it cannot. For the reason Blocked it is 0 unless the block ends.
 	RetryAfter time.Duration
-	Wait       time.Duration // time to the request's turn at a leaky bucket
+	Wait       time.Duration // time to the request's booked turn, or to that at a leaky bucket
 	Degraded   bool          // something else than the full owner decided, or the count is supposed
 	// DegradedReason says why: unleased, replica, own_right, open, closed, memory, cold or region, and
 	// no_answer of [WithNoAnswer].
@@ -182,15 +196,23 @@ type Verdict struct {
 	Reason        Reason
 	PolicyVersion uint64
 	Others        []LimitStatus // the other limits charged, shadow ones too
+	Borrowed      bool          // it is allowed beyond one of its limits, because a cap had room to spare
 	By            string        // what decided if no limit did: "client", or "list:NAME"
 	// Response is what the policy that denied wants HTTP servers to answer, as [Middleware]
 	// does; nil for the usual answer.
 	Response *Response
 	Err      error // of one item of a batch: it was not decided, all else is unset
+	// Local is set if the client has decided by itself, as [FailLocal] does. The DegradedReason is no_answer then.
+	Local bool
 
+	turn        []byte  // for Settle, if a booked turn is not used
 	reservation []byte  // for Settle
 	from        *Client // makes the further calls of Middleware, whatever Checker has wrapped it
 	refusal     error   // of the client's credential or TLS, if that is why [WithNoAnswer] gave the verdict
+	// charges are the limits of a remembered verdict, as the client's memory has them.
+	charges []charge
+	// admission is set if [FailLocal] has admitted the request.
+	admission *localAdmission
 }
 
 // whyUnanswered returns what OnError is told of a verdict that [WithNoAnswer] gave.
@@ -243,14 +265,15 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 	v := Verdict{
 		LimitStatus: LimitStatus{
 			Allowed: r.GetAllowed(), Policy: r.GetPolicy(), LimitName: r.GetLimitName(),
-			Algorithm: word(r.GetAlgorithm().String(), "ALGORITHM_"),
+			Algorithm: algorithmWords.of(r.GetAlgorithm()),
 			Limit:     r.GetLimit(), Remaining: r.GetRemaining(),
 			Reset: duration(r.GetReset_()), Window: window(r.GetWindow()), RetryAfter: duration(r.GetRetryAfter()), Wait: duration(r.GetWait()),
-			Degraded: r.GetDegraded(), DegradedReason: word(r.GetDegradedReason().String(), "DEGRADED_REASON_"),
+			Degraded: r.GetDegraded(), DegradedReason: degradedWords.of(r.GetDegradedReason()),
 			Permit: r.GetPermit(),
 		},
-		Reason:        Reason(word(r.GetReason().String(), "REASON_")),
-		PolicyVersion: r.GetPolicyVersion(), By: r.GetBy(), reservation: r.GetReservation(),
+		Reason:        Reason(reasonWords.of(r.GetReason())),
+		PolicyVersion: r.GetPolicyVersion(), By: r.GetBy(), reservation: r.GetReservation(), turn: r.GetTurn(),
+		Borrowed: r.GetBorrowed(),
 	}
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{Status: int(a.GetStatus()), ContentType: a.GetContentType(), Body: a.GetBody(), Headers: a.GetHeaders()}
@@ -258,24 +281,40 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 	for _, o := range r.GetOthers() {
 		v.Others = append(v.Others, LimitStatus{
 			Allowed: o.GetAllowed(), Policy: o.GetPolicy(), LimitName: o.GetLimitName(),
-			Algorithm: word(o.GetAlgorithm().String(), "ALGORITHM_"),
+			Algorithm: algorithmWords.of(o.GetAlgorithm()),
 			Limit:     o.GetLimit(), Remaining: o.GetRemaining(),
 			Reset: duration(o.GetReset_()), Window: window(o.GetWindow()), RetryAfter: duration(o.GetRetryAfter()), Wait: duration(o.GetWait()),
-			Degraded: o.GetDegraded(), DegradedReason: word(o.GetDegradedReason().String(), "DEGRADED_REASON_"),
+			Degraded: o.GetDegraded(), DegradedReason: degradedWords.of(o.GetDegradedReason()),
 			Shadow: o.GetMode() == weirv1.Mode_MODE_SHADOW, Permit: o.GetPermit(),
 		})
 	}
 	return v
 }
 
-// word returns the word for the name of an enum value: limited for REASON_LIMITED, and
-// nothing for the unspecified one.
-func word(name, prefix string) string {
-	name = strings.TrimPrefix(name, prefix)
-	if name == "UNSPECIFIED" {
-		return ""
+// words maps the values of an enum to their words: REASON_LIMITED to limited, and the unspecified value to "".
+type words[E ~int32] map[int32]string
+
+// The words of verdicts are computed once, because each conversion to lower case allocates.
+var (
+	algorithmWords = newWords[weirv1.Algorithm](weirv1.Algorithm_name, "ALGORITHM_")
+	degradedWords  = newWords[weirv1.DegradedReason](weirv1.DegradedReason_name, "DEGRADED_REASON_")
+	reasonWords    = newWords[weirv1.Reason](weirv1.Reason_name, "REASON_")
+)
+
+func newWords[E ~int32](names map[int32]string, prefix string) words[E] {
+	w := words[E]{}
+	for value, name := range names {
+		w[value] = strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(name, prefix), "UNSPECIFIED"))
 	}
-	return strings.ToLower(name)
+	return w
+}
+
+// of returns the word for a value, or its number if only a newer node knows it.
+func (w words[E]) of(value E) string {
+	if word, ok := w[int32(value)]; ok {
+		return word
+	}
+	return strconv.Itoa(int(value))
 }
 
 // window returns a limit's window to the nanosecond. Rounded up further, it would understate the quota of a second.

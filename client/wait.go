@@ -2,9 +2,17 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
+	"strings"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // ErrDenied is wrapped by the errors of calls that promise more than a verdict, as
@@ -39,59 +47,188 @@ func (e *DeniedError) text() string {
 // Is reports whether target is [ErrDenied].
 func (e *DeniedError) Is(target error) bool { return target == ErrDenied }
 
-// leastPause lies between two attempts of a Wait: verdicts of a policy that denies for another
-// reason than its count have no time to wait for.
-const leastPause = 10 * time.Millisecond
+const (
+	// leastPause lies between two attempts of a Wait: verdicts of a policy that denies for another
+	// reason than its count have no time to wait for.
+	leastPause = 10 * time.Millisecond
+	// longestPoll lies at most between two attempts to get a permit, whose release no verdict can predict.
+	longestPoll = 160 * time.Millisecond
+	// longestTurn is how far ahead nodes book a turn.
+	longestTurn = 10 * time.Minute
+)
 
-// Wait returns as soon as a request is allowed, and has taken its hits then. If it is denied,
-// Wait sleeps until there should be room and asks again; the time to the turn at a leaky
-// bucket is slept too. The context bounds the whole wait; each question is bounded as
-// [Client.Check] is.
+// Wait returns when it is the request's turn, and has taken its hits then. The token and leaky buckets of one policy
+// book the turn, so callers in all processes are served in their order. If other limits deny, Wait sleeps until there
+// should be room and asks again. It also waits while the key is paused: see [Client.Pause]. The context bounds the
+// whole wait, and a turn that it cuts short is given back. Each question is bounded as [Client.Check] is.
 //
-// The error wraps [ErrDenied] at once, without a sleep, if the hits never fit or if the
-// context's deadline would pass before they do. Permits of concurrency limits come back when
-// others release them, which cannot be predicted: see [Client.Acquire].
+// The error wraps [ErrDenied] at once, without a sleep, if the hits never fit or if the context's deadline would
+// pass before they do. It wraps [ErrNoNode] if no node answers, whatever [WithNoAnswer] says. For concurrency limits,
+// use [Client.WaitAcquire].
 func (c *Client) Wait(ctx context.Context, r Request) (Verdict, error) {
-	for {
-		v, err := c.Check(c.question(ctx), r)
-		switch {
-		case err != nil:
-			return Verdict{}, err
-		case v.Allowed:
-			return v, c.sleepTurn(ctx, r, &v)
-		case v.RetryAfter == Never || v.Reason == Blocked:
-			return v, &DeniedError{Verdict: v}
+	v, kept, err := c.wait(ctx, r)
+	kept.stop()
+	return v, err
+}
+
+// WaitAcquire is [Client.Acquire] that waits as [Client.Wait] does. It gets a permit within 0.2 s of its release,
+// unless another caller does. Those who wait for permits are served in no particular order.
+func (c *Client) WaitAcquire(ctx context.Context, r Request) (*Hold, error) {
+	v, kept, err := c.wait(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return c.newHold(v, kept), nil
+}
+
+// WaitReserve is [Client.Reserve] that waits as [Client.Wait] does.
+func (c *Client) WaitReserve(ctx context.Context, r Request) (*Reservation, error) {
+	r.intent = reserve
+	v, kept, err := c.wait(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return &Reservation{Verdict: v, client: c, token: v.reservation, hold: c.newHold(v, kept)}, nil
+}
+
+// wait returns the verdict that allows a request once its turn has come, and the renewal of its permits.
+func (c *Client) wait(ctx context.Context, r Request) (Verdict, *renewal, error) {
+	if err := r.malformed(); err != nil {
+		return Verdict{}, nil, fmt.Errorf("wait: %w", err)
+	}
+	for poll := leastPause; ; poll = min(2*poll, longestPoll) {
+		v, err := c.book(ctx, r)
+		if err != nil {
+			return Verdict{}, nil, err
 		}
-		sleep := max(v.RetryAfter, leastPause)
-		if passes(ctx, sleep) {
-			return v, &DeniedError{v, fmt.Sprintf("the deadline would pass: there is room again in %v", v.RetryAfter)}
+		if !v.Allowed {
+			if err := sleepDenial(ctx, &v, poll); err != nil {
+				return v, nil, err
+			}
+			continue
 		}
-		if err := pause(ctx, sleep); err != nil {
-			return v, fmt.Errorf("wait: %w", err)
+		kept := c.keep(&v, nil)
+		usable, err := c.awaitTurn(ctx, r, &v)
+		if usable && !kept.isLost() {
+			return v, kept, nil
+		}
+		kept.stop()
+		c.giveBack(ctx, r, &v)
+		if err != nil {
+			return v, nil, err
 		}
 	}
 }
 
-// sleepTurn sleeps until the turn of an allowed request. A place in the queue that the
-// deadline does not let it wait for is given back.
-func (c *Client) sleepTurn(ctx context.Context, r Request, v *Verdict) error {
-	var err error
-	if passes(ctx, v.Wait) {
-		err = &DeniedError{*v, fmt.Sprintf("the deadline would pass before its turn in %v", v.Wait)}
-	} else if ended := pause(ctx, v.Wait); ended != nil {
-		err = fmt.Errorf("wait: %w", ended)
+// book asks for a turn before the deadline of ctx. While older nodes are members, it makes a plain check.
+func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
+	if !r.Peek {
+		r.maxWait = longestTurn
+		if deadline, ok := ctx.Deadline(); ok {
+			r.maxWait = min(max(time.Until(deadline), time.Microsecond), longestTurn)
+		}
 	}
-	if err == nil || r.Peek {
-		return err
+	if r.intent == reserve && !r.Peek {
+		r.reservationID = rand.Text()
+	}
+	r.remembered = c.fallsBack()
+	asked := c.memory.now()
+	resp, err := c.ask(c.question(ctx), "wait", r.proto())
+	if needsUpgrade(err) {
+		r.maxWait = 0
+		resp, err = c.ask(c.question(ctx), "wait", r.proto())
+	}
+	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
+		r.maxWait = 0
+		c.cancelSoon(r)
+	}
+	if err != nil {
+		return Verdict{}, err
+	}
+	v := verdict(resp)
+	if r.remembered {
+		c.memory.learn(&r, &v, resp.GetDescription(), asked)
+	}
+	return v, nil
+}
+
+// needsUpgrade reports whether a call was refused because a node does not know it yet.
+func needsUpgrade(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unimplemented || (code == codes.InvalidArgument && strings.Contains(err.Error(), "finish the upgrade first"))
+}
+
+// sleepDenial sleeps until a denied request is worth asking for again. poll is about that time for permits.
+func sleepDenial(ctx context.Context, v *Verdict, poll time.Duration) error {
+	if v.RetryAfter == Never || (v.Reason == Blocked && v.RetryAfter == 0) {
+		return &DeniedError{Verdict: *v}
+	}
+	sleep := leastPause
+	for _, s := range append([]LimitStatus{v.LimitStatus}, v.Others...) {
+		switch {
+		case s.Allowed || s.Shadow:
+		case s.Algorithm == "concurrency":
+			sleep = max(sleep, poll/2+mathrand.N(poll/2))
+		default:
+			sleep = max(sleep, s.RetryAfter)
+		}
+	}
+	if passes(ctx, sleep) {
+		return &DeniedError{*v, fmt.Sprintf("the deadline would pass: there is room again in %v", v.RetryAfter)}
+	}
+	if sleep > longestTurn { // by then the turn can be booked
+		sleep -= longestTurn
+	}
+	if err := pause(ctx, sleep); err != nil {
+		return fmt.Errorf("wait: %w", err)
+	}
+	return nil
+}
+
+// awaitTurn sleeps until the turn of an allowed request, and reports false if its key was paused meanwhile.
+func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable bool, _ error) {
+	if err := sleepTurn(ctx, v); err != nil {
+		return false, err
+	}
+	if v.Wait <= 0 || r.Peek || r.Limit != nil {
+		return true, nil
+	}
+	paused, err := c.askPause(c.question(ctx), r, "", 0)
+	if needsUpgrade(err) {
+		return true, nil
+	}
+	return err == nil && paused == 0, err
+}
+
+// sleepTurn sleeps for the wait of an allowed request, unless the deadline would pass first.
+func sleepTurn(ctx context.Context, v *Verdict) error {
+	if passes(ctx, v.Wait) {
+		return &DeniedError{*v, fmt.Sprintf("the deadline would pass before its turn in %v", v.Wait)}
+	}
+	if err := pause(ctx, v.Wait); err != nil {
+		return fmt.Errorf("wait: %w", err)
+	}
+	return nil
+}
+
+// giveBack returns what an allowed request has taken and will not use. If that fails, the hits stay taken, which admits
+// less and not more, and permits free themselves after their ttl.
+func (c *Client) giveBack(ctx context.Context, r Request, v *Verdict) {
+	if r.Peek {
+		return
 	}
 	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	if held := v.Permits(); len(held) > 0 {
-		_, _ = c.Release(back, held...) // they free themselves after their ttl
-		return err
+	held := v.Permits()
+	_, _ = c.Release(back, held...)
+	switch {
+	case len(v.turn) > 0:
+		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.turn}, new(bool))
+	case len(v.reservation) > 0:
+		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.reservation}, new(bool))
+	case len(held) == 0:
+		_, _ = c.Refund(back, r)
 	}
-	_, _ = c.Refund(back, r) // else the place stays taken, which admits less, not more
-	return err
 }
 
 // question returns a context for one question within a wait: without its deadline, which may

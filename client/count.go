@@ -1,0 +1,165 @@
+package client
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// slotsPerWindow is into how many parts a sliding window divides the hits that the client admits.
+	slotsPerWindow = 32
+	// tolerance absorbs the rounding of floats, in hits.
+	tolerance = 1e-6
+)
+
+// A count is what the client knows of one limit for one key. docs/no-answer.md has its rules, which the SDKs follow too.
+// Times are seconds on the clock of its [memory].
+type count struct {
+	algorithm     string
+	limit, window float64
+	// draining are the hits that come back at the limit's rate, as of drainedAt.
+	draining, drainedAt float64
+	// slots are the hits that come back at once, in the order of their ends.
+	slots []slot
+	// windowEnd is the end of one fixed window, from which the later ones follow.
+	windowEnd float64
+	// Until deniedUntil, a request that costs at least deniedCost is denied.
+	deniedUntil, deniedCost float64
+
+	// told is set if a node has given the count. It said at toldAt that so many hits were remaining, less
+	// those that were taken since.
+	told              bool
+	toldAt, remaining float64
+	// held are the hits that an [Async] has admitted or is asking for, and that remaining may lack.
+	// asking are those of them that it is asking for.
+	held, asking float64
+}
+
+type slot struct{ end, hits float64 }
+
+func (c *count) isBucket() bool {
+	return c.algorithm == "token_bucket" || c.algorithm == "leaky_bucket"
+}
+
+// rate returns the hits that come back in a second.
+func (c *count) rate() float64 {
+	if c.window == 0 {
+		return 0
+	}
+	return c.limit / c.window
+}
+
+// learn takes over what a node said to a request of some cost, which was sent at asked.
+func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
+	remaining := float64(s.Remaining)
+	if mayBeOlder := c.told && asked < c.toldAt; mayBeOlder && s.Allowed && remaining >= c.remaining {
+		return
+	}
+	*c = count{
+		algorithm: s.Algorithm, limit: float64(s.Limit), window: s.Window.Seconds(), drainedAt: now,
+		told: true, toldAt: now, remaining: remaining, held: c.held, asking: c.asking,
+	}
+	used, reset := c.limit-remaining, s.Reset.Seconds()
+	switch {
+	case c.algorithm == "concurrency": // the client cannot know when permits come back
+	case c.algorithm == "fixed_window" && reset > 0:
+		c.windowEnd, c.slots = now+reset, []slot{{now + reset, used}}
+	case c.isBucket(): // reset tells the part of a hit that has come back
+		c.draining = min(used, max(reset*c.rate(), used-1))
+	default:
+		c.draining = used
+	}
+	if retry := s.RetryAfter.Seconds(); !s.Allowed && retry > 0 {
+		c.deniedUntil, c.deniedCost = now+retry, cost
+		c.draining = min(c.draining, c.limit-cost+retry*c.rate()) // the request fits at its retry time
+	}
+}
+
+// renumber gives the count the numbers of a limit. What was used stays used, but a denial by other numbers ends.
+func (c *count) renumber(algorithm string, limit, window float64) {
+	if limit != c.limit {
+		c.deniedUntil = 0
+	}
+	c.algorithm, c.limit, c.window = algorithm, limit, window
+}
+
+// used returns the hits that count at now.
+func (c *count) used(now float64) float64 {
+	c.draining, c.drainedAt = max(c.draining-(now-c.drainedAt)*c.rate(), 0), now
+	for len(c.slots) > 0 && c.slots[0].end <= now {
+		c.slots = c.slots[1:]
+	}
+	used := c.draining
+	for _, s := range c.slots {
+		used += s.hits
+	}
+	return used
+}
+
+// timeToFree returns the seconds until so many of the used hits have come back. It follows a call of used.
+func (c *count) timeToFree(hits, now float64) (wait float64) {
+	for _, s := range c.slots {
+		if drained := min(c.draining, (s.end-now)*c.rate()); hits <= drained+tolerance {
+			break
+		}
+		wait, hits = s.end-now, hits-s.hits
+	}
+	if hits <= tolerance || c.rate() == 0 {
+		return wait
+	}
+	return max(wait, hits/c.rate())
+}
+
+// retryAfter returns the time until a request of some cost would be allowed, beside the hits that an [Async] has admitted.
+func (c *count) retryAfter(cost, now float64) time.Duration {
+	if cost > c.limit || c.limit == 0 {
+		return Never
+	}
+	wait := c.timeToFree(c.used(now)+c.held-c.asking+cost-c.limit, now)
+	if cost >= c.deniedCost {
+		wait = max(wait, c.deniedUntil-now)
+	}
+	return duration(wait)
+}
+
+// take counts hits at now. Negative ones are given back, the latest first.
+func (c *count) take(hits, now float64) {
+	c.used(now)
+	c.remaining = max(c.remaining-max(hits, 0), 0)
+	for i := len(c.slots) - 1; i >= 0 && hits < 0; i-- {
+		back := min(-hits, c.slots[i].hits)
+		c.slots[i].hits, hits = c.slots[i].hits-back, hits+back
+	}
+	if c.window == 0 {
+		return
+	}
+	if c.isBucket() || hits <= 0 {
+		c.draining = max(c.draining+hits, 0)
+		return
+	}
+	end := now + c.window
+	if c.algorithm == "fixed_window" && c.windowEnd > 0 {
+		end = c.windowEnd + (math.Floor((now-c.windowEnd)/c.window)+1)*c.window
+	}
+	last := len(c.slots) - 1
+	if last >= 0 && (c.algorithm == "fixed_window" || end-c.slots[last].end < c.window/slotsPerWindow) {
+		c.slots[last].hits += hits
+		return
+	}
+	c.slots = append(c.slots, slot{end, hits})
+}
+
+// describe sets the numbers of a status as they are at now.
+func (c *count) describe(s *LimitStatus, now float64) {
+	used := c.used(now)
+	s.Algorithm, s.Limit, s.Window = c.algorithm, uint64(c.limit), window(c.window)
+	s.Remaining, s.Reset = uint64(max(c.limit-used+tolerance, 0)), duration(c.timeToFree(used, now))
+}
+
+// pressure returns the used share of the limit, and more than 1 while a denial holds.
+func (c *count) pressure(now float64) float64 {
+	if now < c.deniedUntil {
+		return 2
+	}
+	return min(c.used(now)/max(c.limit, 1), 1)
+}

@@ -1,0 +1,186 @@
+package client
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// inlinePolicy is the policy's name in verdicts on a [Limit].
+const inlinePolicy = "_inline"
+
+// A knownPolicy is a policy as a verdict has described it. It may also be the record or list that allowed or blocked a
+// request, or a [Limit].
+type knownPolicy struct {
+	*weirv1.AppliedPolicy
+	// id tells it from all others, and begins the ids of its keys.
+	id      string
+	match   map[string]*regexp.Regexp
+	limits  []knownLimit
+	version uint64
+	seenAt  float64
+	// optional is set if a request that fits has had no partial policy at all.
+	optional bool
+	// undescribed is set if an older node gave the verdict, so that the key is taken to be all attributes.
+	undescribed bool
+	response    *Response // of its last denial
+}
+
+// A knownLimit is a limit with the numbers that it has for a key without overrides.
+type knownLimit struct {
+	*weirv1.AppliedLimit
+	name, algorithm string
+}
+
+// statusAt returns the status that a place of a description stands for.
+func (v *Verdict) statusAt(place uint32) *LimitStatus {
+	if place == 0 || int(place) > len(v.Others) {
+		return &v.LimitStatus
+	}
+	return &v.Others[place-1]
+}
+
+func policyID(domain string, p *weirv1.AppliedPolicy) string {
+	return domain + " " + p.GetGroup() + " " + p.GetName() + " " + p.GetAccess() + " "
+}
+
+// newKnownPolicy returns a policy of a verdict. earlier is what was known of it, or nil.
+func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earlier *knownPolicy) *knownPolicy {
+	p := &knownPolicy{AppliedPolicy: described, id: id, version: v.PolicyVersion, match: map[string]*regexp.Regexp{}}
+	if earlier != nil {
+		p.optional, p.response = earlier.optional, earlier.response
+	}
+	for name, expr := range described.GetMatch() {
+		if earlier != nil && earlier.GetMatch()[name] == expr {
+			p.match[name] = earlier.match[name]
+		} else {
+			p.match[name], _ = regexp.Compile(`(?s)^(?:` + expr + `)$`) // nil matches nothing
+		}
+	}
+	for _, l := range described.GetLimits() {
+		s := v.statusAt(l.GetPlace())
+		p.limits = append(p.limits, knownLimit{l, s.LimitName, s.Algorithm})
+	}
+	return p
+}
+
+// policyOfLimit returns the policy that a request's own limit amounts to.
+func policyOfLimit(r *Request) *knownPolicy {
+	l := r.Limit
+	numbers, known := &weirv1.AppliedLimit{Limit: l.Count, Window: l.Period.Seconds()}, count{algorithm: l.Algorithm}
+	switch {
+	case l.Algorithm == "concurrency":
+		numbers.Window = 0
+	case known.isBucket() && l.Count > 0:
+		numbers.Limit = cmp.Or(l.Burst, l.Count)
+		numbers.Window *= float64(numbers.GetLimit()) / float64(l.Count)
+	}
+	return &knownPolicy{
+		AppliedPolicy: &weirv1.AppliedPolicy{Name: inlinePolicy, Limits: []*weirv1.AppliedLimit{numbers}},
+		id:            r.Domain + " " + l.Name + " " + string(l.Key), limits: []knownLimit{{numbers, l.Name, l.Algorithm}},
+	}
+}
+
+// describeByItself stands in for the description that an older node does not give. Each limit is a policy that holds for
+// exactly the request's attributes.
+func describeByItself(r *Request, v *Verdict) (policies []*weirv1.AppliedPolicy) {
+	var names []string
+	for _, a := range r.Attributes {
+		if a.Value != "" {
+			names = append(names, a.Key)
+		}
+	}
+	for place := range uint32(len(v.Others) + 1) {
+		if s := v.statusAt(place); s.Policy != "" && !s.Shadow {
+			prepaid := s.Algorithm == "fixed_window" && s.Window == 0 && s.Limit > 0
+			policies = append(policies, &weirv1.AppliedPolicy{
+				Name: s.Policy, Group: s.Policy + "/" + s.LimitName, Key: names, Partial: true, DependsOn: names,
+				Limits: []*weirv1.AppliedLimit{{Place: place, Limit: s.Limit, Window: s.Window.Seconds(), Prepaid: prepaid}},
+			})
+		}
+	}
+	return policies
+}
+
+// value returns the value of an attribute, "" if it is absent.
+func (r *Request) value(name string) string {
+	for _, a := range r.Attributes {
+		if a.Key == name && a.Value != "" {
+			return a.Value
+		}
+	}
+	return ""
+}
+
+// fits reports whether a request has the policy's key and meets the conditions that the client can evaluate.
+func (p *knownPolicy) fits(r *Request) bool {
+	for name, expr := range p.match {
+		if value := r.value(name); value == "" || expr == nil || !expr.MatchString(value) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(p.GetKey(), func(name string) bool { return r.value(name) == "" })
+}
+
+// idBy returns an id of at most 128 bytes for the policy and some attributes of a request.
+func (p *knownPolicy) idBy(names []string, r *Request) string {
+	const longest = 128
+	var room [longest]byte
+	id := append(room[:0], p.id...)
+	for _, name := range names {
+		value := r.value(name)
+		id = append(binary.AppendUvarint(id, uint64(len(value))), value...)
+	}
+	if len(id) > longest {
+		sum := sha256.Sum256(id)
+		return string(sum[:])
+	}
+	return string(id)
+}
+
+// generosity returns the lowest rate of the policy's limits, in hits a second. A balance has none.
+func (p *knownPolicy) generosity() float64 {
+	lowest := math.Inf(1)
+	for _, l := range p.limits {
+		if l.GetWindow() > 0 {
+			lowest = min(lowest, float64(l.GetLimit())/l.GetWindow())
+		} else if l.algorithm != "concurrency" {
+			return 0
+		}
+	}
+	return lowest
+}
+
+// ownCost returns what one request costs the limit, and false if that is the request's hits. A cost that nodes would
+// refuse is infinite.
+func (l *knownLimit) ownCost(r *Request) (cost float64, own bool) {
+	if l.FixedCost != nil {
+		return float64(l.GetFixedCost()), true
+	}
+	for name, price := range l.GetWeights() {
+		text := r.value(name)
+		if text == "" {
+			continue
+		}
+		amount, err := strconv.ParseFloat(text, 64)
+		if err != nil || !costSyntax.MatchString(text) {
+			return math.Inf(1), true
+		}
+		cost, own = cost+amount*price, true
+	}
+	return max(math.Ceil(cost-tolerance), 0), own
+}
+
+// cost returns what a request of some hits costs the limit.
+func (l *knownLimit) cost(r *Request, hits uint32) float64 {
+	if cost, own := l.ownCost(r); own {
+		return cost
+	}
+	return float64(hits)
+}

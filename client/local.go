@@ -1,0 +1,171 @@
+package client
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+
+	"google.golang.org/grpc/status"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// A localAdmission is a request that [FailLocal] has admitted. A settlement changes what is reported of it.
+type localAdmission struct {
+	request Request
+	charges []charge
+	at      float64
+	// report has the request, perhaps among others. It is nil if there was no room for it.
+	report *lateReport
+}
+
+// decideLocally decides a request by the last verdicts, and reports it later if it is allowed. err is why no node has decided.
+func (c *Client) decideLocally(r *Request, err error) Verdict {
+	if c.noAnswer != nil && (refuses(status.Code(err)) || failedTLS(err)) {
+		c.hidden.undecided(err)
+	}
+	m, hits := c.memory, max(r.Hits, 1)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, policies := m.now(), m.choose(r)
+	charges := m.charges(policies, r, now)
+	v := localVerdict(policies, charges, r, now)
+	v.refusal, v.from = err, c
+	if v.Allowed && !r.Peek {
+		v.admission = &localAdmission{request: r.forReport(), charges: charges, at: now}
+		v.admission.request.Hits = hits
+		c.admit(v.admission)
+	}
+	return v
+}
+
+// localVerdict returns what the counts say to a request, with the numbers that they have once it is counted.
+func localVerdict(policies []*knownPolicy, charges []charge, r *Request, now float64) Verdict {
+	marked := LimitStatus{Allowed: true, Degraded: true, DegradedReason: reasonNoAnswer}
+	v := Verdict{LimitStatus: marked, Reason: NoPolicy, Local: true}
+	if len(policies) > 0 {
+		v.Reason, v.PolicyVersion = Exempt, policies[0].version
+	}
+	if len(policies) > 0 && policies[0].GetAccess() != "" {
+		v.By = policies[0].GetName()
+	}
+	switch {
+	case len(policies) > 0 && policies[0].GetAccess() == "block":
+		v.Allowed, v.Reason = false, Blocked
+		return v
+	case slices.ContainsFunc(charges, func(ch charge) bool { return ch.limit.GetPrepaid() }):
+		v.Allowed, v.Reason = false, Unavailable
+		return v
+	case len(charges) == 0:
+		return v
+	}
+	statuses, allowed := make([]LimitStatus, len(charges)), true
+	for i, ch := range charges {
+		s := &statuses[i]
+		*s = marked
+		s.Policy, s.LimitName = ch.policy.GetName(), ch.limit.name
+		s.RetryAfter = ch.count.retryAfter(ch.limit.cost(r, max(r.Hits, 1)), now)
+		s.Allowed = s.RetryAfter == 0
+		allowed = allowed && s.Allowed
+	}
+	deciding := 0
+	for i, ch := range charges {
+		if allowed && !r.Peek {
+			ch.count.take(ch.limit.cost(r, max(r.Hits, 1)), now)
+		}
+		ch.count.describe(&statuses[i], now)
+		if statuses[i].outranks(&statuses[deciding]) {
+			deciding = i
+		}
+	}
+	v.LimitStatus, v.Reason = statuses[deciding], OK
+	v.Others = slices.Delete(statuses, deciding, deciding+1)
+	if !allowed {
+		v.Reason, v.Response = Limited, charges[deciding].policy.response
+	}
+	return v
+}
+
+// outranks reports whether s decides in place of another status: by the longest denial, or else by the least room.
+func (s *LimitStatus) outranks(other *LimitStatus) bool {
+	if s.RetryAfter == other.RetryAfter {
+		return s.Remaining < other.Remaining
+	}
+	return other.RetryAfter != Never && (s.RetryAfter == Never || s.RetryAfter > other.RetryAfter)
+}
+
+// admit adds an admission to the backlog. The memory's mu is held.
+func (c *Client) admit(a *localAdmission) {
+	onlyPermits := len(a.charges) > 0 && !slices.ContainsFunc(a.charges, func(ch charge) bool { return ch.limit.algorithm != "concurrency" })
+	if !onlyPermits {
+		a.report = c.owe(&a.request, tally{1, uint64(a.request.Hits)}, a.charges, a.at)
+	}
+}
+
+// settleLocally replaces the estimate of an admission by the costs of a settlement.
+func (c *Client) settleLocally(a *localAdmission, in *weirv1.SettleRequest) {
+	c.memory.mu.Lock()
+	defer c.memory.mu.Unlock()
+	settled, now := a.settled(costsOf(in)), c.memory.now()
+	for _, ch := range a.charges {
+		ch.count.take(ch.limit.cost(&settled, settled.Hits)-ch.limit.cost(&a.request, a.request.Hits), now)
+	}
+	c.backlog.withdraw(a.report, &a.request)
+	a.request = settled
+	c.admit(a)
+}
+
+// costsOf returns the costs of a settlement by name.
+func costsOf(in *weirv1.SettleRequest) map[string]float64 {
+	if in.GetCosts() == nil {
+		return map[string]float64{"": float64(in.GetHits())}
+	}
+	costs := map[string]float64{}
+	for name, hits := range in.GetCosts().GetHits() {
+		costs[name] = float64(hits)
+	}
+	maps.Copy(costs, in.GetCosts().GetDecimals())
+	return costs
+}
+
+// settled returns the request that would have had some costs. Its Hits may be 0.
+func (a *localAdmission) settled(costs map[string]float64) Request {
+	prices := map[string]float64{} // of the cost attributes that were sent or are named
+	whole := map[string]bool{}     // those that take no decimals
+	for _, ch := range a.charges {
+		for name, price := range ch.limit.GetWeights() {
+			if _, named := costs[name]; named || a.request.value(name) != "" {
+				prices[name], whole[name] = price, whole[name] || (len(ch.limit.GetWeights()) == 1 && price == 1)
+			}
+		}
+	}
+	r, amounts := a.request, maps.Clone(costs)
+	hits, hasHits := costs[""]
+	if oneNumber := hasHits && len(costs) == 1; oneNumber && len(prices) > 0 { // it is the cost of the attributes
+		first := slices.Min(slices.Collect(maps.Keys(prices)))
+		amounts["*"], amounts[first] = 0, hits/max(prices[first], 1e-9)
+		hasHits = hits == 0
+	}
+	if hasHits {
+		r.Hits = uint32(math.Ceil(hits))
+	}
+	if rest, given := amounts["*"]; given {
+		for name := range prices {
+			if _, named := amounts[name]; !named {
+				amounts[name] = rest
+			}
+		}
+	}
+	delete(amounts, "")
+	delete(amounts, "*")
+	r.Attributes = slices.DeleteFunc(slices.Clone(r.Attributes), func(a Attribute) bool { _, named := amounts[a.Key]; return named })
+	for _, name := range slices.Sorted(maps.Keys(amounts)) {
+		amount := math.Floor(amounts[name]*1e9+0.5) / 1e9
+		if whole[name] {
+			amount = math.Ceil(amount)
+		}
+		r.Attributes = append(r.Attributes, Attribute{name, strconv.FormatFloat(amount, 'f', -1, 64)})
+	}
+	return r
+}

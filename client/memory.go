@@ -1,0 +1,298 @@
+package client
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Bounds of a [memory].
+const (
+	maxDomains  = 1024
+	maxPolicies = 256    // of a domain
+	maxEntries  = 50_000 // of each of its three tables
+	// evictionSample is the number of entries of which a full table evicts the least used one.
+	evictionSample = 8
+)
+
+// A memory has what the last verdicts said, for [FailLocal] and [Async]. docs/no-answer.md has its rules.
+type memory struct {
+	start time.Time
+
+	// mu guards all below, and the policies and counts in it.
+	mu sync.Mutex
+	// policies has those of each domain, in the order of their ranks.
+	policies map[string][]*knownPolicy
+	// told has the counts that nodes gave, and assumed those of the other keys. So new keys evict no count of a node
+	// while none answers.
+	told, assumed table
+	// applies says whether a partial policy applied, by the attributes that it depends on.
+	applies table
+}
+
+// A table is a bounded map of entries.
+type table map[string]*entry
+
+// An entry has the counts of a policy's limits for one key, or says whether a policy applies.
+type entry struct {
+	counts           []count
+	applies, blocked bool
+}
+
+func newMemory() *memory {
+	return &memory{start: time.Now(), policies: map[string][]*knownPolicy{}, told: table{}, assumed: table{}, applies: table{}}
+}
+
+// now returns the seconds since the memory was made.
+func (m *memory) now() float64 { return time.Since(m.start).Seconds() }
+
+// put adds an entry, and evicts another if the table is full.
+func (t table) put(id string, e *entry, now float64) {
+	if len(t) >= maxEntries && t[id] == nil {
+		victim, lowest, looks := "", math.Inf(1), 0
+		for other, candidate := range t {
+			if pressure := candidate.pressure(now); pressure < lowest {
+				victim, lowest = other, pressure
+			}
+			if looks++; looks == evictionSample {
+				break
+			}
+		}
+		delete(t, victim)
+	}
+	t[id] = e
+}
+
+// pressure says how much would be lost with the entry.
+func (e *entry) pressure(now float64) (highest float64) {
+	if e.blocked {
+		return 2
+	}
+	for i := range e.counts {
+		highest = max(highest, e.counts[i].pressure(now))
+	}
+	return highest
+}
+
+// A charge is one limit that applies to a request, with the count of the request's key.
+type charge struct {
+	policy *knownPolicy
+	limit  *knownLimit
+	count  *count
+}
+
+// learn remembers the verdict on a request that was sent at asked, and returns the limits that applied.
+func (m *memory) learn(r *Request, v *Verdict, described *weirv1.Description, asked float64) (charges []charge) {
+	if v.Err != nil || v.Reason == Unavailable {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.now()
+	if r.Limit != nil {
+		p := policyOfLimit(r)
+		return m.learnCounts(nil, p, p.GetLimits(), r, v, asked)
+	}
+	policies := described.GetPolicies()
+	if described == nil {
+		policies = describeByItself(r, v)
+	}
+	applied := make([]*knownPolicy, len(policies))
+	for i, d := range policies {
+		p := m.learnPolicy(r.Domain, d, v, described == nil)
+		p.seenAt, applied[i] = now, p
+		if !v.Allowed && v.Policy == p.GetName() {
+			p.response = v.Response
+		}
+		if p.GetPartial() {
+			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{applies: true, blocked: p.GetAccess() == "block"}, now)
+		}
+		charges = m.learnCounts(charges, p, d.GetLimits(), r, v, asked)
+	}
+	if described != nil {
+		m.learnAbsent(r, applied, now)
+	}
+	return charges
+}
+
+// learnPolicy returns the known policy of a description, and adds or renews it if necessary.
+func (m *memory) learnPolicy(domain string, d *weirv1.AppliedPolicy, v *Verdict, undescribed bool) *knownPolicy {
+	id, all := policyID(domain, d), m.policies[domain]
+	var earlier *knownPolicy
+	if at := slices.IndexFunc(all, func(p *knownPolicy) bool { return p.id == id }); at >= 0 {
+		earlier = all[at]
+		if earlier.version == v.PolicyVersion && len(earlier.limits) == len(d.GetLimits()) && slices.Equal(earlier.GetKey(), d.GetKey()) {
+			return earlier
+		}
+	}
+	replaced := earlier
+	if earlier == nil && len(all) == maxPolicies {
+		replaced = slices.MinFunc(all, func(a, b *knownPolicy) int { return cmp.Compare(a.seenAt, b.seenAt) })
+	}
+	for other := range m.policies {
+		if all != nil || len(m.policies) < maxDomains {
+			break
+		}
+		delete(m.policies, other)
+	}
+	p := newKnownPolicy(id, d, v, earlier)
+	p.undescribed = undescribed
+	all = append(slices.DeleteFunc(all, func(p *knownPolicy) bool { return p == replaced }), p)
+	slices.SortStableFunc(all, func(a, b *knownPolicy) int { return cmp.Compare(a.GetRank(), b.GetRank()) })
+	m.policies[domain] = all
+	return p
+}
+
+// learnCounts takes the counts of a policy from a verdict, which has them at the places of limits.
+func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.AppliedLimit, r *Request, v *Verdict, asked float64) []charge {
+	if len(limits) == 0 {
+		return charges
+	}
+	id, now := p.idBy(p.GetKey(), r), m.now()
+	e := m.told[id]
+	if e == nil || len(e.counts) != len(limits) {
+		e = m.assumedEntry(id, p, now) // an Async may hold hits in it
+		delete(m.assumed, id)
+		m.told.put(id, e, now)
+	}
+	for i, l := range limits {
+		e.counts[i].learn(v.statusAt(l.GetPlace()), p.limits[i].cost(r, max(r.Hits, 1)), asked, now)
+		charges = append(charges, charge{p, &p.limits[i], &e.counts[i]})
+	}
+	return charges
+}
+
+// learnAbsent draws conclusions from the known policies that fit a request and were not applied to it.
+func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
+	byAccess := len(applied) == 1 && applied[0].GetAccess() != ""
+	hadPartial := slices.ContainsFunc(applied, (*knownPolicy).GetPartial)
+	var removed []*knownPolicy
+	for _, p := range m.policies[r.Domain] {
+		outranks := func(a *knownPolicy) bool { return a.GetGroup() == p.GetGroup() && a.GetRank() < p.GetRank() }
+		switch {
+		case slices.Contains(applied, p):
+		case p.GetAccess() != "":
+			delete(m.applies, p.idBy(p.GetDependsOn(), r))
+		case byAccess || slices.ContainsFunc(applied, outranks) || !p.fits(r):
+		case p.GetPartial() && !p.undescribed:
+			p.optional = p.optional || !hadPartial
+			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{}, now)
+		default:
+			removed = append(removed, p)
+		}
+	}
+	if len(removed) > 0 {
+		m.policies[r.Domain] = slices.DeleteFunc(m.policies[r.Domain], func(p *knownPolicy) bool { return slices.Contains(removed, p) })
+	}
+}
+
+// choose returns the known policies that apply to a request. A record or list that decides is the only one. mu is held.
+func (m *memory) choose(r *Request) (chosen []*knownPolicy) {
+	if r.Limit != nil {
+		return []*knownPolicy{policyOfLimit(r)}
+	}
+	var uncertain []*knownPolicy
+	for _, p := range m.policies[r.Domain] {
+		if (p.GetAccess() == "" && placeOfGroup(chosen, p) >= 0) || !p.fits(r) {
+			continue
+		}
+		applies, certain := m.appliesTo(p, r)
+		switch {
+		case applies && p.GetAccess() != "":
+			return []*knownPolicy{p}
+		case applies:
+			chosen = append(chosen, p)
+		case !certain && len(p.limits) > 0 && !p.undescribed:
+			uncertain = append(uncertain, p)
+		}
+	}
+	if slices.ContainsFunc(chosen, (*knownPolicy).GetPartial) {
+		return chosen
+	}
+	return m.addMostGenerous(chosen, uncertain, r)
+}
+
+// placeOfGroup returns the place of the policy that has the group of p, or -1.
+func placeOfGroup(policies []*knownPolicy, p *knownPolicy) int {
+	return slices.IndexFunc(policies, func(other *knownPolicy) bool { return other.GetGroup() == p.GetGroup() })
+}
+
+// appliesTo reports whether a policy applies to a request that fits it, and whether verdicts have shown that.
+func (m *memory) appliesTo(p *knownPolicy, r *Request) (applies, certain bool) {
+	if !p.GetPartial() {
+		return true, true
+	}
+	if e := m.applies[p.idBy(p.GetDependsOn(), r)]; e != nil {
+		return e.applies, true
+	}
+	counted := m.counted(p, r)
+	return counted, counted
+}
+
+// counted reports whether a node has given a count of the request's own key under a policy.
+func (m *memory) counted(p *knownPolicy, r *Request) bool {
+	return len(p.GetKey()) > 0 && m.told[p.idBy(p.GetKey(), r)] != nil
+}
+
+// addMostGenerous gives a caller whose plan is not known the most generous of the policies that may apply.
+func (m *memory) addMostGenerous(chosen, uncertain []*knownPolicy, r *Request) []*knownPolicy {
+	var best *knownPolicy
+	for _, p := range uncertain {
+		possible := !p.optional
+		if at := placeOfGroup(chosen, p); at >= 0 {
+			possible = !m.counted(chosen[at], r) && p.generosity() > chosen[at].generosity()
+		}
+		if possible && (best == nil || p.generosity() > best.generosity()) {
+			best = p
+		}
+	}
+	if best == nil {
+		return chosen
+	}
+	return append(slices.DeleteFunc(chosen, func(p *knownPolicy) bool { return p.GetGroup() == best.GetGroup() }), best)
+}
+
+// charges returns the limits of some policies with the counts of a request's keys. mu is held.
+func (m *memory) charges(policies []*knownPolicy, r *Request, now float64) (charges []charge) {
+	for _, p := range policies {
+		if len(p.limits) == 0 {
+			continue
+		}
+		id := p.idBy(p.GetKey(), r)
+		e := m.told[id]
+		if e == nil || len(e.counts) != len(p.limits) {
+			e = m.assumedEntry(id, p, now)
+		}
+		for i := range p.limits {
+			l, c := &p.limits[i], &e.counts[i]
+			if r.Limit != nil || !c.told { // the newest numbers decide
+				c.renumber(l.algorithm, float64(l.GetLimit()), l.GetWindow())
+			}
+			charges = append(charges, charge{p, l, c})
+		}
+	}
+	return charges
+}
+
+// assumedEntry returns the entry of a key without a verdict, which begins unused.
+func (m *memory) assumedEntry(id string, p *knownPolicy, now float64) *entry {
+	e := m.assumed[id]
+	if e == nil || len(e.counts) != len(p.limits) {
+		e = &entry{counts: make([]count, len(p.limits))}
+		m.assumed.put(id, e, now)
+	}
+	return e
+}
+
+// forget drops the count of a request's own limit.
+func (m *memory) forget(r *Request) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	id := policyOfLimit(r).idBy(nil, r)
+	delete(m.told, id)
+	delete(m.assumed, id)
+}

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/bucket/limit"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// A count goes on from one verdict as the node's own arithmetic does. That is exact for buckets and fixed windows.
+func TestCountFollowsTheNode(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	for round := range 400 {
+		l := limit.Limit{Algorithm: limit.FixedWindow, Count: 1 + random.Int64N(20), Period: time.Minute}
+		if round%2 == 0 {
+			l.Algorithm, l.Burst = limit.TokenBucket, 1+random.Int64N(20)
+		}
+		var state limit.State
+		var c count
+		now := int64(time.Hour)
+		for i := range 200 {
+			now += random.Int64N(int64(l.Period) / l.Count)
+			var want limit.Status
+			l.Step(&want, &state, nil, now, 1, true)
+			seconds := time.Duration(now).Seconds()
+			if i < 20 {
+				c.learn(&LimitStatus{
+					Allowed: want.Allowed, Algorithm: l.Algorithm.String(), Limit: uint64(want.Limit), Remaining: uint64(want.Remaining),
+					Reset: want.Reset, RetryAfter: want.RetryAfter, Window: l.Window(now),
+				}, 1, seconds, seconds)
+				continue
+			}
+			if got := c.retryAfter(1, seconds); (got - want.RetryAfter).Abs() > time.Millisecond {
+				t.Fatalf("%+v, request %d: retry after %v, want %v", l, i, got, want.RetryAfter)
+			}
+			if want.Allowed {
+				c.take(1, seconds)
+			}
+		}
+	}
+}
+
+// A sliding window admits its limit in each period, and never denies a steady caller just within it.
+func TestSlidingCount(t *testing.T) {
+	for _, c := range []struct{ perMinute, want int }{{99, 297}, {6000, 300}} {
+		sliding, passed := count{algorithm: "sliding_window", limit: 100, window: 60}, 0
+		for i := range 3 * c.perMinute {
+			if now := float64(i) * 60 / float64(c.perMinute); sliding.retryAfter(1, now) == 0 {
+				sliding.take(1, now)
+				passed++
+			}
+		}
+		if passed != c.want {
+			t.Errorf("%d requests a minute: %d passed in three minutes, want %d", c.perMinute, passed, c.want)
+		}
+	}
+}
+
+func TestAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
+	t.Parallel()
+	c, err := New([]string{"127.0.0.1:1"}) // it is never asked
+	if err != nil {
+		t.Fatal(err)
+	}
+	described := &weirv1.Description{Policies: []*weirv1.AppliedPolicy{
+		{Name: "p", Group: "d/p", Key: []string{"user"}, Limits: []*weirv1.AppliedLimit{{Limit: 5, Window: 3600}}},
+	}}
+	of := func(user string) *Request { return &Request{Domain: "d", Attributes: []Attribute{{"user", user}}} }
+	v := Verdict{LimitStatus: LimitStatus{Policy: "p", Algorithm: "sliding_log", Limit: 5, Window: time.Hour, RetryAfter: time.Hour}}
+	c.memory.learn(of("known"), &v, described, 0)
+	c.life.end() // no goroutine sends the backlog
+	v.Allowed, v.Remaining, v.RetryAfter = true, 4, 0
+	for i := range maxLateReports + 10 {
+		c.memory.learn(of("told "+strconv.Itoa(i)), &v, described, 0)
+		c.decideLocally(of(strconv.Itoa(i)), ErrNoNode)
+	}
+	if got := c.decideLocally(of("known"), ErrNoNode); got.Allowed {
+		t.Errorf("the known caller got %+v", got)
+	}
+	if m, b := c.memory, &c.backlog; len(m.told) != maxEntries || len(m.assumed) != maxEntries || b.count != maxLateReports || b.lost != 10 {
+		t.Errorf("%d and %d counts, %d reports and %d lost: want the bounds, and 10 lost", len(m.told), len(m.assumed), b.count, b.lost)
+	}
+	if err := c.pool.close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// A refund that overtook its report would give back nothing.
+func TestBacklogKeepsItsOrderWhileNoNodeAnswers(t *testing.T) {
+	t.Parallel()
+	c, err := New([]string{"127.0.0.1:1"}) // nothing listens there
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.life.end() // no goroutine sends the backlog
+	for i := range maxLateBatch + 1 {
+		c.decideLocally(&Request{Domain: "d", Attributes: []Attribute{{"user", strconv.Itoa(i)}}}, ErrNoNode)
+	}
+	before := slices.Clone(c.backlog.reports)
+	if err := c.pool.close(); err != nil {
+		t.Error(err)
+	}
+	if c.sendLate(t.Context()) || !slices.Equal(c.backlog.reports, before) {
+		t.Error("a failed attempt has changed the order of the reports")
+	}
+}

@@ -1,0 +1,256 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const waitPolicies = `domain: out
+policies:
+  - {name: slow, group: slow, key: [slow], limits: [{algorithm: token_bucket, rate: 10/m}, {algorithm: leaky_bucket, rate: 1/s, cost: 1}]}
+  - {name: quick, group: quick, key: [quick], limits: [{algorithm: leaky_bucket, rate: 20/s}]}
+  - {name: second, group: second, key: [second], limits: [{algorithm: leaky_bucket, rate: 1/s}]}
+  - {name: budget, group: budget, key: [payer], limits: [{algorithm: sliding_log, rate: 100/d}]}
+  - {name: jobs, group: jobs, key: [job], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
+`
+
+func outgoing(hits uint32, pairs ...string) client.Request {
+	r := client.Request{Domain: "out", Hits: hits}
+	for i := 0; i < len(pairs); i += 2 {
+		r.Attributes = append(r.Attributes, client.Attr(pairs[i], pairs[i+1]))
+	}
+	return r
+}
+
+// TestWaiting has a client at each of three nodes, so that most calls are forwarded.
+func TestWaiting(t *testing.T) {
+	t.Parallel()
+	cluster := nodetest.Start(t, 3)
+	cluster.Apply(cluster.Nodes[0], waitPolicies)
+	var at waiters
+	for i, n := range cluster.Nodes {
+		at[i] = dialPatiently(t, n.Addresses().GRPC)
+	}
+	for name, test := range map[string]func(*testing.T){
+		"unused turns": at.unusedTurns, "a pause reaches sleepers": at.pausedSleeper, "transport": at.transport,
+		"dropped hold": at.droppedHold,
+		"permits":      at.permits, "middleware": at.middleware,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
+
+type waiters [3]*client.Client
+
+func (at waiters) peek(t *testing.T, r client.Request) client.Verdict {
+	t.Helper()
+	r.Peek = true
+	v, err := at[0].Check(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// sleeper starts a Wait that takes hits of the payer of its request, and returns once its turn is booked.
+func (at waiters) sleeper(ctx context.Context, t *testing.T, c *client.Client, r client.Request) <-chan error {
+	t.Helper()
+	payer := client.Request{Domain: "out", Attributes: r.Attributes[1:]}
+	before, done := at.peek(t, payer).Remaining, make(chan error, 1)
+	go func() {
+		_, err := c.Wait(ctx, r)
+		done <- err
+	}()
+	poll.Eventually(t, "the booking", poll.True(func() bool { return at.peek(t, payer).Remaining < before }))
+	return done
+}
+
+func (at waiters) unusedTurns(t *testing.T) {
+	for i, c := range at {
+		key := "unused" + strconv.Itoa(i)
+		r := outgoing(10, "slow", key, "payer", key)
+		if _, err := c.Wait(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		done := at.sleeper(ctx, t, c, r)
+		if v := at.peek(t, outgoing(1, "slow", key)); v.RetryAfter < 30*time.Second {
+			t.Errorf("a small request could pass in %v, before the large one that waits", v.RetryAfter)
+		}
+		cancel()
+		if err := <-done; !errors.Is(err, context.Canceled) {
+			t.Fatalf("Wait: %v, want it cancelled", err)
+		}
+		if pace, budget := at.peek(t, outgoing(1, "slow", key)), at.peek(t, outgoing(1, "payer", key)); pace.RetryAfter > 6*time.Second || budget.Remaining != 90 {
+			t.Errorf("after an unused turn: retry after %v and %d left, want at most 6s and 90", pace.RetryAfter, budget.Remaining)
+		}
+	}
+}
+
+func (at waiters) pausedSleeper(t *testing.T) {
+	r := outgoing(1, "second", "paused", "payer", "paused")
+	if _, err := at[0].Report(t.Context(), outgoing(3, "second", "paused")); err != nil {
+		t.Fatal(err)
+	}
+	done, began := at.sleeper(t.Context(), t, at[1], r), time.Now()
+	for _, c := range at {
+		if left, err := c.Pause(t.Context(), r, "second", 4*time.Second); err != nil || left > 4001*time.Millisecond {
+			t.Fatalf("Pause = %v, %v; want 4s", left, err)
+		}
+	}
+	if err := <-done; err != nil || time.Since(began) < 4*time.Second {
+		t.Errorf("Wait ended after %v with %v, want it to outlast the pause of 4s", time.Since(began), err)
+	}
+	if left := at.peek(t, outgoing(1, "payer", "paused")).Remaining; left != 99 {
+		t.Errorf("%d of the budget are left, want 99: only the turn that was used costs", left)
+	}
+}
+
+func (at waiters) transport(t *testing.T) {
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, _ := strconv.Atoi(r.FormValue("status"))
+		w.Header().Set("Retry-After", r.FormValue("after"))
+		w.WriteHeader(status)
+	}))
+	defer provider.Close()
+	for i, c := range []struct {
+		status, after string
+		least, most   time.Duration
+	}{
+		{"200", "60", 0, 0}, {"503", "", 0, 0}, {"429", "soon", 0, time.Second},
+		{"429", "60", 30 * time.Second, time.Minute}, {"503", "1e99", 59 * time.Minute, time.Hour},
+		{"429", time.Now().Add(10 * time.Minute).UTC().Format(http.TimeFormat), 9 * time.Minute, 10 * time.Minute},
+	} {
+		key := "sent" + strconv.Itoa(i)
+		r := outgoing(1, "quick", key, "job", key)
+		web := http.Client{Transport: at[i%3].Transport(provider.Client().Transport, "quick", func(*http.Request) client.Request { return r })}
+		resp, err := web.PostForm(provider.URL, map[string][]string{"status": {c.status}, "after": {c.after}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at.peek(t, outgoing(1, "job", key)).Allowed {
+			t.Errorf("%+v: the permit is free before the body is closed", c)
+		}
+		if err := resp.Body.Close(); err != nil || !at.peek(t, outgoing(1, "job", key)).Allowed {
+			t.Errorf("%+v: the permit is held after the body was closed with %v", c, err)
+		}
+		if left, err := at[0].Pause(t.Context(), r, "", 0); err != nil || left < c.least || left > c.most+time.Millisecond {
+			t.Errorf("%+v: paused for %v, %v", c, left, err)
+		}
+	}
+}
+
+func (at waiters) permits(t *testing.T) {
+	r := outgoing(1, "job", "long")
+	first, err := at[1].Acquire(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+	defer cancel()
+	if _, err := at[2].WaitAcquire(ctx, r); err == nil {
+		t.Fatal("a second holder got the only permit: it was not renewed")
+	}
+	release := time.AfterFunc(50*time.Millisecond, func() { _ = first.Release() })
+	defer release.Stop()
+	second, err := at[2].WaitReserve(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := at[0].Release(t.Context(), second.Verdict.Permits()...); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-second.Lost():
+	case <-first.Lost():
+		t.Error("a permit that its holder has released counts as lost")
+	case <-time.After(poll.Patience):
+		t.Error("the holder was not told that its permit is gone")
+	}
+	runtime.KeepAlive(second) // a hold that is dropped counts as lost too
+}
+
+func (at waiters) droppedHold(t *testing.T) {
+	hold, err := at[1].Acquire(t.Context(), outgoing(1, "job", "dropped"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	lost := hold.Lost()
+	poll.Eventually(t, "the loss", poll.True(func() bool {
+		runtime.GC()
+		select {
+		case <-lost:
+			return true
+		default:
+			return false
+		}
+	}))
+}
+
+func (at waiters) middleware(t *testing.T) {
+	r, told := outgoing(1, "job", "stream"), make(chan error, 1)
+	limit := client.Middleware(at[1], func(*http.Request) client.Request { return r }, client.MiddlewareOptions{
+		OnError: func(_ *http.Request, err error) { told <- err },
+	})
+	limit(http.HandlerFunc(func(_ http.ResponseWriter, served *http.Request) {
+		time.Sleep(4 * time.Second) // longer than the ttl
+		v, _ := client.FromContext(served.Context())
+		if held, err := at[0].Release(t.Context(), v.Permits()...); held != 1 || err != nil {
+			t.Errorf("after its ttl the handler holds %d permits, %v; want 1", held, err)
+			return
+		}
+		<-client.PermitLost(served.Context())
+		if err := <-told; !errors.Is(err, client.ErrPermitLost) {
+			t.Errorf("OnError got %v, want ErrPermitLost", err)
+		}
+	})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+}
+
+func TestWaitDoesNotPassWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
+	c, err := client.New([]string{deadAddr(t)}, client.WithNoAnswer(client.FailOpen))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	if v, err := c.Wait(t.Context(), outgoing(1)); v.Allowed || !errors.Is(err, client.ErrNoNode) {
+		t.Errorf("Wait = %+v, %v; want ErrNoNode", v, err)
+	}
+}
+
+// The server knows neither Pause nor Renew, and refuses max_wait as a node does beside an older member.
+func TestWaitAtOlderNodes(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		if r.GetMaxWait() > 0 {
+			return &weirv1.CheckResponse{Error: &weirv1.ItemError{Code: 3, Field: "max_wait", Message: "finish the upgrade first"}}, nil
+		}
+		return &weirv1.CheckResponse{Allowed: true, Wait: 0.001, Permit: []byte("p"), Reset_: 2}, nil
+	})
+	h, err := dialPatiently(t, s.addr).WaitAcquire(t.Context(), outgoing(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-h.Lost():
+	case <-time.After(poll.Patience):
+		t.Error("the holder was not told that its permit has expired")
+	}
+	if err := h.Release(); err != nil {
+		t.Error(err)
+	}
+}
