@@ -23,9 +23,10 @@ func (p *Proxy) openAccessLog() (err error) {
 	return err
 }
 
-// Close writes the lines of the access log that wait, for at most a second, and closes it. Call it when no request
-// is served any more. It does nothing to a Proxy without an access log.
+// Close writes the lines of the access log that wait, for at most a second, and closes it. It also stops reading
+// the keys of tokens. Call it when no request is served any more.
 func (p *Proxy) Close() {
+	p.tokens.close()
 	if p.accessLog != nil {
 		p.accessLog.Close()
 	}

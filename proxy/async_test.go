@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -23,7 +24,7 @@ import (
 	"github.com/weir-io/weir/proxy"
 )
 
-// With an Async nothing waits for a node: what is too much for a moment passes, and then nothing.
+// With an Async the limit passes, and then nothing.
 func TestAsync(t *testing.T) {
 	t.Parallel()
 	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
@@ -53,10 +54,11 @@ func TestAsync(t *testing.T) {
 	}
 }
 
-// A slowNode answers the reports of an Async on one key after 20 ms, without a network.
+// A slowNode answers the calls of an Async on one key after 20 ms, without a network.
 type slowNode struct {
-	left   atomic.Int64
-	frozen atomic.Bool
+	mu          sync.Mutex
+	limit, used int64 // guarded by mu
+	frozen      atomic.Bool
 }
 
 func (n *slowNode) invoke(ctx context.Context, _ string, in, out any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
@@ -65,17 +67,29 @@ func (n *slowNode) invoke(ctx context.Context, _ string, in, out any, _ *grpc.Cl
 		return status.FromContextError(ctx.Err()).Err()
 	}
 	time.Sleep(20 * time.Millisecond)
+	if one, ok := in.(*weirv1.CheckRequest); ok {
+		proto.Merge(out.(*weirv1.CheckResponse), n.decide(one))
+		return nil
+	}
 	answer := out.(*weirv1.CheckBatchResponse)
 	for _, r := range in.(*weirv1.CheckBatchRequest).GetRequests() {
-		v := &weirv1.CheckResponse{Allowed: true}
-		if r.GetReport() {
-			n.left.Add(-int64(r.GetHits()))
-		} else if n.left.Load() <= 0 {
-			v = &weirv1.CheckResponse{Reason: weirv1.Reason_REASON_LIMITED, RetryAfter: 3600}
-		}
-		answer.Responses = append(answer.Responses, v)
+		answer.Responses = append(answer.Responses, n.decide(r))
 	}
 	return nil
+}
+
+func (n *slowNode) decide(r *weirv1.CheckRequest) *weirv1.CheckResponse {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	v := &weirv1.CheckResponse{Policy: "p", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Limit: uint64(n.limit), Window: 3600, Reset_: 3600}
+	v.Allowed = r.GetReport() || n.used < n.limit
+	if !v.GetAllowed() {
+		v.Reason, v.RetryAfter = weirv1.Reason_REASON_LIMITED, 3600
+	} else if !r.GetPeek() {
+		n.used += int64(max(r.GetHits(), 1))
+	}
+	v.Remaining = uint64(max(n.limit-n.used, 0))
+	return v
 }
 
 // proxy returns a proxy with an Async of its own that reports to n.
@@ -98,7 +112,7 @@ func (n *slowNode) proxy(t *testing.T, service *httptest.Server) *proxy.Proxy {
 	return p
 }
 
-// Each Async admits at most what it gets in 250 ms beyond the limit, then nothing. No request
+// One Async admits exactly the limit, and each further one at most its share more. No request
 // waits longer than 300 ms for a frozen node.
 func TestAsyncBounds(t *testing.T) {
 	t.Parallel()
@@ -111,10 +125,9 @@ func TestAsyncBounds(t *testing.T) {
 		p.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 		return w.Code == http.StatusOK
 	}
-	for _, c := range []struct{ proxies, rate, offered, limit int64 }{{1, 50, 80, 20}, {3, 500, 200, 60}} {
+	for _, c := range []struct{ proxies, rate, offered, limit int64 }{{1, 50, 80, 20}, {1, 2000, 2000, 1000}, {3, 500, 200, 60}, {8, 2000, 200, 100}} {
 		synctest.Test(t, func(t *testing.T) {
-			var node slowNode
-			node.left.Store(c.limit)
+			node := &slowNode{limit: c.limit}
 			var passed atomic.Int64
 			var wg sync.WaitGroup
 			var last *proxy.Proxy
@@ -138,7 +151,7 @@ func TestAsyncBounds(t *testing.T) {
 			}
 			wg.Wait()
 			t.Logf("%+v: %d passed", c, passed.Load())
-			if got, most := passed.Load(), c.limit+c.proxies*c.rate/4; got < c.limit || got > most {
+			if got, most := passed.Load(), c.limit+(c.proxies-1)*(1+c.limit/32); got < c.limit || got > most {
 				t.Errorf("%+v: %d passed, want %d to %d", c, got, c.limit, most)
 			}
 			node.frozen.Store(true)

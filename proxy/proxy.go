@@ -19,7 +19,6 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
@@ -48,6 +47,11 @@ type Config struct {
 	// Counts and CostFields make requests count by their response, as in [client.MiddlewareOptions].
 	Counts     func(status int) bool
 	CostFields map[string]string
+	// JWT says which tokens give the claims of Attributes. [Proxy.Close] stops reading their keys.
+	JWT client.JWTOptions
+	// RequireToken has the routes that answer 401 without a valid token. ReadBody has those whose bodies give
+	// attributes. A route is a glob for the path, after an optional method: "/v1/**", "POST /login".
+	RequireToken, ReadBody []string
 }
 
 // flushAfter is the longest that a part of an answer of known length is held back to be sent with
@@ -63,7 +67,10 @@ type Attribute struct {
 	Header string // the field of the request that has its value; or
 	Value  string // the value for all requests; or
 	Query  string // the parameter of the query that has the value; or
-	Cookie string // the cookie that has the value
+	Cookie string // the cookie that has the value; or
+	Claim  string // the claim of the user's token that has the value, with dots for a nested one; or
+	Form   string // the field of a form in the body that has the value; or
+	JSON   string // the JSON pointer to the value in the body
 }
 
 // A Proxy is a reverse proxy with limits.
@@ -73,6 +80,8 @@ type Proxy struct {
 	handler http.Handler // checks a request, then forwards it
 	// The sources of attributes for requests of trusted proxies, and for those of other peers.
 	proxied, direct []httpsource.Source
+	tokens          *tokens // nil = none are verified
+	bodyRoutes      routes
 
 	metrics   *metrics     // nil if requests are neither counted nor logged
 	accessLog *jsonlog.Log // nil = none
@@ -88,6 +97,9 @@ func New(cfg Config) (*Proxy, error) {
 		p.log = slog.New(collapse.New(cfg.Logger.Handler(), "attribute"))
 	}
 	if err := p.setSources(); err != nil {
+		return nil, err
+	}
+	if err := p.openParsers(); err != nil {
 		return nil, err
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -110,11 +122,16 @@ func New(cfg Config) (*Proxy, error) {
 		OnError: p.logError,
 	})
 	p.handler = limit(forward) // with nothing between, so that the RateLimit fields outlast interim answers
+	p.tokens.start()
 	return p, nil
 }
 
 // logError logs an error of the middleware.
 func (p *Proxy) logError(r *http.Request, err error) {
+	if errors.Is(err, client.ErrPermitLost) {
+		p.log.Warn("a request goes on without its permit", "error", err)
+		return
+	}
 	if _, decided := client.FromContext(r.Context()); decided {
 		p.log.Warn("the cost of a request was not settled", "error", err)
 		return
@@ -177,12 +194,17 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer guard.end()
 		w = guard
 	}
-	attributes, odd := p.describe(r)
+	r, parsed, refused := p.parse(w, r)
+	attributes, odd := p.describe(r, parsed)
 	var v *visit
 	if p.metrics != nil {
 		v = p.begin(w, r, attributes)
 		defer p.end(v)
 		w = v
+	}
+	if refused != nil {
+		refused.send(w, v)
+		return
 	}
 	p.answer(&exchange{ResponseWriter: w, attributes: attributes, knowsInterim: r.ProtoAtLeast(1, 1), visit: v}, r, odd)
 	if v != nil {
@@ -193,11 +215,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // answer answers a request that was described.
 func (p *Proxy) answer(x *exchange, r *http.Request, odd string) {
 	if odd != "" {
-		w := x.ResponseWriter
-		w.Header().Set("Content-Type", httpverdict.ContentType)
-		w.WriteHeader(httpverdict.StatusMalformed)
-		// An error means that the client has disconnected.
-		_, _ = w.Write(httpverdict.Malformed(httpverdict.StatusMalformed, odd))
+		writeMalformed(x.ResponseWriter, odd)
 		return
 	}
 	p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
@@ -205,7 +223,7 @@ func (p *Proxy) answer(x *exchange, r *http.Request, odd string) {
 
 // describe returns the attributes of a request, or which part of it is ambiguous. The service
 // may read such a part in another way, and so get around a limit.
-func (p *Proxy) describe(r *http.Request) (attributes []client.Attribute, odd string) {
+func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes []client.Attribute, odd string) {
 	if odd = oddInHTTP2(r); odd != "" {
 		return nil, odd
 	}
@@ -229,7 +247,7 @@ func (p *Proxy) describe(r *http.Request) (attributes []client.Attribute, odd st
 		own.Target = r.URL.RequestURI()
 	}
 	attributes = make([]client.Attribute, 0, 8)
-	odd = httpsource.Read(r, own, sources, p.cfg.Proxies, func(name, value string) {
+	odd = parsed.Read(r, own, sources, p.cfg.Proxies, func(name, value string) {
 		attributes = append(attributes, client.Attr(name, value))
 	})
 	return attributes, odd

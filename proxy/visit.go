@@ -134,6 +134,8 @@ func outcomeOf(v *client.Verdict, err error) outcome {
 	switch code := status.Code(err); {
 	case code == codes.InvalidArgument, code == codes.ResourceExhausted:
 		return malformed
+	case v.Local && (v.Reason == client.Limited || v.Reason == client.Blocked):
+		return denied
 	case err != nil, v.DegradedReason == "no_answer", !v.Allowed && v.Reason == client.Unavailable:
 		return undecided
 	case v.Allowed:

@@ -1,0 +1,95 @@
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/security/usertoken"
+	"github.com/weir-io/weir/internal/security/usertoken/tokenmetrics"
+)
+
+// tokens verifies the tokens of users.
+type tokens struct {
+	verifier *usertoken.Verifier
+	required routes
+	hasClaim bool // some attribute comes from a claim
+	stop     context.CancelFunc
+	reader   sync.WaitGroup
+}
+
+// openTokens checks the settings of tokens, and sets p.tokens if there are any.
+func (p *Proxy) openTokens() (err error) {
+	cfg := usertoken.Config(p.cfg.JWT)
+	cfg.Logger = cmp.Or(cfg.Logger, p.log)
+	t := &tokens{hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
+	switch used := t.hasClaim || len(p.cfg.RequireToken) > 0; {
+	case !used && !cfg.Enabled():
+		return nil
+	case !used:
+		return errors.New("nothing uses the tokens: take an attribute from a claim, as user=jwt:sub")
+	}
+	if t.required, err = parseRoutes(p.cfg.RequireToken); err != nil {
+		return err
+	}
+	if t.verifier, err = usertoken.New(cfg, nil); err != nil {
+		return fmt.Errorf("tokens cannot be verified: %w", err)
+	}
+	if p.cfg.Metrics != nil {
+		if err := p.cfg.Metrics.Register(tokenmetrics.Collector{Verifier: t.verifier}); err != nil {
+			return fmt.Errorf("register the proxy's metrics: %w", err)
+		}
+	}
+	p.tokens = t
+	return nil
+}
+
+// start keeps the keys current until close is called. t may be nil.
+func (t *tokens) start() {
+	if t != nil {
+		var ctx context.Context
+		ctx, t.stop = context.WithCancel(context.Background())
+		t.reader.Go(func() { t.verifier.Run(ctx) })
+	}
+}
+
+func (t *tokens) close() {
+	if t != nil {
+		t.stop()
+		t.reader.Wait()
+	}
+}
+
+// TokenKeys returns why the keys of users' tokens cannot be read, or nil. usable reports whether tokens are still
+// verified, by the keys of an earlier read.
+func (p *Proxy) TokenKeys() (usable bool, err error) {
+	if p.tokens == nil {
+		return true, nil
+	}
+	return p.tokens.verifier.HasKeys(), p.tokens.verifier.KeysErr()
+}
+
+// claims returns the claims of a request's token, which are nil unless it is valid. t may be nil.
+func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
+	if t == nil {
+		return nil, nil
+	}
+	required := t.required.match(r) && !usertoken.IsPreflight(r.Method, r.Header)
+	if !required && !t.hasClaim {
+		return nil, nil
+	}
+	switch claims, fault := t.verifier.Verify(r); {
+	case fault == usertoken.Valid:
+		return claims, nil
+	case fault == usertoken.Repeated:
+		return nil, &refusal{malformed, func(w http.ResponseWriter) { writeMalformed(w, "field Authorization") }}
+	case required:
+		return nil, &refusal{denied, func(w http.ResponseWriter) { usertoken.Refuse(w, fault, 0) }}
+	}
+	return nil, nil
+}
