@@ -38,11 +38,31 @@ func planOf(q *request, domain, id string) *plan {
 	} else if former := clients.Known(id); former != nil {
 		p.record.ID, p.record.Grants = former.ID, former.Grants
 	}
-	request := []policy.Attribute{{Key: clients.Attribute, Value: p.record.ID}}
-	p.values.Load(snapshot, facts, domain, request)
-	facts.Records = withoutAccess{facts.Records, policy.NewClient(p.record.Tier, p.record.Labels, policy.NoAccess, 0, nil)}
-	snapshot.Choose(facts, domain, request, &p.choice)
+	p.load(snapshot, facts, p.record)
 	return p
+}
+
+// load makes p the plan of a record that is in force. It reuses the memory of the last one.
+func (p *plan) load(snapshot *policy.Snapshot, facts policy.Facts, r *records.Client) {
+	p.record = r
+	request := []policy.Attribute{{Key: snapshot.ClientAttribute(r.Domain), Value: r.ID}}
+	p.values.Load(snapshot, facts, r.Domain, request)
+	facts.Records = withoutAccess{facts.Records, policy.NewClient(r.Tier, r.Labels, policy.NoAccess, 0, nil)}
+	snapshot.Choose(facts, r.Domain, request, &p.choice)
+}
+
+// tiersOf returns the tiers that the policies of a domain name.
+func tiersOf(q *request, domain string) (tiers []string) {
+	for _, p := range q.cfg.Policies().Policies {
+		for _, m := range p.Spec().Match {
+			if p.Domain == domain && m.Attribute == reserved.Tier && m.Kind != pattern.Named {
+				tiers = append(tiers, m.Values...)
+			}
+		}
+	}
+	slices.Sort(tiers)
+	tiers = slices.Compact(tiers)
+	return tiers[:min(len(tiers), maxSuggestions)]
 }
 
 // withoutAccess neither blocks nor exempts its one client, so that the client still has a plan.
@@ -88,6 +108,9 @@ type account struct {
 	Zone     *time.Location
 	Limits   []planLimit
 	Terms    []term
+	// Month is the client's own, and Tiers are those that it could have.
+	Month terms.Month
+	Tiers []string
 }
 
 // A planLimit is a limit that the client's record can change, with the numbers of its contract.
@@ -138,12 +161,13 @@ func accountOf(q *request, domain, id string) *account {
 	if period, ok := q.cfg.Policies().Period(domain, clients.Table.Client(domain, r.ID, now), now); ok && monthly {
 		a.From, a.To, a.Zone = terms.Midnight(period.First, time.UTC), terms.Midnight(period.Last, time.UTC), period.Zone
 	}
-	a.TierUntil, a.AfterTier = r.TierUntil, afterTier(r)
+	a.TierUntil, a.AfterTier, a.Month = r.TierUntil, afterTier(r), r.Month
 	a.addLimits("limits", r.Limits, present)
 	a.addLimits("overrides", r.OverridesAt(q.Now()), present)
+	grants := q.cfg.Policies().MovedGrants(domain, r.Compiled(now), r.Grants)
 	newestFirst := func(x, y string) int { return cmp.Or(r.Grants[y].Given.Compare(r.Grants[x].Given), cmp.Compare(x, y)) }
 	for _, id := range slices.SortedFunc(maps.Keys(r.Grants), newestFirst) {
-		if g := r.Grants[id]; !g.Ended(q.Now()) {
+		if g := grants[id]; !g.Ended(q.Now()) {
 			what := "+" + amount(g.Amount, units[g.Limit])
 			if g.Amount < 0 {
 				what = "−" + amount(-g.Amount, units[g.Limit])
@@ -199,6 +223,18 @@ func (a *account) Address(action string) string {
 // Quotas returns the limits that can get a grant.
 func (a *account) Quotas() []planLimit {
 	return slices.DeleteFunc(slices.Clone(a.Limits), func(l planLimit) bool { return !bucket.IsQuota(&l.Numbers) })
+}
+
+// UnitWords says in what the amounts of the client's quotas are written, as " in $".
+func (a *account) UnitWords() string {
+	var units []string
+	for _, l := range a.Quotas() {
+		sign, _ := currencyOf(l.Cost.Attribute)
+		if unit := cmp.Or(sign, l.Cost.Attribute, "hits"); !slices.Contains(units, unit) {
+			units = append(units, unit)
+		}
+	}
+	return " in " + strings.Join(units, " or ")
 }
 
 // GrantID returns the id that a form proposes, so that sending it twice gives one grant.

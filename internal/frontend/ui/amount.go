@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -48,13 +49,20 @@ func amount(n int64, unit string) string {
 	return sign + humanize.FormatFloat("#,###.##", v)
 }
 
+// groupedByCommas matches a number whose commas can only separate thousands.
+var groupedByCommas = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$`)
+
 // parseAmount reads a number of a unit. Money is written in its currency, as amount shows it.
 func parseAmount(text, unit string) (int64, error) {
 	sign, parts := currencyOf(unit)
-	v, err := strconv.ParseFloat(strings.ReplaceAll(strings.TrimPrefix(text, sign), "_", ""), 64)
+	digits := strings.ReplaceAll(strings.TrimPrefix(text, sign), "_", "")
+	if groupedByCommas.MatchString(digits) {
+		digits = strings.ReplaceAll(digits, ",", "")
+	}
+	v, err := strconv.ParseFloat(digits, 64)
 	n := math.Round(v * parts)
 	if whole := math.Abs(n-v*parts) < 1e-3; err != nil || !whole || n < 0 || n > bucket.MaxCount {
-		return 0, watch.Invalid("", "%.32q is not an amount from 0 to %s: write it without commas, like %s20",
+		return 0, watch.Invalid("", "%.32q is not an amount from 0 to %s: write it like %s20 or %[3]s1,200.50",
 			text, amount(bucket.MaxCount, unit), sign)
 	}
 	return int64(n), nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -32,14 +33,23 @@ func postChange(ctx context.Context, q *request) (any, error) {
 		return nil, watch.Invalid("", "the address names no client: send the form again from the customer's page")
 	}
 	a := accountOf(q, domain, id)
-	answer, failure := a.change(ctx, q, form)
+	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(form.Get(field)) }, q.Now())
+	var answer *weirv1.ChangeRecordsResponse
+	var unconfirmed *confirmation
+	switch {
+	case failure != nil:
+	case form.Has("ask"):
+		unconfirmed = a.confirmationOf(form)
+	default:
+		answer, failure = a.apply(ctx, q, form, patch)
+	}
 	v, err := viewCustomers(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	v.Changed = answer
+	v.Changed, v.Unconfirmed = answer, unconfirmed
 	if failure != nil {
-		v.Problem = sentence(strings.NewReplacer("Apply policies: record 1: ", "", a.record.ID, a.ID).Replace(q.refusal(failure)))
+		v.Problem = a.problem(q, failure)
 	}
 	for _, warning := range answer.GetWarnings() {
 		q.notice(sentence(warning))
@@ -47,13 +57,52 @@ func postChange(ctx context.Context, q *request) (any, error) {
 	return v, nil
 }
 
-func (a *account) change(ctx context.Context, q *request, form url.Values) (*weirv1.ChangeRecordsResponse, error) {
-	get := func(field string) string { return strings.TrimSpace(form.Get(field)) }
-	patch, err := a.patch(get, q.Now())
-	if err != nil {
-		return nil, err
+// problem says why a change of the client has failed, without its id if that is a secret.
+func (a *account) problem(q *request, failure error) string {
+	return sentence(strings.NewReplacer("Apply policies: record 1: ", "", a.record.ID, a.ID).Replace(q.refusal(failure)))
+}
+
+// A confirmation asks whether a form is to be sent again, and then takes effect.
+type confirmation struct {
+	Question, Action, Back string
+	Form                   url.Values
+}
+
+// confirmationOf shows the amount of a valid grant or withdrawal as weir has read it.
+func (a *account) confirmationOf(form url.Values) *confirmation {
+	c := &confirmation{Question: "Make this change?", Action: a.Address("/change"), Back: a.Address(""), Form: maps.Clone(form)}
+	c.Form.Del("ask")
+	if l, err := a.limitNamed(strings.TrimSpace(form.Get("limit"))); err == nil {
+		n, _ := parseAmount(strings.TrimSpace(form.Get("amount")), l.Cost.Attribute)
+		words := "Give %s of %s/%s to %s?"
+		if form.Get("what") == "withdraw" {
+			words = "Withdraw %s of %s/%s from %s?"
+		}
+		c.Question = fmt.Sprintf(words, amount(n, l.Cost.Attribute), l.Policy, l.Name, a.Name)
 	}
-	return a.apply(ctx, q, form, patch)
+	return c
+}
+
+// limitNamed returns the limit POLICY/LIMIT of the client's plan.
+func (a *account) limitNamed(name string) (*planLimit, error) {
+	at := slices.IndexFunc(a.Limits, func(l planLimit) bool { return l.Policy+"/"+l.Name == name })
+	if at < 0 {
+		return nil, watch.Invalid("limit", "it is not in the customer's plan any more: choose another one")
+	}
+	return &a.Limits[at], nil
+}
+
+// monthOf returns the month that the fields day and zone of a form give.
+func monthOf(get func(field string) string) (fields, error) {
+	month := fields{"day": nil, "zone": orNull(get("zone"))}
+	if text := get("day"); text != "" {
+		day, err := strconv.Atoi(text)
+		if err != nil || day < 1 || day > 31 {
+			return nil, watch.Invalid("", "%.32q is not a day of the month: write a number from 1 to 31", text)
+		}
+		month["day"] = day
+	}
+	return month, nil
 }
 
 // apply patches the client's record, if the form has a reason and the confirmation that a first record needs.
@@ -89,7 +138,6 @@ func orNull(text string) any {
 
 // patch returns the change that one of the forms asks for.
 func (a *account) patch(get func(field string) string, now time.Time) (fields, error) {
-	name, limit, _ := strings.Cut(get("limit"), "/")
 	switch what := get("what"); what {
 	case "tier":
 		return fields{"tier": orNull(get("tier"))}, nil
@@ -97,23 +145,35 @@ func (a *account) patch(get func(field string) string, now time.Time) (fields, e
 		return fields{"labels": fields{get("name"): orNull(get("text"))}}, nil
 	case "end":
 		kind, path, _ := strings.Cut(get("term"), "/")
-		name, limit, _ = strings.Cut(path, "/")
+		name, limit, _ := strings.Cut(path, "/")
 		if kind == "limits" || kind == "overrides" {
 			return fields{kind: fields{name: fields{limit: nil}}}, nil
 		}
-	case "override", "grant":
-		at := slices.IndexFunc(a.Limits, func(l planLimit) bool { return l.Policy == name && l.Name == limit })
-		if at < 0 {
-			return nil, watch.Invalid("limit", "it is not in the customer's plan any more: choose another one")
+	case "month":
+		month, err := monthOf(get)
+		return fields{"month": month}, err
+	case "cancel":
+		patch := fields{"tier_until": "period", "next_tier": nil, "next_access": nil}
+		if get("then") == "block" {
+			patch["next_access"] = "block"
+		}
+		return patch, nil
+	case "override", "grant", "withdraw":
+		l, err := a.limitNamed(get("limit"))
+		if err != nil {
+			return nil, err
 		}
 		until, err := a.endOf(get("until"), now)
 		if err != nil {
 			return nil, err
 		}
 		if what == "override" {
-			return a.Limits[at].override(get("amount"), until)
+			return l.override(get("amount"), until)
 		}
-		amount, err := parseAmount(get("amount"), a.Limits[at].Cost.Attribute)
+		amount, err := parseAmount(get("amount"), l.Cost.Attribute)
+		if what == "withdraw" {
+			amount = -amount
+		}
 		grant := fields{"limit": get("limit"), "amount": amount, "until": orNull(until)}
 		return fields{"grants": fields{get("id"): grant}}, err
 	}
@@ -176,6 +236,7 @@ type accountForms struct {
 
 // FormsOf returns the forms of a client.
 func (v view) FormsOf(a *account) accountForms {
+	a.Tiers = tiersOf(v.request, a.Domain)
 	forms := accountForms{account: a, May: v.MayIn(changeClientCall, a.Domain)}
 	if v.Query.Get("domain") == a.Domain && v.Query.Get("value") == a.ID && v.Status != http.StatusOK {
 		forms.sent = v.r.PostForm

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/base/minheap"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -22,7 +23,12 @@ func customerPages() []*page {
 	}
 	change := one("POST", postChange)
 	change.pattern, change.call = change.pattern+"/change", changeClientCall
-	return []*page{one("GET", loadCustomers), one("POST", postSearch), change}
+	list, create := one("GET", loadCustomerList), one("POST", postCustomer)
+	for _, p := range []*page{list, create} {
+		p.pattern, p.title, p.template = p.pattern+"/list", "All customers", "customer_list"
+	}
+	create.call = changeClientCall
+	return []*page{one("GET", loadCustomers), one("POST", postSearch), change, list, create}
 }
 
 type customersView struct {
@@ -34,6 +40,10 @@ type customersView struct {
 	// Changed is set after a form has succeeded.
 	Changed *weirv1.ChangeRecordsResponse
 	Problem string // why a form has failed
+	// Unconfirmed is a grant or a withdrawal that waits for the user's confirmation.
+	Unconfirmed *confirmation
+	// Typed is the beginning of a name that was searched for. Any other search may be a secret, and is not shown again.
+	Typed string
 }
 
 func validSearch(text string) error {
@@ -49,8 +59,12 @@ func postSearch(_ context.Context, q *request) (any, error) {
 	if err = cmp.Or(err, validSearch(text)); err == nil && text != "" {
 		sealed, err = q.sealSearch(withoutAttribute(q, text))
 	}
+	path := customersPath
+	if form.Has("list") {
+		path = customerListPath
+	}
 	if err == nil {
-		q.redirect(address(customersPath, url.Values{}, []string{searchParameter, sealed, "domain", strings.TrimSpace(form.Get("domain"))}))
+		q.redirect(address(path, url.Values{}, []string{searchParameter, sealed, "domain", strings.TrimSpace(form.Get("domain")), "by", form.Get("list")}))
 	}
 	return nil, err
 }
@@ -85,7 +99,17 @@ func viewCustomers(ctx context.Context, q *request) (*customersView, error) {
 		v.customer = findCustomer(ctx, keys, text)
 		v.Limits = keys.limits(ctx)
 		v.addClients(keys, v.Limits)
+		beginsName := func(a *account) bool { return strings.HasPrefix(strings.ToLower(a.Name), strings.ToLower(text)) }
+		if slices.ContainsFunc(v.Choices, beginsName) {
+			v.Typed = text
+		}
+		if len(v.Accounts) > 0 {
+			q.Title = printable.Text(v.Name)
+		}
 		return v, nil
+	}
+	for _, domain := range keys.domains(hasListedLimit) {
+		addFullest(ctx, keys, domain)
 	}
 	for _, domain := range keys.domains(metered) {
 		addHeaviest(ctx, keys, domain)

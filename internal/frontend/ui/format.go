@@ -29,6 +29,8 @@ var functions = template.FuncMap{
 	"money":         render.Money,
 	"percent":       percent,
 	"width":         width,
+	"headline":      headline,
+	"fullness":      fullness,
 	"ago":           ago,
 	"until":         until,
 	"stamp":         stamp,
@@ -52,6 +54,26 @@ func percent(part, whole uint64) string {
 	default:
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", p), ".0") + "%"
 	}
+}
+
+// headline splits a long text before its first colon or semicolon, so that only its beginning is bold.
+func headline(text string) [2]string {
+	const longest = 100
+	if at := strings.IndexAny(text, ":;"); at > 0 && len(text) > longest {
+		return [2]string{text[:at], text[at:]}
+	}
+	return [2]string{text}
+}
+
+// fullness returns the class that colours the bar of a limit: a warning from 80 % on, and red once it is used up.
+func fullness(part, whole uint64) string {
+	switch {
+	case part >= whole:
+		return "denied"
+	case float64(part) >= 0.8*float64(whole):
+		return "warn"
+	}
+	return ""
 }
 
 // width returns the width of a bar in hundredths.

@@ -78,7 +78,9 @@ func (d *domainPage) addVersions(ctx context.Context, q *request) error {
 	if err != nil {
 		return err
 	}
-	history, err := q.cfg.Admin.GetHistory(ctx, &weirv1.GetHistoryRequest{Domain: q.PathDomain(), Before: before, Limit: versionsAPage})
+	history, err := q.cfg.Admin.GetHistory(ctx, &weirv1.GetHistoryRequest{
+		Domain: q.PathDomain(), Before: before, Limit: versionsAPage, WithoutRecords: true,
+	})
 	if err != nil {
 		return err
 	}
@@ -99,12 +101,9 @@ func (d *domainPage) addVersions(ctx context.Context, q *request) error {
 
 // versionEvents returns the newest changes of the path's domain, the oldest first. Changes of records are left out.
 func (q *request) versionEvents(ctx context.Context) (events []chart.Event) {
-	history, err := q.cfg.Admin.GetHistory(ctx, &weirv1.GetHistoryRequest{Domain: q.PathDomain()})
+	history, err := q.cfg.Admin.GetHistory(ctx, &weirv1.GetHistoryRequest{Domain: q.PathDomain(), WithoutRecords: true})
 	q.optional(err)
 	for _, r := range history.GetChanges() {
-		if kind := r.GetKind(); kind == weirv1.ChangeKind_CHANGE_KIND_CLIENTS || kind == weirv1.ChangeKind_CHANGE_KIND_LISTS {
-			continue
-		}
 		text := strings.TrimSuffix(fmt.Sprintf("version %d: %s", r.GetVersion(), printable.Cut(r.GetChangeReason(), 40)), ": ")
 		if events = append(events, chart.Event{Time: time.Unix(0, r.GetTimeNanos()), Text: text}); len(events) == versionMarks {
 			break

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -24,6 +26,8 @@ type impact struct {
 	Looked  int    // at so many keys
 	Over    int    // of those
 	Keys    []deniedKey
+	// Quotas says for each metered monthly quota how many keys have used more than it allows.
+	Quotas []string
 }
 
 // A deniedKey would have been denied more often within a window than it was.
@@ -62,11 +66,19 @@ func impactOf(ctx context.Context, q *request, p *document.Policy) impact {
 		result.Unknown = "Its keys are new, so their traffic has not been counted. Roll it out, or try it with mode: shadow."
 		return result
 	}
-	limits := slices.DeleteFunc(slices.Clone(p.Limits), func(l document.Limit) bool {
-		return l.Cost != (document.Cost{}) || l.Numbers.Algorithm == bucket.Concurrency
-	})
-	if len(limits) < len(p.Limits) {
-		result.Unknown = "The effect of limits with a cost or with permits is not estimated."
+	var limits []document.Limit
+	for _, l := range p.Limits {
+		sameQuota := func(was document.Limit) bool {
+			return was.Name == l.Name && was.Cost.Attribute == l.Cost.Attribute && was.Numbers.Calendar == bucket.Month
+		}
+		switch {
+		case old.Meter != nil && l.Numbers.Calendar == bucket.Month && slices.ContainsFunc(old.Limits, sameQuota):
+			result.Quotas = append(result.Quotas, quotaImpact(ctx, q, old, l))
+		case l.Cost != (document.Cost{}) || l.Numbers.Algorithm == bucket.Concurrency:
+			result.Unknown = "The effect of limits with a cost or with permits is not estimated."
+		default:
+			limits = append(limits, l)
+		}
 	}
 	if len(limits) == 0 {
 		return result
@@ -93,6 +105,20 @@ func impactOf(ctx context.Context, q *request, p *document.Policy) impact {
 	slices.SortFunc(result.Keys, func(a, b deniedKey) int { return cmp.Compare(b.AtLeast, a.AtLeast) })
 	result.Over, result.Keys = len(result.Keys), result.Keys[:min(len(result.Keys), policyKeys)]
 	return result
+}
+
+// quotaImpact says how many keys of a policy have used more in their present period than its edited quota allows.
+func quotaImpact(ctx context.Context, q *request, old *document.Policy, l document.Limit) string {
+	domain, policies, over := q.PathDomain(), q.cfg.Policies().Policies, uint64(0)
+	at := slices.IndexFunc(policies, func(p *policy.CompiledPolicy) bool { return p.Domain == domain && p.Name == old.Name })
+	for row := range ledgerRows(ctx, q, &weirv1.GetLedgerRequest{Domain: domain, Policy: old.CountName(), Period: "current"}) {
+		isAbove := at >= 0 && row.GetLimitName() == l.Name && row.GetUsed() > l.Numbers.Count
+		if isAbove && !planOf(q, domain, row.GetClientId()).excludes(policies[at]) {
+			over++
+		}
+	}
+	return fmt.Sprintf("Keys that have used more than %s of %s in their present period: %s. They would be denied until it ends, "+
+		"unless a grant or an override raises their limit.", amount(l.Numbers.Count, l.Cost.Attribute), l.Name, count(over))
 }
 
 // mostAllowed returns about how many checks of a fresh key some limits allow within a time.

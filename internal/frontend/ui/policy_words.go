@@ -71,6 +71,9 @@ func limitWords(l document.Limit) string {
 	if n.Algorithm == bucket.LeakyBucket {
 		words += ", evenly spaced"
 	}
+	if l.Borrow != "" {
+		words += ", more while " + l.Borrow + " has room"
+	}
 	if n.Block > 0 {
 		words += ", then blocked for " + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(n.Block.String())
 	}

@@ -76,7 +76,7 @@ func silenceOf(fields url.Values, now time.Time) (*weirv1.PutSilenceRequest, err
 	text := strings.TrimSpace(fields.Get("until"))
 	if d, err := document.ParseDuration(filetext.Units(text)); err == nil {
 		in.Until = timestamppb.New(now.Add(d))
-	} else if until, err := filetext.Time(text); err == nil {
+	} else if until, err := filetext.DateOrTime(text); err == nil {
 		in.Until = timestamppb.New(until)
 	} else {
 		return nil, watch.Invalid("until", "give a duration like 2h, or a time with its zone like 2027-01-31 08:00:00Z")

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/weir-io/weir/internal/frontend/watchapi"
+	"github.com/weir-io/weir/internal/file/since"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -66,10 +66,10 @@ func listViolations(ctx context.Context, q *request) (*weirv1.ListViolationsResp
 	if name, value, ok := strings.Cut(in.GetAttribute(), "="); ok && !strings.Contains(name, ":") {
 		in.Attribute = name + ":" + value
 	}
-	if since := strings.TrimSpace(get("since")); since != "" {
-		at, ok := watchapi.TimeOf(since, q.Now())
-		if !ok {
-			return nil, watch.Invalid("since", "%.64q is not a time: write one like 2027-01-31T12:00:00Z, or 10m for ten minutes ago", since)
+	if text := strings.TrimSpace(get("since")); text != "" {
+		at, err := since.Parse(text, q.Now())
+		if err != nil {
+			return nil, watch.Invalid("since", "%v", err)
 		}
 		in.Since = timestamppb.New(at)
 	}
