@@ -46,6 +46,10 @@ func TestLists(t *testing.T) {
 	at("lists", "list").want(t, exitOK, "offices", "client_ip", "1")
 	at("lists", "remove", "shop", "offices").want(t, exitOK)
 	at("lists", "list").want(t, exitOK, "DOMAIN")
+	documents, all := at("policy", "history").want(t, exitOK).out, at("policy", "history", "--with-records").want(t, exitOK).out
+	if strings.Count(documents, "\n") >= strings.Count(all, "\n") {
+		t.Errorf("the history has the changes of lists without --with-records:\n%s", documents)
+	}
 	at("policy", "history", "-o", "json").want(t, exitOK, `"kind": "lists"`)
 }
 

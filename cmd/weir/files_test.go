@@ -90,8 +90,8 @@ func TestClientFiles(t *testing.T) {
 		`{"domain":"shop","id":"b","access":"Block","note":"\u202e\u009b","expires":"2227-01-31 00:00:00+00"}]`).
 		want(t, exitOK, "2 records")
 	at("", "clients", "get", "shop", "b").want(t, exitOK, `"block"`, "2227-01-31T00:00:00Z", `\u202e\u009b`)
-	apply("id,tier\n").want(t, exitError, "standard input:1:", "one record a line")
-	apply("\n"+`{"domain":"shop","id":"a","expires":"2027-01-31"}`).want(t, exitError, ":2: expires:", "and zone")
+	apply("name,tier\n").want(t, exitError, "standard input:1:", "one record a line")
+	apply("\n"+`{"domain":"shop","id":"a","expires":"2027-01-31 10:00:00"}`).want(t, exitError, ":2: expires:", "and zone")
 	apply(`{"domain":"shop","id":"a","tier":1}`).want(t, exitError, ":1: tier:", "in quotes")
 	apply("", "--replace", "shop").want(t, exitError, "--allow-empty")
 	apply(`{"domain":"Shop","id":"a"}`, "--replace", "shop").want(t, exitError, "--allow-empty")

@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/weir-io/weir/internal/base/gcpace"
 	"github.com/weir-io/weir/internal/base/systemd"
 )
 
@@ -22,7 +23,9 @@ func main() {
 	if serves && systemd.IsJournal(os.Stderr) {
 		stderr = systemd.Errors(os.Stderr)
 	}
+	stopPacing := gcpace.Start()
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, stderr)
+	stopPacing()
 	if serves {
 		code = supervisedExit(code)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/proxy"
 )
@@ -28,10 +29,11 @@ type proxyCmd struct {
 	Domain         string           `required:"" placeholder:"NAME" help:"Domain of the policies."`
 	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; if one is unavailable, the others are used (default ${default}, ${env})."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
-	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=query:PARAMETER or NAME=cookie:COOKIE from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
+	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
+	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. They may have 64 KiB. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
-	NoAnswer       string           `enum:"open,closed" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open) or refuse them (closed) (default ${default})."`
-	Async          bool             `help:"Never let a request wait for a node: count it afterwards. A client can exceed its limit by what it sends in 250 ms, and is then denied for correspondingly longer."`
+	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default})."`
+	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
 	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
 	StatusListen   string           `placeholder:"ADDR" help:"Where to serve /metrics, /healthz and /readyz, without TLS or a key: HOST:PORT or unix:PATH; default: nowhere."`
@@ -39,6 +41,8 @@ type proxyCmd struct {
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
 	Counting proxyCounting `embed:"" group:"Counting by the response"`
+
+	Tokens proxyTokens `embed:"" group:"Tokens of users"`
 
 	Edge proxyEdge `embed:"" group:"At the edge"`
 
@@ -59,7 +63,7 @@ SIGTERM lets requests in flight end, which takes 20 s at most. SIGHUP reads --de
 
 Examples:
 
-  weir proxy --upstream http://127.0.0.1:8080 --domain site
+  weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer local
   weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr a:7070,b:7070 --attribute api_key=header:X-Api-Key
   weir proxy --listen :443 --public-cert fullchain.pem --public-key privkey.pem --upstream http://127.0.0.1:8080 --domain site`
 }
@@ -90,10 +94,12 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if err := c.Counting.apply(&cfg, c.Async); err != nil {
 		return err
 	}
-	cfg.StallTimeout = c.Edge.stallTimeout()
-	if c.NoAnswer == "closed" {
-		cfg.NoAnswer = client.FailClosed
+	if err := c.Tokens.apply(&cfg); err != nil {
+		return err
 	}
+	cfg.ReadBody = c.ReadBody
+	cfg.StallTimeout = c.Edge.stallTimeout()
+	cfg.NoAnswer = map[string]client.FailMode{"open": client.FailOpen, "closed": client.FailClosed, "local": client.FailLocal}[c.NoAnswer]
 	denial := &denyPage{path: c.DenyBody}
 	if c.DenyBody != "" {
 		if err := denial.read(); err != nil {
@@ -122,7 +128,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		cfg.Checker = async
 	}
 	cfg.Checker = explaining{cfg.Checker}
-	return c.serve(ctx, cfg, newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer == "closed"))
+	return c.serve(ctx, cfg, newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer))
 }
 
 // serve opens the access log and the listeners, and serves until ctx ends.
@@ -138,10 +144,13 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 	p, err := proxy.New(cfg)
 	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("--access-log: %w", err)
+	} else if bad, ok := errors.AsType[*httpsource.SettingError](err); ok {
+		return console.Usage("%s: %v", bad.Flags, bad.Err)
 	} else if err != nil {
 		return console.Usage("--attribute or --trusted-proxies: %v", err)
 	}
 	defer p.Close()
+	status.tokenKeys, status.needsKeys = p.TokenKeys, len(cfg.RequireToken) > 0
 	listener, err := listen.Listen(c.Listen)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)

@@ -13,7 +13,7 @@ import (
 
 // unknownSources are words that stand for a part of a request. As a constant, such a value would put all clients into
 // one bucket.
-var unknownSources = strings.Fields("arg args body claim cookies field form hdr head headers json jwt param parameter " +
+var unknownSources = strings.Fields("arg args body claim cookies field hdr head headers param parameter " +
 	"params path qs query_param querystring segment uri url")
 
 // proxyAttributes reads the values of --attribute.
@@ -33,10 +33,16 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 			a.Query = strings.TrimSpace(rest)
 		case source == "cookie":
 			a.Cookie = strings.TrimSpace(rest)
+		case source == "jwt":
+			a.Claim = strings.TrimSpace(rest)
+		case source == "form":
+			a.Form = strings.TrimSpace(rest)
+		case source == "json":
+			a.JSON = strings.TrimSpace(rest)
 		case source == "value":
 			a.Value = rest
 		case slices.Contains(unknownSources, source):
-			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, query: or cookie:, "+
+			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, query:, cookie:, jwt:, form: or json:, "+
 				"or write %s=value:%s for a constant", arg, source, name, value)
 		default:
 			a.Value = value

@@ -29,17 +29,20 @@ const (
 // A proxyStatus is what weir proxy tells of itself. It has a listener of its own, because every path of the
 // proxy's listener belongs to the service.
 type proxyStatus struct {
-	metrics     *prometheus.Registry
-	refused     prometheus.Counter // connections beyond --max-connections
-	reach       nodeReach
-	failsClosed bool // the proxy refuses all requests while no node answers
+	metrics  *prometheus.Registry
+	refused  prometheus.Counter // connections beyond --max-connections
+	reach    nodeReach
+	noAnswer string // the value of --no-answer
+	// tokenKeys is Proxy.TokenKeys; nil = no tokens are verified. With needsKeys, some routes fail without keys.
+	tokenKeys func() (usable bool, err error)
+	needsKeys bool
 }
 
-func newProxyStatus(nodes grpc.ClientConnInterface, domain string, failsClosed bool) *proxyStatus {
+func newProxyStatus(nodes grpc.ClientConnInterface, domain, noAnswer string) *proxyStatus {
 	s := &proxyStatus{metrics: prometheus.NewRegistry(), refused: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "weir_proxy_connections_refused_total", Help: "Connections that were closed because of --max-connections.",
 	})}
-	s.reach.conn, s.reach.domain, s.failsClosed = nodes, domain, failsClosed
+	s.reach.conn, s.reach.domain, s.noAnswer = nodes, domain, noAnswer
 	s.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "weir_proxy_cluster_up", Help: "1 while a node can be reached and verified, and accepts the proxy's credential.",
 	}, func() float64 {
@@ -52,6 +55,23 @@ func newProxyStatus(nodes grpc.ClientConnInterface, domain string, failsClosed b
 	return s
 }
 
+// keysState returns what /readyz says of the keys of users' tokens. The text is empty while they can be read.
+func (s *proxyStatus) keysState() (status int, text string) {
+	if s.tokenKeys == nil {
+		return http.StatusOK, ""
+	}
+	usable, err := s.tokenKeys()
+	switch {
+	case err == nil:
+		return http.StatusOK, ""
+	case usable:
+		return http.StatusOK, "ok, but the keys of tokens cannot be read, and the last ones stay in use: " + err.Error()
+	case s.needsKeys:
+		return http.StatusServiceUnavailable, "the keys of tokens cannot be read: " + err.Error()
+	}
+	return http.StatusOK, "ok, but tokens give no attributes, because their keys cannot be read: " + err.Error()
+}
+
 // serve answers at l until stop is called. /readyz fails once ctx has ended.
 func (s *proxyStatus) serve(ctx context.Context, l net.Listener, log *slog.Logger) (stop func()) {
 	ok := func(w http.ResponseWriter, _ *http.Request) {
@@ -61,13 +81,18 @@ func (s *proxyStatus) serve(ctx context.Context, l net.Listener, log *slog.Logge
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", ok)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		keysStatus, keysText := s.keysState()
 		switch err := s.reach.err(); {
 		case ctx.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
+		case keysStatus == http.StatusServiceUnavailable, keysText != "" && err == nil:
+			http.Error(w, keysText, keysStatus)
 		case err == nil:
 			ok(w, r)
-		case s.failsClosed || r.URL.Query().Has("nodes"):
+		case s.noAnswer == "closed" || r.URL.Query().Has("nodes"):
 			http.Error(w, "no node answers: "+err.Error(), http.StatusServiceUnavailable)
+		case s.noAnswer == "local":
+			http.Error(w, "ok, but the proxy limits by its last verdicts, because no node answers: "+err.Error(), http.StatusOK)
 		default: // failing here would take all proxies, and so the service, out of the load balancer
 			http.Error(w, "ok, but requests pass unlimited, because no node answers: "+err.Error(), http.StatusOK)
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -84,5 +85,21 @@ func TestProxyStatus(t *testing.T) {
 	(<-done).want(t, exitOK)
 	if text, err := os.ReadFile(log); strings.Count(string(text), `"status":200,`) != 4 {
 		t.Errorf("the access log has %q, %v; want 4 requests", text, err)
+	}
+}
+
+func TestReadinessSaysWhatHappensWithoutAnAnswer(t *testing.T) {
+	for mode, want := range map[string]string{"open": "pass unlimited", "local": "limits by its last verdicts"} {
+		dir := t.TempDir()
+		status := filepath.Join(dir, "s")
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan result, 1)
+		go func() {
+			done <- weirIn(ctx, "", "proxy", "--listen", "unix:"+filepath.Join(dir, "f"), "--status-listen", "unix:"+status,
+				"--upstream", "http://"+freeaddr.Free(t), "--domain", "site", "--addr", freeaddr.Free(t), "--no-answer", mode)
+		}()
+		poll.Eventually(t, mode, func() error { return socketAnswers(status, "/readyz", http.StatusOK, want) })
+		stop()
+		<-done
 	}
 }

@@ -39,9 +39,9 @@ type cli struct {
 	Proxy       proxyCmd             `cmd:"" group:"Run" help:"Run a rate-limiting reverse proxy for an HTTP service."`
 	Demo        demoCmd              `cmd:"" group:"Run" help:"Start three nodes, send them traffic and compare with an exact limiter."`
 	Check       checkcmd.Check       `cmd:"" group:"Ask" help:"Ask whether a request may pass."`
-	Keys        keysCmd              `cmd:"" group:"Ask" help:"Show or reset the buckets of a key; list the top keys, or forget one."`
+	Keys        keysCmd              `cmd:"" group:"Ask" help:"Show or reset the buckets of a key; list the top keys, forget one, or purge rows of the ledger."`
 	Stats       watchcmd.Stats       `cmd:"" group:"Watch" help:"Count checks and denials, in total and by policy."`
-	Usage       watchcmd.Usage       `cmd:"" group:"Watch" help:"Count checks by client, path, domain, policy or hour."`
+	Usage       watchcmd.Usage       `cmd:"" group:"Watch" help:"Count checks by client, path, domain, policy or hour; read the ledger of metered use."`
 	Billing     watchcmd.Billing     `cmd:"" group:"Watch" help:"Export what each account has used in its billing period."`
 	Losses      watchcmd.Losses      `cmd:"" group:"Watch" help:"List when the ledger may have lost hits, or accept that."`
 	Cost        watchcmd.Cost        `cmd:"" group:"Watch" help:"Show CPU time, memory and cost by domain."`

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -265,7 +266,7 @@ func TestServeReadsItsSettings(t *testing.T) {
 
 // Three nodes of one process, real sockets, every algorithm: the oracle must agree.
 func TestDemo(t *testing.T) {
-	r := weir(t, "demo", "--duration", "2s", "--rate", "1500", "-o", "json")
+	r := weir(t, "demo", "--duration", "2s", "--rate", fmt.Sprint(1500/suite.Slowdown), "-o", "json")
 	d := decode[demo.Report](t, r.want(t, exitOK))
 	if !d.Exact || d.Failed != 0 || len(d.Degraded) != 0 || len(d.Policies) != strings.Count(demo.Policies, "- name:") || len(d.Nodes) != 3 {
 		t.Errorf("%+v", d)

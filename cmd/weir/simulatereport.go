@@ -32,6 +32,9 @@ func (r *simReport) print(s *console.Streams) {
 	t := console.Table{Head: []string{"POLICY", "MODE", "REQUESTS", "ALLOWED", "DENIED", "SHARE"}}
 	for _, p := range r.Policies {
 		t.Add(p.Policy, p.Mode, console.Grouped(p.Requests), console.Grouped(p.Allowed), console.Grouped(p.Denied), console.Percent(p.Denied, p.Requests))
+		if p.Borrowed > 0 {
+			t.Add("  borrowed", "", "", console.Grouped(p.Borrowed), "", "")
+		}
 		if len(p.Limits) < 2 || p.Denied == 0 {
 			continue
 		}

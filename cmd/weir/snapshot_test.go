@@ -123,6 +123,43 @@ func TestRestoreRecords(t *testing.T) {
 	run(exitOK, `"remaining": 6`, "check", "shop", "client=b", "-o", "json")
 }
 
+func TestRestoredRecordsHaveTheCreditOfRemovedClients(t *testing.T) {
+	t.Parallel()
+	wallet := file(t, "pay.yaml", "domain: pay\npolicies: [{name: wallet, key: [client], limits: [{name: credit, algorithm: fixed_window, rate: prepaid}]}]\n")
+	backup := "file:" + filepath.Join(volume.InMemory(t), "backup")
+	n := serve(t, "--data-dir", volume.InMemory(t))
+	n.ready(t)
+	weir(t, "policy", "apply", wallet, "--yes", "--addr", n.grpc).want(t, exitOK)
+	weir(t, "clients", "grant", "pay", "acme", "wallet/credit", "1000", "--id", "a", "--addr", n.grpc).want(t, exitOK)
+	weir(t, "clients", "remove", "pay", "acme", "--addr", n.grpc).want(t, exitOK)
+	weir(t, "snapshot", "save", "--to", backup, "--addr", n.grpc).want(t, exitOK)
+	n.end(t)
+
+	n = serve(t, "--data-dir", volume.InMemory(t))
+	n.ready(t)
+	weir(t, "policy", "apply", wallet, "--yes", "--addr", n.grpc).want(t, exitOK)
+	weir(t, "clients", "put", "pay", "acme", "--tier", "pro", "--addr", n.grpc).want(t, exitOK)
+	for range 2 {
+		weir(t, "snapshot", "restore", "--from", backup, "--yes", "--records=clients", "--addr", n.grpc).want(t, exitOK)
+	}
+	weir(t, "check", "pay", "client=acme", "-o", "json", "--addr", n.grpc).want(t, exitOK, `"remaining": 999`)
+	weir(t, "clients", "get", "pay", "acme", "--addr", n.grpc).want(t, exitOK, "pro")
+}
+
+// The first grant, a sign-up or a cancellation may have come after the backup.
+func TestARestoreWithoutGrantsSaysFromWhenToRepeatChanges(t *testing.T) {
+	t.Parallel()
+	dir := volume.InMemory(t)
+	n := serve(t, "--data-dir", filepath.Join(dir, "a"))
+	n.ready(t)
+	plan := file(t, "pay.yaml", "domain: pay\npolicies: [{name: plan, key: [client], limits: [{algorithm: fixed_window, rate: 9/month}]}]\n")
+	weir(t, "policy", "apply", plan, "--yes", "--addr", n.grpc).want(t, exitOK)
+	backup := "file:" + filepath.Join(dir, "backup")
+	weir(t, "snapshot", "save", "--to", backup, "--addr", n.grpc).want(t, exitOK)
+	weir(t, "snapshot", "restore", "--from", backup, "--data-dir", filepath.Join(dir, "b"), "--node-id", "b").
+		want(t, exitOK, "that was made after 20", "send all payments", "sign-ups")
+}
+
 func TestARestoreSaysFromWhenToRepeatPayments(t *testing.T) {
 	t.Parallel()
 	dir := volume.InMemory(t)

@@ -94,6 +94,12 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 	case r.GetReason() == weirv1.Reason_REASON_EXEMPT:
 		reason += ": the policy that applies is unlimited"
 	}
+	if r.GetPolicy() == "" && r.GetRetryAfter() > 0 {
+		reason += " for " + console.Seconds(r.GetRetryAfter())
+	}
+	if r.GetBorrowed() {
+		reason += ", borrowed from a cap"
+	}
 	degraded := ""
 	if r.GetDegraded() {
 		degraded = ", degraded: " + weirv1.Word(r.GetDegradedReason())

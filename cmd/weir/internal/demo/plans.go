@@ -48,6 +48,7 @@ func setUp(ctx context.Context, cluster *local.Cluster) error {
 // modelCall returns a request of a subscriber.
 func (s *shop) modelCall(subscriber int) *weirv1.CheckRequest {
 	return &weirv1.CheckRequest{Domain: "llm", Attributes: []*weirv1.Attribute{
-		{Key: "api_key", Value: apiKey(subscriber)}, {Key: "tokens", Value: fmt.Sprint(200 + s.rng.IntN(1800))},
+		{Key: "api_key", Value: apiKey(subscriber)}, {Key: "client", Value: subscribers[subscriber].name},
+		{Key: "tokens", Value: fmt.Sprint(200 + s.rng.IntN(1800))},
 	}}
 }

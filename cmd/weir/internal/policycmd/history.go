@@ -16,11 +16,12 @@ import (
 
 type historyCmd struct {
 	nodes.Flags
-	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
-	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
-	Policy   string `placeholder:"NAME" help:"Only changes of this policy."`
-	Before   uint64 `placeholder:"N" help:"Only changes before this version."`
-	Last     uint32 `default:"20" placeholder:"N" help:"Maximum number of changes, up to 1000 (default ${default})."`
+	Domain      string `arg:"" optional:"" help:"Only this domain; default: all domains."`
+	InDomain    string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
+	Policy      string `placeholder:"NAME" help:"Only changes of this policy."`
+	WithRecords bool   `help:"Also list the changes of clients and lists. JSON always has them."`
+	Before      uint64 `placeholder:"N" help:"Only changes before this version."`
+	Last        uint32 `default:"20" placeholder:"N" help:"Maximum number of changes, up to 1000 (default ${default})."`
 }
 
 // Help is shown by --help.
@@ -36,6 +37,7 @@ Example:
 func (c *historyCmd) Run(ctx context.Context, s *console.Streams) error {
 	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.GetHistory, &weirv1.GetHistoryRequest{
 		Domain: cmp.Or(c.InDomain, c.Domain), Policy: c.Policy, Before: c.Before, Limit: c.Last,
+		WithoutRecords: !c.WithRecords && !s.JSON,
 	})
 	if err != nil {
 		return err

@@ -11,19 +11,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/internal/file/strictjson"
-	fieldpatch "github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/files"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -37,7 +32,7 @@ type Clients struct {
 	Get      clientGetCmd      `cmd:"" help:"Print the record of a client."`
 	List     clientListCmd     `cmd:"" help:"List clients that have a record."`
 	Remove   clientRemoveCmd   `cmd:"" set:"timeout=60s" help:"Remove the record of a client."`
-	Apply    clientApplyCmd    `cmd:"" set:"timeout=60s" help:"Write many records, one JSON object per line."`
+	Apply    clientApplyCmd    `cmd:"" set:"timeout=60s" help:"Write many records from JSON lines or a spreadsheet."`
 }
 
 // recordName is the domain and the name of a record, as DOMAIN NAME or with --domain.
@@ -151,7 +146,7 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		record.AccessUntil = new(time.Now().Add(c.For).UTC().Truncate(time.Second))
 	}
 	if c.Expires != "" {
-		at, err := filetext.Time(c.Expires)
+		at, err := filetext.DateOrTime(c.Expires)
 		if err != nil {
 			return console.Usage("--expires %v", err)
 		}
@@ -309,153 +304,8 @@ func (c *clientRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 	return changeRecords(ctx, s, &c.Flags, c.Reason, &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: name}})
 }
 
-type clientApplyCmd struct {
-	nodes.EachRegion
-	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object per line; - for standard input."`
-	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that are not in the files."`
-	Merge      bool     `help:"Change only the fields that the files have, and keep the others."`
-	DryRun     bool     `help:"Print what would change, and change nothing."`
-	AllowEmpty bool     `help:"Let --replace remove records even if a file is empty, or the files have no record of that domain."`
-	Reason     string   `placeholder:"TEXT" help:"Reason to record in the history."`
-}
-
-// Help is shown by --help.
-func (clientApplyCmd) Help() string {
-	return `Checks all records first, then writes them in changes of up to 1 MiB. With --replace, removals come last. Without --merge, each record replaces the client's whole record, and the command names the fields that this drops. Grants stay in any case. A dry run does not compare limits and grants with the policies.
-
-Examples:
-
-  weir clients apply -f customers.ndjson --merge --dry-run
-  weir clients list shop-api -o json > clients.ndjson
-  weir clients apply -f clients.ndjson --replace shop-api`
-}
-
 // maxChange is how many bytes of records one change carries.
 const maxChange = 1 << 20
-
-// Run writes the records.
-func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
-	var changes []*weirv1.RecordChange
-	var empty []string                               // files without a record
-	given, foreign := map[records.Position]bool{}, 0 // foreign counts those of other domains than --replace
-	for _, path := range c.File {
-		text, err := files.ReadOne(path, s.In)
-		if err != nil {
-			return err
-		}
-		before := len(changes)
-		for o, err := range strictjson.Objects(text) {
-			var change *weirv1.RecordChange
-			var at records.Position
-			if err == nil {
-				change, at, err = c.changeOf(o.Text)
-			}
-			if err != nil {
-				return fmt.Errorf("%s:%d: %w", input.Name(path), o.Line, err)
-			}
-			if given[at] {
-				s.Warn("%s:%d: client %q is given again: the later record counts", input.Name(path), o.Line, at.Name)
-			}
-			if given[at] = true; at.Domain != c.Replace {
-				foreign++
-			}
-			changes = append(changes, change)
-		}
-		if len(changes) == before {
-			empty = append(empty, input.Name(path))
-		}
-	}
-	if c.Replace != "" {
-		stale, err := c.stale(ctx, given)
-		if err != nil {
-			return err
-		}
-		written, removed := len(changes), len(stale)
-		for _, id := range slices.Sorted(maps.Keys(stale)) {
-			name := &weirv1.RecordName{Domain: c.Replace, Name: id}
-			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: name}})
-		}
-		if removed > 0 && len(empty) > 0 && !c.AllowEmpty {
-			return fmt.Errorf("there is no record in %s: give --allow-empty to remove %s of domain %s",
-				strings.Join(empty, ", "), console.Counted(removed, "client"), c.Replace)
-		}
-		if removed > 0 && foreign == written && !c.AllowEmpty {
-			return fmt.Errorf("the files have no record of domain %s: give --allow-empty to remove its %s",
-				c.Replace, console.Counted(removed, "client"))
-		}
-		if foreign > 0 {
-			s.Warn("the files also have %s of other domains than %s", console.Counted(foreign, "record"), c.Replace)
-		}
-	}
-	return c.write(ctx, s, changes, given)
-}
-
-// changeOf returns the change that one record of a file asks for.
-func (c *clientApplyCmd) changeOf(text []byte) (*weirv1.RecordChange, records.Position, error) {
-	if c.Merge {
-		_, at, err := fieldpatch.Parse(text)
-		return &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}, at, err
-	}
-	record, text, err := records.NormalClient(text)
-	if err != nil {
-		return nil, records.Position{}, err
-	}
-	return &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: text}}, records.Position{Domain: record.Domain, Name: record.ID}, nil
-}
-
-// write makes the changes and says what they drop, or prints them in a dry run.
-func (c *clientApplyCmd) write(ctx context.Context, s *console.Streams, changes []*weirv1.RecordChange, given map[records.Position]bool) error {
-	differences, err := c.compare(ctx, changes, given)
-	switch {
-	case c.DryRun && err == nil:
-		return printDifferences(s, differences)
-	case (c.DryRun || c.Merge) && err != nil:
-		return err
-	}
-	if err := Write(ctx, s, &c.Flags, changes, c.Reason); err != nil {
-		return err
-	}
-	if err != nil {
-		s.Warn("the files may have dropped fields of records: %v", err)
-	}
-	if !c.Merge {
-		warnOfDropped(s, differences)
-	}
-	return nil
-}
-
-// stale returns the ids of the records that --replace removes. The files may name a record by the hash of its id, or the
-// other way round, and only a node can match those.
-func (c *clientApplyCmd) stale(ctx context.Context, given map[records.Position]bool) (map[string]bool, error) {
-	stale, unlisted, hashed := map[string]bool{}, maps.Clone(given), false
-	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: c.Replace}, func(raw []byte) error {
-		record, err := records.ParseClient(raw)
-		if err != nil {
-			return err
-		}
-		at := records.Position{Domain: c.Replace, Name: record.ID}
-		delete(unlisted, at)
-		if !given[at] {
-			stale[at.Name], hashed = true, hashed || records.IsHash(at.Name)
-		}
-		return nil
-	})
-	for at := range unlisted {
-		mayBeStale := at.Domain == c.Replace && len(stale) > 0 && (hashed || records.IsHash(at.Name))
-		if err != nil || !mayBeStale {
-			continue
-		}
-		r, failed := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: at.Domain, Name: at.Name})
-		if failed == nil {
-			var record struct{ ID string }
-			err = json.Unmarshal(r.GetRecords()[0], &record)
-			delete(stale, record.ID)
-		} else if status.Code(failed) != codes.NotFound {
-			err = failed
-		}
-	}
-	return stale, err
-}
 
 // Write makes changes of clients or of lists, as many at a time as fit, and prints the last version.
 func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes []*weirv1.RecordChange, reason string) error {

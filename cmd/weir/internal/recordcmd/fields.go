@@ -25,11 +25,9 @@ func (e *ending) end() (string, error) {
 	if e.For == 0 && e.Until == "" {
 		return "", nil
 	}
-	at, err := time.Parse(time.DateOnly, e.Until)
+	at, err := filetext.DateOrTime(e.Until)
 	if e.Until == "" {
 		at, err = time.Now().Add(e.For).Truncate(time.Second), nil
-	} else if err != nil {
-		at, err = filetext.Time(e.Until)
 	}
 	switch {
 	case err != nil:

@@ -19,7 +19,7 @@ type listCmd struct{ nodes.Flags }
 // Help is shown by --help.
 func (listCmd) Help() string {
 	return `Shows each other region, as seen by the member with the worst connection to it. LAG is how far the counts
-are behind. POLICIES says whether its global policies are the same as here.
+are behind. POLICIES says whether its global policies, and the grants for those, are the same as here.
 
 Example:
 
@@ -70,7 +70,8 @@ func printAdvice(s *console.Streams, r *weirv1.RegionStatus) {
 		s.Printf("%s: %s\n", r.GetName(), r.GetProblem())
 	}
 	if domains := r.GetDifferingDomains(); len(domains) > 0 {
-		s.Printf("%s: global policies differ in %s: apply the same documents with weir policy apply --all-regions\n",
+		s.Printf("%s: global policies differ in %s: apply the same documents with weir policy apply --all-regions; "+
+			"if they are the same, a grant or a withdrawal is missing in one region: repeat it with its id and --all-regions\n",
 			r.GetName(), strings.Join(domains, ", "))
 	}
 	for _, name := range r.GetUnjoinedRegions() {

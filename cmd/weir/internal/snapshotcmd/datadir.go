@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
@@ -79,11 +80,11 @@ func (c *restoreCmd) offerCounts(ctx context.Context, s *console.Streams, store 
 	return refusal(&sum)
 }
 
-// warnOfPayments says from when grants are missing in the saved state, if it has grants or a prepaid balance.
+// warnOfPayments says from when changes of clients are missing in the saved state, if it may sell something.
 func (st *savedState) warnOfPayments(s *console.Streams) {
 	paid := slices.ContainsFunc(st.Documents, func(d *state.Document) bool {
 		doc, err := document.Parse(d.File, []byte(d.Text))
-		return err == nil && slices.ContainsFunc(doc.Policies, hasBalance)
+		return err == nil && slices.ContainsFunc(doc.Policies, sells)
 	})
 	for c := range st.Records.ClientsWithLimits("") {
 		paid = paid || len(c.Grants) > 0
@@ -92,12 +93,14 @@ func (st *savedState) warnOfPayments(s *console.Streams) {
 		return
 	}
 	last := time.Unix(0, st.History[len(st.History)-1].Time).UTC().Format(time.RFC3339)
-	s.Warn("the backup has no grant or withdrawal that was made after %s: send all payments from that time on again, with "+
-		"their ids, so that none counts twice; clients get back what they have spent since the backup", last)
+	s.Warn("the backup has no grant or withdrawal that was made after %s, and no later change of a client: send all payments "+
+		"from that time on again, with their ids, so that none counts twice, and repeat the sign-ups, plan changes and "+
+		"cancellations; clients get back what they have spent since the backup", last)
 }
 
-func hasBalance(p document.Policy) bool {
-	return slices.ContainsFunc(p.Limits, func(l document.Limit) bool { return l.Numbers.IsBalance() })
+// sells reports whether a policy is metered, or has a limit that a grant can raise.
+func sells(p document.Policy) bool {
+	return p.Meter != nil || slices.ContainsFunc(p.Limits, func(l document.Limit) bool { return bucket.IsQuota(&l.Numbers) })
 }
 
 // metered reports whether a saved policy may be metered.

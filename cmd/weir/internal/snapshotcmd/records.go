@@ -34,9 +34,28 @@ func (c *restoreCmd) records(st *savedState) ([]*weirv1.RecordChange, error) {
 			return &weirv1.RecordChange{What: &weirv1.RecordChange_List{List: raw}}
 		})
 	}
-	return encode(st.Records.Clients(""), func(raw []byte) *weirv1.RecordChange {
+	clients, err := encode(st.Records.Clients(""), func(raw []byte) *weirv1.RecordChange {
 		return &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}}
 	})
+	if err != nil {
+		return nil, err
+	}
+	grants, err := encode(grantsOfRemoved(st), func(raw []byte) *weirv1.RecordChange {
+		return &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: raw}}
+	})
+	return append(clients, grants...), err
+}
+
+// grantsOfRemoved yields a patch with the grants of each removed client that has some. A patch leaves the rest of the
+// record alone, in case the client has returned.
+func grantsOfRemoved(st *savedState) iter.Seq[map[string]any] {
+	return func(yield func(map[string]any) bool) {
+		for c := range st.Records.FormerClients("") {
+			if len(c.Grants) > 0 && !yield(map[string]any{"domain": c.Domain, "id": c.ID, "grants": c.Grants}) {
+				return
+			}
+		}
+	}
 }
 
 func encode[R any](all iter.Seq[R], change func(raw []byte) *weirv1.RecordChange) (changes []*weirv1.RecordChange, err error) {

@@ -2,7 +2,11 @@ package watchcmd
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
@@ -28,6 +32,10 @@ type Billing struct {
 func (Billing) Help() string {
 	return `Prints CSV with one row for each account, limit and period, summed over the account's keys. A row without marks is exact, and a row with a row_id is final.
 
+With --since, it exits 1 if the ledger has dropped days of those periods.
+
+If the cluster has other regions and a metered policy is global, --since needs --all-regions.
+
 Examples:
 
   weir billing --domain llm --since 7d --labels stripe > week.csv
@@ -36,7 +44,11 @@ Examples:
 }
 
 // Run prints the export.
-func (c *Billing) Run(ctx context.Context, s *console.Streams) error {
+func (c *Billing) Run(ctx context.Context, s *console.Streams, line *kong.Context) error {
+	isSince := func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "since" }
+	if c.Since == "" && slices.ContainsFunc(line.Path, isSince) {
+		return console.Usage("--since %s", ledger.EmptySince)
+	}
 	bill, err := ledger.NewBill(&weirv1.GetBillingRequest{
 		Domain: c.Domain, Period: c.Period, Key: c.Customer, Policy: c.Policy, Account: c.Account, Labels: strings.Join(c.Labels, ","),
 		Since: c.Since,
@@ -60,21 +72,34 @@ func (c *Billing) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
+	if ledger.LossOf(all.GetLosses(), ledger.Regional) != nil {
+		return console.Usage("this cluster has only its region's part of a global policy's bills: add --all-regions")
+	}
 	explainMarks(s, all)
 	all.ClosedUntil = nextSince
-	if nextSince != "" && !s.JSON {
+	if err := bill.Add(all); err != nil {
+		return err
+	}
+	dropped := bill.CheckKept()
+	if nextSince != "" && dropped == nil && !s.JSON {
 		s.Note("the next export can have --since %s", nextSince)
 	}
 	if len(all.GetRows()) == 0 {
 		s.Note("no metered usage%s", filtered("domain", c.Domain, "policy", c.Policy, "period", c.Period, "since", c.Since, "customer", c.Customer))
 	}
-	if err := bill.Add(all); err != nil {
+	if s.JSON {
+		err = printJSON(s, bill.Rows())
+	} else {
+		err = render.BillingCSV(s.Out, bill.Rows(), bill.Labels)
+	}
+	if err != nil {
 		return err
 	}
-	if s.JSON {
-		return printJSON(s, bill.Rows())
+	if dropped != nil {
+		return fmt.Errorf("--since: %w\nbill the rows that are printed, find the rest in the sums of calendar months with --period, "+
+			"and continue with --since %s", dropped, nextSince)
 	}
-	return render.BillingCSV(s.Out, bill.Rows(), bill.Labels)
+	return nil
 }
 
 // fixEnd asks a node up to which time an export with --since reaches, so that all regions give the same periods. It

@@ -63,6 +63,7 @@ func (c *Usage) sum(ctx context.Context, s *console.Streams, regions []nodes.Reg
 var markWarnings = [][2]string{
 	{ledger.Expired, "a row marked expired lacks days that the ledger has dropped: raise days of the meter"},
 	{ledger.Pending, "a member is out of reach, or has hits that their owners lack: read the rows marked pending again later"},
+	{ledger.Overlap, "v0.5.0 may have exported days of a row marked overlap: compare its days with the account's last bill"},
 	{ledger.Unnamed, "some hits of a key marked unnamed are in a row without a name: it has the same id in the JSON and the CSV"},
 	{ledger.Partial, "the key of a row marked partial may have further rows: hashed and empty keys are added up only under a global policy"},
 	{ledger.Regional, "a row marked regional is this region's part of a global policy: --all-regions adds up all parts"},
@@ -71,11 +72,10 @@ var markWarnings = [][2]string{
 
 // explainMarks warns of what a ledger lacks.
 func explainMarks(s *console.Streams, all *weirv1.GetLedgerResponse) {
-	losses := slices.DeleteFunc(slices.Clone(all.GetLosses()), func(l *weirv1.Loss) bool { return l.GetCause() == ledger.Expired })
-	if len(losses) < len(all.GetLosses()) {
-		s.Warn("the oldest of these periods may begin before the days that the ledger keeps, so keys may be missing: " +
-			"export more often, or raise days of the meter")
-	}
+	// Only an export with --since has these two causes, and it fails for them.
+	losses := slices.DeleteFunc(slices.Clone(all.GetLosses()), func(l *weirv1.Loss) bool {
+		return l.GetCause() == ledger.Expired || l.GetCause() == ledger.Regional
+	})
 	if len(losses) > 0 {
 		s.Warn("rows marked lost may lack hits or settlements, and a key with no other hits may be missing; check your own logs for these times: %s",
 			render.Losses(losses))
@@ -137,6 +137,10 @@ func (c *Usage) sumRegions(ctx context.Context, s *console.Streams, regions []no
 	}
 	all := &weirv1.GetLedgerResponse{Rows: ledger.Sum(parts...)}
 	for _, part := range parts {
+		if ledger.LossOf(part.GetLosses(), ledger.Regional) != nil { // the sum has all regions
+			part.Losses = slices.DeleteFunc(part.Losses, func(l *weirv1.Loss) bool { return l.GetCause() == ledger.Regional })
+			part.Lossy = len(part.GetLosses()) > 0
+		}
 		ledger.AddLosses(all, part)
 	}
 	return all, nil

@@ -44,7 +44,7 @@ func (c *Silence) Run(ctx context.Context, s *console.Streams) error {
 	case c.For != 0:
 		in.Until = timestamppb.New(time.Now().Add(c.For))
 	case c.Until != "":
-		until, err := filetext.Time(c.Until)
+		until, err := filetext.DateOrTime(c.Until)
 		if err != nil {
 			return console.Usage("--until: %v", err)
 		}

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/node/nodetest"
+)
+
+func TestImportOfASpreadsheet(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 2)
+	c.Apply(c.Nodes[0], `domain: api
+clients: {attribute: team}
+policies:
+  - name: plan
+    key: [team]
+    meter: {notify: [80%]}
+    limits:
+      - {name: budget, algorithm: fixed_window, rate: 1000/month, cost: {attribute: cents}}
+      - {name: pace, algorithm: token_bucket, rate: 10/s}
+`)
+	run := func(code int, command string, want ...string) {
+		t.Helper()
+		weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, code, want...)
+	}
+	apply := func(text string) string { return "clients apply --domain api -f " + file(t, "customers.csv", text) }
+
+	const plain = "id,name,tier,day,label.stripe,used.cents\nacme,\"Acme, Inc.\",pro,17,cus_1,900\nzed,,,,,1200\nnew,,,,,\n"
+	run(exitOK, "clients set api acme --note kept")
+	run(exitOK, apply(plain)+" --dry-run", "+ month.day: 17", "api/zed: created", "the use of 2 clients would be imported")
+	run(exitOK, apply(plain), "3 records written", "the use of 2 clients was imported")
+	run(exitOK, apply(plain), "the use of 0 clients was imported", "the use of 2 clients was left out")
+	run(exitOK, "clients get api acme", "Acme, Inc.", "kept", "cus_1")
+	run(exitOK, "billing --domain api --period current", ",900,cents,", ",1200,cents,")
+	run(exitOK, "check api team=acme cents=100 -o json", `"remaining": 0`)
+
+	for _, same := range []string{
+		"\ufeffCustomers of May;;\r\n\r\nID;Name;Day;\r\nacme; Acme, Inc. ;17,0;\r\n;;;\r\n",
+		"id\tname\tday\nacme\tAcme, Inc.\t17.0\nzed\t",
+	} {
+		run(exitOK, apply(same)+" --dry-run", "0 records would change")
+	}
+	for text, want := range map[string]string{
+		"customer,tier\nacme,pro":        "customers.csv:1: no column is named id",
+		"id,plan\nacme,pro":              `customers.csv:1: the column "plan" is unknown`,
+		"id,name,label.name\nacme,a,b":   "is there twice",
+		"id,used.cents\nacme,\"1,000\"":  `customers.csv:2: used.cents: "1,000" is not a whole number`,
+		"id,used.cents\nacme,1,000":      "in a column without a name",
+		"id,day\nacme,1\nzed,32":         "customers.csv:3: day:",
+		"id,zone\nacme,Mars":             "customers.csv:2: month.zone",
+		"id,tier\nacme,pro\nacme,team":   "line 2 has the same id",
+		"id,tier\nacme,pro\nend of file": "has no separator",
+		"id,used\nTotal,5":               "a row of totals",
+		"id,day\nacme,1.000.000":         `"1000000" is not a whole number from 1 to 31`,
+		"id,tier\n,pro":                  "id: the cell is empty",
+		"id,tier\n1.23457E+15,pro":       "format the column as text",
+		"id,name\nacme,M\xfcller":        "CSV UTF-8",
+		"id,used.cents,used.usd\nq,0,5":  "no quota counts the use of 1 client",
+	} {
+		run(exitError, apply(text), want)
+	}
+}
+
+// Each use is imported once or refused, also where a verdict or a single report cannot hold it.
+func TestImportCountsEachUseOnce(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, 1)
+	c.Apply(c.Nodes[0], `domain: api
+policies:
+  - name: wallet
+    key: [client]
+    meter: true
+    limits: [{name: credit, algorithm: fixed_window, rate: prepaid, cost: {attribute: microusd}}]
+`)
+	run := func(t *testing.T, code int, command string, want ...string) {
+		t.Helper()
+		weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, code, want...)
+	}
+	apply := func(row string) string {
+		return "clients apply --domain api -f " + file(t, "customers.csv", "id,used.microusd\n"+row+"\n")
+	}
+	const bill = "billing --domain api --period current"
+
+	t.Run("a balance without credit", func(t *testing.T) {
+		run(t, exitError, apply("acme,250"), "1 client without credit", "give the grants")
+		run(t, exitOK, "clients grant api acme wallet/credit 1000 --id p1")
+		run(t, exitOK, apply("acme,250"), "the use of 1 client was imported")
+		run(t, exitOK, apply("acme,250"), "the use of 1 client was left out")
+		run(t, exitOK, bill, ",250,microusd,")
+	})
+	t.Run("more than one request may cost", func(t *testing.T) {
+		run(t, exitOK, "clients grant api big wallet/credit 5000000000 --id p2")
+		run(t, exitOK, apply("big,4200000001"), "the use of 1 client was imported")
+		run(t, exitOK, apply("big,4200000001"), "the use of 1 client was left out")
+		run(t, exitOK, bill, ",4200000001,microusd,")
+	})
+	t.Run("the hash of a secret id", func(t *testing.T) {
+		run(t, exitError, apply("#4f5540dec9d2,15"), "customers.csv:2: id:", "is a hash")
+	})
+}

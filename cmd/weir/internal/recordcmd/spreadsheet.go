@@ -1,0 +1,157 @@
+package recordcmd
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/cmd/weir/internal/sheet"
+	"github.com/weir-io/weir/internal/file/filetext"
+	fieldpatch "github.com/weir-io/weir/internal/source/patch"
+	"github.com/weir-io/weir/policy/records"
+)
+
+// plainColumns are the columns of a spreadsheet besides label.NAME and used.ATTRIBUTE.
+var plainColumns = []string{"domain", "id", "tier", "day", "zone", "expires", "note", "name", "account", "used"}
+
+// A sheetClient is one row of a spreadsheet.
+type sheetClient struct {
+	at     records.Position
+	fields fieldpatch.Patch
+	// used has the use so far by its cost attribute, and the hits under "".
+	used map[string]int64
+}
+
+// isSpreadsheet reports whether a file is to be read as CSV rather than as JSON.
+func isSpreadsheet(path string, text []byte) bool {
+	text = bytes.TrimSpace(filetext.Decode(text))
+	if len(text) == 0 || text[0] == '{' || text[0] == '[' {
+		return false
+	}
+	_, err := sheet.Read(text, "id")
+	return !errors.Is(err, sheet.ErrNoHeader) || slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(path)))
+}
+
+// readSpreadsheet returns the clients of a file. domain is that of the rows that name none. Errors begin with their line.
+func readSpreadsheet(text []byte, domain string) (clients []sheetClient, err error) {
+	table, err := sheet.Read(text, "id")
+	if errors.Is(err, sheet.ErrNoHeader) {
+		return nil, errors.New("1: no column is named id: write a header such as id,name,tier,day above the customers")
+	} else if err != nil {
+		return nil, err
+	}
+	columns, err := columnsOf(table.Header.Cells)
+	if err != nil {
+		return nil, fmt.Errorf("%d: %w", table.Header.Line, err)
+	}
+	lines := map[records.Position]int{}
+	for _, row := range table.Rows {
+		c, err := clientOf(columns, row.Cells, domain)
+		if err == nil && lines[c.at] != 0 {
+			err = fmt.Errorf("line %d has the same id: keep one of the two rows", lines[c.at])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%d: %w", row.Line, err)
+		}
+		lines[c.at], clients = row.Line, append(clients, c)
+	}
+	return clients, nil
+}
+
+// columnsOf returns the names of a header in lower case, except for those of labels and attributes.
+func columnsOf(header []string) (columns []string, err error) {
+	for _, written := range header {
+		kind, name, hasName := strings.Cut(written, ".")
+		column := strings.ToLower(kind)
+		known := column == "" || slices.Contains(plainColumns, column)
+		if hasName {
+			known = (column == "label" || column == "used") && bounds.IsName(name)
+			column += "." + name
+		} else if column == "name" || column == "account" {
+			column = "label." + column
+		}
+		switch {
+		case !known:
+			return nil, fmt.Errorf("the column %.64q is unknown: remove it, or name it label.NAME, used.ATTRIBUTE or one of %s",
+				written, strings.Join(plainColumns, ", "))
+		case column != "" && slices.Contains(columns, column):
+			return nil, fmt.Errorf("the column %.64q is there twice: keep one", written)
+		}
+		columns = append(columns, column)
+	}
+	return columns, nil
+}
+
+// clientOf reads the cells of one row. An empty cell leaves its field as it is.
+func clientOf(columns, cells []string, domain string) (c sheetClient, err error) {
+	fields, labels, month := fieldpatch.Patch{}, map[string]any{}, map[string]any{}
+	c.used = map[string]int64{}
+	for i, cell := range cells {
+		switch kind, name, _ := strings.Cut(columns[i], "."); {
+		case cell == "":
+		case kind == "label":
+			labels[name], fields["labels"] = cell, labels
+		case kind == "used":
+			c.used[name], err = wholeNumber(cell, 0, bounds.MaxHits)
+		case kind == "day":
+			month["day"], err = wholeNumber(cell, 1, 31)
+			fields["month"] = month
+		case kind == "zone":
+			month["zone"], fields["month"] = cell, month
+		case kind == "id" && roundedNumber.MatchString(cell):
+			err = fmt.Errorf("%q is a number that the spreadsheet has rounded: format the column as text, and enter the ids again", cell)
+		case kind == "id" && totalRow.MatchString(cell):
+			err = fmt.Errorf("%q looks like a row of totals: remove it, or write that client with weir clients set", cell)
+		default:
+			fields[kind] = cell
+		}
+		if err != nil {
+			return c, fmt.Errorf("%s: %w", columns[i], err)
+		}
+	}
+	id, _ := fields["id"].(string)
+	own, _ := fields["domain"].(string)
+	fields["domain"] = cmp.Or(own, domain)
+	switch {
+	case fields["id"] == nil:
+		return c, errors.New("id: the cell is empty: give the client's id, or remove the row")
+	case c.hasUse() && records.IsHash(id):
+		return c, fmt.Errorf("id: %q is a hash, for which no use can be counted: give the id that requests send", id)
+	case fields["domain"] == "":
+		return c, errors.New("the row has no domain: give --domain, or add a column domain")
+	}
+	if c.fields, c.at, err = fieldpatch.Parse(fieldpatch.Encode(fields)); err == nil {
+		_, _, err = records.NormalClient(fieldpatch.Encode(fields))
+	}
+	return c, err
+}
+
+var (
+	// roundedNumber matches what a spreadsheet makes of a long numeric id.
+	roundedNumber = regexp.MustCompile(`^\d[.,]\d+E\+\d+$`)
+	totalRow      = regexp.MustCompile(`(?i)^(grand )?(totals?|sum):?$`)
+	// millions matches a number with several separators, which can only be those of thousands.
+	millions = regexp.MustCompile(`^\d{1,3}([,.' \x{a0}\x{202f}]\d{3}){2,}$`)
+	notDigit = regexp.MustCompile(`\D`)
+	// zeroDecimals matches decimals that cannot be a group of thousands.
+	zeroDecimals = regexp.MustCompile(`[.,]00?$`)
+)
+
+// wholeNumber reads a number between two bounds. It refuses one such as 1,000, which some countries read as 1.
+func wholeNumber(cell string, least, most int64) (int64, error) {
+	if millions.MatchString(cell) {
+		cell = notDigit.ReplaceAllString(cell, "")
+	}
+	n, err := strconv.ParseInt(strings.ReplaceAll(zeroDecimals.ReplaceAllString(cell, ""), "_", ""), 10, 64)
+	if err != nil || n < least || n > most {
+		return 0, fmt.Errorf("%.64q is not a whole number from %d to %d: write digits alone, without a currency or separators", cell, least, most)
+	}
+	return n, nil
+}

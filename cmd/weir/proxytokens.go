@@ -1,0 +1,36 @@
+package main
+
+import (
+	"crypto/x509"
+
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/file/pemfile"
+	"github.com/weir-io/weir/proxy"
+)
+
+// proxyTokens has the flags that say which tokens of users are valid.
+type proxyTokens struct {
+	JWTIssuer     string   `name:"jwt-issuer" placeholder:"URL" help:"The iss of the tokens. Without --jwt-keys and --jwt-secret-file, the keys are those of this OpenID provider."`
+	JWTAudience   string   `name:"jwt-audience" placeholder:"NAME" help:"Audience that the tokens must name."`
+	JWTKeys       string   `name:"jwt-keys" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies the tokens."`
+	JWTSecretFile string   `name:"jwt-secret-file" placeholder:"FILE" help:"Shared secret that verifies the tokens, in place of public keys."`
+	ExtraCA       string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for the server of the keys."`
+	RequireToken  []string `sep:"none" placeholder:"ROUTE" help:"Answer 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. Repeatable."`
+}
+
+// apply writes the flags to cfg.
+func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
+	cfg.RequireToken = t.RequireToken
+	cfg.JWT = client.JWTOptions{Issuer: t.JWTIssuer, Audience: t.JWTAudience, Keys: t.JWTKeys, SecretFile: t.JWTSecretFile}
+	if t.ExtraCA == "" {
+		return nil
+	}
+	if cfg.JWT.RootCAs, err = x509.SystemCertPool(); err == nil {
+		err = pemfile.LoadRoots(cfg.JWT.RootCAs, t.ExtraCA)
+	}
+	if err != nil {
+		return console.Usage("--extra-ca: %v", err)
+	}
+	return nil
+}
