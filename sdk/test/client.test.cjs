@@ -333,3 +333,32 @@ test("the fixture says why a node does not start", async () => {
   await assert.rejects(serve("missing.yaml"), /missing.yaml/);
   await assert.rejects(serve({ binary: "./missing" }), /ENOENT/);
 });
+
+test("a rate function keeps its count, and can be reset", async () => {
+  const [weir, key] = [connect(node), randomUUID()];
+  const options = { rate: (request) => request.headers.get("rate"), key: () => key };
+  const handler = withLimit(weir, options, async (request, own) => {
+    if (request.headers.has("solved")) await own.reset();
+    return new Response("");
+  });
+  const passed = async (n, headers) => {
+    let sum = 0;
+    for (let i = 0; i < n; i++) sum += (await handler(new Request("http://shop.example/", { headers }))).ok;
+    return sum;
+  };
+  assert.equal(await passed(6, { rate: "3/h" }), 3);
+  assert.equal(await passed(6, { rate: "5/h" }), 2);
+  assert.equal(await passed(1, { rate: "6/h", solved: "yes" }), 1);
+  assert.equal(await passed(6, { rate: "5/h" }), 5);
+});
+
+test("weir-client/web fails over for reservations and reports", async () => {
+  const web = require("weir-client/web");
+  const newClient = (...nodes) => new web.Client({ nodes, domain: "site", timeout: 3000, failOpen: false });
+  const limit = new Limit(randomUUID(), "10/h");
+  assert.equal((await newClient(dead, node).report(limit, { hits: 4 })).remaining, 6);
+  assert.equal((await newClient(dead, node).reserve(limit)).verdict.remaining, 5);
+  await listening(() => {}, async (silent) => assert.equal((await newClient(silent, node).report(limit)).remaining, 4));
+  await assert.rejects(newClient(dead).report(limit),
+    (error) => !(error instanceof UnknownOutcome) && error.message.includes("ECONNREFUSED"));
+});

@@ -3,6 +3,7 @@
 #
 #   run.sh [ARGUMENTS OF PYTEST]
 #   run.sh bench                   compares their latency with that of a Redis INCR
+#   run.sh outgoing                measures workers that share the limits of a provider
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 python=${PYTHON:-/usr/bin/python3} # Debian's modules are installed for this one
@@ -11,6 +12,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$root"
 NODE_TYPES=$(sdk/node-types.sh)
 "${GO:-go}" build -o dist/sdk-test/goapp ./sdk/test/testdata/goapp
+if [[ ${1:-} == outgoing ]]; then "${GO:-go}" build -o dist/sdk-test/goworker ./sdk/test/testdata/goworker; fi
 
 # The packages are built from a clone of the working tree, so a file that git ignores cannot get into them.
 mkdir "$work/origin"
@@ -33,5 +35,6 @@ echo '{}' >package.json
 npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz
 
 export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel NODE_PATH=/usr/share/nodejs NODE_TYPES
+export CHECKOUT=$root
 unset "${!WEIR_@}"
-if [[ ${1:-} == bench ]]; then "$python" bench.py; else "$python" -m pytest --quiet --tb=short "$@"; fi
+if [[ ${1:-} == bench || ${1:-} == outgoing ]]; then "$python" "$1.py"; else "$python" -m pytest --quiet --tb=short "$@"; fi

@@ -1,5 +1,6 @@
 import type { BaseClient } from "./client.js";
 import { BadRequest, messageOf, WeirError } from "./errors.js";
+import { admitted } from "./local.js";
 import { sleep } from "./node.js";
 import type { Subject } from "./request.js";
 import type { Verdict } from "./verdict.js";
@@ -30,6 +31,11 @@ export class Account {
 
   /** Makes the nodes count a cost. It waits for one attempt. */
   async want(cost?: Costs): Promise<void> {
+    if (this.verdict.local) {
+      if (cost && !same(cost, this.counted)) admitted.get(this.verdict)?.settle(cost);
+      this.counted = cost ?? this.counted;
+      return;
+    }
     if (cost && (this.reservation || this.busy || !same(cost, NOTHING))) this.wanted = cost;
     if (this.busy || same(this.wanted, this.counted)) return;
     this.busy = true; // it stays so after a failure, since a correction needs to know what was counted

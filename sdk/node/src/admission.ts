@@ -4,10 +4,8 @@ import { Account, Costs, NOTHING } from "./account.js";
 import type { BaseClient } from "./client.js";
 import { messageOf, WeirError } from "./errors.js";
 import { Denial, denial, fields } from "./fields.js";
-import { Cost, MAX_HITS, namedCosts, Subject } from "./request.js";
+import { COST, Cost, Limit, MAX_HITS, namedCosts, Subject } from "./request.js";
 import { limitsOf, Verdict } from "./verdict.js";
-
-const COST = /^(\d{1,40}(\.\d{0,40})?|\.\d{1,40})(e[-+]?\d{1,3})?$/i;
 
 /** What a handler knows of its request's limits. */
 export interface Admission {
@@ -17,6 +15,8 @@ export interface Admission {
    * limiter of the request with reserve: true, except one whose own admission was given a cost.
    */
   setCost(cost: Cost): void;
+  /** Clears what the request's key has used of the limiter's rate, as after a login. A failure goes to onError. */
+  reset(): Promise<void>;
 }
 
 /** The options of a limiter that decide what a request costs. */
@@ -90,13 +90,14 @@ export class Ticket implements Admission {
 
   constructor(
     private readonly client: BaseClient, private readonly terms: Terms, private readonly visit: Visit,
-    verdicts: Verdict[], subjects: Subject[] = [], hits = 1,
+    verdicts: Verdict[], private readonly subjects: Subject[] = [], hits = 1,
   ) {
     const verdict = this.verdict = merged(verdicts);
     const beside = visit.tickets.map((other) => other.fields.find(([name]) => name === "RateLimit")?.[1] ?? "");
     this.fields = fields(verdict, beside.join(""));
-    this.unanswered = verdict.degradedReason === "no_answer";
-    const settles = reserves(terms) && verdict.allowed && (this.unanswered || limitsOf(verdict).length > 0);
+    const noAnswer = verdict.degradedReason === "no_answer";
+    this.unanswered = noAnswer && !verdict.local; // nothing has been counted
+    const settles = reserves(terms) && verdict.allowed && (noAnswer || limitsOf(verdict).length > 0);
     this.accounts = settles ? subjects.map((subject, i) => new Account(client, verdicts[i], subject, hits)) : [];
     this.open = settles || limitsOf(verdict).some((status) => status.permit);
     this.limited = verdict.reason === "limited" || verdict.reason === "blocked";
@@ -115,6 +116,12 @@ export class Ticket implements Admission {
       ticket.costs = costs;
       void ticket.update();
     }
+  };
+
+  readonly reset = async (): Promise<void> => {
+    if (!this.terms.rate) throw new WeirError("reset needs a limiter with a rate: for a policy, use weir keys reset");
+    await Promise.all(this.subjects.map((limit) => this.client.reset(limit as Limit)))
+      .catch((error) => this.warn(`a limit was not reset: ${messageOf(error)}`));
   };
 
   denial(): Denial {

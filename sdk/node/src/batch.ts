@@ -2,14 +2,14 @@
 
 import { Cluster, OVERLOADED } from "./cluster.js";
 import { BadRequest, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
-import { Json, readVerdict, Verdict } from "./verdict.js";
+import { Json, readDescribed, readVerdict, Verdict } from "./verdict.js";
 
 const MAX_CHECKS = 256;
 const MAX_LENGTH = 256 << 10; // characters, each of up to three bytes; a node reads 1 MiB
 const BUSY = 4; // calls in flight, from which on a new batch waits a millisecond for more checks
 const GRPC_ERRORS: Record<number, typeof WeirError> = { 3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused };
 
-type Result = Verdict | WeirError;
+export type Result = Verdict | WeirError;
 
 interface Batch {
   checks: string[];
@@ -82,7 +82,7 @@ export class Batcher {
     if (items.length !== checks.length) {
       throw new UnknownOutcome(`got ${items.length} verdicts for ${checks.length} checks`);
     }
-    return items.map((item) => (item.error ? this.errorOf(item.error) : readVerdict(item)));
+    return items.map((item) => (item.error ? this.errorOf(item.error) : readDescribed(item)));
   }
 
   private errorOf({ code, field, message }: Json): WeirError {

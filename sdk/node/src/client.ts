@@ -1,12 +1,19 @@
 import { Account } from "./account.js";
+import { Backlog } from "./backlog.js";
 import { Batcher, verdictOf } from "./batch.js";
 import { Call, Cluster } from "./cluster.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { askOf } from "./known.js";
+import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
-import { Cost, encode, Limit, namedCosts, Subject, Value } from "./request.js";
+import { Renewer } from "./renewal.js";
+import {
+  Attributes, Cost, encode, Limit, MAX_HITS, namedCosts, newId, sentAttributes, Subject, Value,
+} from "./request.js";
 import {
   Json, limitsOf, LimitStatus, malformed, readRow, readStatus, readVerdict, RecordChange, Usage, Verdict,
 } from "./verdict.js";
+import { pauseAfter, waitForTurn } from "./wait.js";
 
 const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reported
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
@@ -20,6 +27,8 @@ export interface BaseOptions extends Credentials {
   timeout?: number;
   /** Whether a check is allowed if no node answers or the key is refused. The default is true. */
   failOpen?: boolean;
+  /** In place of failOpen. With "local", the client goes on limiting by its last verdicts. */
+  noAnswer?: "open" | "closed" | "local";
   /** Gets the errors that are not thrown. By default they go to console.warn. */
   onError?: (error: WeirError) => void;
 }
@@ -31,6 +40,16 @@ export interface Abortable {
 
 export interface CallOptions extends Abortable {
   hits?: number;
+}
+
+export interface WaitOptions extends CallOptions {
+  /** Milliseconds to wait at most. By default there is no bound. */
+  timeout?: number;
+}
+
+export interface HoldOptions extends CallOptions {
+  /** Milliseconds for which the call waits as wait does, instead of throwing Denied. It may be Infinity. */
+  wait?: number;
 }
 
 export interface AdjustOptions extends CallOptions {
@@ -69,9 +88,6 @@ function abortable<T>(signal: AbortSignal | undefined, start: () => Promise<T>, 
   });
 }
 
-/** Returns about 100 random bits. Node.js 18 has no global crypto, and an id need not be secret. */
-const newId = () => Math.random().toString(36).slice(2) + Math.random().toString(36).slice(2);
-
 function costJson(cost: Cost): Json {
   const { "": hits, ...costs } = namedCosts(cost);
   return { hits, costs: Object.keys(costs).length > 0 ? costs : undefined };
@@ -85,7 +101,9 @@ export class BaseClient {
   private readonly cluster: Cluster;
   private readonly repeatable: Batcher;
   private readonly unrepeatable: Batcher;
+  private readonly renewer: Renewer;
   private readonly jobs = new Set<Promise<unknown>>();
+  private readonly local?: Local;
   private unmatched = 0;
   private unnamedUntil = 0;
   /** @internal How many limiters were made at each place in the code. */
@@ -99,12 +117,18 @@ export class BaseClient {
     if (!urls?.length || !domain || typeof timeout !== "number" || !(timeout > 0 && timeout < 2 ** 31)) {
       throw new TypeError("weir: give nodes, a domain and a positive timeout");
     }
+    const { noAnswer = failOpen ? "open" : "closed" } = options;
+    if (!(failOpen ? ["open", "closed", "local"] : ["closed"]).includes(noAnswer)) {
+      throw new TypeError('weir: give noAnswer as "open", "closed" or "local", and leave failOpen out');
+    }
     this.domain = domain;
-    this.failOpen = failOpen;
+    this.failOpen = noAnswer !== "closed";
     this.onError = onError;
     this.cluster = new Cluster(urls.map((url) => nodeAt(url.trim())), timeout, options.key);
+    this.renewer = new Renewer(this.cluster, onError);
     this.repeatable = new Batcher(this.cluster, sharesCalls);
     this.unrepeatable = new Batcher(this.cluster, sharesCalls, (late) => this.abandon(late));
+    if (noAnswer === "local") this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError);
   }
 
   /** Counts a request if there is room. For leaky buckets and concurrency limits, use withPermit. */
@@ -125,9 +149,12 @@ export class BaseClient {
   /** Checks requests in one call; with together, all count or none. A bad one has the reason "malformed". */
   batch(requests: readonly BatchRequest[], options: Abortable & { together?: boolean } = {}): Promise<Verdict[]> {
     return abortable(options.signal, async () => {
-      const checks = requests.map((r) => encode(r.domain ?? this.domain, r.subject, r.hits, { peek: r.peek }));
-      const results = await this.repeatable.send(checks, Boolean(options.together))
-        .catch((error) => checks.map(() => this.noAnswer(error)));
+      const together = Boolean(options.together);
+      const send = async (more: Json) => this.repeatable.send(
+        requests.map((r) => encode(r.domain ?? this.domain, r.subject, r.hits, { peek: r.peek, ...more })), together);
+      const asks = () => requests.map((r) => askOf(r.domain ?? this.domain, r.subject, r.hits, { peek: r.peek }));
+      const results = await (this.local?.check(asks(), send, together) ?? send({}))
+        .catch((error) => requests.map(() => this.noAnswer(error)));
       return results.map((result) => {
         if (!(result instanceof WeirError)) return result;
         if (result.constructor !== BadRequest) return this.noAnswer(result);
@@ -137,9 +164,48 @@ export class BaseClient {
     }, (late) => Promise.all(late.map((verdict) => this.release(verdict))));
   }
 
+  /**
+   * Resolves when it is the request's turn, and has counted it then. It throws Denied at once if the hits never fit or
+   * the turn is beyond the timeout, and Unavailable if no node answers. For concurrency limits, use withPermit with wait.
+   */
+  wait(subject: Subject, options: WaitOptions = {}): Promise<Verdict> {
+    return this.waitFor(subject, options, {}, options.timeout ?? Infinity);
+  }
+
+  /** Holds back a key of a policy in all processes, and returns for how many seconds. The later end wins. */
+  async pause(attributes: Attributes, policy: string, seconds: number, { signal }: Abortable = {}): Promise<number> {
+    const call = this.pauseCall(attributes, policy, seconds);
+    return (await abortable(signal, () => this.cluster.persist(call, signal))).paused;
+  }
+
+  /**
+   * Waits as wait does, and returns what call returns: an HTTP response of someone else's API. After a status 429, or a
+   * 503 with Retry-After, it pauses the key in the policy. It does not repeat the call.
+   */
+  async send<T>(attributes: Attributes, call: () => Promise<T>, options: WaitOptions & { policy: string }): Promise<T> {
+    if (!options?.policy) throw new BadRequest("give the policy whose key is to pause after a status 429");
+    const sharePause = async (response: unknown) => {
+      const time = pauseAfter(response);
+      if (time === 0) return;
+      await this.pause(attributes, options.policy, time / 1000)
+        .catch((error) => this.onError(new WeirError(`a pause was not shared: ${messageOf(error)}`)));
+    };
+    const verdict = await this.wait(attributes, options);
+    try {
+      const response = await call();
+      await sharePause(response);
+      return response;
+    } catch (error) { // many libraries throw the response, or an error that has it
+      await sharePause((error as Json | undefined)?.response ?? error);
+      throw error;
+    } finally {
+      await this.release(verdict);
+    }
+  }
+
   /** Takes an estimated cost, or throws Denied. */
-  async reserve(subject: Subject, options: CallOptions = {}): Promise<Reservation> {
-    const verdict = await this.acquire(subject, options, { reserve: true });
+  async reserve(subject: Subject, options: HoldOptions = {}): Promise<Reservation> {
+    const verdict = await this.hold(subject, options, { reserve: true });
     if (!verdict.allowed) throw new Denied(verdict);
     let attempts = 0;
     const settle = async (cost: Cost, { signal }: Abortable = {}) => {
@@ -158,9 +224,12 @@ export class BaseClient {
     return { verdict, settle, cancel: (own) => settle(0, own) };
   }
 
-  /** Waits for the turn at a leaky bucket and holds concurrency permits while work runs, or throws Denied. */
-  async withPermit<T>(subject: Subject, work: (v: Verdict) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
-    const verdict = await this.acquire(subject, options, {});
+  /**
+   * Waits for the turn at a leaky bucket and holds concurrency permits while work runs, or throws Denied. The permits
+   * are renewed. If that fails, the verdict's signal lost aborts.
+   */
+  async withPermit<T>(subject: Subject, work: (v: Verdict) => T | Promise<T>, options: HoldOptions = {}): Promise<T> {
+    const verdict = await this.hold(subject, options, {});
     if (!verdict.allowed) throw new Denied(verdict);
     try {
       return await work(verdict);
@@ -173,6 +242,7 @@ export class BaseClient {
   async release(verdict: Verdict): Promise<void> {
     const permits = limitsOf(verdict).map((status) => status.permit).filter(Boolean);
     if (permits.length === 0) return;
+    this.renewer.stop(permits);
     const body = JSON.stringify({ permits });
     const call = { route: "POST /v1/release", body, again: body };
     await this.detach(this.retry(call), "a permit was not released", verdict);
@@ -186,6 +256,13 @@ export class BaseClient {
   /** Gives hits back. */
   refund(subject: Subject, options: AdjustOptions = {}): Promise<Verdict> {
     return this.adjust("refund", subject, options);
+  }
+
+  /** Clears what a key has used of a limit in code. It leaves concurrency limits alone. */
+  async reset(limit: Limit, { signal }: Abortable = {}): Promise<void> {
+    if (!(limit instanceof Limit)) throw new BadRequest("give a Limit: for a policy, use weir keys reset");
+    this.local?.memory.forget(askOf(this.domain, limit));
+    await this.refund(limit, { hits: MAX_HITS, signal });
   }
 
   /** Reads a customer's use of metered policies, in a period such as "2027-01". */
@@ -223,27 +300,26 @@ export class BaseClient {
     return this.setClient(client, { grants: { [options.id]: { limit, amount, until: options.until } } }, options);
   }
 
-  /** Waits for settlements in the background, and closes the connections. */
+  /** Waits for settlements in the background, sends the late reports, and closes the connections. */
   async close(): Promise<void> {
+    this.renewer.close();
     while (this.jobs.size > 0) await Promise.all(this.jobs);
+    await this.local?.backlog.flush();
     for (const node of this.cluster.nodes) node.disconnect();
   }
 
   /** @internal Checks a request, and sleeps for the wait of a leaky bucket. */
   async acquire(subject: Subject, options: CallOptions, flags: Json): Promise<Verdict> {
     const verdict = await this.decide(subject, options, flags);
-    if (verdict.allowed && verdict.wait > 0) {
-      await sleep(verdict.wait * 1000, options.signal).catch(async (error) => {
-        await this.abandon(verdict);
-        throw error;
-      });
-    }
+    if (verdict.allowed) this.renewer.keep(verdict);
+    if (verdict.allowed && verdict.wait > 0) await this.sleepTurn(verdict, options.signal);
     return verdict;
   }
 
   /** @internal Takes hits of all subjects or of none. */
   async together(subjects: Subject[], options: CallOptions, flags: Json): Promise<Verdict[]> {
     if (subjects.length === 1) return [await this.acquire(subjects[0], options, flags)];
+    if (this.local) return this.orLocally(this.local, subjects, options.hits, flags);
     try {
       return await this.ask(subjects, options.hits, flags);
     } catch (error) {
@@ -281,13 +357,56 @@ export class BaseClient {
     });
   }
 
+  private hold(subject: Subject, options: HoldOptions, flags: Json): Promise<Verdict> {
+    const { wait = 0 } = options;
+    return wait === 0 ? this.acquire(subject, options, flags) : this.waitFor(subject, options, flags, wait);
+  }
+
+  private waitFor(subject: Subject, { hits, signal }: CallOptions, flags: Json, timeout: number): Promise<Verdict> {
+    const ask = (more: Json) => this.book(subject, hits, { ...flags, ...more });
+    const askPause = (attributes: Attributes) => this.cluster.call(this.pauseCall(attributes, "", 0));
+    return waitForTurn({
+      ask: (more) => abortable(signal, () => ask(more), (late) => this.abandon(late)),
+      awaitTurn: async (verdict) => {
+        this.renewer.keep(verdict);
+        if (verdict.wait > 0) await this.sleepTurn(verdict, signal);
+      },
+      isPaused: async () => !(subject instanceof Limit) && (await abortable(signal, () => askPause(subject))).paused > 0,
+      giveBack: (verdict) => this.abandon(verdict),
+    }, timeout, signal);
+  }
+
+  /** Has a node decide a request that waits. The mode "local" remembers the verdict, but never gives one. */
+  private async book(subject: Subject, hits: number | undefined, flags: Json): Promise<Verdict> {
+    const send = (more: Json) => this.ask([subject], hits, { ...flags, ...more });
+    const [result] = await (this.local?.remembered([askOf(this.domain, subject, hits, flags)], send) ?? send({}));
+    return verdictOf(result);
+  }
+
+  private sleepTurn(verdict: Verdict, signal?: AbortSignal): Promise<void> {
+    return sleep(verdict.wait * 1000, signal).catch(async (error) => {
+      await this.abandon(verdict);
+      throw error;
+    });
+  }
+
+  private pauseCall(attributes: Attributes, policy: string, seconds: number): Call {
+    if (attributes instanceof Limit || !(Number.isFinite(seconds) && seconds >= 0)) {
+      throw new BadRequest("a pause needs the attributes of a policy's key, and seconds from 0 on");
+    }
+    const sent = Object.fromEntries(sentAttributes(attributes));
+    const body = JSON.stringify({ domain: this.domain, attributes: sent, policy, seconds });
+    return { route: "POST /v1/pause", body, again: body, expect: "paused" };
+  }
+
   private retry(call: Call): Promise<Json> {
     return this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call);
   }
 
   private abandon(verdict: Verdict): Promise<unknown> {
-    const reserved = verdict.reservation && limitsOf(verdict).length > 0;
-    const cancelled = reserved && this.detach(this.commit(verdict.reservation, 0), "a cost was not settled", verdict);
+    const token = verdict.turn || verdict.reservation;
+    const reserved = token && limitsOf(verdict).length > 0;
+    const cancelled = reserved && this.detach(this.commit(token, 0), "a cost was not settled", verdict);
     return Promise.all([this.release(verdict), cancelled]);
   }
 
@@ -321,6 +440,7 @@ export class BaseClient {
   private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {
     return abortable(signal, async () => {
       try {
+        if (this.local) return this.watch((await this.orLocally(this.local, [subject], hits, flags))[0]);
         if (flags.reserve) return this.watch((await this.ask([subject], hits, flags))[0]);
         const { results, place } = this.repeatable.join(encode(this.domain, subject, hits, flags));
         return this.watch(verdictOf((await results)[place]));
@@ -328,6 +448,12 @@ export class BaseClient {
         return this.noAnswer(error);
       }
     }, (late) => this.abandon(late));
+  }
+
+  /** Decides subjects together, by the last verdicts if no node answers. */
+  private async orLocally(local: Local, subjects: Subject[], hits: number | undefined, flags: Json): Promise<Verdict[]> {
+    const asks = subjects.map((subject) => askOf(this.domain, subject, hits, flags));
+    return (await local.check(asks, (more) => this.ask(subjects, hits, { ...flags, ...more }), true)).map(verdictOf);
   }
 
   private adjust(kind: string, subject: Subject, { hits, idempotencyKey, signal }: AdjustOptions): Promise<Verdict> {
@@ -341,7 +467,7 @@ export class BaseClient {
 
   /** Reports a client that limits nothing. Nodes allow all requests of a domain that they do not know. */
   private watch(verdict: Verdict): Verdict {
-    if (this.unmatched >= FIRST_CHECKS || verdict.policy === "_inline") return verdict;
+    if (this.unmatched >= FIRST_CHECKS || verdict.policy === "_inline" || verdict.local) return verdict;
     this.unmatched = verdict.reason !== "no_policy" || verdict.others.length > 0 ? Infinity : this.unmatched + 1;
     if (this.unmatched === FIRST_CHECKS) {
       this.onError(new WeirError(`no policy applied to the first ${FIRST_CHECKS} checks: ` +

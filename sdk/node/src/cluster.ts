@@ -1,7 +1,7 @@
 // Fail-over between nodes, back-off under overload, and retries.
 
 import { BadRequest, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
-import { checkedKey, Credentials, Node, Reply, sleep, TIMED_OUT } from "./node.js";
+import { checkedKey, Credentials, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
 import type { Json } from "./verdict.js";
 
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
@@ -23,12 +23,16 @@ export interface Call {
 
 const ERRORS: Record<number, typeof WeirError> =
   { 400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError };
+const NEWER_ROUTES = /^there is nothing at \/v1\/(pause|renew):/; // as older nodes refuse them
 
 /** Returns the JSON of an answer. It throws a plain Error if another node may do better. */
 function read({ status, body }: Reply, expect?: string): Json {
   const data: Json | undefined = body.startsWith("{") ? JSON.parse(body) : undefined;
   if (data && status === 200 && (!expect || expect in data)) return data;
   if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);
+  if (NEWER_ROUTES.test(data.detail)) {
+    throw new BadRequest("the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first");
+  }
   throw new (ERRORS[status] ?? Error)(data.field ? `${data.field}: ${data.detail}` : data.detail);
 }
 
@@ -100,7 +104,9 @@ export class Cluster {
         this.demote(node);
         if (node.timeouts >= MAX_TIMEOUTS) node.skippedUntil = Math.max(node.skippedUntil, performance.now() + 1000);
         if (node.timeouts > 0 && performance.now() >= node.probedUntil) void probe(node, this.timeout);
-        if (messageOf(error).startsWith(OVERLOADED)) {
+        if (error instanceof NotSent) {
+          call.sent = sentBefore;
+        } else if (messageOf(error).startsWith(OVERLOADED)) {
           call.sent = sentBefore;
           if (!backOff(node)) break; // only one call moves on, so that the load does not multiply
         } else if (call.sent && call.again === undefined) {
@@ -132,6 +138,7 @@ export class Cluster {
     const patience = last ? deadline : deadline - (deadline - performance.now()) * 0.4;
     const kept = node.take();
     const connection = kept ?? await node.connect(patience);
+    if (call.again === undefined && !last) await node.reach(patience); // such a call cannot move on once it is sent
     const message = {
       route: call.route, body: (call.sent && call.again) || call.body, key,
       deadline: call.again === undefined ? deadline : patience,

@@ -24,6 +24,9 @@ export class Denied extends WeirError {
   }
 }
 
+/** A permit could not be renewed within its ttl, so others may have its place. It goes to onError. */
+export class PermitLost extends WeirError {}
+
 export const messageOf = (error: unknown): string => (error instanceof Error && error.message) || String(error);
 
 /** Returns a function that logs each message once a minute, and at most 16 different ones. */

@@ -42,7 +42,8 @@ function namedLimits(verdict: Verdict): { name: string; status: LimitStatus }[] 
 }
 
 const seconds = (time: number) => Math.max(Math.ceil(time - 5e-10), 1);
-const retryAfter = (v: Verdict) => (v.allowed || !v.policy || v.retryAfter < 0 ? 0 : seconds(v.retryAfter));
+const hasNoEnd = (v: Verdict) => v.retryAfter < 0 || (!v.policy && v.retryAfter === 0);
+const retryAfter = (v: Verdict) => (v.allowed || hasNoEnd(v) ? 0 : seconds(v.retryAfter));
 
 /** Returns the hits that come back in a window of whole seconds. */
 function quota({ limit, window }: LimitStatus): number {
@@ -121,7 +122,9 @@ export function denial(v: Verdict, requests: boolean): Denial {
   if (v.reason === "unavailable") return UNAVAILABLE;
   if (v.response?.body) return v.response;
   let detail = `the limit of ${limitInWords(v, requests)} is reached: try again in ${waitInWords(retryAfter(v))}`;
-  if (v.limit === 0) {
+  if (v.limit === 0 && retryAfter(v)) {
+    detail = `requests like this one are not admitted at present: try again in ${waitInWords(retryAfter(v))}`;
+  } else if (v.limit === 0) {
     detail = "requests like this one are not admitted: it will not help to repeat it";
   } else if (v.retryAfter < 0 && v.algorithm === "fixed_window" && v.window === 0) {
     detail = `the prepaid balance has ${v.remaining} left, less than this request needs: add credit`;

@@ -119,8 +119,11 @@ export class Gate<A extends unknown[]> {
     const rates = this.rates ?? readRates(await (rate as Hook<A, Rates>)(...args));
     // The key of an address begins with a character that no header can hold.
     const who = toText("the key", await key?.(...args)) || `\0${networkOf(this.address(seen))}`;
+    // The default name has the count. That of a function must not, or each new rate would begin a new count.
+    const stem = name ?? (this.rates ? undefined : "sliding_window");
+    const byPeriod = stem && (rates.size > 1 || !name);
     return [...rates].map(([period, one]) => new Limit(name ? who : `${seen.route()} ${who}`, one,
-      { name: name && rates.size > 1 ? `${name}:${period}ms` : name }));
+      { name: byPeriod ? `${stem}:${period}ms` : stem }));
   }
 
   /** Returns the attributes, and the path as it was sent unless the application has replaced it. */

@@ -1,6 +1,6 @@
 export type { Admission } from "./admission.js";
-export type { AdjustOptions, BatchRequest, CallOptions, Reservation } from "./client.js";
-export { BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+export type { AdjustOptions, BatchRequest, CallOptions, HoldOptions, Reservation, WaitOptions } from "./client.js";
+export { BadRequest, Denied, PermitLost, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 export { middleware } from "./express.js";
 export type { MiddlewareOptions } from "./express.js";
 export { withLimit } from "./fetch.js";

@@ -3,6 +3,9 @@
 export const TIMED_OUT = new Error("timed out");
 export const LATE_TIME = 600_000; // milliseconds for which a late answer is awaited
 
+/** The failure of a call that has certainly not reached its node. */
+export class NotSent extends Error {}
+
 export interface Reply {
   status: number;
   body: string;
@@ -81,6 +84,9 @@ export abstract class Node {
   }
 
   abstract connect(deadline: number, background?: boolean): Promise<Link>;
+
+  /** Rejects if the node cannot be reached, in case connect does not show that. */
+  async reach(_deadline: number): Promise<void> {}
 
   /** Returns an idle connection, if there is one. */
   take(): Link | undefined {

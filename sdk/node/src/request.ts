@@ -7,6 +7,10 @@ const MAX_ATTRIBUTES = 32;
 const MAX_RATES = 256; // whose JSON is kept
 const DIGEST_SIZE = 71;
 export const MAX_HITS = 2 ** 32 - 1;
+export const COST = /^(\d{1,40}(\.\d{0,40})?|\.\d{1,40})(e[-+]?\d{1,3})?$/i;
+
+/** Returns about 100 random bits. Node.js 18 has no global crypto, and an id need not be secret. */
+export const newId = (): string => Math.random().toString(36).slice(2) + Math.random().toString(36).slice(2);
 
 /** An empty value is left out. A list of several values, as of a repeated parameter, is a BadRequest. */
 export type Value = string | readonly string[] | number | bigint | boolean | null | undefined;
@@ -91,8 +95,8 @@ export function entriesOf(attributes: Attributes): [string, string][] {
     .filter(([, text]) => text);
 }
 
-/** Returns JSON without its braces. It hashes the values that a node would refuse, as the Go package httpattr does. */
-function encodeAttributes(attributes: Attributes): string {
+/** Returns attributes as nodes get them. It hashes the values that they would refuse, as the Go package httpattr does. */
+export function sentAttributes(attributes: Attributes): Iterable<[string, string]> {
   const entries = entriesOf(attributes);
   const long = entries.filter(([, text]) => !fits(text));
   for (const entry of long) {
@@ -100,22 +104,30 @@ function encodeAttributes(attributes: Attributes): string {
     entry[1] = name === "path" ? shortPath(text) : digest(text);
     if (entries.length < MAX_ATTRIBUTES) entries.push([`weir.ends:${name}`.slice(0, 64), ends(text)]);
   }
+  return long.length > 0 ? new Map(entries) : entries; // names that were cut may be equal
+}
+
+/** Returns JSON without its braces. */
+function encodeAttributes(attributes: Attributes): string {
   let json = "";
-  const unique = long.length > 0 ? new Map(entries) : entries; // names that were cut may be equal
-  for (const [name, text] of unique) json += `${json && ","}${quoted(name)}:${quoted(text)}`;
+  for (const [name, text] of sentAttributes(attributes)) json += `${json && ","}${quoted(name)}:${quoted(text)}`;
   return json;
 }
 
 /** The last limit of each rate, with its JSON. */
 const limits = new Map<string, Limit["options"] & { json: string }>();
 
+export function limitName({ rate, options: { name, algorithm = "sliding_window" } }: Limit): string {
+  return name === undefined ? `${algorithm}:${parseRate(rate).join(":")}ms` : name;
+}
+
 /** Returns the JSON of a limit without its key and its braces. */
-function limitFields({ rate, options: { name, algorithm = "sliding_window", burst } }: Limit): string {
+function limitFields(limit: Limit): string {
+  const { rate, options: { name, algorithm = "sliding_window", burst } } = limit;
   const last = limits.get(rate);
   if (last && last.name === name && last.algorithm === algorithm && last.burst === burst) return last.json;
   const [count, period] = parseRate(rate);
-  const named = name === undefined ? `${algorithm}:${count}:${period}ms` : name;
-  const json = JSON.stringify({ name: named, algorithm, count, period: period / 1000, burst }).slice(1, -1);
+  const json = JSON.stringify({ name: limitName(limit), algorithm, count, period: period / 1000, burst }).slice(1, -1);
   if (limits.size === MAX_RATES) limits.clear();
   limits.set(rate, { name, algorithm, burst, json });
   return json;

@@ -44,7 +44,7 @@ export class RateLimitStore {
   }
 
   async resetKey(key: string): Promise<void> {
-    await this.client.refund(this.limit(key), { hits: MAX_HITS });
+    await this.client.reset(this.limit(key));
   }
 
   private limit(key: string): Limit {

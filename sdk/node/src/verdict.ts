@@ -26,10 +26,18 @@ export interface LimitStatus {
 export interface Verdict extends LimitStatus {
   reason: "ok" | "limited" | "no_policy" | "blocked" | "exempt" | "unavailable" | "malformed";
   policyVersion: number;
+  /** It is true if the client has decided by itself, as noAnswer: "local" does. */
+  local?: boolean;
+  /** It is true if the request is allowed beyond one of its limits, because a cap had room to spare. */
+  borrowed?: boolean;
   others: LimitStatus[];
   by: string;
   response?: { status: number; contentType: string; body: string; headers: Record<string, string> };
   reservation: string;
+  /** The token of a turn that was booked. */
+  turn?: string;
+  /** It is there while permits are renewed, and aborts if that fails, so that others may have their places. */
+  lost?: AbortSignal;
 }
 
 /** What one key used of one limit in a day or month. */
@@ -78,12 +86,22 @@ export const readVerdict = (j: Json): Verdict => ({
   wait: j.wait ?? 0, window: j.window ?? 0, degraded: j.degraded ?? false, degradedReason: j.degraded_reason ?? "",
   mode: j.mode ?? "enforce", permit: j.permit ?? "",
   reason: j.reason, policyVersion: j.policy_version ?? 0, others: (j.others ?? []).map(readStatus), by: j.by ?? "",
-  reservation: j.reservation ?? "",
+  reservation: j.reservation ?? "", turn: j.turn, borrowed: j.borrowed,
   response: j.response && {
     status: j.response.status, contentType: j.response.content_type ?? "", body: j.response.body ?? "",
     headers: j.response.headers ?? {},
   },
 });
+
+/** @internal The descriptions of the verdicts that have one. */
+export const descriptions = new WeakMap<Verdict, Json>();
+
+/** @internal It is readVerdict for an answer that may have a description. */
+export function readDescribed(j: Json): Verdict {
+  const verdict = readVerdict(j);
+  if (j.description) descriptions.set(verdict, j.description);
+  return verdict;
+}
 
 export const readRow = (j: Json): UsageRow => ({
   period: j.period, policy: j.policy ?? "", limitName: j.limit_name ?? "", key: j.key ?? {}, client: j.client ?? {},

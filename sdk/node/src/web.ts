@@ -1,11 +1,12 @@
 // The entry point for runtimes that have fetch and the other web APIs, but none of Node.js's modules.
 
 import { BaseClient, BaseOptions } from "./client.js";
-import { after, LATE_TIME, Link, Message, Node, Reply, TIMED_OUT } from "./node.js";
+import { messageOf, WeirError } from "./errors.js";
+import { after, LATE_TIME, Link, Message, Node, NotSent, Reply, TIMED_OUT } from "./node.js";
 
-export type { AdjustOptions, BatchRequest, CallOptions, Reservation } from "./client.js";
+export type { AdjustOptions, BatchRequest, CallOptions, HoldOptions, Reservation, WaitOptions } from "./client.js";
 export type { Admission } from "./admission.js";
-export { BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+export { BadRequest, Denied, PermitLost, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 export { withLimit } from "./fetch.js";
 export type { FetchOptions } from "./fetch.js";
 export type { LimitOptions } from "./gate.js";
@@ -15,7 +16,34 @@ export type { LimitStatus, RecordChange, Usage, UsageRow, Verdict } from "./verd
 
 export type ClientOptions = BaseOptions;
 
+const TRUSTED_TIME = 1000; // milliseconds after an answer in which a node is not probed
+/** The codes of failures that come before a request is written. */
+const BEFORE_SENDING = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ERR_TLS_)|CERT|UNABLE_TO_/;
+
+/** Keeps frameworks that cache fetch, such as Next.js, from repeating a verdict. Some runtimes refuse the field. */
+const UNCACHED = ((): RequestInit => {
+  try {
+    return new Request("http://localhost/", { cache: "no-store" }) && { cache: "no-store" };
+  } catch {
+    return {};
+  }
+})();
+
+/** Returns the error of fetch with its cause, which its own message lacks. */
+function explained(error: Error & { cause?: { code?: string; message?: string } }): Error {
+  const { code = "", message = "" } = error?.cause ?? {};
+  const text = [messageOf(error), message || code].filter(Boolean).join(": ");
+  return BEFORE_SENDING.test(code) ? new NotSent(text) : new Error(text);
+}
+
 class FetchNode extends Node implements Link {
+  private trustedUntil = 0;
+
+  override async reach(deadline: number): Promise<void> {
+    if (performance.now() < this.trustedUntil) return;
+    await this.exchange({ route: "GET /healthz", body: "", key: "", deadline });
+  }
+
   async connect(): Promise<Link> {
     return this;
   }
@@ -25,8 +53,11 @@ class FetchNode extends Node implements Link {
     const headers = { "Content-Type": "application/json", ...(key && { Authorization: `Bearer ${key}` }) };
     const call = new AbortController();
     const reply = fetch(this.parts.origin + path,
-      { method, headers, body: body || undefined, redirect: "manual", signal: call.signal })
-      .then(async (response) => ({ status: response.status, body: await response.text() }));
+      { method, headers, body: body || undefined, redirect: "manual", signal: call.signal, ...UNCACHED })
+      .then(async (response) => {
+        this.trustedUntil = performance.now() + TRUSTED_TIME;
+        return { status: response.status, body: await response.text() };
+      }).catch((error) => Promise.reject(explained(error)));
     return new Promise((resolve, reject) => {
       let timer = after(deadline - performance.now(), () => {
         reject(TIMED_OUT);
@@ -42,5 +73,6 @@ class FetchNode extends Node implements Link {
 export class Client extends BaseClient {
   constructor(options: ClientOptions) {
     super(options, (url) => new FetchNode(url, options), false);
+    if ("tls" in options) this.onError(new WeirError("tls is ignored: fetch trusts the authorities of its runtime"));
   }
 }

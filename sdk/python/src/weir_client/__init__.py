@@ -2,12 +2,12 @@
 
 from ._admission import Admission
 from ._client import AsyncClient, AsyncReservation, Client, Reservation
-from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
+from ._errors import BadRequest, Denied, PermitLost, Refused, Unavailable, UnknownOutcome, WeirError
 from ._request import Attributes, Limit, Request
 from ._verdict import LimitStatus, RecordChange, Usage, UsageRow, Verdict
 
 __all__ = [
     "Admission", "AsyncClient", "AsyncReservation", "Attributes", "BadRequest", "Client", "Denied", "Limit",
-    "LimitStatus", "RecordChange", "Refused", "Request", "Reservation", "Unavailable", "UnknownOutcome", "Usage",
-    "UsageRow", "Verdict", "WeirError",
+    "LimitStatus", "PermitLost", "RecordChange", "Refused", "Request", "Reservation", "Unavailable", "UnknownOutcome",
+    "Usage", "UsageRow", "Verdict", "WeirError",
 ]

@@ -25,7 +25,7 @@ class Account:
     def want(self, cost: Json) -> bool:
         """Records a cost, and reports whether the caller must now run settle."""
         with self.lock:
-            if cost and (self.reservation or self.busy or cost != NOTHING):
+            if cost and (self.reservation or self.verdict.local or self.busy or cost != NOTHING):
                 self.wanted = cost
             due = not self.busy and self.wanted != self.counted
             self.busy |= due
@@ -54,6 +54,11 @@ class Account:
             since = self.core.retries_since()
 
     async def send(self, cost: Json, since: float) -> None:
+        if self.verdict._admitted:
+            self.verdict._admitted.settle(cost)
+            self.verdict._admitted.local.backlog.send_soon(self.core.io)
+            self.counted = cost
+            return
         self.reservation = self.reservation or await self.core.reserve_nothing(self.subject, self.hits, since)
         correction = {"revision": self.revision, "previous": self.counted} if self.revision else {}
         await self.core.settle(self.reservation, cost | correction, since)

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 from . import _fields
 from ._account import NOTHING, Account
-from ._core import COST, Cost, Costs, cost_number, settlement
+from ._core import Cost, Costs, cost_number, settlement
 from ._errors import WeirError
-from ._request import MAX_HITS, Subject
+from ._io import run
+from ._request import COST, MAX_HITS, Limit, Subject
 from ._verdict import Json, LimitStatus, Verdict
 
 if TYPE_CHECKING:
@@ -40,8 +41,11 @@ class Admission:
         self._cost: Json = {}
         self._set_among = 0  # how many admissions the request had when set_cost was last called on this one
         self._bad_cost = self._told = self._ended = False
-        self._unanswered = self.verdict.degraded_reason == "no_answer"
-        settles = gate.reserve and self.verdict and (self.verdict.policy or self.verdict.others or self._unanswered)
+        self._limits = [subject for subject in subjects if isinstance(subject, Limit)]
+        self._io = gate.core.io if self._limits else None
+        no_answer = self.verdict.degraded_reason == "no_answer"
+        self._unanswered = no_answer and not self.verdict.local  # nothing has been counted
+        settles = gate.reserve and self.verdict and (self.verdict.policy or self.verdict.others or no_answer)
         self._accounts = [Account(gate.core, *part, hits) for part in zip(verdicts, subjects)] if settles else []
         visit.admissions.append(self)
         visit.everyone.append(self)
@@ -62,6 +66,27 @@ class Admission:
             admission._cost = cost
             for account in admission._due() if admission._ended else ():
                 account.io.start(account.settle(time.monotonic()))
+
+    def reset(self) -> None:
+        """Clears what the request's key has used of the limiter's rate, as after a correct login.
+
+        With a Client it has taken effect on return, and with an AsyncClient soon after. A failure goes to on_error.
+        """
+        core = self._gate.core
+        if not self._gate.rate:
+            raise WeirError("reset needs a limiter with a rate: for a policy, use weir keys reset")
+
+        async def job() -> None:
+            try:
+                for limit in self._limits:
+                    await core.reset(limit)
+            except WeirError as error:
+                core.report(type(error)(f"a limit was not reset: {error}"))
+
+        if core.blocking:
+            run(job())
+        elif self._io:
+            self._io.start(job())
 
     def _speaks_for(self, other: "Admission") -> bool:
         """Reports whether a cost that is set on this admission is meant for another one too."""

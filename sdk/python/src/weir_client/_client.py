@@ -1,13 +1,15 @@
 """The synchronous client and the one for asyncio."""
 
 import contextlib
+import math
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from datetime import datetime
 from os import PathLike
-from typing import Self
+from typing import Literal, Self, TypeVar
 
+from . import _wait
 from ._account import Account
 from ._cluster import Cluster
 from ._core import Core, Cost, Costs, settlement
@@ -15,8 +17,10 @@ from ._errors import ErrorLog, WeirError
 from ._http import Node
 from ._io import run
 from ._key import KeyFile, KeyFunction, checked
-from ._request import Limit, Request, Subject, Value
+from ._request import Attributes, Limit, Request, Subject, Value
 from ._verdict import LimitStatus, RecordChange, Usage, Verdict
+
+T = TypeVar("T")
 
 
 class AsyncReservation:
@@ -63,12 +67,15 @@ class BaseClient:
     def __init__(self, nodes: str | Sequence[str], *, domain: str, timeout: float = 1.0, fail_open: bool = True,
                  key: str | KeyFunction | None = None, key_file: str | PathLike[str] | None = None,
                  tls: ssl.SSLContext | None = None, plaintext_key: bool = False,
-                 on_error: Callable[[WeirError], None] | None = None) -> None:
+                 on_error: Callable[[WeirError], None] | None = None,
+                 no_answer: Literal["open", "closed", "local"] | None = None) -> None:
         """Makes a client, which connects at its first call.
 
         nodes          URLs of the nodes' HTTP ports, as a list or separated by commas
         timeout        seconds for a verdict, over all nodes
         fail_open      whether a check is allowed if no node answers or the key is refused
+        no_answer      in place of fail_open: "open", "closed", or "local", which goes on limiting by the last verdicts
+                       and reports later what it has admitted
         key            an API key or a token, or a function that returns it for each call
         key_file       a file with the key, which is read again once a second
         tls            the authorities of the nodes, and perhaps a client certificate
@@ -78,13 +85,17 @@ class BaseClient:
         urls = nodes.split(",") if isinstance(nodes, str) else nodes
         if not urls or not domain or not timeout > 0:
             raise ValueError("weir: give nodes, a domain and a positive timeout")
+        if no_answer not in ((None, "open", "closed", "local") if fail_open else (None, "closed")):
+            raise ValueError('weir: give no_answer as "open", "closed" or "local", and leave fail_open out')
+        fail_open = fail_open and no_answer != "closed"
         if key and key_file:
             raise ValueError("weir: give only one of key and key_file")
         source: str | KeyFunction = key if callable(key) else checked(key or "")
         if key_file:
             source = KeyFile(key_file)
         cluster = Cluster([Node(url.strip(), bool(source), tls, plaintext_key) for url in urls], timeout, source)
-        self._core = Core(cluster, isinstance(self, Client), domain, fail_open, on_error or ErrorLog())
+        self._core = Core(cluster, isinstance(self, Client), domain, fail_open, on_error or ErrorLog(),
+                          no_answer == "local")
 
 
 class Client(BaseClient):
@@ -106,14 +117,43 @@ class Client(BaseClient):
         """Checks requests in one call; with together, all count or none. A bad one has the reason "malformed"."""
         return run(self._core.batch(requests, together))
 
-    def reserve(self, subject: Subject, hits: int = 1) -> Reservation:
-        """Takes an estimated cost, or raises Denied."""
-        return Reservation(self._core, run(self._core.acquire(subject, hits, True)), subject, hits)
+    def wait(self, subject: Subject, hits: int = 1, *, timeout: float = math.inf) -> Verdict:
+        """Returns when it is the request's turn, and has counted it then. It never passes without a node's answer.
+
+        It raises Denied at once if the hits never fit or the turn is more than timeout seconds away, and Unavailable if
+        no node answers. For concurrency limits, use permit with wait.
+        """
+        return run(_wait.wait(self._core, subject, hits, False, timeout))
+
+    def pause(self, attributes: Attributes, policy: str, seconds: float) -> float:
+        """Holds back a key of a policy in all processes, and returns for how many seconds. The later end wins."""
+        return run(_wait.pause(self._core, attributes, policy, seconds))
+
+    def send(self, attributes: Attributes, call: Callable[[], T], *, policy: str, hits: int = 1,
+             timeout: float = math.inf) -> T:
+        """Waits as wait does, and returns what call returns: an HTTP response of someone else's API.
+
+        After a status 429, or a 503 with Retry-After, it pauses the key in policy. It does not repeat the call.
+        """
+
+        async def blocking_call() -> T:
+            return call()
+
+        return run(_wait.send(self._core, attributes, blocking_call, policy, hits, timeout))
+
+    def reserve(self, subject: Subject, hits: int = 1, *, wait: float = 0) -> Reservation:
+        """Takes an estimated cost, or raises Denied. With wait, it waits for up to so many seconds as wait does."""
+        return Reservation(self._core, run(_wait.acquire(self._core, subject, hits, True, wait)), subject, hits)
 
     @contextlib.contextmanager
-    def permit(self, subject: Subject, hits: int = 1) -> Iterator[Verdict]:
-        """Waits for the turn at a leaky bucket and holds concurrency permits during the block, or raises Denied."""
-        verdict = run(self._core.acquire(subject, hits, False))
+    def permit(self, subject: Subject, hits: int = 1, *, wait: float = 0,
+               on_lost: Callable[[], object] | None = None) -> Iterator[Verdict]:
+        """Waits for the turn at a leaky bucket and holds concurrency permits during the block, or raises Denied.
+
+        With wait, it waits for up to so many seconds as wait does. The permits are renewed. If that fails, the
+        verdict's lost becomes true, and on_lost is called in the background.
+        """
+        verdict = run(_wait.acquire(self._core, subject, hits, False, wait, on_lost))
         try:
             yield verdict
         finally:
@@ -131,6 +171,10 @@ class Client(BaseClient):
         """Gives hits back. It is retried only with an idempotency key."""
         return run(self._core.adjust("refund", subject, hits, idempotency_key))
 
+    def reset(self, limit: Limit) -> None:
+        """Clears what a key has used of a limit in code. It leaves concurrency limits alone."""
+        run(self._core.reset(limit))
+
     def usage(self, customer: str, *, period: str = "", by: str = "") -> Usage:
         """Reads a customer's use of metered policies, in a period such as "2027-01", by "day" or "month"."""
         return run(self._core.usage(customer, period, by))
@@ -144,7 +188,7 @@ class Client(BaseClient):
         return run(self._core.grant(client, limit, amount, id, until))
 
     def close(self) -> None:
-        """Waits for settlements in the background, and closes the connections."""
+        """Waits for settlements in the background, sends the late reports, and closes the connections."""
         run(self._core.close())
 
     def __enter__(self) -> Self:
@@ -169,12 +213,23 @@ class AsyncClient(BaseClient):
     async def batch(self, requests: Sequence[Request], *, together: bool = False) -> list[Verdict]:
         return await self._core.batch(requests, together)
 
-    async def reserve(self, subject: Subject, hits: int = 1) -> AsyncReservation:
-        return AsyncReservation(self._core, await self._core.acquire(subject, hits, True), subject, hits)
+    async def wait(self, subject: Subject, hits: int = 1, *, timeout: float = math.inf) -> Verdict:
+        return await _wait.wait(self._core, subject, hits, False, timeout)
+
+    async def pause(self, attributes: Attributes, policy: str, seconds: float) -> float:
+        return await _wait.pause(self._core, attributes, policy, seconds)
+
+    async def send(self, attributes: Attributes, call: Callable[[], Awaitable[T]], *, policy: str, hits: int = 1,
+                   timeout: float = math.inf) -> T:
+        return await _wait.send(self._core, attributes, call, policy, hits, timeout)
+
+    async def reserve(self, subject: Subject, hits: int = 1, *, wait: float = 0) -> AsyncReservation:
+        return AsyncReservation(self._core, await _wait.acquire(self._core, subject, hits, True, wait), subject, hits)
 
     @contextlib.asynccontextmanager
-    async def permit(self, subject: Subject, hits: int = 1) -> AsyncIterator[Verdict]:
-        verdict = await self._core.acquire(subject, hits, False)
+    async def permit(self, subject: Subject, hits: int = 1, *, wait: float = 0,
+                     on_lost: Callable[[], object] | None = None) -> AsyncIterator[Verdict]:
+        verdict = await _wait.acquire(self._core, subject, hits, False, wait, on_lost)
         try:
             yield verdict
         finally:
@@ -188,6 +243,9 @@ class AsyncClient(BaseClient):
 
     async def refund(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
         return await self._core.adjust("refund", subject, hits, idempotency_key)
+
+    async def reset(self, limit: Limit) -> None:
+        await self._core.reset(limit)
 
     async def usage(self, customer: str, *, period: str = "", by: str = "") -> Usage:
         return await self._core.usage(customer, period, by)

@@ -20,6 +20,7 @@ LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
 PROBE = "GET /healthz"
 OVERLOADED = "overloaded: "  # begins the message of a call that was refused and had no effect
+NEWER_ROUTES = ("there is nothing at /v1/pause:", "there is nothing at /v1/renew:")  # as older nodes refuse them
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
 
 
@@ -42,6 +43,8 @@ def read(answer: Answer, expect: str) -> Json:
     if isinstance(data, dict):
         if answer.status == 200 and (not expect or expect in data):
             return data
+        if str(data.get("detail")).startswith(NEWER_ROUTES):
+            raise BadRequest("the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first")
         if "detail" in data:
             field = f"{data['field']}: " if data.get("field") else ""
             kinds = {400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError}

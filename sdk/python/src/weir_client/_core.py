@@ -1,27 +1,30 @@
 """The calls of both clients."""
 
 import asyncio
+import dataclasses
 import json
 import math
 import os
-import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from decimal import Decimal
 from urllib.parse import quote, urlencode
 
+from ._backlog import Backlog
 from ._batch import Batcher, Result, decide
 from ._cluster import Call, Cluster
 from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
-from ._request import Request, Subject, encode, to_json
+from ._known import ask_of
+from ._local import Local
+from ._renewal import Renewer
+from ._request import COST, MAX_HITS, Limit, Request, Subject, encode, to_json
 from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
 
 FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
 MAX_JOBS = 10_000  # in the background; further ones are not retried
 UNNAMED_TIME = 60  # seconds for which reservations get no id after a node has refused one
-COST = re.compile(r"([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?")
 
 Cost = float | Decimal | str
 Costs = Mapping[str, Cost]
@@ -52,10 +55,12 @@ def verdict_of(result: Result) -> Verdict:
 
 class Core:
     def __init__(self, cluster: Cluster, blocking: bool, domain: str, fail_open: bool,
-                 report: Callable[[WeirError], None]) -> None:
+                 report: Callable[[WeirError], None], falls_back: bool = False) -> None:
         self.cluster, self.blocking, self.domain = cluster, blocking, domain
         self.fail_open, self.report = fail_open, report
+        self.own_local = Local(Backlog(cluster, report)) if falls_back else None
         self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
+        self.renewer = Renewer(cluster, report)
         self.unmatched, self.unnamed_until = 0, 0.0
         self.places: dict[str, int] = {}  # how many limiters were made at each place in the code
         self.serving = False  # whether one of them has had a request
@@ -73,6 +78,13 @@ class Core:
     @property
     def io(self) -> IO:
         return self.batcher().io
+
+    @property
+    def local(self) -> Local | None:
+        """What decides without a node, if no_answer is "local". A forked child begins with one of its own."""
+        if self.own_local and self.own_local.pid != os.getpid():
+            self.own_local = Local(Backlog(self.cluster, self.report))
+        return self.own_local
 
     async def ask(self, subjects: Sequence[Subject], hits: int, flags: Json) -> list[Verdict]:
         """Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes."""
@@ -94,6 +106,14 @@ class Core:
         self.unnamed_until = time.monotonic() + UNNAMED_TIME  # the node runs v0.4.0 or earlier
         return await self.ask(subjects, hits, flags)
 
+    async def book(self, subject: Subject, hits: int, flags: Json) -> Verdict:
+        """Has a node decide a request that waits. The mode "local" remembers the verdict, but never gives one."""
+        if not self.local:
+            return (await self.ask([subject], hits, flags))[0]
+        asks = [ask_of(self.domain, subject, hits, flags)]
+        [result] = await self.local.remembered(asks, lambda more: self.ask([subject], hits, flags | more))
+        return verdict_of(result)
+
     async def cancel(self, body: str) -> None:
         try:
             await self.cluster.persist(self.io, Call("POST /v1/check", body, body, "allowed"), time.monotonic())
@@ -102,15 +122,23 @@ class Core:
 
     async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
         try:
-            if flags.get("reserve"):
+            if self.local:
+                [verdict] = await self.or_locally(self.local, [subject], hits, flags)
+            elif flags.get("reserve"):
                 [verdict] = await self.ask([subject], hits, flags)
             else:
                 verdict = await self.batcher().check(encode(self.domain, subject, hits, flags), True)
         except (Unavailable, Refused) as error:
             return self.no_answer(error)
-        if self.unmatched < FIRST_CHECKS and verdict.policy != "_inline":
+        if self.unmatched < FIRST_CHECKS and verdict.policy != "_inline" and not verdict.local:
             self.watch(verdict)
         return verdict
+
+    async def or_locally(self, local: Local, subjects: Sequence[Subject], hits: int, flags: Json) -> list[Verdict]:
+        """Decides subjects together, by the last verdicts if no node answers."""
+        asks = [ask_of(self.domain, subject, hits, flags) for subject in subjects]
+        results = await local.check(self.io, asks, lambda more: self.ask(subjects, hits, flags | more), True)
+        return list(map(verdict_of, results))
 
     def watch(self, verdict: Verdict) -> None:
         """Reports a client that limits nothing. Nodes allow all requests of a domain that they do not know."""
@@ -127,17 +155,26 @@ class Core:
                        degraded=True, degraded_reason="no_answer")
 
     async def batch(self, requests: Sequence[Request], together: bool) -> list[Verdict]:
-        checks = [encode(r.domain or self.domain, r.subject, r.hits, {"peek": r.peek}) for r in requests]
+        async def send(more: Json) -> Sequence[Result]:
+            checks = [encode(r.domain or self.domain, r.subject, r.hits, {"peek": r.peek} | more) for r in requests]
+            return await decide(self.cluster, self.io, checks, True, together=together) if checks else []
+
         try:
-            results = await decide(self.cluster, self.io, checks, True, together=together) if checks else []
+            if self.local:
+                asks = [ask_of(r.domain or self.domain, r.subject, r.hits, {"peek": r.peek}) for r in requests]
+                results = await self.local.check(self.io, asks, send, together)
+            else:
+                results = await send({})
         except (Unavailable, Refused) as error:
-            return [self.no_answer(error)] * len(checks)
+            return [self.no_answer(error)] * len(requests)
         return [self.item(result) for result in results]
 
     async def together(self, subjects: Sequence[Subject], hits: int, **flags: bool) -> list[Verdict]:
         """Takes hits of all subjects or of none."""
         if len(subjects) == 1:
             return [await self.check(subjects[0], hits, **flags)]
+        if self.local:
+            return await self.or_locally(self.local, subjects, hits, flags)
         try:
             return await self.ask(subjects, hits, flags)
         except (Unavailable, Refused) as error:
@@ -149,15 +186,17 @@ class Core:
             return Verdict(allowed=False, reason="malformed", retry_after=-1)
         return result if isinstance(result, Verdict) else self.no_answer(result)
 
-    async def acquire(self, subject: Subject, hits: int, reserve: bool) -> Verdict:
+    async def acquire(self, subject: Subject, hits: int, reserve: bool,
+                      on_lost: Callable[[], object] | None = None) -> Verdict:
         verdict = await self.check(subject, hits, reserve=reserve)
         if not verdict:
             raise Denied(verdict)
-        await self.await_turn(verdict)
+        await self.await_turn(verdict, on_lost)
         return verdict
 
-    async def await_turn(self, verdict: Verdict) -> None:
-        """Sleeps for the wait of a leaky bucket."""
+    async def await_turn(self, verdict: Verdict, on_lost: Callable[[], object] | None = None) -> None:
+        """Sleeps until the turn of an allowed request, and renews its permits from now on until finish."""
+        self.renewer.keep(self.io, verdict, on_lost)
         if verdict.wait > 0:
             try:
                 await self.io.sleep(verdict.wait)
@@ -171,6 +210,13 @@ class Core:
         body = encode(self.domain, subject, hits, {kind: True, "idempotency_key": idempotency_key})
         call = Call("POST /v1/check", body, body, "allowed")
         return read_verdict(await self.cluster.persist(self.io, call, time.monotonic()))
+
+    async def reset(self, limit: Limit) -> None:
+        if not isinstance(limit, Limit):
+            raise BadRequest("only a Limit can be reset here: for a policy, use weir keys reset")
+        if self.local:
+            self.local.forget(ask_of(self.domain, limit, 1, {}))
+        await self.adjust("refund", limit, MAX_HITS, "")
 
     async def settle(self, reservation: str, cost: Json, since: float, repeat: bool = False) -> list[LimitStatus]:
         if not reservation:
@@ -189,6 +235,7 @@ class Core:
 
     async def finish(self, verdict: Verdict, cost: Json | None = None) -> None:
         """Releases permits and settles a cost. It waits for one attempt, and retries go on in the background."""
+        self.renewer.stop(verdict)
         since = self.retries_since()
 
         async def job() -> None:
@@ -219,7 +266,7 @@ class Core:
 
     async def abandon(self, verdict: Verdict) -> None:
         """Gives back what a cancelled caller holds."""
-        await self.finish(verdict, {"hits": 0})
+        await self.finish(dataclasses.replace(verdict, reservation=verdict.turn or verdict.reservation), {"hits": 0})
 
     async def usage(self, customer: str, period: str, by: str) -> Usage:
         if not customer:
@@ -248,8 +295,11 @@ class Core:
         return await self.set_client(client, {"grants": {id: {"limit": limit, "amount": amount, "until": until}}})
 
     async def close(self) -> None:
+        self.renewer.close(self.io)
         while self.io.jobs:
             await self.io.sleep(0.01)
+        if self.local:
+            await self.local.backlog.flush(self.io)
         for node in self.cluster.nodes:
             self.io.disconnect(node)
 

@@ -34,6 +34,10 @@ class Denied(WeirError):
         self.verdict = verdict
 
 
+class PermitLost(WeirError):
+    """A permit could not be renewed within its ttl, so others may have its place. It goes to on_error."""
+
+
 class ErrorLog:
     """Logs each message once a minute, and at most 16 different ones."""
 

@@ -51,7 +51,8 @@ def seconds(time: float) -> int:
 
 
 def retry_after(verdict: Verdict) -> int:
-    return 0 if verdict.allowed or not verdict.policy or verdict.retry_after < 0 else seconds(verdict.retry_after)
+    has_no_end = verdict.retry_after < 0 or (not verdict.policy and verdict.retry_after == 0)
+    return 0 if verdict.allowed or has_no_end else seconds(verdict.retry_after)
 
 
 def quota(s: LimitStatus) -> int:
@@ -139,7 +140,10 @@ def denial(verdict: Verdict, requests: bool = False) -> Denial:
     own = verdict.response or {}
     if own.get("body"):
         return Denial(own["status"], own["content_type"], own["body"].encode())
-    if verdict.limit == 0:
+    if verdict.limit == 0 and retry_after(verdict):
+        detail = ("requests like this one are not admitted at present: "
+                  f"try again in {wait_in_words(retry_after(verdict))}")
+    elif verdict.limit == 0:
         detail = "requests like this one are not admitted: it will not help to repeat it"
     elif verdict.retry_after < 0 and verdict.algorithm == "fixed_window" and verdict.window == 0:
         detail = f"the prepaid balance has {verdict.remaining} left, less than this request needs: add credit"

@@ -220,8 +220,10 @@ class Gate(Generic[R]):
                 key = f"\0{network}".encode()  # no header can spell this key
             if not self.name:
                 key = (route or self.place).encode() + b" " + key
-            several = self.name and len(rates) > 1
-            return [Limit(key, rate, name=f"{self.name}:{period}ms" if several else self.name)
+            # The default name has the count. That of a function must not, or each new rate would begin a new count.
+            name = self.name or ("sliding_window" if callable(self.rate) else "")
+            by_period = name and (len(rates) > 1 or not self.name)
+            return [Limit(key, rate, name=f"{name}:{period}ms" if by_period else name)
                     for period, rate in rates.items()]
         given: Attributes = await resolved(self.attributes(request)) if self.attributes else {}
         own = {name: value for name, value in given.items() if value not in (None, "", b"")}

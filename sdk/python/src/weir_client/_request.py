@@ -23,6 +23,7 @@ Algorithm = Literal["token_bucket", "leaky_bucket", "fixed_window", "sliding_win
 
 MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000}
 RATE = re.compile(r"(\d+(?:_\d+)*)/(?:(second|minute|hour|day|week|[smhdw])|((?:\d+(?:ms|[smhdw]))+))", re.ASCII)
+COST = re.compile(r"([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?")
 
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 
@@ -122,11 +123,16 @@ def encode_attributes(attributes: Attributes) -> dict[str, str]:
     return values
 
 
+def limit_name(rate: str, name: str, algorithm: str) -> str:
+    count, period = parse_rate(rate)
+    return name or f"{algorithm}:{count}:{period}ms"
+
+
 @functools.lru_cache(maxsize=256, typed=True)
 def limit_fields(rate: str, name: str, algorithm: str, burst: int) -> str:
     """Returns the JSON of a limit without its key and its braces."""
     count, period = parse_rate(rate)
-    return to_json({"name": name or f"{algorithm}:{count}:{period}ms", "algorithm": algorithm, "count": count,
+    return to_json({"name": limit_name(rate, name, algorithm), "algorithm": algorithm, "count": count,
                     "period": period / 1000, "burst": burst})[1:-1]
 
 

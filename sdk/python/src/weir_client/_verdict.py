@@ -2,7 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
+
+if TYPE_CHECKING:
+    from ._local import Admitted
 
 Json = dict[str, Any]
 
@@ -47,6 +50,16 @@ class Verdict(LimitStatus):
     by: str = ""
     response: Mapping[str, Any] | None = None
     reservation: str = field(default="", repr=False)
+    local: bool = False  # the client has decided by itself, as no_answer="local" does
+    turn: str = field(default="", repr=False)
+    # It becomes true if the permits could not be renewed, so that others may have their places.
+    lost: bool = field(default=False, repr=False)
+    borrowed: bool = False  # it is allowed beyond one of its limits, because a cap had room to spare
+    if TYPE_CHECKING:  # neither is a field of the dataclass
+        _description: Json | None = field(default=None, init=False)
+        _admitted: "Admitted | None" = field(default=None, init=False)
+    else:
+        _description = _admitted = None
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -58,7 +71,9 @@ class Verdict(LimitStatus):
 
 
 def read_verdict(data: Json) -> Verdict:
+    description = data.pop("description", None)
     verdict = Verdict.from_json(data)
+    verdict._description = description
     verdict.others = [LimitStatus.from_json(other) for other in data.get("others", ())]
     return verdict
 

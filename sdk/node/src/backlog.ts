@@ -1,0 +1,158 @@
+// The late reports of what a client has admitted without a node. Times are in seconds.
+
+import type { Batcher, Result } from "./batch.js";
+import { BadRequest, WeirError } from "./errors.js";
+import type { Ask } from "./known.js";
+import type { Charge } from "./memory.js";
+import { after } from "./node.js";
+import { encode, MAX_HITS, newId } from "./request.js";
+
+const MAX_REPORTS = 100_000;
+const MAX_SIZE = 32 << 20; // characters of their JSON
+const MAX_BATCH = 500;
+const MAX_BATCH_SIZE = 200 << 10; // characters, each of up to three bytes
+const TIMEOUT = 2000; // milliseconds for a batch, unless the client's timeout is longer
+const RETRY = 1000; // milliseconds
+const MAX_AGE = 7 * 86400; // nodes refuse more
+const MAX_COST = MAX_HITS / 2; // from which on a report takes no further requests
+const UPGRADING = /is not a field|^age: |finish the upgrade/;
+
+export const seconds = (): number => performance.now() / 1000;
+
+/** Requests with the same attributes, or the refund of one that was reported. */
+export class Report {
+  requests = 0;
+  hits = 0;
+  cost = 0;
+  /** A node may have counted it, so it must not change any more. */
+  sent = false;
+  private readonly key = newId();
+
+  constructor(readonly text: string, readonly at: number, private readonly refund = false) {}
+
+  json(now: number): string {
+    const kind = this.refund ? '"refund":true' : `"age":${Math.min(Math.max(now - this.at, 0.001), MAX_AGE).toFixed(3)}`;
+    const hits = Math.min(this.hits, MAX_HITS);
+    return `{${kind},"requests":${this.requests},"hits":${hits},"idempotency_key":"${this.key}",${this.text}`;
+  }
+}
+
+function mayPassLater(result: Result): boolean {
+  if (result instanceof BadRequest) return UPGRADING.test(result.message);
+  return result instanceof WeirError || result.reason === "unavailable";
+}
+
+export class Backlog {
+  /** It has each report until a node has confirmed it. */
+  private readonly reports = new Set<Report>();
+  private readonly latest = new Map<string, Report>(); // by their texts
+  private size = 0;
+  private lost = 0;
+  private sending = false;
+
+  constructor(
+    private readonly batcher: Batcher,
+    private readonly timeout: number,
+    private readonly onError: (error: WeirError) => void,
+  ) {}
+
+  /** Returns the report that has the request, or undefined if there is no room. */
+  add(ask: Ask, charges: Charge[], at: number): Report | undefined {
+    const text = encode(ask.domain, ask.limit ?? Object.fromEntries(ask.attributes)).slice(1);
+    const cost = Math.max(ask.hits, 1, ...charges.map(({ limit }) => limit.cost(ask)));
+    const filled = Math.max(this.reports.size / MAX_REPORTS, this.size / MAX_SIZE);
+    let report = this.latest.get(text);
+    const apart = report && filled < 0.5 && Math.abs(at - report.at) >= 1;
+    if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
+      if (filled >= (charges.length > 0 ? 1 : 0.5)) { // the second half is kept for requests under a known limit
+        this.lost++;
+        return undefined;
+      }
+      report = this.push(new Report(text, at));
+      this.latest.set(text, report);
+    }
+    report.requests++;
+    report.hits += ask.hits;
+    report.cost += cost;
+    return report;
+  }
+
+  /** Takes one request out of its report, or refunds it if that may have been counted. */
+  withdraw(report: Report, hits: number): void {
+    if (report.sent) {
+      Object.assign(this.push(new Report(report.text, 0, true)), { requests: 1, hits });
+      return;
+    }
+    report.requests--;
+    report.hits -= hits;
+    if (report.requests === 0) this.drop(report);
+  }
+
+  /** Sends what nodes take at once, and gives up the rest. */
+  async flush(): Promise<void> {
+    for (let confirmed = true; confirmed && this.reports.size > 0;) confirmed = await this.send();
+    let left = 0;
+    for (const report of this.reports) {
+      left += report.requests;
+      this.drop(report);
+    }
+    if (left > 0) this.warn(`closed before ${left} requests that were admitted without a node were reported`);
+  }
+
+  private push(report: Report): Report {
+    this.reports.add(report);
+    this.size += report.text.length;
+    if (!this.sending) this.sendAfter(RETRY);
+    return report;
+  }
+
+  private drop(report: Report): void {
+    if (this.reports.delete(report)) this.size -= report.text.length;
+    if (this.latest.get(report.text) === report) this.latest.delete(report.text);
+  }
+
+  private sendAfter(time: number): void {
+    this.sending = this.reports.size > 0;
+    if (!this.sending) return;
+    after(time, () => void this.send().then((confirmed) => this.sendAfter(confirmed ? 0 : RETRY)), true);
+  }
+
+  private oldest(): Report[] {
+    const reports = [];
+    let size = 0;
+    for (const report of this.reports) {
+      if (reports.length === MAX_BATCH || size >= MAX_BATCH_SIZE) break;
+      report.sent = true;
+      size += report.text.length;
+      reports.push(report);
+    }
+    if (this.lost > 0) this.warn(`${this.lost} requests will not be reported: too many others wait for a node`);
+    this.lost = 0;
+    return reports;
+  }
+
+  /** Sends the oldest reports, and reports whether none of them has to be sent again. */
+  private async send(): Promise<boolean> {
+    let reports = this.oldest();
+    if (reports.length === 0) return true;
+    let results: Result[];
+    try {
+      const deadline = performance.now() + Math.max(this.timeout, TIMEOUT);
+      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, deadline);
+    } catch (error) {
+      if (!(error instanceof BadRequest)) return false; // the checks themselves report that
+      // One malformed report can make a node refuse the batch, which then has had no effect.
+      [reports, results] = [[reports[Number(/^requests\[(\d+)\]/.exec(error.message)?.[1] ?? 0)]], [error]];
+    }
+    results.forEach((result, i) => {
+      if (result instanceof WeirError) this.warn(`a late report was refused: ${result.message}`);
+      if (!mayPassLater(result)) this.drop(reports[i]);
+      else if (this.reports.delete(reports[i])) this.reports.add(reports[i]); // behind the others
+    });
+    return !results.some(mayPassLater);
+  }
+
+  private warn(message: string): void {
+    this.onError(new WeirError(message));
+  }
+}

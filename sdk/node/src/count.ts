@@ -1,0 +1,114 @@
+// What a client knows of one limit for one key. docs/no-answer.md has the rules. Times are in seconds.
+
+import type { LimitStatus } from "./verdict.js";
+
+const SLOTS_PER_WINDOW = 32; // into which a sliding window divides the hits that the client admits
+export const TOLERANCE = 1e-6; // hits; it absorbs the rounding of floats
+
+export const isBucket = (algorithm: string): boolean => algorithm === "token_bucket" || algorithm === "leaky_bucket";
+
+export class Count {
+  /** The time of the last verdict, or 0 without one. */
+  toldAt = 0;
+  private algorithm = "";
+  private limit = 0;
+  private window = 0;
+  private remaining = 0;
+  private draining = 0; // hits that come back at the limit's rate
+  private drainedAt = 0;
+  private slots: { end: number; hits: number }[] = []; // hits that come back at once
+  private windowEnd = 0; // of one fixed window, from which the later ones follow
+  private deniedUntil = 0;
+  private deniedCost = 0; // a denial holds for requests that cost at least as much
+
+  private get rate(): number {
+    return this.window ? this.limit / this.window : 0;
+  }
+
+  /** Takes over what a node said to a request of some cost, which was sent at asked. */
+  learn(status: LimitStatus, cost: number, asked: number, now: number): void {
+    const { allowed, algorithm, limit, remaining, reset, retryAfter } = status;
+    const mayBeOlder = asked < this.toldAt;
+    if (mayBeOlder && allowed && remaining >= this.remaining) return;
+    [this.algorithm, this.limit, this.window, this.remaining] = [algorithm, limit, status.window, remaining];
+    this.toldAt = this.drainedAt = now;
+    this.draining = this.windowEnd = this.deniedUntil = 0;
+    this.slots = [];
+    const used = limit - remaining;
+    if (algorithm === "fixed_window" && reset > 0) {
+      this.windowEnd = now + reset;
+      this.slots.push({ end: this.windowEnd, hits: used });
+    } else if (isBucket(algorithm)) { // reset tells the part of a hit that has come back
+      this.draining = Math.min(used, Math.max(reset * this.rate, used - 1));
+    } else if (algorithm !== "concurrency") { // the client cannot know when permits come back
+      this.draining = used;
+    }
+    if (!allowed && retryAfter > 0) {
+      [this.deniedUntil, this.deniedCost] = [now + retryAfter, cost];
+      this.draining = Math.min(this.draining, limit - cost + retryAfter * this.rate); // the request fits then
+    }
+  }
+
+  /** Takes the numbers of a limit. What was used stays used, but a denial by other numbers ends. */
+  renumber({ algorithm, limit, window }: Pick<LimitStatus, "algorithm" | "limit" | "window">): void {
+    if (limit !== this.limit) this.deniedUntil = 0;
+    [this.algorithm, this.limit, this.window] = [algorithm, limit, window];
+  }
+
+  retryAfter(cost: number, now: number): number {
+    if (cost > this.limit || this.limit === 0) return -1;
+    const wait = this.timeToFree(this.used(now) + cost - this.limit, now);
+    return cost >= this.deniedCost ? Math.max(wait, this.deniedUntil - now) : wait;
+  }
+
+  /** Counts hits. Negative ones are given back, the latest first. */
+  take(hits: number, now: number): void {
+    this.used(now);
+    for (let i = this.slots.length - 1; i >= 0 && hits < 0; i--) {
+      const back = Math.min(-hits, this.slots[i].hits);
+      this.slots[i].hits -= back;
+      hits += back;
+    }
+    if (!this.window) return;
+    if (isBucket(this.algorithm) || hits <= 0) {
+      this.draining = Math.max(this.draining + hits, 0);
+      return;
+    }
+    const [fixed, last] = [this.algorithm === "fixed_window", this.slots[this.slots.length - 1]];
+    const windows = Math.floor((now - this.windowEnd) / this.window) + 1;
+    const end = fixed && this.windowEnd ? this.windowEnd + windows * this.window : now + this.window;
+    if (last && (fixed || end - last.end < this.window / SLOTS_PER_WINDOW)) last.hits += hits;
+    else this.slots.push({ end, hits });
+  }
+
+  /** Returns the numbers of a status. */
+  describe(now: number): Pick<LimitStatus, "algorithm" | "limit" | "window" | "remaining" | "reset"> {
+    const used = this.used(now);
+    const remaining = Math.floor(Math.max(this.limit - used + TOLERANCE, 0));
+    const reset = this.timeToFree(used, now);
+    return { algorithm: this.algorithm, limit: this.limit, window: this.window, remaining, reset };
+  }
+
+  /** Returns the used share of the limit, and more than 1 while a denial holds. */
+  pressure(now: number): number {
+    return now < this.deniedUntil ? 2 : Math.min(this.used(now) / Math.max(this.limit, 1), 1);
+  }
+
+  private used(now: number): number {
+    this.draining = Math.max(this.draining - (now - this.drainedAt) * this.rate, 0);
+    this.drainedAt = now;
+    while (this.slots.length > 0 && this.slots[0].end <= now) this.slots.shift();
+    return this.slots.reduce((sum, slot) => sum + slot.hits, this.draining);
+  }
+
+  /** Returns the seconds until so many of the used hits have come back. It follows a call of used. */
+  private timeToFree(hits: number, now: number): number {
+    let wait = 0;
+    for (const slot of this.slots) {
+      if (hits <= Math.min(this.draining, (slot.end - now) * this.rate) + TOLERANCE) break;
+      wait = slot.end - now;
+      hits -= slot.hits;
+    }
+    return hits > TOLERANCE && this.rate ? Math.max(wait, hits / this.rate) : wait;
+  }
+}

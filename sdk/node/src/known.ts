@@ -1,0 +1,121 @@
+// Policies as verdicts have described them, and requests as nodes see them.
+
+import { isBucket, TOLERANCE } from "./count.js";
+import { bytesOf, COST, Limit, limitName, parseRate, sentAttributes, Subject, toText } from "./request.js";
+import { sha256 } from "./sha256.js";
+import type { Json, LimitStatus, Verdict } from "./verdict.js";
+
+const MAX_ID = 256; // characters, beyond which an id is a hash
+
+/** One request. Its hits are 0 if it is free. */
+export interface Ask {
+  domain: string;
+  attributes: ReadonlyMap<string, string>;
+  limit?: Limit;
+  hits: number;
+  peek: boolean;
+}
+
+export function askOf(domain: string, subject: Subject, hits = 1, flags: Json = {}): Ask {
+  const limit = subject instanceof Limit ? subject : undefined;
+  const attributes = new Map(subject instanceof Limit ? [] : sentAttributes(subject));
+  return { domain, attributes, limit, hits: flags.free ? 0 : hits, peek: Boolean(flags.peek) };
+}
+
+export const statusAt = (verdict: Verdict, place: number): LimitStatus => verdict.others[place - 1] ?? verdict;
+
+/** A limit with the numbers that it has for a key without overrides. */
+export class KnownLimit {
+  readonly limit: number;
+  readonly window: number;
+  readonly prepaid: boolean;
+  readonly weights: [name: string, price: number][];
+  private readonly fixedCost?: number;
+
+  constructor(described: Json, readonly name: string, readonly algorithm: string) {
+    this.limit = described.limit;
+    this.window = described.window;
+    this.prepaid = Boolean(described.prepaid);
+    this.weights = Object.entries(described.weights ?? {});
+    this.fixedCost = described.fixed_cost;
+  }
+
+  /** Returns what a request costs the limit. A cost that nodes would refuse is infinite. */
+  cost({ attributes, hits }: Ask): number {
+    if (this.fixedCost !== undefined) return this.fixedCost;
+    let total: number | undefined;
+    for (const [name, price] of this.weights) {
+      const text = attributes.get(name);
+      if (text) total = (total ?? 0) + (COST.test(text) ? Number(text) * price : NaN);
+    }
+    if (total === undefined) return hits;
+    return Number.isFinite(total) ? Math.max(Math.ceil(total - TOLERANCE), 0) : Infinity;
+  }
+}
+
+/** A policy, the record or list that allowed or blocked a request, or a Limit. */
+export class KnownPolicy {
+  readonly name: string;
+  readonly group: string;
+  readonly rank: number;
+  readonly key: string[];
+  readonly partial: boolean;
+  readonly dependsOn: string[];
+  readonly access: string;
+  /** Whether an older node gave the verdict. */
+  readonly undescribed: boolean;
+  /** Whether a request that fits has had no partial policy at all. */
+  optional = false;
+  /** That of its last denial. */
+  response?: Verdict["response"];
+  seenAt = 0;
+  private readonly match: [string, RegExp][];
+
+  constructor(readonly id: string, described: Json, readonly limits: KnownLimit[], readonly version = 0) {
+    this.name = described.name;
+    this.group = described.group ?? "";
+    this.rank = described.rank ?? 0;
+    this.key = described.key ?? [];
+    this.partial = Boolean(described.partial);
+    this.dependsOn = described.depends_on ?? [];
+    this.access = described.access ?? "";
+    this.undescribed = Boolean(described.undescribed);
+    this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, new RegExp(`^(?:${expr})$`, "s")]);
+  }
+
+  /** The lowest rate of its limits, in hits a second. A balance has none. */
+  get generosity(): number {
+    const counted = this.limits.filter(({ algorithm }) => algorithm !== "concurrency");
+    return Math.min(...counted.map(({ limit, window }) => (window ? limit / window : 0)));
+  }
+
+  /** Reports whether a request has the key and meets the conditions that the client can evaluate. */
+  fits({ attributes }: Ask): boolean {
+    return this.key.every((name) => attributes.has(name)) &&
+      this.match.every(([name, expr]) => attributes.has(name) && expr.test(attributes.get(name) ?? ""));
+  }
+
+  idBy(names: string[], { attributes }: Ask): string {
+    const id = JSON.stringify([this.id, ...names.map((name) => attributes.get(name))]);
+    return id.length <= MAX_ID ? id : sha256(bytesOf(id));
+  }
+}
+
+export function policyOfLimit(domain: string, limit: Limit): KnownPolicy {
+  const { algorithm = "sliding_window", burst } = limit.options;
+  const [count, period] = parseRate(limit.rate);
+  const most = isBucket(algorithm) && count && burst ? burst : count;
+  const window = algorithm === "concurrency" || !count ? 0 : (period / 1000) * (most / count);
+  const known = new KnownLimit({ limit: most, window }, limitName(limit), algorithm);
+  return new KnownPolicy(`${domain} ${known.name} ${toText("the key", limit.key)}`, { name: "_inline" }, [known]);
+}
+
+/** Stands in for the description that an older node does not give: a limit holds for exactly these attributes. */
+export function describeByItself(ask: Ask, verdict: Verdict): Json[] {
+  const key = [...ask.attributes.keys()];
+  return [verdict, ...verdict.others].flatMap(({ policy, limitName: name, algorithm, limit, window, mode }, place) => {
+    if (!policy || mode === "shadow") return [];
+    const limits = [{ place, limit, window, prepaid: algorithm === "fixed_window" && !window && limit > 0 }];
+    return { name: policy, group: `${policy}/${name}`, key, partial: true, depends_on: key, undescribed: true, limits };
+  });
+}

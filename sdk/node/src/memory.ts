@@ -1,0 +1,183 @@
+// What the last verdicts said, for noAnswer: "local". docs/no-answer.md has the rules. Times are in seconds.
+
+import { Count } from "./count.js";
+import { Ask, describeByItself, KnownLimit, KnownPolicy, policyOfLimit, statusAt } from "./known.js";
+import { descriptions, Json, Verdict } from "./verdict.js";
+
+const MAX_DOMAINS = 1024;
+const MAX_POLICIES = 256; // of a domain
+const MAX_ENTRIES = 50_000; // of each table
+const EVICTION_SAMPLE = 8; // entries, of which a full table evicts the least used one
+
+/** The counts of a policy's limits for one key, or whether a policy applies. */
+interface Entry {
+  counts: Count[];
+  applies?: boolean;
+  blocked?: boolean;
+}
+
+/** One limit that applies to a request, with the count of the request's key. */
+export interface Charge {
+  policy: KnownPolicy;
+  limit: KnownLimit;
+  count: Count;
+}
+
+/** Returns the first item with the lowest score. */
+function lowest<T>(items: T[], score: (item: T) => number): T {
+  const scores = items.map(score);
+  return items[scores.indexOf(Math.min(...scores))];
+}
+
+class Table extends Map<string, Entry> {
+  /** It goes round the entries. It is made at the first eviction, since it keeps replaced storage alive. */
+  private hand?: Iterator<[string, Entry]>;
+
+  put(id: string, entry: Entry, now: number): Entry {
+    if (this.size >= MAX_ENTRIES && !this.has(id)) {
+      const pressure = ({ blocked, counts }: Entry) => Math.max(blocked ? 2 : 0, ...counts.map((c) => c.pressure(now)));
+      this.delete(lowest(this.sample(), ([, other]) => pressure(other))[0]);
+    }
+    this.set(id, entry);
+    return entry;
+  }
+
+  /** Returns the entry of a key, if it has a count for each limit of its policy. */
+  of(id: string, policy: KnownPolicy): Entry | undefined {
+    const entry = this.get(id);
+    return entry?.counts.length === policy.limits.length ? entry : undefined;
+  }
+
+  private sample(): [string, Entry][] {
+    const sample = [];
+    while (sample.length < EVICTION_SAMPLE) {
+      const next = this.hand?.next();
+      if (next && !next.done) sample.push(next.value);
+      else this.hand = this.entries();
+    }
+    return sample;
+  }
+}
+
+const unused = (policy: KnownPolicy): Entry => ({ counts: policy.limits.map(() => new Count()) });
+
+export class Memory {
+  /** Those of each domain, in the order of their ranks. */
+  private readonly policies = new Map<string, KnownPolicy[]>();
+  /** The counts that nodes gave are apart from those of other keys, which therefore cannot evict them. */
+  private readonly told = new Table();
+  private readonly assumed = new Table();
+  /** Whether a partial policy applied, by the attributes that it depends on. */
+  private readonly applies = new Table();
+
+  learn(ask: Ask, verdict: Verdict, asked: number, now: number): void {
+    if (verdict.reason === "unavailable") return;
+    const learnCounts = (policy: KnownPolicy, limits: Json[]) => {
+      const id = policy.idBy(policy.key, ask);
+      const { counts } = this.told.of(id, policy) ?? this.told.put(id, unused(policy), now);
+      this.assumed.delete(id);
+      limits.forEach(({ place }, i) => counts[i].learn(statusAt(verdict, place), policy.limits[i].cost(ask), asked, now));
+    };
+    if (ask.limit) return learnCounts(policyOfLimit(ask.domain, ask.limit), [{ place: 0 }]);
+    const description: Json[] | undefined = descriptions.get(verdict)?.policies;
+    const applied = (description ?? describeByItself(ask, verdict)).map((described) => {
+      const policy = this.learnPolicy(ask.domain, described, verdict);
+      policy.seenAt = now;
+      if (!verdict.allowed && verdict.policy === policy.name) policy.response = verdict.response;
+      const entry = { counts: [], applies: true, blocked: policy.access === "block" };
+      if (policy.partial) this.applies.put(policy.idBy(policy.dependsOn, ask), entry, now);
+      if (described.limits) learnCounts(policy, described.limits);
+      return policy;
+    });
+    if (description) this.learnAbsent(ask, applied, now);
+  }
+
+  /** Returns the known policies that apply to a request. A record or list that decides is the only one. */
+  choose(ask: Ask): KnownPolicy[] {
+    if (ask.limit) return [policyOfLimit(ask.domain, ask.limit)];
+    const chosen = new Map<string, KnownPolicy>(); // by group
+    const uncertain = [];
+    for (const policy of this.policies.get(ask.domain) ?? []) {
+      if (chosen.has(policy.group) || !policy.fits(ask)) continue;
+      const applies = this.appliesTo(policy, ask);
+      if (applies && policy.access) return [policy];
+      if (applies) chosen.set(policy.group, policy);
+      else if (applies === undefined && policy.limits.length > 0 && !policy.undescribed) uncertain.push(policy);
+    }
+    const possible = uncertain.filter((policy) => this.mayReplace(policy, chosen.get(policy.group), ask));
+    if (possible.length > 0 && ![...chosen.values()].some((policy) => policy.partial)) {
+      const best = lowest(possible, (policy) => -policy.generosity);
+      chosen.set(best.group, best);
+    }
+    return [...chosen.values()];
+  }
+
+  charges(policies: KnownPolicy[], ask: Ask, now: number): Charge[] {
+    return policies.filter((policy) => policy.limits.length > 0).flatMap((policy) => {
+      const id = policy.idBy(policy.key, ask);
+      const entry = this.told.of(id, policy) ?? this.assumed.of(id, policy) ?? this.assumed.put(id, unused(policy), now);
+      return policy.limits.map((limit, i) => {
+        const count = entry.counts[i];
+        if (ask.limit || !count.toldAt) count.renumber(limit); // the newest numbers decide
+        return { policy, limit, count };
+      });
+    });
+  }
+
+  forget(ask: Ask): void {
+    for (const policy of this.choose(ask)) {
+      for (const table of [this.told, this.assumed]) table.delete(policy.idBy(policy.key, ask));
+    }
+  }
+
+  private learnPolicy(domain: string, described: Json, verdict: Verdict): KnownPolicy {
+    const { group = "", name, access = "", key = [], limits = [] } = described;
+    const [id, known] = [`${domain} ${group} ${name} ${access} `, this.policies.get(domain) ?? []];
+    const earlier = known.find((policy) => policy.id === id);
+    const sameShape = earlier?.limits.length === limits.length && earlier?.key.join() === key.join();
+    if (earlier && sameShape && earlier.version === verdict.policyVersion) return earlier;
+    const policy = new KnownPolicy(id, described, limits.map((limit: Json) => {
+      const { limitName, algorithm } = statusAt(verdict, limit.place);
+      return new KnownLimit(limit, limitName, algorithm);
+    }), verdict.policyVersion);
+    if (earlier) [policy.optional, policy.response] = [earlier.optional, earlier.response];
+    const replaced = earlier ?? (known.length === MAX_POLICIES ? lowest(known, (other) => other.seenAt) : undefined);
+    const full = !this.policies.has(domain) && this.policies.size === MAX_DOMAINS;
+    if (full) this.policies.delete([...this.policies.keys()][0]);
+    this.policies.set(domain, [...known.filter((other) => other !== replaced), policy].sort((a, b) => a.rank - b.rank));
+    return policy;
+  }
+
+  /** Draws conclusions from the known policies that fit a request and were not applied to it. */
+  private learnAbsent(ask: Ask, applied: KnownPolicy[], now: number): void {
+    const known = this.policies.get(ask.domain) ?? [];
+    for (const policy of known.filter((other) => !applied.includes(other))) {
+      const outranked = applied.some((p) => p.access || (p.group === policy.group && p.rank < policy.rank));
+      if (policy.access) {
+        this.applies.delete(policy.idBy(policy.dependsOn, ask));
+      } else if (outranked || !policy.fits(ask)) {
+        continue;
+      } else if (policy.partial && !policy.undescribed) {
+        policy.optional ||= !applied.some((other) => other.partial);
+        this.applies.put(policy.idBy(policy.dependsOn, ask), { counts: [], applies: false }, now);
+      } else {
+        known.splice(known.indexOf(policy), 1);
+      }
+    }
+  }
+
+  /** Reports whether a policy applies to a request that fits it, or undefined if no verdict has shown that. */
+  private appliesTo(policy: KnownPolicy, ask: Ask): boolean | undefined {
+    if (!policy.partial) return true;
+    return this.applies.get(policy.idBy(policy.dependsOn, ask))?.applies ?? (this.counted(policy, ask) || undefined);
+  }
+
+  private counted(policy: KnownPolicy, ask: Ask): boolean {
+    return policy.key.length > 0 && this.told.has(policy.idBy(policy.key, ask));
+  }
+
+  /** Reports whether a caller whose plan is not known may get a policy in place of the other one of its group. */
+  private mayReplace(policy: KnownPolicy, other: KnownPolicy | undefined, ask: Ask): boolean {
+    return other ? !this.counted(other, ask) && policy.generosity > other.generosity : !policy.optional;
+  }
+}

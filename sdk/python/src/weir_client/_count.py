@@ -1,0 +1,100 @@
+"""What a client knows of one limit for one key. docs/no-answer.md has the rules. Times are monotonic seconds."""
+
+import math
+
+from ._verdict import LimitStatus
+
+SLOTS_PER_WINDOW = 32  # into which a sliding window divides the hits that the client admits
+TOLERANCE = 1e-6  # hits; it absorbs the rounding of floats
+BUCKETS = ("token_bucket", "leaky_bucket")
+
+
+class Count:
+    __slots__ = ("algorithm", "limit", "window", "draining", "drained_at", "slots", "window_end", "denied_until",
+                 "denied_cost", "told_at", "remaining")
+
+    def __init__(self) -> None:
+        self.algorithm, self.limit, self.window = "", 0, 0.0
+        self.draining, self.drained_at = 0.0, 0.0  # hits that come back at the limit's rate
+        self.slots: list[tuple[float, float]] = []  # ends, with the hits that come back at once then
+        self.window_end = 0.0  # of one fixed window, from which the later ones follow
+        self.denied_until, self.denied_cost = 0.0, 0.0  # a denial holds for requests that cost at least as much
+        self.told_at, self.remaining = 0.0, 0  # of the last verdict; told_at is 0 without one
+
+    @property
+    def rate(self) -> float:
+        return self.limit / self.window if self.window else 0
+
+    def learn(self, status: LimitStatus, cost: float, asked: float, now: float) -> None:
+        """Takes over what a node said to a request of some cost, which was sent at asked."""
+        may_be_older = asked < self.told_at
+        if may_be_older and status.allowed and status.remaining >= self.remaining:
+            return
+        self.algorithm, self.limit, self.window = status.algorithm, status.limit, status.window
+        self.told_at, self.remaining, self.drained_at = now, status.remaining, now
+        self.draining, self.slots, self.window_end, self.denied_until = 0, [], 0, 0
+        used = status.limit - status.remaining
+        if self.algorithm == "fixed_window" and status.reset > 0:
+            self.window_end, self.slots = now + status.reset, [(now + status.reset, used)]
+        elif self.algorithm in BUCKETS:  # reset tells the part of a hit that has come back
+            self.draining = min(used, max(status.reset * self.rate, used - 1))
+        elif self.algorithm != "concurrency":  # the client cannot know when permits come back
+            self.draining = used
+        if not status.allowed and status.retry_after > 0:
+            self.denied_until, self.denied_cost = now + status.retry_after, cost
+            self.draining = min(self.draining, self.limit - cost + status.retry_after * self.rate)  # it fits then
+
+    def renumber(self, algorithm: str, limit: int, window: float) -> None:
+        """Takes the numbers of a limit. What was used stays used, but a denial by other numbers ends."""
+        if limit != self.limit:
+            self.denied_until = 0
+        self.algorithm, self.limit, self.window = algorithm, limit, window
+
+    def used(self, now: float) -> float:
+        self.draining, self.drained_at = max(self.draining - (now - self.drained_at) * self.rate, 0), now
+        while self.slots and self.slots[0][0] <= now:
+            del self.slots[0]
+        return self.draining + sum(hits for _, hits in self.slots)
+
+    def time_to_free(self, hits: float, now: float) -> float:
+        """Returns the seconds until so many of the used hits have come back. It follows a call of used."""
+        wait = 0.0
+        for end, ending in self.slots:
+            if hits <= min(self.draining, (end - now) * self.rate) + TOLERANCE:
+                break
+            wait, hits = end - now, hits - ending
+        return max(wait, hits / self.rate) if hits > TOLERANCE and self.rate else wait
+
+    def retry_after(self, cost: float, now: float) -> float:
+        if cost > self.limit or self.limit == 0:
+            return -1
+        wait = self.time_to_free(self.used(now) + cost - self.limit, now)
+        return max(wait, self.denied_until - now) if cost >= self.denied_cost else wait
+
+    def take(self, hits: float, now: float) -> None:
+        """Counts hits. Negative ones are given back, the latest first."""
+        self.used(now)
+        for i, (end, ending) in reversed(list(enumerate(self.slots))) if hits < 0 else ():
+            back = min(-hits, ending)
+            self.slots[i], hits = (end, ending - back), hits + back
+        if not self.window:
+            return
+        if self.algorithm in BUCKETS or hits <= 0:
+            self.draining = max(self.draining + hits, 0)
+            return
+        fixed, end = self.algorithm == "fixed_window", now + self.window
+        if fixed and self.window_end:
+            end = self.window_end + (math.floor((now - self.window_end) / self.window) + 1) * self.window
+        if self.slots and (fixed or end - self.slots[-1][0] < self.window / SLOTS_PER_WINDOW):
+            end, earlier = self.slots.pop()
+            hits += earlier
+        self.slots.append((end, hits))
+
+    def describe(self, status: LimitStatus, now: float) -> None:
+        used = self.used(now)
+        status.algorithm, status.limit, status.window = self.algorithm, self.limit, self.window
+        status.remaining, status.reset = int(max(self.limit - used + TOLERANCE, 0)), self.time_to_free(used, now)
+
+    def pressure(self, now: float) -> float:
+        """Returns the used share of the limit, and more than 1 while a denial holds."""
+        return 2 if now < self.denied_until else min(self.used(now) / max(self.limit, 1), 1)

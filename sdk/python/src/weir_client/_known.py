@@ -1,0 +1,114 @@
+"""Policies as verdicts have described them, and requests as nodes see them."""
+
+import hashlib
+import math
+import re
+from collections.abc import Hashable, Sequence
+from typing import NamedTuple
+
+from ._count import BUCKETS, TOLERANCE
+from ._request import COST, Limit, Subject, encode_attributes, limit_name, parse_rate, to_bytes
+from ._verdict import Json, LimitStatus, Verdict
+
+MAX_ID = 128  # characters of values, beyond which an id has their hash
+
+
+class Ask(NamedTuple):
+    """One request. Its hits are 0 if it is free."""
+
+    domain: str
+    attributes: dict[str, str]
+    limit: Limit | None
+    hits: int
+    peek: bool
+
+
+def ask_of(domain: str, subject: Subject, hits: int, flags: Json) -> Ask:
+    hits, peek = 0 if flags.get("free") else hits, bool(flags.get("peek"))
+    if isinstance(subject, Limit):
+        return Ask(domain, {}, subject, hits, peek)
+    return Ask(domain, encode_attributes(subject), None, hits, peek)
+
+
+def status_at(verdict: Verdict, place: int) -> LimitStatus:
+    return verdict.others[place - 1] if place else verdict
+
+
+def short(values: tuple[str, ...]) -> Hashable:
+    return values if sum(map(len, values)) <= MAX_ID else hashlib.sha256(ascii(values).encode()).digest()
+
+
+class KnownLimit:
+    """A limit with the numbers that it has for a key without overrides."""
+
+    def __init__(self, described: Json, name: str, algorithm: str) -> None:
+        self.name, self.algorithm = name, algorithm
+        self.limit: int = described["limit"]
+        self.window: float = described["window"]
+        self.prepaid: bool = described.get("prepaid", False)
+        self.fixed_cost: int | None = described.get("fixed_cost")
+        self.weights: dict[str, float] = described.get("weights", {})
+
+    def cost(self, ask: Ask) -> float:
+        """Returns what a request costs the limit. A cost that nodes would refuse is infinite."""
+        if self.fixed_cost is not None:
+            return self.fixed_cost
+        sent = [(ask.attributes[name], price) for name, price in self.weights.items() if name in ask.attributes]
+        if not sent:
+            return ask.hits
+        total = sum(float(text) * price if COST.fullmatch(text) else math.inf for text, price in sent)
+        return max(math.ceil(total - TOLERANCE), 0) if math.isfinite(total) else math.inf
+
+
+class KnownPolicy:
+    """A policy, the record or list that allowed or blocked a request, or a Limit."""
+
+    def __init__(self, id: Hashable, described: Json, limits: list[KnownLimit], version: int = 0) -> None:
+        self.id, self.limits, self.version, self.seen_at = id, limits, version, 0.0
+        self.name: str = described["name"]
+        self.group: str = described.get("group", "")
+        self.rank: int = described.get("rank", 0)
+        self.key: list[str] = described.get("key", [])
+        self.match = {name: re.compile(expr, re.DOTALL) for name, expr in described.get("match", {}).items()}
+        self.partial: bool = described.get("partial", False)
+        self.depends_on: list[str] = described.get("depends_on", [])
+        self.access: str = described.get("access", "")
+        self.undescribed: bool = described.get("undescribed", False)  # an older node gave the verdict
+        self.optional = False  # a request that fits has had no partial policy at all
+        self.response: Json | None = None  # of its last denial
+
+    def fits(self, ask: Ask) -> bool:
+        """Reports whether a request has the key and meets the conditions that the client can evaluate."""
+        values = ask.attributes
+        return (all(name in values for name in self.key)
+                and all(name in values and expr.fullmatch(values[name]) for name, expr in self.match.items()))
+
+    def id_by(self, names: Sequence[str], ask: Ask) -> Hashable:
+        return self.id, short(tuple(ask.attributes.get(name, "") for name in names))
+
+    @property
+    def generosity(self) -> float:
+        """The lowest rate of its limits, in hits a second. A balance has none."""
+        rates = [one.limit / one.window if one.window else 0 for one in self.limits if one.algorithm != "concurrency"]
+        return min(rates, default=math.inf)
+
+
+def policy_of_limit(domain: str, limit: Limit) -> KnownPolicy:
+    count, period = parse_rate(limit.rate)
+    name, most, window = limit_name(limit.rate, limit.name, limit.algorithm), count, period / 1000
+    if limit.algorithm == "concurrency":
+        window = 0
+    elif limit.algorithm in BUCKETS and count and limit.burst:
+        most, window = limit.burst, window * limit.burst / count
+    id = domain, name, short((to_bytes("the key", limit.key).decode("latin-1"),))
+    return KnownPolicy(id, {"name": "_inline"}, [KnownLimit({"limit": most, "window": window}, name, limit.algorithm)])
+
+
+def describe_by_itself(ask: Ask, verdict: Verdict) -> list[Json]:
+    """Stands in for the description that an older node does not give: a limit holds for exactly these attributes."""
+    names = list(ask.attributes)
+    return [{"name": s.policy, "group": f"{s.policy}/{s.limit_name}", "key": names, "partial": True,
+             "depends_on": names, "undescribed": True,
+             "limits": [{"place": place, "limit": s.limit, "window": s.window,
+                         "prepaid": s.algorithm == "fixed_window" and not s.window and s.limit > 0}]}
+            for place, s in enumerate((verdict, *verdict.others)) if s.policy and s.mode != "shadow"]

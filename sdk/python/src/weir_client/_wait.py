@@ -1,0 +1,134 @@
+"""Waiting for a turn, and pauses that all callers of someone else's API share."""
+
+import contextlib
+import math
+import random
+import time
+from collections.abc import Awaitable, Callable
+from email.utils import parsedate_to_datetime
+from typing import TypeVar
+
+from ._cluster import Call
+from ._core import Core
+from ._errors import BadRequest, Denied, WeirError
+from ._request import Attributes, Limit, Subject, encode_attributes, to_json
+from ._verdict import Verdict
+
+T = TypeVar("T")
+
+# All times are in seconds.
+LEAST_SLEEP = 0.01
+LONGEST_POLL = 0.16  # between two attempts to get a permit, whose release no verdict can predict
+LONGEST_TURN = 600  # nodes book no further ahead
+LONGEST_PAUSE = 3600
+DEFAULT_PAUSE = 1  # after a status 429 without a Retry-After that can be read
+
+
+async def acquire(core: Core, subject: Subject, hits: int, reserve: bool, timeout: float,
+                  on_lost: Callable[[], object] | None = None) -> Verdict:
+    """Waits for at most timeout seconds, or makes one check if that is 0."""
+    if timeout == 0:
+        return await core.acquire(subject, hits, reserve, on_lost)
+    return await wait(core, subject, hits, reserve, timeout, on_lost)
+
+
+async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: float,
+               on_lost: Callable[[], object] | None = None) -> Verdict:
+    """Returns the verdict that allows a request once its turn has come. Its permits are being renewed."""
+    if not timeout >= 0:
+        raise BadRequest(f"the time to wait is {timeout!r:.40}: give seconds from 0 on")
+    deadline, poll, books = time.monotonic() + timeout, LEAST_SLEEP, True
+    while True:
+        max_wait = min(max(deadline - time.monotonic(), 1e-6), LONGEST_TURN) if books else 0
+        try:
+            verdict = await core.book(subject, hits, {"reserve": reserve, "max_wait": max_wait})
+        except BadRequest as error:
+            if not books or not str(error).startswith("max_wait: "):
+                raise
+            books = False  # a node runs v0.5.0 or earlier
+            continue
+        if not verdict:
+            await core.io.sleep(time_to_retry(verdict, poll, deadline))
+            poll = min(2 * poll, LONGEST_POLL)
+        elif not books and time.monotonic() + verdict.wait > deadline and verdict.wait > 0:
+            await core.abandon(verdict)
+            raise Denied(verdict)
+        else:
+            await core.await_turn(verdict, on_lost)
+            if verdict.wait <= 0 or not books or await is_usable(core, subject, verdict):
+                return verdict
+
+
+def time_to_retry(verdict: Verdict, poll: float, deadline: float) -> float:
+    """Returns when a denied request is worth asking for again, or raises Denied if that is not before the deadline."""
+    refusing = [s for s in (verdict, *verdict.others) if not s.allowed and s.mode != "shadow"]
+    times = [random.uniform(poll / 2, poll) if s.algorithm == "concurrency" else s.retry_after for s in refusing]
+    sleep = max(LEAST_SLEEP, *times)
+    never = verdict.retry_after < 0 or (verdict.reason == "blocked" and verdict.retry_after == 0)
+    if never or time.monotonic() + sleep > deadline:
+        raise Denied(verdict)
+    return sleep - LONGEST_TURN if sleep > LONGEST_TURN else sleep  # by then the turn can be booked
+
+
+async def is_usable(core: Core, subject: Subject, verdict: Verdict) -> bool:
+    """Gives a turn back and reports False if its key was paused, or its permit lost, while its caller slept."""
+    usable = False
+    try:
+        paused = 0 if isinstance(subject, Limit) else (
+            await core.cluster.call(core.io, pause_call(core, subject, "", 0)))["paused"]
+        usable = paused == 0 and not verdict.lost
+    finally:
+        if not usable:
+            await core.abandon(verdict)
+    return usable
+
+
+def pause_call(core: Core, attributes: Attributes, policy: str, seconds: float) -> Call:
+    if isinstance(attributes, Limit) or not 0 <= seconds < math.inf:
+        raise BadRequest("a pause needs the attributes of a policy's key, and seconds from 0 on")
+    body = to_json({"domain": core.domain, "attributes": encode_attributes(attributes), "policy": policy,
+                    "seconds": seconds})
+    return Call("POST /v1/pause", body, body, "paused")
+
+
+async def pause(core: Core, attributes: Attributes, policy: str, seconds: float) -> float:
+    answer = await core.cluster.persist(core.io, pause_call(core, attributes, policy, seconds), time.monotonic())
+    return float(answer["paused"])
+
+
+def pause_after(response: object) -> float:
+    """Returns for how long a response of requests, httpx, aiohttp or urllib asks its callers to pause, or 0."""
+    status = getattr(response, "status_code", None) or getattr(response, "status", None)
+    if status not in (429, 503):
+        return 0
+    field = (getattr(response, "headers", None) or {}).get("Retry-After") or ""
+    with contextlib.suppress(ValueError):
+        if float(field) >= 0:
+            return min(float(field), LONGEST_PAUSE)
+    with contextlib.suppress(ValueError, OverflowError):
+        return min(max(parsedate_to_datetime(field).timestamp() - time.time(), 0), LONGEST_PAUSE)
+    return DEFAULT_PAUSE if status == 429 else 0
+
+
+async def send(core: Core, attributes: Attributes, call: Callable[[], Awaitable[T]], policy: str, hits: int,
+               timeout: float) -> T:
+    async def share_pause(response: object) -> None:
+        seconds = pause_after(response)
+        try:
+            if seconds > 0:
+                await pause(core, attributes, policy, seconds)
+        except WeirError as error:
+            core.report(type(error)(f"a pause was not shared: {error}"))
+
+    verdict = await wait(core, attributes, hits, False, timeout)
+    try:
+        response = await call()
+    except Exception as error:  # many libraries raise the response, or an error that has it
+        attached = getattr(error, "response", None)
+        await share_pause(error if attached is None else attached)
+        raise
+    else:
+        await share_pause(response)
+        return response
+    finally:
+        await core.finish(verdict)

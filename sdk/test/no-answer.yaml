@@ -1,0 +1,23 @@
+domain: outage
+policies:
+  - {name: api, match: {path: /api/**}, key: [client], meter: true, limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: health, group: api, priority: 1, match: {path: /api/health}, key: [], limits: unlimited}
+  - {name: acme, group: api, match: {path: /api/**, client: acme}, key: [client], limits: [{algorithm: token_bucket, rate: 30/h}]}
+  - {name: fixed, match: {path: /fixed}, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 5/366d}]}
+  - {name: sliding, match: {path: /sliding}, key: [client], meter: true, limits: [{algorithm: sliding_window, rate: 5/h}]}
+  - {name: pace, match: {path: /pace}, key: [client], meter: true, limits: [{algorithm: token_bucket, rate: 2/s}]}
+  - {name: free, group: plan, match: {path: /plan/**, client.tier: free}, key: [client], limits: [{name: hour, algorithm: token_bucket, rate: 3/h}]}
+  - {name: pro, group: plan, match: {path: /plan/**, client.tier: pro}, key: [client], limits: [{name: hour, algorithm: token_bucket, rate: 6/h}]}
+  - name: wallet
+    group: plan
+    match: {path: /plan/**, client.tier: prepaid}
+    key: [client]
+    meter: true
+    limits: [{name: credit, algorithm: fixed_window, rate: prepaid}]
+  - name: tokens
+    match: {path: /tokens}
+    key: [client]
+    meter: true
+    limits: [{algorithm: fixed_window, rate: 100/366d, cost: {attribute: tokens}}]
+  - {name: heavy, match: {path: /heavy}, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 20/366d, cost: 4}]}
+  - {name: cap, match: {path: /cap}, key: [], limits: [{algorithm: token_bucket, rate: 6/h}]}

@@ -1,0 +1,254 @@
+"""The mode "local" of both SDKs and of weir proxy, against a node that is cut off for a while.
+
+client/local_test.go runs the same cases of no-answer.json with the Go client. A case has one client, perhaps with a
+record, and steps before, during and after the outage. A step sends n requests, of which so many pass. A # in a path
+is the request's number. ledger is what the client has used in the end.
+"""
+
+import asyncio
+import contextlib
+import json
+import os
+import socket
+import subprocess
+import threading
+import time
+import urllib.request
+from pathlib import Path
+
+import pytest
+from stage import eventually, free_address, get, running
+from weir_client import AsyncClient, Client, Denied, Limit, Request, _backlog, _memory
+from weir_client.testing import serve
+from weir_client.wsgi import Limiter
+
+CASES = json.loads(Path("no-answer.json").read_text("utf-8"))
+
+
+class Cable:
+    """Passes connections on to an address. While it is cut, its port refuses them."""
+
+    def __init__(self, target):
+        self.target, self.address, self.sockets = target, free_address(), []
+        self.mend()
+
+    def mend(self):
+        listener = socket.create_server(("127.0.0.1", int(self.address.split(":")[1])))
+        self.sockets.append(listener)
+        threading.Thread(target=self.accept, args=[listener], daemon=True).start()
+
+    def accept(self, listener):
+        with contextlib.suppress(OSError):
+            while True:
+                pair = listener.accept()[0], socket.create_connection(tuple(self.target.split(":")))
+                self.sockets += pair
+                for ends in pair, pair[::-1]:
+                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    threading.Thread(target=self.copy, args=ends, daemon=True).start()
+
+    def copy(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                sink.sendall(data)
+
+    def cut(self):
+        for one in self.sockets:
+            with contextlib.suppress(OSError), one:
+                one.shutdown(socket.SHUT_RDWR)
+        self.sockets = []
+
+
+@pytest.fixture
+def stage():
+    """A node of its own: its URL, a client of it, and cables to its ports."""
+    grpc = free_address()
+    with serve("no-answer.yaml", args=["--check-timeout=10s", f"--grpc-addr={grpc}"]) as url:
+        cables = {"http": Cable(url.removeprefix("http://")), "grpc": Cable(grpc)}
+        yield url, Client(url, domain="outage", timeout=10, fail_open=False), cables
+        for cable in cables.values():
+            cable.cut()
+
+
+def local_client(cable, kind=Client):
+    errors = []
+    weir = kind(f"http://{cable.address}", domain="outage", timeout=10, no_answer="local", on_error=errors.append)
+    return weir, errors
+
+
+@contextlib.contextmanager
+def python(cables, kind=Client):
+    weir, _ = local_client(cables["http"], kind)
+    loop = asyncio.new_event_loop()
+    threading.Thread(target=loop.run_forever, daemon=True).start()
+
+    def done(call):
+        return call if kind is Client else asyncio.run_coroutine_threadsafe(call, loop).result()
+
+    def decide(client, path=None, tokens=None, cost=None, per_hour=None, wait=False):
+        attributes = {"client": client, "path": path, "tokens": tokens}
+        try:
+            if cost:
+                reservation = done(weir.reserve(attributes))
+                done(reservation.settle(costs={"tokens": cost}))
+                verdict = reservation.verdict
+            elif wait:
+                verdict = done(weir.wait(attributes))
+            else:
+                verdict = done(weir.check(Limit(client, f"{per_hour}/h", name="code") if per_hour else attributes))
+        except Denied as denied:
+            verdict = denied.verdict
+        return verdict.allowed, verdict.local
+
+    yield decide
+    done(weir.close())
+    loop.call_soon_threadsafe(loop.stop)
+
+
+@contextlib.contextmanager
+def node_js(cables, package="weir-client"):
+    command = ["node", "testdata/no-answer.cjs", package, f"http://{cables['http'].address}"]
+    with running(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        def decide(**request):
+            print(json.dumps(request), file=process.stdin, flush=True)
+            return json.loads(process.stdout.readline())
+
+        yield decide
+
+
+@contextlib.contextmanager
+def proxy(cables):
+    listen, upstream = free_address(), free_address()
+    command = (f"weir proxy --listen {listen} --upstream http://{upstream} --addr {cables['grpc'].address} "
+               "--domain outage --timeout 10s --no-answer local --attribute client=header:X-Client "
+               "--attribute tokens=header:X-Estimate --cost-field tokens=X-Tokens")
+
+    def decide(client, path, tokens="", cost=None):
+        target = f"{path}?tokens={cost}" if cost else path
+        return get(listen, target, {"X-Client": client, "X-Estimate": str(tokens)}).status == 200, None
+
+    with running(["goapp", upstream], env={**os.environ, "NODES": ""}), running(command.split()):
+        eventually(lambda: get(listen, "/").status, 200)
+        yield decide
+
+
+FRONTS = {"python": python, "asyncio": lambda cables: python(cables, AsyncClient), "node": node_js,
+          "web": lambda cables: node_js(cables, "weir-client/web"), "proxy": proxy}
+
+
+def play(decide, url, case, phase):
+    for step in case.get(phase, ()):
+        time.sleep(step.get("sleep", 0))
+        if step.get("reset"):
+            key = {"domain": "outage", "attributes": {"client": case["client"], "path": step["path"]}}
+            urllib.request.urlopen(url + "/v1/keys/reset", json.dumps(key).encode()).close()
+        request = {name: step[name] for name in ("tokens", "cost", "per_hour") if name in step}
+        outcomes = [decide(client=case["client"], path=step.get("path", "").replace("#", str(i)), **request)
+                    for i in range(step["n"])]
+        passed = sum(allowed for allowed, _ in outcomes)
+        assert passed == step.get("pass", passed), (case["name"], phase, step)
+        assert all(local in (None, phase == "during") for _, local in outcomes), (case["name"], phase, step)
+
+
+@pytest.mark.parametrize("front", FRONTS)
+def test_cases(stage, front):
+    url, admin, cables = stage
+    cases = [case for case in CASES if front != "proxy" or case.get("needs") != "limit"]
+    for case in (case for case in cases if "record" in case):
+        admin.set_client(case["client"], **case["record"])
+    with FRONTS[front](cables) as decide:
+        for case in cases:
+            play(decide, url, case, "before")
+        for cable in cables.values():
+            cable.cut()
+        for case in cases:
+            play(decide, url, case, "during")
+        decide(client="last", path="/fixed")  # it is reported after all others
+        for cable in cables.values():
+            cable.mend()
+        eventually(lambda: admin.peek({"client": "last", "path": "/fixed"}).remaining, 4)
+        eventually(lambda: admin.peek({"client": "fixed", "path": "/fixed"}).remaining, 0)
+        for case in cases:
+            play(decide, url, case, "after")
+        for case in (case for case in cases if "ledger" in case):
+            eventually(lambda: (case["name"], used(admin, case["client"])), (case["name"], case["ledger"]))
+
+
+@pytest.mark.parametrize("front", ["python", "node"])
+def test_the_verdicts_of_wait_are_remembered(stage, front):
+    cables = stage[2]
+    with FRONTS[front](cables) as decide:
+        assert all(decide(client="ann", path="/api/a", wait=True)[0] for _ in range(3))
+        cables["http"].cut()
+        assert sum(decide(client="ann", path="/api/a")[0] for _ in range(10)) == 2
+
+
+def used(admin, client):
+    return sum(row.used for row in admin.usage(client).rows if row.key["client"] == client)
+
+
+def test_a_flood_of_new_callers_frees_no_known_one(stage, monkeypatch):
+    monkeypatch.setattr(_memory, "MAX_ENTRIES", 50)
+    monkeypatch.setattr(_backlog, "MAX_REPORTS", 100)
+    weir, errors = local_client(stage[2]["http"])
+    known = {"client": "known", "path": "/fixed"}
+    assert sum(weir.check(known).allowed for _ in range(6)) == 5
+    for phase in range(2):
+        for i in range(300):
+            assert weir.check({"client": f"{phase}-{i}", "path": "/fixed"})
+        stage[2]["http"].cut()
+    assert not weir.check(known)
+    weir.close()
+    assert any("requests will not be reported" in str(error) for error in errors)
+    assert "closed before 100 requests" in str(errors[-1])
+
+
+def test_requests_together_and_a_settlement_after_the_report(stage):
+    _, admin, cables = stage
+    weir, _ = local_client(cables["http"])
+    ann = {"client": "ann", "path": "/tokens", "tokens": 30}
+    assert weir.check(ann)
+    cables["http"].cut()
+    assert [v.allowed for v in weir.batch([Request(ann)] * 3, together=True)] == [True, True, False]
+    assert weir.peek(ann).remaining == 70
+    reservation = weir.reserve(ann)
+    cables["http"].mend()
+    eventually(lambda: used(admin, "ann"), 60)
+    reservation.settle(12)
+    weir.close()
+    assert used(admin, "ann") == 42
+
+
+def test_an_older_node_that_becomes_overloaded(relay):
+    weir = Client(relay.url, domain="site", timeout=10, no_answer="local", on_error=lambda _: None)
+    budget = {"user": os.urandom(8).hex(), "path": "/budget"}
+    relay.faults = ["no describe", "", "overloaded", "no age"]
+    left = weir.check(budget).remaining
+    verdict = weir.check(budget)
+    assert (verdict.local, verdict.remaining) == (True, left - 1)
+    eventually(lambda: len(relay.calls), 5)  # the late report is kept until the node knows it
+    assert ["describe" in call for call in relay.calls] == [True, False, False, False, False]
+    eventually(lambda: weir.peek(budget).remaining, left - 1)
+
+
+def test_a_rate_function_keeps_its_count_and_can_be_reset(node):
+    def app(environ, start_response):
+        if environ["PATH_INFO"] == "/solved":
+            environ["weir"].reset()
+        start_response("200 OK", [])
+        return [b""]
+
+    key, weir = os.urandom(8).hex(), Client(node, domain="site", timeout=10)
+    limited = Limiter(weir, lambda environ: environ["rate"], key=lambda _: key)(app)
+
+    def passed(rate, n, path="/"):
+        statuses = []
+        for _ in range(n):
+            environ = {"REQUEST_METHOD": "GET", "PATH_INFO": path, "REMOTE_ADDR": "192.0.2.1", "rate": rate}
+            list(limited(environ, lambda status, *_: statuses.append(status)))
+        return statuses.count("200 OK")
+
+    assert [passed("3/h", 6), passed("5/h", 6), passed("6/h", 1, "/solved"), passed("5/h", 6)] == [3, 2, 1, 5]
+    limit = Limit(key, "1/h")
+    assert weir.check(limit) and not weir.check(limit)
+    weir.reset(limit)
+    assert weir.check(limit)

@@ -1,0 +1,170 @@
+"""Turns, pauses and permits in Python, and the recipe of docs/outgoing.md. The last test runs those of Node.js."""
+
+import asyncio
+import gc
+import json
+import os
+import subprocess
+import sys
+import threading
+import time
+import urllib.error
+import urllib.request
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timedelta, timezone
+from email.utils import format_datetime
+from types import SimpleNamespace
+
+import pytest
+from outgoing import provider, recipe
+from stage import eventually, free_address
+from weir_client import AsyncClient, BadRequest, Client, Denied, Limit, PermitLost, Unavailable, wsgi
+from weir_client.testing import serve
+
+POLICIES = """---
+domain: out
+policies:
+  - {name: slow, group: slow, key: [slow], limits: [{algorithm: token_bucket, rate: 10/m}]}
+  - {name: second, group: second, key: [second], limits: [{algorithm: leaky_bucket, rate: 1/s}]}
+  - {name: budget, group: budget, key: [payer], limits: [{algorithm: sliding_log, rate: 100/d}]}
+  - {name: jobs, group: jobs, key: [job], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
+"""
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    policies = tmp_path_factory.mktemp("policies") / "policies.yaml"
+    policies.write_text(recipe("yaml") + POLICIES)
+    with serve(policies, args=["--check-timeout=10s"]) as url:
+        yield url
+
+
+@pytest.fixture
+def weir(node):
+    errors = []
+    with Client(node, domain="out", timeout=10, on_error=errors.append) as client:
+        client.errors = errors
+        yield client
+
+
+@pytest.fixture
+def key():
+    return uuid.uuid4().hex
+
+
+@pytest.mark.parametrize("language, command", [("python", [sys.executable, "-c"]), ("js", ["node", "-e"])])
+def test_recipe(node, language, command):
+    with provider(closes_at=1, closed_for=0.5) as api:
+        env = {**os.environ, "LIMITER_URL": node, "API_URL": api.url}
+        assert subprocess.check_output([*command, recipe(language)], env=env, timeout=60) == b"200\n"
+        assert [call.refused for call in api.log] == [True, False]
+
+
+def test_a_cancelled_wait_gives_its_turn_back(node, weir, key):
+    async def main():
+        async with AsyncClient(node, domain="out", timeout=10) as other:
+            await other.wait({"slow": key, "payer": key}, 10)
+            sleeper = asyncio.create_task(other.wait({"slow": key, "payer": key}, 10))
+            while (await other.peek({"payer": key})).remaining != 80:
+                await asyncio.sleep(0.01)
+            with pytest.raises(Denied):  # a small request comes after the large one
+                await other.wait({"slow": key}, timeout=30)
+            sleeper.cancel()
+
+    asyncio.run(main())
+    eventually(lambda: weir.peek({"payer": key}).remaining, 90)
+    assert weir.peek({"slow": key}).retry_after <= 6
+
+
+def test_a_pause_reaches_a_sleeper(weir, key):
+    weir.report({"second": key}, 3)
+    with ThreadPoolExecutor() as pool:
+        sleeper = pool.submit(weir.reserve, {"second": key, "payer": key}, wait=60)
+        eventually(lambda: weir.peek({"payer": key}).remaining, 99)
+        began = time.monotonic()
+        assert all(weir.pause({"second": key}, "second", 4) <= 4.001 for _ in range(20))
+        assert sleeper.result().verdict and time.monotonic() - began >= 4
+    assert weir.peek({"payer": key}).remaining == 99
+
+
+def test_wait_fails_instead_of_passing(weir, key):
+    with pytest.raises(Unavailable), Client("http://" + free_address(), domain="out", fail_open=True) as dead:
+        dead.wait({"slow": key})
+    with pytest.raises(Denied):
+        weir.wait({"slow": key}, 11)
+    for bad in (lambda: weir.wait({"slow": key}, timeout=-1), lambda: weir.pause({"slow": key}, "slow", 4000),
+                lambda: weir.pause({"slow": key}, "none", 1)):
+        with pytest.raises(BadRequest):
+            bad()
+    assert [weir.wait(Limit(key, "5/s", algorithm="leaky_bucket")).allowed for _ in range(2)] == [True, True]
+
+
+def test_wait_at_older_nodes(relay, key):
+    relay.faults = ["no turns"]
+    with Client(relay.url, domain="out", timeout=10) as weir:
+        assert weir.wait({"slow": key})
+    assert ["max_wait" in call for call in relay.calls] == [True, False]
+
+
+def test_pause_at_an_older_node_fails_at_once(relay, key):
+    relay.faults = ["no route"]
+    with Client(relay.url, domain="out", timeout=10) as weir, pytest.raises(BadRequest, match="finish the upgrade"):
+        weir.pause({"slow": key}, "slow", 1)
+
+
+def test_send_reads_responses(weir):
+    date = format_datetime(datetime.now(timezone.utc) + timedelta(minutes=10), usegmt=True)
+    for status, field, least, most in [(200, "60", 0, 0), (503, None, 0, 0), (429, "nan", 0, 1), (429, "60", 30, 60),
+                                       (503, "1e99", 3500, 3600), (429, date, 500, 600)]:
+        subject, response = {"slow": uuid.uuid4()}, SimpleNamespace(status=status, headers={"Retry-After": field})
+        assert weir.send(subject, lambda sent=response: sent, policy="slow") is response
+        assert least <= weir.pause(subject, "", 0) <= most + 0.001, (status, field)
+    subject = {"slow": uuid.uuid4()}
+    with provider(closes_at=1, closed_for=60) as api, pytest.raises(urllib.error.HTTPError):
+        weir.send(subject, lambda: urllib.request.urlopen(api.url, b'{"tokens":1}'), policy="slow")
+    assert weir.pause(subject, "", 0) > 30
+
+
+def test_a_permit_lasts_as_long_as_the_work(node, weir, key):
+    lost = threading.Event()
+    weir.reserve({"job": "dropped" + key})
+    gc.collect()
+    with weir.permit({"job": key}, on_lost=lost.set) as verdict:
+        with pytest.raises(Denied), weir.permit({"job": key}, wait=4):
+            pass
+        assert not verdict.lost and weir.peek({"job": "dropped" + key})
+        with Client(node, domain="out") as other:
+            other.release(verdict)
+        assert lost.wait(30) and verdict.lost
+    assert [type(error) for error in weir.errors] == [PermitLost]
+
+
+def test_waiting_for_a_permit_in_asyncio(node, key):
+    async def main():
+        async with AsyncClient(node, domain="out", timeout=10) as weir:
+            events = []
+
+            async def job(seconds):
+                async with weir.permit({"job": key}, wait=60):
+                    events.append("begin")
+                    await asyncio.sleep(seconds)
+                    events.append("end")
+
+            await asyncio.gather(job(4), job(0), job(0))
+            return events
+
+    assert asyncio.run(main()) == ["begin", "end"] * 3
+
+
+def test_middleware_tells_when_a_block_ends(weir, key):
+    weir.set_client(key, access="block", access_until=datetime.now(timezone.utc) + timedelta(minutes=10))
+    app, heads = wsgi.Limiter(weir, attributes=lambda _: {"client": key})(None), []
+    environ = {"REQUEST_METHOD": "GET", "PATH_INFO": "/", "REMOTE_ADDR": "192.0.2.1", "SERVER_NAME": "a"}
+    body = b"".join(app(environ, lambda _, fields, *more: heads.append(dict(fields))))
+    assert 500 < int(heads[0]["Retry-After"]) <= 600 and b"not admitted at present: try again in" in body
+
+
+def test_node_waits(node, relay):
+    stage = {"node": node, "relay": relay.url, "dead": "http://" + free_address()}
+    subprocess.run(["node", "wait.test.cjs"], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=120)

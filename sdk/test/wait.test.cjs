@@ -1,0 +1,104 @@
+// Turns, pauses and permits in Node.js. test_wait.py starts the node and the relay, and names them in STAGE.
+/* global Request, Response */
+"use strict";
+
+const assert = require("node:assert/strict");
+const { randomUUID } = require("node:crypto");
+const { once } = require("node:events");
+const { test } = require("node:test");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { BadRequest, Client, Denied, PermitLost, Unavailable, withLimit } = require("weir-client");
+
+const { node, relay, dead } = JSON.parse(process.env.STAGE);
+
+function connect(nodes = node) {
+  const errors = [];
+  const onError = (error) => errors.push(error);
+  return Object.assign(new Client({ nodes, domain: "out", timeout: 10000, onError }), { errors });
+}
+
+async function budgetBecomes(weir, payer, want) {
+  const deadline = Date.now() + 20000;
+  for (; (await weir.peek({ payer })).remaining !== want; await sleep(20)) assert(Date.now() < deadline, `${want}`);
+}
+
+test("an aborted wait gives its turn back", async () => {
+  const [weir, key, abort] = [connect(), randomUUID(), new AbortController()];
+  await weir.wait({ slow: key, payer: key }, { hits: 10 });
+  const sleeper = weir.wait({ slow: key, payer: key }, { hits: 10, signal: abort.signal });
+  await budgetBecomes(weir, key, 80);
+  await assert.rejects(weir.wait({ slow: key }, { timeout: 30000 }), Denied); // it comes after the large one
+  abort.abort();
+  await assert.rejects(sleeper, { name: "AbortError" });
+  await budgetBecomes(weir, key, 90);
+  assert((await weir.peek({ slow: key })).retryAfter <= 6);
+});
+
+test("a pause reaches a sleeper", async () => {
+  const [weir, key] = [connect(), randomUUID()];
+  await weir.report({ second: key }, { hits: 3 });
+  const sleeper = weir.reserve({ second: key, payer: key }, { wait: Infinity });
+  await budgetBecomes(weir, key, 99);
+  const began = performance.now();
+  for (let i = 0; i < 20; i++) assert(await weir.pause({ second: key }, "second", 4) <= 4.001);
+  await sleeper;
+  assert(performance.now() - began >= 4000);
+  await budgetBecomes(weir, key, 99);
+});
+
+test("wait fails instead of passing, and works at older nodes", async () => {
+  const subject = { slow: randomUUID() };
+  await assert.rejects(connect(dead).wait(subject), Unavailable);
+  await assert.rejects(connect().wait(subject, { hits: 11 }), Denied);
+  await assert.rejects(connect().wait(subject, { timeout: -1 }), BadRequest);
+  await assert.rejects(connect().pause(subject, "none", 1), BadRequest);
+  await (await fetch(relay, { method: "PUT", body: '["no turns"]' })).text();
+  assert((await connect(relay).wait(subject)).allowed);
+  assert.deepEqual((await (await fetch(relay)).json()).map((call) => "max_wait" in call), [true, false]);
+  await (await fetch(relay, { method: "PUT", body: '["no route"]' })).text();
+  await assert.rejects(connect(relay).pause(subject, "slow", 1), /finish the upgrade/);
+});
+
+test("send reads responses", async () => {
+  const [weir, date] = [connect(), new Date(Date.now() + 600000).toUTCString()];
+  for (const [status, field, least, most] of [
+    [200, "60", 0, 0], [503, "", 0, 0], [429, "-5", 0, 1], [429, "60", 30, 60], [503, "99999", 3500, 3600],
+    [429, date, 500, 600],
+  ]) {
+    const subject = { slow: randomUUID() };
+    const response = new Response("", { status, headers: { "Retry-After": field } });
+    assert.equal(await weir.send(subject, async () => response, { policy: "slow" }), response);
+    const paused = await weir.pause(subject, "", 0);
+    assert(least <= paused && paused <= most + 0.001, `${status} ${field}: ${paused}`);
+  }
+  const [subject, response] = [{ slow: randomUUID() }, { status: 429, headers: { "retry-after": "60" } }];
+  const fails = () => Promise.reject(Object.assign(new Error(), { response }));
+  await assert.rejects(weir.send(subject, fails, { policy: "slow" }));
+  assert(await weir.pause(subject, "", 0) > 30);
+});
+
+test("a permit lasts as long as the work", async () => {
+  const [weir, subject] = [connect(), { job: randomUUID() }];
+  let next;
+  await weir.withPermit(subject, async (verdict) => {
+    await assert.rejects(weir.withPermit(subject, () => {}, { wait: 4000 }), Denied);
+    assert(!verdict.lost.aborted);
+    next = weir.withPermit(subject, () => "got it", { wait: 30000 });
+    await connect().release(verdict);
+    const keepsAlive = setTimeout(() => {}, 30000);
+    if (!verdict.lost.aborted) await once(verdict.lost, "abort");
+    clearTimeout(keepsAlive);
+  });
+  assert.equal(await next, "got it");
+  assert.deepEqual(weir.errors.map((error) => error.constructor), [PermitLost]);
+});
+
+test("middleware tells when a block ends", async () => {
+  const [weir, client] = [connect(), randomUUID()];
+  await weir.setClient(client, { access: "block", access_until: new Date(Date.now() + 600000) });
+  const options = { attributes: () => ({ client }), clientIp: () => "192.0.2.1" };
+  const handler = withLimit(weir, options, () => new Response());
+  const response = await handler(new Request("http://shop.example/"));
+  assert(Number(response.headers.get("Retry-After")) > 500);
+  assert.match(await response.text(), /not admitted at present: try again in/);
+});
