@@ -209,6 +209,10 @@ sdk-test: build ## Integrations: install both packages, and run applications wit
 bench-sdk: build ## Measurements: a check from Python and Node.js beside INCR of redis-server
 	GO='$(GO)' sdk/test/run.sh bench
 
+.PHONY: bench-outgoing
+bench-outgoing: build ## Measurements: twenty workers in three languages that share the limits of a mock provider; 3 minutes
+	GO='$(GO)' sdk/test/run.sh outgoing
+
 .PHONY: gubernator
 gubernator: ## Integrations: Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
 	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -count=1 -v -run='$(RUN)' . -args $(FLAGS)
@@ -237,9 +241,12 @@ bench-protocol: build ## Measurements: what replication and leases cost, on agai
 	$(GO) test ./chaos -run='^$$' -bench=Idle -benchtime=7x -args -weir='$(CURDIR)/bin/weir'
 
 .PHONY: bench-proxies
-bench-proxies: ## Measurements: what limits cost before a service, beside nginx (see deploy/examples/fetch.sh)
-	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies/.*/many -benchtime=20000x
-	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies/.*/paced -benchtime=8000x
+bench-proxies: build ## Measurements: nginx, HAProxy and weir proxy before a service, beside limit_req (see deploy/examples/fetch.sh)
+	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies -benchtime=25x -v
+
+.PHONY: bench-client
+bench-client: build ## Measurements: the Go client and a node, beside go-redis and a script in redis-server
+	$(GO) test -tags slow ./client -run='^$$' -bench=BesideRedis -benchtime=25x -v
 
 .PHONY: bench-cluster
 bench-cluster: build ## Measurements: one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
@@ -247,7 +254,12 @@ bench-cluster: build ## Measurements: one node beside three, as processes; OTHER
 
 .PHONY: bench-single
 bench-single: build ## Measurements: processor time of one check a call, beside a script in Redis and nginx (needs wrk and Redis)
-	deploy/bench/run.sh single bin/weir
+	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
+	deploy/bench/run.sh single bin/weir dist/constantgrpc
+
+.PHONY: bench-idle
+bench-idle: build ## Measurements: the memory of an idle HTTP connection, without and with TLS
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=IdleConnectionCost -args -weir='$(CURDIR)/bin/weir' -idle=3000
 
 .PHONY: bench-overload
 bench-overload: build ## Measurements: verdicts a second under overload and a flood on one key, and what another domain sees meanwhile

@@ -3,7 +3,9 @@
 #
 #   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
 #   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server
-#   run.sh single WEIR       processor time of one check a call, beside a script in Redis and nginx's limit_req
+#   run.sh single WEIR CONSTANT
+#                            processor time of one check a call, beside a script in Redis, nginx's limit_req and
+#                            the program of internal/test/constantgrpc
 #   run.sh security WEIR     checks/s with and without credentials and TLS
 #   run.sh watch WEIR        checks/s with watching on, three pages and five streams open, and with it off
 #

@@ -4,23 +4,27 @@ package examples
 
 import (
 	"bufio"
-	"context"
 	"errors"
+	"flag"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/url"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/freeaddr"
-	"github.com/weir-io/weir/listen"
-	weirproxy "github.com/weir-io/weir/proxy"
+	"github.com/weir-io/weir/internal/test/process"
+	"github.com/weir-io/weir/internal/test/turns"
 )
+
+var weirBinary = flag.String("weir", "../../bin/weir", "the binary that BenchmarkProxies runs as node and proxy")
 
 // unlimited has a limit that is never reached, so that each request is counted and served.
 const unlimited = `domain: site
@@ -30,32 +34,86 @@ policies:
     limits: [{algorithm: token_bucket, rate: 1000000000/s}]
 `
 
-// BenchmarkProxies measures what limits cost before a service that answers at once: requests/s
-// of many connections, and the latency of 1,000 requests/s.
+// callers is how many connections the load generator has to each proxy.
+const callers = 32
+
+// BenchmarkProxies measures what limits cost before a service that answers at once: the requests/s of many connections,
+// and the latency of 1,000 requests/s. The node and the proxies are processes. An iteration is a round, in which each
+// proxy takes a turn.
 //
 //	make bench-proxies
 func BenchmarkProxies(b *testing.B) {
-	s := newSite(b, 1, unlimited)
-	service := strings.TrimPrefix(s.service.URL, "http://")
-	for _, c := range []struct {
-		name  string
-		start func(b *testing.B) (addr string)
+	s, node := newProcessSite(b)
+	service := s.service.Listener.Addr().String()
+	const zone = "limit_req_zone $binary_remote_addr zone=a:10m rate=1000000r/s;"
+	var systems []turns.System
+	for _, p := range []struct {
+		name, addr string
+		asks       bool
 	}{
-		{"bare", func(*testing.B) string { return service }},
-		{"weir-proxy", func(b *testing.B) string { return weirProxy(b, s, false) }},
-		{"weir-proxy-async", func(b *testing.B) string { return weirProxy(b, s, true) }},
-		{"nginx", func(b *testing.B) string { return plainNginx(b, service, "", "") }},
-		{"nginx-limit_req", func(b *testing.B) string {
-			return plainNginx(b, service, "limit_req_zone $binary_remote_addr zone=a:10m rate=1000000r/s;", "limit_req zone=a burst=1000000 nodelay;")
-		}},
-		{"nginx-weir", func(b *testing.B) string { return nginx(b, s, true) }},
+		{"nothing", service, false},
+		{"nginx, limit_req", plainNginx(b, service, zone, "limit_req zone=a burst=1000000 nodelay;"), false},
+		{"nginx, weir", nginx(b, s, false), true},
+		{"HAProxy, weir", haproxy(b, s, false), true},
+		{"weir proxy", weirProxy(b, s, node), true},
+		{"weir proxy --async", weirProxy(b, s, node, "--async"), true},
 	} {
-		b.Run(c.name, func(b *testing.B) {
-			addr := c.start(b)
-			b.Run("many", func(b *testing.B) { many(b, addr) })
-			b.Run("paced", func(b *testing.B) { paced(b, addr) })
-		})
+		var wires []*wire
+		for range callers {
+			wires = append(wires, connect(b, p.addr))
+		}
+		call := func(caller, _ int) error { return wires[caller].get(p.addr, p.asks) }
+		// The first requests through --async pass without a verdict.
+		node.Await(b, "a verdict through "+p.name, func() error { return call(0, 0) })
+		systems = append(systems, turns.System{Name: p.name, Call: call})
 	}
+	b.Run("many", func(b *testing.B) {
+		rates := turns.Run(b, callers, systems...)
+		for _, s := range systems {
+			b.Logf("%-20s %6.0f requests/s, %.2f of limit_req, %.2f of nginx with weir",
+				s.Name, rates.Median(s.Name), rates.Ratio(s.Name, "nginx, limit_req"), rates.Ratio(s.Name, "nginx, weir"))
+		}
+	})
+	b.Run("paced", func(b *testing.B) {
+		took := map[string][]time.Duration{}
+		for b.Loop() {
+			for _, s := range systems {
+				took[s.Name] = append(took[s.Name], paced(b, s)...)
+			}
+		}
+		for _, s := range systems {
+			all := slices.Sorted(slices.Values(took[s.Name]))
+			b.Logf("%-20s p50 %4d µs, p99 %4d µs", s.Name, all[len(all)/2].Microseconds(), all[len(all)*99/100].Microseconds())
+		}
+	})
+}
+
+// newProcessSite returns a site and its node, which is a process with the policy unlimited.
+func newProcessSite(b *testing.B) (*site, *process.Node) {
+	file := filepath.Join(b.TempDir(), "policies.yaml")
+	if err := os.WriteFile(file, []byte(unlimited), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	node := process.Cluster(b, b.TempDir(), 1, "--policies", file)[0]
+	s := &site{
+		nodes: []string{node.HTTP},
+		service: httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, "served")
+		})),
+	}
+	b.Cleanup(s.service.Close)
+	node.Launch(*weirBinary)
+	node.Await(b, "the node to be ready", func() error {
+		resp, err := http.Get("http://" + node.HTTP + "/readyz")
+		if err != nil {
+			return err
+		}
+		if resp.StatusCode != http.StatusOK {
+			err = fmt.Errorf("status %d", resp.StatusCode)
+		}
+		return errors.Join(err, resp.Body.Close())
+	})
+	return s, node
 }
 
 // plainNginx is nginx before the service, with lines of its own in the http block and location.
@@ -70,42 +128,12 @@ func plainNginx(b *testing.B, service, outside, inside string) string {
 	return addr
 }
 
-// weirProxy is package proxy before the service.
-func weirProxy(b *testing.B, s *site, async bool) string {
-	weir, err := client.New([]string{s.cluster.Nodes[0].Addresses().GRPC})
-	if err != nil {
-		b.Fatal(err)
-	}
-	target, err := url.Parse(s.service.URL)
-	if err != nil {
-		b.Fatal(err)
-	}
-	cfg, closeAsync := weirproxy.Config{Upstream: target, Checker: weir, Domain: "site"}, func() error { return nil }
-	if async {
-		a := client.NewAsync(weir, client.AsyncOptions{})
-		cfg.Checker, closeAsync = a, a.Close
-	}
-	p, err := weirproxy.New(cfg)
-	if err != nil {
-		b.Fatal(err)
-	}
-	l, err := listen.Listen("127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	served := make(chan error, 1)
-	go func() { served <- p.Serve(ctx, l, time.Second) }()
-	b.Cleanup(func() {
-		stop()
-		if err := <-served; err != nil {
-			b.Error(err)
-		}
-		if err := errors.Join(closeAsync(), weir.Close()); err != nil {
-			b.Error(err)
-		}
-	})
-	return l.Addr().String()
+// weirProxy starts `weir proxy` before the service, with further flags.
+func weirProxy(b *testing.B, s *site, node *process.Node, flags ...string) string {
+	addr := freeaddr.Free(b)
+	args := []string{"proxy", "--listen", addr, "--upstream", s.service.URL, "--domain", "site", "--addr", node.GRPC}
+	process.Launch(b, exec.Command(*weirBinary, append(args, flags...)...)).AwaitListener(b, addr)
+	return addr
 }
 
 // A wire is one connection of a client that does no more than it must.
@@ -119,68 +147,59 @@ func connect(b testing.TB, addr string) *wire {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = conn.Close() })
-	return &wire{conn, bufio.NewReader(conn)}
+	w := &wire{conn, bufio.NewReader(conn)}
+	b.Cleanup(func() { _ = w.conn.Close() })
+	return w
 }
 
-// get sends a request and reads the answer.
-func (w *wire) get(b *testing.B) {
+// get sends a request and reads the response, which must have a verdict if the proxy asks weir. It connects to addr
+// again if the proxy closes the connection, as nginx does after 1,000 requests.
+func (w *wire) get(addr string, asks bool) error {
 	if _, err := io.WriteString(w.conn, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-		b.Error(err)
-		return
+		return err
 	}
 	resp, err := http.ReadResponse(w.in, nil)
 	if err != nil {
-		b.Error(err)
-		return
+		return err
 	}
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != http.StatusOK {
-		b.Errorf("status %d, %v", resp.StatusCode, err)
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+		return err
 	}
+	if resp.StatusCode != http.StatusOK || (asks && resp.Header.Get("Ratelimit") == "") {
+		return fmt.Errorf("status %d with the fields %v", resp.StatusCode, resp.Header)
+	}
+	if !resp.Close {
+		return nil
+	}
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		return err
+	}
+	w.conn, conn = conn, w.conn
+	w.in.Reset(w.conn)
+	return conn.Close()
 }
 
-// many sends requests by connections that wait for nothing but their answers.
-func many(b *testing.B, addr string) {
-	b.SetParallelism(16)
-	b.RunParallel(func(pb *testing.PB) {
-		w := connect(b, addr)
-		for pb.Next() {
-			w.get(b)
-		}
-	})
-	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "requests/s")
-}
-
-// paced sends 1,000 requests/s, and measures each from the time when it was due. If a worker was in
+// paced sends 200 requests at 1,000 a second, and measures each from the time when it was due. If a worker was in
 // time, the delay of its timer is left out: an idle Go process sleeps whole milliseconds.
-func paced(b *testing.B, addr string) {
-	due := make(chan time.Time, b.N)
-	for i := range b.N {
-		due <- time.Now().Add(time.Duration(i) * time.Millisecond)
-	}
-	close(due)
-	took := make(chan time.Duration, b.N)
+func paced(b *testing.B, s turns.System) []time.Duration {
+	took, began := make([]time.Duration, 200), time.Now()
 	var wg sync.WaitGroup
-	for range 16 {
-		w := connect(b, addr)
+	for caller := range callers {
 		wg.Go(func() {
-			for at := range due {
-				if early := time.Until(at); early > 0 {
+			for n := caller; n < len(took); n += callers {
+				due := began.Add(time.Duration(n) * time.Millisecond)
+				if early := time.Until(due); early > 0 {
 					time.Sleep(early)
-					at = time.Now()
+					due = time.Now()
 				}
-				w.get(b)
-				took <- time.Since(at)
+				if err := s.Call(caller, n); err != nil {
+					b.Errorf("%s: %v", s.Name, err)
+				}
+				took[n] = time.Since(due)
 			}
 		})
 	}
 	wg.Wait()
-	close(took)
-	var all []time.Duration
-	for d := range took {
-		all = append(all, d)
-	}
-	slices.Sort(all)
-	b.ReportMetric(float64(all[len(all)/2].Microseconds()), "p50-µs")
-	b.ReportMetric(float64(all[len(all)*99/100].Microseconds()), "p99-µs")
+	return took
 }

@@ -71,14 +71,17 @@ func ask(t *testing.T, addr, target, fields, body string) answer {
 	return answer{}
 }
 
+// closedToday is so long that a node sends it in chunks.
+var closedToday = strings.Repeat("closed today ", 200) + "sorry"
+
 // Each example, with the policy that is printed beside it, changes nothing but what the limit needs.
 func TestExamplesAsCopied(t *testing.T) {
 	t.Parallel()
-	const shut = `  - name: shut
+	shut := `  - name: shut
     match: {path: /shut}
     key: []
     limits: [{algorithm: token_bucket, rate: 0/s}]
-    response: {body: closed today, headers: {x-plan: free}}
+    response: {body: ` + closedToday + `, headers: {x-plan: free}}
 `
 	for name, start := range map[string]proxy{"nginx": nginx, "caddy": caddy, "haproxy": haproxy} {
 		t.Run(name, func(t *testing.T) {
@@ -92,7 +95,7 @@ func TestExamplesAsCopied(t *testing.T) {
 			if got.status != http.StatusTooManyRequests || got.header["Retry-After"] != nil {
 				t.Errorf("a denial for good: %+v, want 429 without Retry-After", got)
 			}
-			if name != "nginx" && (got.body != "closed today" || got.header.Get("X-Plan") != "free") {
+			if name != "nginx" && (got.body != closedToday || got.header.Get("X-Plan") != "free") {
 				t.Errorf("a denial: %+v, want the response of its policy", got)
 			}
 			// A second key must not reach the service uncounted.

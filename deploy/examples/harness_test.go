@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/process"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -61,6 +62,16 @@ type site struct {
 	client  *http.Client
 	// The folder that stands for /etc/weir if the nodes have TLS and credentials.
 	etc string
+	// nodes has the HTTP addresses that the proxies ask in place of the cluster's, if it is not empty.
+	nodes []string
+}
+
+// nodeAddr returns the HTTP address that stands for the i-th node of an example.
+func (s *site) nodeAddr(i int) string {
+	if len(s.nodes) > 0 {
+		return s.nodes[i%len(s.nodes)]
+	}
+	return s.cluster.Nodes[i%len(s.cluster.Nodes)].Addresses().HTTP
 }
 
 func newSite(t testing.TB, nodes int, policies string) *site {
@@ -75,9 +86,9 @@ func newSite(t testing.TB, nodes int, policies string) *site {
 }
 
 // newSiteOf is newSite with another service.
-func newSiteOf(t testing.TB, nodes int, policies string, service http.HandlerFunc) *site {
+func newSiteOf(t testing.TB, nodes int, policies string, service http.HandlerFunc, changes ...func(*node.Config)) *site {
 	t.Helper()
-	s := &site{cluster: nodetest.Start(t, nodes), client: &http.Client{Timeout: 10 * time.Second}}
+	s := &site{cluster: nodetest.Start(t, nodes, changes...), client: &http.Client{Timeout: 10 * time.Second}}
 	s.cluster.Apply(s.cluster.Nodes[0], policies)
 	s.service = httptest.NewServer(service)
 	t.Cleanup(s.service.Close)
@@ -98,7 +109,7 @@ func (s *site) configure(t testing.TB, file, dir string, replace map[string]stri
 	}
 	all := map[string]string{"127.0.0.1:8080": strings.TrimPrefix(s.service.URL, "http://")}
 	for i, addr := range []string{"127.0.0.1:7072", "127.0.0.1:7172", "127.0.0.1:7272"} {
-		all[addr] = s.cluster.Nodes[i%len(s.cluster.Nodes)].Addresses().HTTP
+		all[addr] = s.nodeAddr(i)
 	}
 	maps.Copy(all, replace)
 	for old, new := range all {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
 )
@@ -78,13 +79,13 @@ func haproxyWith(t testing.TB, s *site, replace map[string]string) string {
 	dir, addr := t.TempDir(), freeaddr.Free(t)
 	nodes := map[string]string{}
 	for i, port := range []string{"7072", "7172", "7272"} {
-		_, to, _ := strings.Cut(s.cluster.Nodes[i%len(s.cluster.Nodes)].Addresses().HTTP, ":")
+		_, to, _ := strings.Cut(s.nodeAddr(i), ":")
 		nodes["port = "+port] = "port = " + to
 	}
 	relay := freeaddr.Free(t)
 	_, port, _ := strings.Cut(relay, ":")
 	nodes["port = 7080"], replace["127.0.0.1:7080"] = "port = "+port, relay
-	s.configure(t, "haproxy/weir.lua", dir, nodes)
+	replace["/etc/haproxy/weir.lua"] = s.configure(t, "haproxy/weir.lua", dir, nodes)
 	replace["bind :80"] = "bind " + addr
 	path := s.configure(t, "haproxy/haproxy.cfg", dir, replace)
 	run(t, addr, t.TempDir(), program(t, "haproxy"), "-db", "-f", path)
@@ -98,14 +99,8 @@ func TestHAProxy(t *testing.T) { program(t, "haproxy"); tryProxy(t, haproxy) }
 // The page about proxies begins with a configuration that works as it stands.
 func TestFirstOfThePage(t *testing.T) {
 	program(t, "nginx")
-	block := blockOfThePage(t, "nginx")
-	s, dir, addr := newSite(t, 1, policies), t.TempDir(), freeaddr.Free(t)
-	file := filepath.Join(dir, "page.conf")
-	if err := os.WriteFile(file, []byte(block), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	file = s.configure(t, file, t.TempDir(), map[string]string{"listen 80;": "listen " + addr + ";"})
-	runNginx(t, addr, dir, "include "+file+";")
+	s := newSite(t, 1, policies)
+	addr := nginxOfThePage(t, s, true)
 	for i := range 4 {
 		got := s.get(t, addr, "/v1/orders/7", "X-Forwarded-For", fmt.Sprint("203.0.113.", i))
 		if i < 3 && got.body != "served POST hello" || i == 3 && (got.status != http.StatusTooManyRequests || got.header.Get("Retry-After") == "") {
@@ -218,21 +213,34 @@ func TestNginxDeniesUnreadableKeys(t *testing.T) {
 	}
 }
 
+// A relay passes requests on to the first node of a site, and counts them and their connections.
+type relay struct {
+	*httptest.Server
+	requests, connections atomic.Int64
+}
+
+func newRelay(t *testing.T, s *site) *relay {
+	r, node := &relay{}, httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.nodeAddr(0)})
+	r.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		r.requests.Add(1)
+		node.ServeHTTP(w, request)
+	}))
+	r.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			r.connections.Add(1)
+		}
+	}
+	r.Start()
+	t.Cleanup(r.Close)
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	return r
+}
+
 // nginx closes a connection on which a body is left unread, so each denial would cost a node a handshake.
 func TestNginxKeepsItsConnectionAfterADenial(t *testing.T) {
 	program(t, "nginx")
 	s, dir, addr := newSite(t, 1, policies), t.TempDir(), freeaddr.Free(t)
-	var connections atomic.Int64
-	node := &url.URL{Scheme: "http", Host: s.cluster.Nodes[0].Addresses().HTTP}
-	relay := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(node))
-	relay.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			connections.Add(1)
-		}
-	}
-	relay.Start()
-	t.Cleanup(relay.Close)
-	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	relay := newRelay(t, s)
 	replace := map[string]string{"listen 80;": "listen " + addr + ";"}
 	for _, port := range []string{"7072", "7172", "7272"} {
 		replace["127.0.0.1:"+port] = relay.Listener.Addr().String()
@@ -244,7 +252,42 @@ func TestNginxKeepsItsConnectionAfterADenial(t *testing.T) {
 			t.Fatalf("status %d, want 429", got)
 		}
 	}
-	if got := connections.Load(); got > 3 {
+	if got := relay.connections.Load(); got > 3 {
 		t.Errorf("%d denials took %d connections, want at most one for each of three nodes", denials, got)
+	}
+}
+
+// HAProxy uses a connection again, also after a denial in chunks. It replaces one that the node has closed or that has
+// timed out, and sends no request twice.
+func TestHAProxyKeepsItsConnections(t *testing.T) {
+	program(t, "haproxy")
+	s := newSite(t, 1, strings.Replace(policies, "{status: 503}", "{body: "+closedToday+"}", 1))
+	relay := newRelay(t, s)
+	s.nodes = []string{relay.Listener.Addr().String(), freeaddr.Free(t), freeaddr.Free(t)}
+	addr := haproxy(t, s, false)
+	const requests = 200
+	for i := range requests {
+		target, want := "/shut", closedToday
+		if i%2 == 1 {
+			target, want = "/elsewhere", "served POST hello"
+		}
+		began := time.Now()
+		got := s.get(t, addr, target)
+		timedOut := got.status == http.StatusServiceUnavailable && time.Since(began) > 300*time.Millisecond
+		if got.body != want && !timedOut {
+			t.Fatalf("request %d to %s: %d %.40q, want %.40q", i, target, got.status, got.body, want)
+		}
+		switch i {
+		case 10:
+			time.Sleep(700 * time.Millisecond) // longer than the timeout of weir.lua
+		case 20:
+			if got := relay.requests.Load(); got > 21 {
+				t.Errorf("the node got %d checks for 21 requests", got)
+			}
+			relay.CloseClientConnections()
+		}
+	}
+	if got := relay.connections.Load(); got > requests/2 {
+		t.Errorf("%d requests took %d connections, want at most half as many", requests, got)
 	}
 }

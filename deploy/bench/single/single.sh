@@ -1,13 +1,13 @@
 # shellcheck shell=bash disable=SC2154 # run.sh sets net, temp and pids
 # The part of run.sh that measures the processor time of a server for one check a call. The servers have one core and
 # the generators another. Each generator keeps 64 calls in flight, and prints how many were answered.
-# CORES (0 1) names the two cores. wrk runs for DURATION, and the other generators send CALLS (100000) calls.
+# CORES (0 1) names the two cores. wrk runs for DURATION, and the other generators send CALLS (100000) calls, or four times
+# as many if calls share a connection.
 #
 # Calls that share a connection share system calls, in every server. So there is one table for each value of depth, the
 # number of calls in flight on a connection, and a row is only compared with the script in its own table.
 files=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 keys=20000
-calls=${CALLS:-100000}
 
 generate() { taskset -c "$generator_core" "$@"; }
 
@@ -49,10 +49,12 @@ cost() {
 	echo "$1|$((spent * 1000000000 / $(getconf CLK_TCK) / answered))" >>"$temp/costs-$depth"
 }
 
-# grpc_costs records the costs of weir's two gRPC services at a node.
+# grpc_costs NODE CONSTANT records the costs of a constant answer, and of weir's two gRPC services.
 grpc_costs() {
 	if ! command -v h2load >/dev/null; then return; fi
-	cost 'weir, gRPC' "$1" "$net.1" over_grpc weir.v1.Limiter/Check '\0\0\0\0\x11\n\x05bench\x12\x08\n\x03key\x12\x01k'
+	local check=(over_grpc weir.v1.Limiter/Check '\0\0\0\0\x11\n\x05bench\x12\x08\n\x03key\x12\x01k')
+	net=127.77.3 cost 'grpc-go, a constant answer' "$2" - "${check[@]}"
+	cost 'weir, gRPC' "$1" "$net.1" "${check[@]}"
 	cost 'weir, Envoy' "$1" "$net.1" over_grpc envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit \
 		'\0\0\0\0\x13\n\x05bench\x12\n\n\x08\n\x03key\x12\x01k'
 }
@@ -69,7 +71,7 @@ table() {
 }
 
 single() {
-	local tool cores generator_core node guarded three redis nginx='' admin key script round depth
+	local tool cores generator_core node guarded three redis constant nginx='' admin key script round depth calls
 	for tool in taskset curl wrk redis-server redis-cli redis-benchmark; do
 		if ! command -v $tool >/dev/null; then echo "$tool is missing: install it" >&2 && exit 1; fi
 	done
@@ -86,6 +88,8 @@ single() {
 		echo "nginx is missing, so its row is left out" >&2
 	fi
 	if ! command -v h2load >/dev/null; then echo "h2load is missing, so the rows of gRPC are left out" >&2; fi
+	"${2:?name the binary of internal/test/constantgrpc}" 127.77.3.1:7070 &
+	constant=$! && pids+=($!)
 	start "$1" 1
 	node=${pids[-1]}
 	mkdir "$temp/guarded" "$temp/three"
@@ -98,7 +102,7 @@ single() {
 	script=$(redis-cli -h "$net.1" script load "$(cat "$files/gcra.lua")")
 
 	for round in $(seq "${ROUNDS:-3}"); do
-		depth=1
+		depth=1 calls=${CALLS:-100000}
 		cost 'Redis, the script' $redis - over_resp 6379 EVALSHA "$script" 1 gcra:__rand_int__ 1000000 1000000
 		cost 'Redis, INCR' $redis - over_resp 6379 INCR count:__rand_int__
 		if [[ $nginx ]]; then cost 'nginx, limit_req' $nginx - over_http "$net.1:8080/"; fi
@@ -106,17 +110,18 @@ single() {
 		cost 'weir, /v1/check with an API key' "$guarded" 127.77.1.1 over_http 127.77.1.1:7072/v1/check -H "Authorization: Bearer $key"
 		cost 'weir, /v1/decide' "$node" "$net.1" over_http "$net.1:7072/v1/decide?domain=bench&header.key=X-Key"
 		cost 'weir, Redis protocol' "$node" "$net.1" over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
-		grpc_costs "$node"
+		grpc_costs "$node" $constant
 		cost 'three nodes, /v1/check' "$three" 127.77.2.1 over_http 127.77.2.1:7072/v1/check
+		cost 'three nodes, /v1/decide' "$three" 127.77.2.1 over_http '127.77.2.1:7072/v1/decide?domain=bench&header.key=X-Key'
 		net=127.77.2 cost 'three nodes, Redis protocol' "$three" 127.77.2.1 \
 			over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
 
 		# h2load repeats one key, so the others do too. It is new in each round, so that its limit is never reached.
-		depth=16
+		depth=16 calls=$((4 * calls))
 		cost 'Redis, the script' $redis - over_resp 6379 EVALSHA "$script" 1 "gcra:round-$round" 1000000 1000000
 		cost 'Redis, INCR' $redis - over_resp 6379 INCR "count:round-$round"
 		cost 'weir, Redis protocol' "$node" "$net.1" over_resp 6380 CL.THROTTLE "key:round-$round" 1000000 1000000 60
-		grpc_costs "$node"
+		grpc_costs "$node" $constant
 	done
 
 	table 1 '64 connections, one call on each'

@@ -1,7 +1,8 @@
 -- Asks weir whether a request may pass; haproxy.cfg beside this file shows the use. HAProxy 2.6
--- or later, with Lua.
+-- or later, with Lua. Load it with lua-load-per-thread, since only one thread can use a connection.
 --
--- http-request lua.weir QUERY asks /v1/decide?QUERY, with the fields that its header.NAME name.
+-- http-request lua.weir QUERY asks /v1/decide?QUERY, with the fields that its header.NAME name,
+-- and with Authorization if it has jwt.NAME or token.
 -- It answers a denied request as the node did. For others it sets, in the transaction:
 --   txn.weir        "allowed", or "none" if no node answered or HAProxy's key was refused
 --   txn.weir_policy, txn.weir_limit   RateLimit-Policy and RateLimit, if a limit applies
@@ -20,34 +21,84 @@ local timeout = 0.5 -- seconds for each step of a question
 local first = 0 -- node to ask first: the one that answered last
 local warned = 0 -- when a refusal of the key was last logged, in seconds
 
--- get asks one node. It returns the status, the header fields in lower case and the body, or nil.
--- A socket is used since core.httpclient tries a node that is away again for seconds.
-local function get(node, target, fields)
-	local socket = core.tcp()
-	socket:settimeout(timeout)
-	if not socket:connect(node.host, node.port) then
-		return nil
-	end
-	socket:send("GET " .. target .. " HTTP/1.0\r\nHost: weir\r\n" .. table.concat(fields, "\r\n") .. "\r\n\r\n")
-	local line = socket:receive("*l")
-	local status = line and tonumber(string.match(line, "^HTTP/1%.%d (%d%d%d)"))
+-- readBody reads the body of a response. It returns nil if the body is cut off.
+local function readBody(socket, header)
+	local chunked, parts = header["transfer-encoding"], {}
+	repeat
+		local size = tonumber(header["content-length"] or 0)
+		if chunked then
+			size = tonumber(socket:receive("*l") or "", 16)
+		end
+		local part = size == 0 and "" or size and socket:receive(size)
+		if not part or #part < size or (chunked and not socket:receive("*l")) then
+			return nil
+		end
+		parts[#parts + 1] = part
+	until not chunked or size == 0
+	return table.concat(parts)
+end
+
+-- exchange sends a request. It returns the status, the header fields in lower case and the body, or nil.
+local function exchange(socket, request)
+	socket:send(request)
+	local status = tonumber(string.match(socket:receive("*l") or "", "^HTTP/1%.%d (%d%d%d)"))
 	local header = {}
 	while status do
-		line = socket:receive("*l")
+		local line = socket:receive("*l")
 		if not line then
-			status = nil -- the answer was cut off
+			return nil -- the response was cut off
 		elseif line == "" or line == "\r" then
-			break
-		else
-			local name, value = string.match(line, "^([^:]+):%s*(.-)%s*$")
-			if name then
-				header[string.lower(name)] = value
-			end
+			local body = readBody(socket, header)
+			return body and status, header, body
+		end
+		local name, value = string.match(line, "^([^:]+): *([^\r]*)")
+		if name then
+			header[string.lower(name)] = value
 		end
 	end
-	local body = status and status ~= 200 and socket:receive("*a")
-	socket:close()
-	return status, header, body or ""
+end
+
+-- now returns the time in seconds.
+local function now()
+	local time = core.now()
+	return time.sec + time.usec / 1e6
+end
+
+-- get asks one node, and returns what exchange does. It uses an idle connection if there is one, and a new one if the
+-- node has closed that. A socket is used since core.httpclient tries a node that is away again for seconds.
+local function get(node, request)
+	node.idle = node.idle or {}
+	local began, last, keep = now(), table.remove(node.idle), true
+	local socket, status, header, body
+	-- A socket that was idle for its timeout still sends, but no longer receives. settimeout fails if it is closed.
+	if last and began - last.used < 0.8 * timeout and pcall(last.socket.settimeout, last.socket, timeout) then
+		socket = last.socket
+		status, header, body = exchange(socket, request)
+	end
+	if not status and now() - began < 0.8 * timeout then -- a node that is only slow would count the request twice
+		node.idle, socket = {}, core.tcp() -- the other idle connections are older
+		socket:settimeout(timeout)
+		if socket:connect(node.host, node.port) then
+			status, header, body = exchange(socket, request)
+		end
+		-- HAProxy collects all garbage after a request that leaves a new socket open. With a large heap that is too slow.
+		keep = collectgarbage("count") < 2048 -- KiB
+	end
+	if status and keep and header["connection"] ~= "close" then
+		table.insert(node.idle, { socket = socket, used = began })
+	elseif socket then
+		socket:close()
+	end
+	return status, header, body
+end
+
+-- fieldOf returns the name of the client's field that a parameter of the query needs, in lower case, or nil.
+local function fieldOf(parameter, argument)
+	if string.find(parameter, "^header%.") then
+		return string.lower(argument)
+	elseif string.find(parameter, "^jwt%.") or parameter == "token" then
+		return "authorization"
+	end
 end
 
 -- describe returns the lines of the fields that tell a node what the request is.
@@ -62,12 +113,14 @@ local function describe(txn, query)
 		fields[#fields + 1] = "X-Forwarded-Host: " .. host
 	end
 	local sent = txn.http:req_get_headers()
-	for name in string.gmatch("&" .. query, "&header%.[^=&]*=([^&]+)") do
-		name = string.lower(name)
-		for _, value in pairs(sent[name] or {}) do -- all values: a node denies a field that is there twice
-			fields[#fields + 1] = name .. ": " .. value
+	for parameter, argument in string.gmatch(query, "([^=&]+)=([^&]+)") do
+		local name = fieldOf(parameter, argument)
+		if name and sent[name] then
+			for _, value in pairs(sent[name]) do -- all values: a node denies a field that is there twice
+				fields[#fields + 1] = name .. ": " .. value
+			end
+			sent[name] = nil -- two parameters may need one field
 		end
-		sent[name] = nil -- two attributes may name one field
 	end
 	if key then
 		fields[#fields + 1] = "Weir-Authorization: Bearer " .. key
@@ -79,7 +132,7 @@ end
 local function deny(txn, status, header, body)
 	local reply = txn:reply({ status = status, body = body })
 	for name, value in pairs(header) do
-		if name ~= "content-length" and name ~= "connection" then
+		if name ~= "content-length" and name ~= "connection" and name ~= "transfer-encoding" then
 			reply:add_header(name, value)
 		end
 	end
@@ -88,14 +141,15 @@ end
 
 core.register_action("weir", { "http-req" }, function(txn, query)
 	txn:set_var("txn.weir", "none")
-	local fields = describe(txn, query)
+	-- With deny, no denial has a status of 500 or more, which would count as no answer.
+	local request = "GET /v1/decide?deny=429&" .. query .. " HTTP/1.1\r\nHost: weir\r\n"
+		.. table.concat(describe(txn, query), "\r\n") .. "\r\n\r\n"
 	for i = 0, #nodes - 1 do
 		local n = (first + i) % #nodes
-		-- With deny, no denial has a status of 500 or more, which would count as no answer.
-		local status, header, body = get(nodes[n + 1], "/v1/decide?deny=429&" .. query, fields)
+		local status, header, body = get(nodes[n + 1], request)
 		if status == 401 or status == 403 then -- about HAProxy, not its client; every node would say so
-			if core.now().sec - warned >= 60 then
-				warned = core.now().sec
+			if now() - warned >= 60 then
+				warned = now()
 				core.Warning("weir: requests are not decided: a node refuses HAProxy's key with " .. status)
 			end
 			return

@@ -37,6 +37,9 @@ type Config struct {
 	Checks   int      // is the number of checks in a call
 	Keys     int      // is the number of different keys; 0 = 10,000
 	HotKey   bool     // has all checks ask for one key that is over its limit
+	// Backlog makes gRPC keep its pace whatever the answers are. It then has eight connections, and the calls that those
+	// cannot carry wait in the client while their deadlines run.
+	Backlog bool
 }
 
 // A Flood has the connections and the encoded requests of one kind of load.

@@ -80,15 +80,25 @@ const (
 	callsPerConn = 100
 )
 
+// With Config.Backlog, backlogCallers share backlogConns connections. They suffice for 20,000 calls a second.
+const (
+	backlogConns   = 8
+	backlogCallers = 10_000
+)
+
 func (c *Config) callers() ([]caller, error) {
-	all := make([]caller, maxCalls)
+	calls, conns, sharing := maxCalls, sharedConns, sharedConns*callsPerConn
+	if c.Backlog {
+		calls, conns, sharing = backlogCallers, backlogConns, backlogCallers
+	}
+	all := make([]caller, calls)
 	for i := range all {
 		addr := c.Addrs[i%len(c.Addrs)]
 		switch {
 		case c.Protocol == HTTP || c.Protocol == Redis:
 			all[i] = &textCaller{cfg: c, addr: addr}
-		case i%(sharedConns*callsPerConn) >= sharedConns:
-			all[i] = all[i-sharedConns]
+		case i%sharing >= conns:
+			all[i] = all[i-conns]
 		default:
 			conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 				grpc.WithNoProxy(), grpc.WithDefaultCallOptions(grpc.ForceCodecV2(grpccodec.New())),
