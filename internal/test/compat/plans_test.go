@@ -3,11 +3,14 @@
 package compat
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -272,6 +275,72 @@ func TestPeriodsOfAReleaseClose(t *testing.T) {
 					maps.DeleteFunc(bills[export], func(_ string, row map[string]any) bool { return row["to"] != last })
 					return bills[export].continues(byEnd[last], true)
 				})
+			}
+			c.kill()
+		}
+	})
+}
+
+// The steps of docs/upgrading.md for the switch to row_id bill each period once, whenever the switch is made.
+func TestTheSwitchToRowIDsBillsEachPeriodOnce(t *testing.T) {
+	t.Parallel()
+	manual, err := os.ReadFile("../../../docs/upgrading.md")
+	must(t, err)
+	firstSince := string(regexp.MustCompile(`weir billing --domain api --since (\S+)`).FindSubmatch(manual)[1])
+	forReleases(t, "plans", func(t *testing.T, r release) {
+		for _, afterMidnight := range []time.Duration{time.Minute, 72 * time.Hour} {
+			dir, rec := plansScene.unpack(t, r)
+			upgradeInPlace(t, filepath.Join(dir, "n1"))
+			periods := rec.Plans.Bills["/v1/billing in json"]
+			payer := func(row map[string]any) string { return fmt.Sprint(row["account"], " ", row["limit_name"]) }
+			// usual is the row of the policy's month.
+			var usual map[string]any
+			for _, row := range periods {
+				if row["account"] == "no-record" {
+					usual = row
+				}
+			}
+			lastDay, err := time.Parse(time.DateOnly, usual["to"].(string))
+			must(t, err)
+			switched := lastDay.AddDate(0, 0, 1).Add(afterMidnight)
+
+			// The release has exported each period from the midnight at which it ended.
+			want, billed, lastTo := map[string][]string{}, map[string][]string{}, map[string]string{}
+			for _, row := range periods {
+				bill := fmt.Sprint(row["from"], " ", row["to"], " ", row["used"])
+				want[payer(row)] = append(want[payer(row)], bill)
+				if to := row["to"].(string); to < switched.Format(time.DateOnly) {
+					billed[payer(row)], lastTo[payer(row)] = append(billed[payer(row)], bill), to
+				}
+			}
+
+			c := &reopened{t: t, dir: dir, rec: rec}
+			c.skipped.Store(int64(switched.Sub(rec.Time) - time.Minute))
+			c.start(1)
+			since, seen := firstSince, map[any]bool{}
+			for range 10 {
+				var export struct {
+					Rows      []map[string]any
+					NextSince string `json:"next_since"`
+				}
+				poll.Eventually(t, "an export since "+since, func() error {
+					_, text, err := c.server(0).request(http.MethodGet, "/v1/billing?domain=api&since="+since)
+					if err == nil && (json.Unmarshal([]byte(text), &export) != nil || export.NextSince == "") {
+						err = errors.New(text)
+					}
+					return err
+				})
+				for _, row := range export.Rows {
+					if row["to"].(string) > lastTo[payer(row)] && !seen[row["row_id"]] {
+						billed[payer(row)] = append(billed[payer(row)], fmt.Sprint(row["from"], " ", row["to"], " ", row["used"]))
+					}
+					seen[row["row_id"]] = true
+				}
+				since = export.NextSince
+				c.skipped.Add(int64(5 * 24 * time.Hour))
+			}
+			if !maps.EqualFunc(billed, want, slices.Equal) {
+				t.Errorf("a switch at %v has billed\n%v, want\n%v", switched, billed, want)
 			}
 			c.kill()
 		}

@@ -107,6 +107,7 @@ func (h *harm) ask(ctx context.Context, nodes []*node) {
 // TestOverload prints the verdicts a second under overload as a share of the peak. It fails for harm to another
 // domain or to the cluster, and never for speed.
 func TestOverload(t *testing.T) {
+	const backlog = "batches-with-backlog"
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			nodes, addrs := floodable(t, size)
@@ -115,11 +116,14 @@ func TestOverload(t *testing.T) {
 				protocol        flood.Protocol
 				checks, callers int
 			}{
-				{"unary", flood.GRPC, 1, 64}, {"batches", flood.GRPC, 1000, 8}, {"envoy", flood.Envoy, 1, 64},
+				{"unary", flood.GRPC, 1, 64}, {"batches", flood.GRPC, 1000, 8}, {backlog, flood.GRPC, 1000, 8},
+				{"envoy", flood.Envoy, 1, 64},
 				{"http", flood.HTTP, 1, 64}, {"http-batches", flood.HTTP, 1000, 8}, {"redis", flood.Redis, 100, 32},
 			} {
 				t.Run(tt.name, func(t *testing.T) {
-					f, err := flood.New(flood.Config{Protocol: tt.protocol, Addrs: addrs[tt.protocol], Checks: tt.checks})
+					f, err := flood.New(flood.Config{
+						Protocol: tt.protocol, Addrs: addrs[tt.protocol], Checks: tt.checks, Backlog: tt.name == backlog,
+					})
 					must(t, err)
 					defer f.Close()
 					overload(t, nodes, f, tt.callers)
@@ -140,6 +144,7 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 	}{
 		{"10 x the callers", func(ctx context.Context) flood.Result { return f.Callers(ctx, 10*callers) }},
 		{"2 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 2*peak) }},
+		{"4 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 4*peak) }},
 		{"10 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 10*peak) }},
 	} {
 		var h harm

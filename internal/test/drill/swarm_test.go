@@ -37,8 +37,8 @@ var tours = []string{
 	"release,edit,records,cancel,move-day,power-failure",
 	"scale,split,unit,limited-flood,change-plan,replace",
 	"drain,shadow,split-and-crash,bypass,extra-day,restore",
-	"rollout,admitted-flood,split-and-stop,region",
-	"denied-flood,rolling-restart,move-day,recover,top-up",
+	"rollout,admitted-flood,split-and-stop,region,borrow",
+	"denied-flood,rolling-restart,move-day,recover,top-up,borrow-in-split",
 }
 
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
@@ -75,6 +75,7 @@ func TestSwarm(t *testing.T) {
 				s.play(&events[i])
 			}
 			s.logStrictness()
+			t.Logf("%d booked turns were given back", s.turnsGivenBack.Load())
 		})
 	}
 }
@@ -103,12 +104,11 @@ func TestSwarmToursHaveEveryEvent(t *testing.T) {
 }
 
 // trafficCalls are the calls of which the traffic consists.
-var trafficCalls = []string{"Limiter/Check", "Limiter/Settle"}
+var trafficCalls = []string{"Limiter/Check", "Limiter/Settle", "Limiter/Pause", "Limiter/Renew", "Limiter/Release"}
 
 // excused says why a call that changes state is no event.
 var excused = map[string]string{
 	"Limiter/CheckStream":        "it decides the batches of CheckBatch",
-	"Limiter/Release":            "permits are not metered",
 	"Limiter/ReportSignal":       "it scales a limit, as an edit of its rate does",
 	"Admin/ApplyPoliciesInParts": "it commits what ApplyPolicies commits",
 	"Admin/Warm":                 "it removes assumed hits, which the ledger never has",

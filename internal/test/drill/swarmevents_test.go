@@ -57,6 +57,8 @@ var events = []event{
 	{"top-up", calm, nil, (*swarm).topUp},
 	{"change-plan", calm, nil, (*swarm).changePlan},
 	{"extra-day", calm, nil, (*swarm).extraDay},
+	{"borrow", calm, nil, (*swarm).borrow},
+	{"borrow-in-split", lossy, nil, (*swarm).borrowInSplit},
 	{"region", calm, []string{"Peering/InviteRegion", "Peering/JoinRegion", "Peering/RemoveRegion"}, (*swarm).region},
 }
 
@@ -418,6 +420,8 @@ func (s *swarm) mix(mixed bool) {
 		s.check(0, "llm", customerName(customer), 1)
 		s.check(0, "other", customerName(customer), 1)
 	}
+	s.mu.Lock() // the receiver of notices reads mixed at any time
+	defer s.mu.Unlock()
 	s.mixed, s.untracked[s.today()], s.untracked[monthOf(s.today())] = mixed, true, true
 }
 

@@ -46,6 +46,8 @@ type swarm struct {
 	subscribed    atomic.Bool
 	subscriptions [subscribers]subscription
 	credit        [wallets]int
+	// turnsGivenBack counts the booked turns that were not used.
+	turnsGivenBack atomic.Int64
 	// bills has the closed periods that were exported, by their accounts and the oldest first.
 	bills map[string][]billRow
 	// gate is held for writing while no request may be under way.

@@ -20,7 +20,7 @@ policies:
   - {name: basic, id: plan, group: plan, key: [client], meter: true, limits: [{name: budget, algorithm: fixed_window, rate: 1000000/month, cost: {attribute: tokens}}]}
   - {name: pro, id: plan, group: plan, match: {client.tier: pro}, key: [client], meter: true, limits: [{name: budget, algorithm: fixed_window, rate: 2000000/month, cost: {attribute: tokens}}]}
   - {name: wallet, group: plan, match: {client.tier: wallet}, key: [client], meter: true, limits: [{name: credit, algorithm: fixed_window, rate: prepaid, cost: {attribute: tokens}}]}
-`
+` + lanePolicy
 
 const (
 	subscribers = 8
@@ -34,12 +34,28 @@ type subscription struct {
 	pro bool
 	// began is the first day of the present period, and before is that of the last one, or "" if it had no use.
 	began, before string
+	// first and next are the first days of the present period and of the next one. first may lie before the sign-up.
+	first, next time.Time
 	// granted is the credit of the present period, and extraOn is the day of an override.
 	granted int
 	extraOn string
 }
 
 func subscriber(number int) string { return fmt.Sprint("s", number) }
+
+// longestPeriod is the most that a move of the day makes of a period. A longer one ends as it was planned.
+const longestPeriod = 55 * 24 * time.Hour
+
+// nextStart returns the first date after a time on which a month begins that has a day.
+func nextStart(after time.Time, day int) time.Time {
+	for date := after.Truncate(24 * time.Hour); ; {
+		date = date.AddDate(0, 0, 1)
+		lastOfMonth := date.AddDate(0, 0, 1).Day() == 1
+		if date.Day() == day || (date.Day() < day && lastOfMonth) {
+			return date
+		}
+	}
+}
 
 func (s *swarm) date() time.Time { return time.Unix(0, s.Now()).UTC() }
 
@@ -61,7 +77,9 @@ func (s *swarm) signUp() {
 	s.run("policy", "apply", "--yes", s.file(plansDomain))
 	for i := range s.subscriptions {
 		ends := s.date().AddDate(0, 0, 1+i)
-		s.subscriptions[i] = subscription{day: ends.Day(), began: s.today()}
+		s.subscriptions[i] = subscription{
+			day: ends.Day(), began: s.today(), first: nextStart(ends.AddDate(0, 0, -32), ends.Day()), next: nextStart(s.date(), ends.Day()),
+		}
 		zone := "UTC"
 		if i%2 == 1 && s.date().Hour() == 12 {
 			zone = "Asia/Kolkata"
@@ -77,11 +95,15 @@ func (s *swarm) signUp() {
 
 // renew begins the periods that begin today.
 func (s *swarm) renew() {
+	if !s.subscribed.Load() {
+		return
+	}
 	today := s.date()
 	for i := range s.subscriptions {
 		c := &s.subscriptions[i]
-		if lastOfMonth := today.AddDate(0, 0, 1).Day() == 1; c.day == today.Day() || c.day > today.Day() && lastOfMonth {
+		if !today.Before(c.next) {
 			c.began, c.before, c.granted = s.today(), c.began, 0
+			c.first, c.next = c.next, nextStart(today, c.day)
 		}
 	}
 }
@@ -105,7 +127,12 @@ func (s *swarm) some(change func(key string, c *subscription)) {
 
 func (s *swarm) moveDay() {
 	s.some(func(key string, c *subscription) {
-		c.day = s.date().AddDate(0, 0, s.random.IntN(5)-1).Day()
+		// A move to today begins a period within the day, which books by days cannot follow. TestLives plays that.
+		days := []int{-1, 1, 2, 3}
+		c.day = s.date().AddDate(0, 0, days[s.random.IntN(len(days))]).Day()
+		if next := nextStart(s.date(), c.day); next.Sub(c.first) <= longestPeriod {
+			c.next = next
+		}
 		s.patch(key, `"month":{"day":%d}`, c.day)
 	})
 }

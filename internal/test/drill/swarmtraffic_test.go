@@ -56,6 +56,9 @@ func (s *swarm) startTraffic(seed uint64) {
 				if s.subscribed.Load() && random.IntN(5) == 0 {
 					s.spendCredit(random)
 				}
+				if s.subscribed.Load() && !s.mixed && random.IntN(5) == 0 {
+					s.bookTurn(random)
+				}
 				s.buy(random)
 				s.gate.RUnlock()
 				time.Sleep(50 * time.Millisecond)
@@ -121,7 +124,9 @@ func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) (*d
 			b.unheard++
 		case err != nil:
 			b.unanswered, b.unheard = b.unanswered+cost, b.unheard+1
-		case v.GetAllowed():
+		case v.GetAllowed(), deniedByPool(v):
+		case refusedByLane(v):
+			b.unheard++
 		case v.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_CLOSED: // no node could ask the limit
 		default:
 			b.denied++
@@ -247,10 +252,14 @@ func (s *swarm) postpone(r *reservation, fate int) {
 	s.late = append(s.late, late)
 }
 
-// adjust reports hits, or refunds them if cost is negative.
+// adjust reports hits, or refunds them if cost is negative. An even cost is a late report of two requests, if all nodes
+// know those. Its age is so small that it has the day of its call.
 func (s *swarm) adjust(domain, key string, cost int) {
 	in := request(domain, key, max(cost, -cost))
 	in.Report, in.Refund, in.IdempotencyKey = cost > 0, cost < 0, fmt.Sprint(rand.Uint64())
+	if cost > 0 && cost%2 == 0 && !s.mixed {
+		in.Attributes, in.Report, in.Age, in.Requests = request(domain, key, cost/2).GetAttributes(), false, 1e-6, 2
+	}
 	s.owe(adjustment(s.newDeal(s.account(domain, key), 0, cost), in))
 }
 

@@ -49,7 +49,7 @@ var cells = []struct {
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
 	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
 	{`Security/(List|Stream)`, "reader operator admin", false},
-	{`v1.Limiter/|envoy|/v1/(check|settle|release|report|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
+	{`v1.Limiter/|envoy|/v1/(check|settle|release|renew|pause|report|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
 	{`v1.Watch/|Diagnose|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
 	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|PATCH|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
 		"operator admin", false},
@@ -241,7 +241,10 @@ func grpcProbes(t *testing.T, s *secured, body map[string]string) map[string]pro
 		for i := range methods.Len() {
 			m := methods.Get(i)
 			call, in := "/"+service.GetName()+"/"+string(m.Name()), dynamicpb.NewMessage(m.Input())
-			text := object(body, func(name string) bool { return m.Input().Fields().ByName(protoreflect.Name(name)) != nil })
+			text := object(body, func(name string) bool {
+				field := m.Input().Fields().ByName(protoreflect.Name(name))
+				return field != nil && (name != "requests" || field.IsList()) // in a single check, requests is a number
+			})
 			if m.Name() == "GetRateLimits" { // its requests are not weir's
 				text = `{"requests":[{"name":"n","unique_key":"k"}]}`
 			}
@@ -285,7 +288,7 @@ func httpProbes(s *secured, body map[string]string) map[string]probe {
 	}
 	fields := map[string]string{ // of the bodies of paths; others have domain alone
 		"/v1/check/batch": "requests", "/v1/release": "permits", "/v1/settle": "reservation hits", "/json": "domain descriptors",
-		"/v1/policies": "documents", "/v1/rollouts": "documents change_reason", "/v1/emergencies": "name documents for change_reason",
+		"/v1/renew": "permits", "/v1/policies": "documents", "/v1/rollouts": "documents change_reason", "/v1/emergencies": "name documents for change_reason",
 	}
 	probes := map[string]probe{}
 	for path, operations := range description.Paths {

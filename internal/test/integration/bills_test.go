@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -71,6 +72,21 @@ func TestAZoneThatChangesOnTheDayOfRenewal(t *testing.T) {
 	s.has("sk-1", 60, 40, 100, "04-15 07:00")
 	s.bills("", "#,plan,budget,2031-02-15,2031-03-14,15,hits,0,0,")
 	s.bills("period=current", "#,plan,budget,2031-03-15,2031-04-14,60,hits,0,0,")
+}
+
+func TestBillAndQuotaAgreeAfterAMoveWest(t *testing.T) {
+	s := newSeller(t, "2031-02-12")
+	s.set("sk-1", `{"start":"2031-02-12T11:59:00Z"}`)
+	s.skipTo("2031-02-13 04:40:00")
+	s.has("sk-1", 15, 85, 100, "03-12 00:00")
+	s.set("sk-1", `{"month":{"day":13,"zone":"America/Los_Angeles"}}`, `"period":"2031-02-12..2031-02-12"`)
+	s.has("sk-1", 0, 85, 100, "02-13 08:00")
+	s.bills("period=current", "#,plan,budget,2031-02-12,2031-02-12,15,hits,0,0,")
+	s.skipTo("2031-02-13 09:00:00")
+	s.has("sk-1", 7, 93, 100, "03-13 07:00")
+	s.bills("period=current", "#,plan,budget,2031-02-13,2031-03-12,7,hits,0,0,")
+	s.skipTo("2031-02-15")
+	s.bills("", "#,plan,budget,2031-02-12,2031-02-12,15,hits,0,0,")
 }
 
 func TestAStartLeavesEarlierUseBehind(t *testing.T) {
@@ -165,6 +181,24 @@ func TestALateSettlementIsAnAdjustment(t *testing.T) {
 	s.visit("/v1/ledger?domain=api&format=csv&period=2031-01", "", http.StatusOK, ",6,hits,")
 }
 
+func TestALateReportIsAnAdjustment(t *testing.T) {
+	s := newSeller(t, "2031-02-01 00:03:00")
+	report := func(id string, hits uint32) {
+		r := apitest.Request("api", "api_key", "sk-1")
+		r.Report, r.Age, r.IdempotencyKey, r.Hits = true, 900, id, hits
+		if _, err := s.cluster.Nodes[0].Limiter.Check(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	report("before the close", 40)
+	s.skipTo("2031-02-01 00:06:00")
+	const january = "#,plan,budget,2031-01-01,2031-01-31,40,hits,0,0,,#,2031-02-01T00:05:00Z,0,"
+	s.exports("", january)
+	report("after the close", 3)
+	s.exports("", january)
+	s.exports("period=current", "#,plan,budget,2031-02-01,2031-02-28,3,hits,0,0,,,,3,")
+}
+
 func TestAnEditOfTheAnchorLeavesClosedPeriodsAlone(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	anchored := func(day int) string {
@@ -183,6 +217,163 @@ func TestAnEditOfTheAnchorLeavesClosedPeriodsAlone(t *testing.T) {
 	s.restartAll()
 	s.exports("", closed...)
 	s.bills("period=current", "#,plan,budget,2031-01-28,2031-02-19,1,hits,0,0,")
+}
+
+func TestARolloutMovesTheMonthAtItsPromotion(t *testing.T) {
+	for name, tt := range map[string]struct{ meter, month, ends string }{
+		"anchor":        {"true", "anchor: {day: 20}", "02-20 00:00"},
+		"zone":          {"true", "anchor: {day: 20}, zone: Asia/Tokyo", "02-19 15:00"},
+		"zone of meter": {"{zone: Europe/Berlin}", "anchor: {day: 20}", "02-20 00:00"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSeller(t, "2031-01-10")
+			admin, current := s.cluster.Nodes[0].Admin, strings.ReplaceAll(fmt.Sprintf(plans, 1000), "true", tt.meter)
+			s.cluster.Apply(s.cluster.Nodes[0], current)
+			rollOut := func() {
+				text := strings.ReplaceAll(current, "100/month}", "200/month}")
+				text = strings.ReplaceAll(text, "/month}", "/month, "+tt.month+"}")
+				in := &weirv1.StartRolloutRequest{
+					Documents: []*weirv1.Document{{Text: text}}, Stages: []string{"100"}, ChangeReason: "another month",
+				}
+				if _, err := admin.StartRollout(s.Context(), in); err != nil {
+					t.Fatal(err)
+				}
+				s.agree()
+			}
+			move := func(move weirv1.RolloutMove) {
+				in := &weirv1.MoveRolloutRequest{Domain: "api", Move: move, ChangeReason: "it is time"}
+				if _, err := admin.MoveRollout(s.Context(), in); err != nil {
+					t.Fatal(err)
+				}
+				s.agree()
+			}
+			s.has("sk-1", 10, 90, 100, "02-01 00:00")
+			rollOut()
+			s.has("sk-1", 1, 189, 200, "02-01 00:00")
+			s.skipTo("2031-01-22")
+			s.has("sk-1", 1, 188, 200, "02-01 00:00")
+			s.bills("period=current&key=sk-1", "#,plan,budget,2031-01-01,2031-01-31,12,hits,0,0,")
+			move(weirv1.RolloutMove_ROLLOUT_MOVE_ABORT)
+			s.has("sk-1", 1, 87, 100, "02-01 00:00")
+			rollOut()
+			s.has("sk-1", 1, 186, 200, "02-01 00:00")
+			move(weirv1.RolloutMove_ROLLOUT_MOVE_PROMOTE)
+			s.has("sk-1", 1, 185, 200, tt.ends)
+			s.bills("period=current&key=sk-1", "#,plan,budget,2031-01-01,2031-02-19,15,hits,0,0,")
+		})
+	}
+}
+
+func TestAnIdleKeyKeepsItsCountInAPeriodThatAnEditProlongs(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	s.has("sk-1", 60, 40, 100, "02-01 00:00")
+	s.has("sk-2", 60, 40, 100, "02-01 00:00")
+	s.skipTo("2031-01-25")
+	s.cluster.Apply(s.cluster.Nodes[0], strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", "/month, anchor: {day: 20}}"))
+	s.skipTo("2031-02-10")
+	s.restartAll() // only the buckets that are still needed are saved
+	s.has("sk-1", 1, 39, 100, "02-20 00:00")
+	s.bills("period=current&key=sk-1", "#,plan,budget,2031-01-01,2031-02-19,61,hits,0,0,")
+	s.skipTo("2031-02-20")
+	s.has("sk-1", 1, 99, 100, "03-20 00:00")
+	s.has("sk-2", 1, 99, 100, "03-20 00:00")
+}
+
+func TestAGrantEndsWithThePeriodThatAnEditMoves(t *testing.T) {
+	const grant = `{"grants":{"pay":{"limit":"plan/budget","amount":50}}}`
+	anchor := func(s *seller, day int) {
+		month := fmt.Sprintf("/month, anchor: {day: %d}}", day)
+		s.cluster.Apply(s.cluster.Nodes[0], strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", month))
+	}
+	t.Run("prolonged", func(t *testing.T) {
+		s := newSeller(t, "2031-01-02")
+		s.set("sk-1", grant)
+		s.set("sk-2", grant)
+		s.has("sk-1", 10, 140, 150, "02-01 00:00")
+		s.skipTo("2031-01-25")
+		anchor(s, 20)
+		s.send(http.MethodGet, "sk-1", "", http.StatusOK, `"until":"2031-02-20T00:00:00Z"`)
+		s.skipTo("2031-02-10")
+		s.set("sk-2", `{"labels":{"seat":"1"}}`) // a change drops the old grants that have ended
+		s.has("sk-1", 1, 139, 150, "02-20 00:00")
+		s.has("sk-2", 1, 149, 150, "02-20 00:00")
+		s.skipTo("2031-02-20")
+		s.has("sk-1", 1, 99, 100, "03-20 00:00")
+		s.has("sk-2", 1, 99, 100, "03-20 00:00")
+	})
+	t.Run("shortened", func(t *testing.T) {
+		s := newSeller(t, "2031-01-02")
+		s.set("sk-1", grant)
+		s.set("sk-2", grant)
+		s.set("sk-3", `{"grants":{"gift":{"limit":"plan/budget","amount":50,"until":"2031-02-01T00:00:00Z"}}}`)
+		s.skipTo("2031-01-10")
+		anchor(s, 20)
+		s.has("sk-1", 10, 140, 150, "01-20 00:00")
+		s.skipTo("2031-01-21")
+		s.set("sk-2", `{"labels":{"seat":"1"}}`)
+		s.has("sk-1", 1, 99, 100, "02-20 00:00")
+		s.has("sk-2", 1, 99, 100, "02-20 00:00")
+		s.has("sk-3", 1, 149, 150, "02-20 00:00")
+	})
+}
+
+func TestAGrantOfAnUnmeteredQuotaEndsWithThePeriodThatAnEditMoves(t *testing.T) {
+	s := newSeller(t, "2031-01-02")
+	unmetered := strings.ReplaceAll(fmt.Sprintf(plans, 1000), "meter: true", "meter: false")
+	anchor := func(day int) {
+		s.cluster.Apply(s.cluster.Nodes[0], strings.ReplaceAll(unmetered, "/month}", fmt.Sprintf("/month, anchor: {day: %d}}", day)))
+	}
+	anchor(1)
+	s.set("sk-1", `{"grants":{"first":{"limit":"plan/budget","amount":50}}}`)
+	s.has("sk-1", 10, 140, 150, "02-01 00:00")
+	s.skipTo("2031-01-25")
+	anchor(20)
+	s.has("sk-1", 1, 139, 150, "02-20 00:00")
+	s.skipTo("2031-02-10")
+	s.has("sk-1", 1, 138, 150, "02-20 00:00")
+	s.skipTo("2031-02-20")
+	s.has("sk-1", 1, 99, 100, "03-20 00:00")
+
+	s.set("sk-1", `{"grants":{"second":{"limit":"plan/budget","amount":50}}}`)
+	anchor(25)
+	s.has("sk-1", 1, 148, 150, "02-25 00:00")
+	s.skipTo("2031-02-26")
+	s.has("sk-1", 1, 99, 100, "03-25 00:00")
+}
+
+func TestBillsKeepAnEditedMonthAfterTheMeterIsRemoved(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	anchored := strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", "/month, anchor: {day: 20}}")
+	s.cluster.Apply(s.cluster.Nodes[0], anchored)
+	s.skipTo("2031-01-25")
+	s.has("sk-1", 10, 90, 100, "02-20 00:00")
+	s.cluster.Apply(s.cluster.Nodes[0], strings.ReplaceAll(anchored, "meter: true", "meter: false"))
+	s.skipTo("2031-02-21")
+	s.bills("", "#,plan,budget,2031-01-20,2031-02-19,10,hits,0,0,")
+}
+
+// A first record lets its period claim days before the client came. Those must not make it seem longer than the ledger.
+func TestAFirstPeriodThatIsProlongedDoesNotExpire(t *testing.T) {
+	s := newSeller(t, "2031-01-02")
+	s.set("sk-1", `{"month":{"day":6}}`, `"period":"2030-12-06..2031-01-05"`)
+	s.has("sk-1", 10, 90, 100, "01-06 00:00")
+	s.set("sk-1", `{"month":{"day":30}}`)
+	s.skipTo("2031-01-25")
+	s.set("sk-1", `{"month":{"day":20}}`)
+	s.skipTo("2031-02-21")
+	s.bills("", "#,plan,budget,2031-01-01,2031-02-19,10,hits,0,0,")
+}
+
+func TestALateReportFromBeforeAStartIsNoUseOfTheSubscription(t *testing.T) {
+	s := newSeller(t, "2031-01-20")
+	s.set("sk-1", `{"tier":"pro","start":"2031-01-20T11:59:00Z"}`)
+	s.has("sk-1", 7, 993, 1000, "02-20 00:00")
+	s.skipTo("2031-01-22")
+	s.visit("/v1/check", `{"domain":"api","attributes":{"api_key":"sk-1"},"hits":30,"age":518400,"idempotency_key":"a"}`, http.StatusOK)
+	for _, day := range []string{"2031-02-21", "2031-03-23"} { // by then the ledger has dropped the day of those hits
+		s.skipTo(day)
+		s.exports("since=2031-02-20", "#,plan,budget,2031-01-20,2031-02-19,37,hits,0,0,,#,2031-02-20T00:05:00Z,30,pro 2031-01-20..2031-02-19")
+	}
 }
 
 func TestATierThatEnds(t *testing.T) {
@@ -211,6 +402,17 @@ func TestATierThatEnds(t *testing.T) {
 	s.send(http.MethodPatch, "sk-1", `{"next_tier":"free"}`, http.StatusBadRequest, "tier_until: missing")
 }
 
+func TestARemovedClientShowsItsDebt(t *testing.T) {
+	s := newSeller(t, "2031-01-10")
+	s.set("sk-1", `{"tier":"prepaid","grants":{"pi_1":{"limit":"wallet/credit","amount":1000}}}`)
+	s.has("sk-1", 330, 670, 1000, "")
+	s.set("sk-1", `{"grants":{"pi_1":null}}`)
+	s.send(http.MethodDelete, "sk-1", "", http.StatusOK)
+	poll.Eventually(t, "the debt", poll.True(func() bool {
+		return strings.Contains(s.send(http.MethodGet, "sk-1", "", http.StatusNotFound), "0 of wallet/credit, and owes 330")
+	}))
+}
+
 func TestABalanceOutlivesTheRecord(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	credit := func(id string, amount int) string {
@@ -226,7 +428,7 @@ func TestABalanceOutlivesTheRecord(t *testing.T) {
 	s.send(http.MethodDelete, "sk-1", "", http.StatusOK)
 	s.restartAll()
 	s.set("sk-1", credit("pi_2", 500), "!created")
-	s.send(http.MethodGet, "sk-1", "", http.StatusNotFound)
+	s.send(http.MethodGet, "sk-1", "", http.StatusNotFound, "1300 of wallet/credit, of which 400 are left")
 	s.send(http.MethodPut, "sk-1", `{"tier":"prepaid"}`, http.StatusOK)
 	s.has("sk-1", 0, 400, 1300, "")
 
@@ -282,4 +484,19 @@ func TestConditionalChangesOfRecords(t *testing.T) {
 		send(http.MethodDelete, path, "If-Match", "yesterday", http.StatusBadRequest)
 	}
 	send(http.MethodPatch, "/v1/clients/api/sk-1", "If-Match", `"2"`, http.StatusPreconditionFailed)
+}
+
+// One key of an account has a long period open. Its last closed one is then two months old, and the other key's too.
+func TestAnOldRowKeepsEveryKeyOfItsAccount(t *testing.T) {
+	s := newSeller(t, "2031-01-02")
+	for _, key := range []string{"sk-1", "sk-2"} {
+		s.set(key, `{"month":{"day":1},"labels":{"stripe":"cus_1"}}`)
+		s.has(key, 10, 90, 100, "02-01 00:00")
+	}
+	s.skipTo("2031-02-25")
+	s.set("sk-2", `{"month":{"day":20}}`, `"period":"2031-02-01..2031-03-19"`)
+	for _, day := range []string{"2031-02-26", "2031-03-02", "2031-03-04"} {
+		s.skipTo(day)
+		s.exports("account=stripe", "cus_1,plan,budget,2031-01-01,2031-01-31,20,hits,0,0,,#,2031-02-01T00:05:00Z,0,")
+	}
 }

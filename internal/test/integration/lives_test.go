@@ -80,7 +80,7 @@ type life struct {
 
 	idleUntil time.Time
 	// unevenUntil is the time until which the quota may have another count than the bill. A window that has ended keeps
-	// its estimates, and one that an edit of the policy prolongs may end all the same.
+	// its estimates, and the hours between the midnights of two zones may be on either side.
 	unevenUntil time.Time
 }
 
@@ -115,14 +115,18 @@ func TestLives(t *testing.T) {
 	t.Parallel()
 	for n := range (*lives + livesPerCompany - 1) / livesPerCompany {
 		seed := *livesSeed + uint64(n)
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { playCompany(t, seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			playCompany(t, seed)
+		})
 	}
 }
 
 func playCompany(t *testing.T, seed uint64) {
 	c := &company{
 		policySite: policySite{T: t}, random: rand.New(rand.NewPCG(seed, 64)), events: map[string][]string{}, billed: map[string]billedRow{},
-		now: time.Date(2031, 1, 1, 0, 0, 30, 0, time.UTC), plan: planDocument{id: "plan", name: "free", day: 1, zone: "UTC", unit: "calls"},
+		now:  time.Date(2031, 1, 1, 0, 0, 30, 0, time.UTC),
+		plan: planDocument{id: "plan", name: "free", day: 1, zone: "UTC", unit: "calls", wallet: "wallet", coldStart: "empty"},
 	}
 	c.pass(time.Duration(c.random.IntN(365*24*60)) * time.Minute)
 	c.since = c.now.Format(time.DateOnly)
@@ -133,6 +137,7 @@ func playCompany(t *testing.T, seed uint64) {
 		c.customers = append(c.customers, &life{name: name, key: name + ".0", used: map[string]int64{}, grants: map[string]int64{}})
 	}
 	end, nextExport := c.now.Add(lifeDays*oneDay), c.now
+	restart := c.now.Add(time.Duration(c.random.IntN(lifeDays)) * oneDay)
 	for l := c.customers[0]; c.now.Before(end); {
 		// Events come in bursts for one customer, and often around the hours at which days end.
 		c.pass(oneOf(c, time.Minute, time.Minute, 3*time.Minute, time.Hour, time.Duration(1+c.random.IntN(24*60))*time.Minute))
@@ -141,6 +146,10 @@ func playCompany(t *testing.T, seed uint64) {
 		}
 		if c.random.IntN(3) == 0 {
 			l = oneOf(c, c.customers...)
+		}
+		if c.now.After(restart) {
+			c.restart()
+			restart = end.Add(lifeDays * oneDay)
 		}
 		c.step(l)
 		if c.now.After(nextExport) {
@@ -175,8 +184,9 @@ func (c *company) step(l *life) {
 		return
 	}
 	events := []func(*life){
-		c.use, c.use, c.use, c.use, c.use, c.use, c.reserve, c.reserve, c.runJob, c.runJob, c.grant, c.withdraw, c.deliver,
-		c.signUp, c.changeMonth, c.changeTier, c.endTier, oneOf(c, c.remove, c.expire, c.rotate, c.rest), oneOf(c, c.use, c.use, c.use, c.edit),
+		c.use, c.use, c.use, c.use, c.use, c.reportLate, c.reserve, c.reserve, c.runJob, c.runJob, c.grant, c.withdraw, c.deliver,
+		c.signUp, c.changeMonth, c.changeTier, c.endTier, oneOf(c, c.remove, c.expire, c.rotate, c.rest),
+		oneOf(c, c.use, c.use, c.editWallet, c.edit),
 	}
 	oneOf(c, events...)(l)
 	c.compareLimits(l)
@@ -208,6 +218,20 @@ func (c *company) use(l *life) {
 	if allowed {
 		l.used["budget"] += hits
 	}
+}
+
+// reportLate reports a call of up to six days ago, which a client has admitted while no node answered.
+func (c *company) reportLate(l *life) {
+	if c.blocked(l) {
+		return
+	}
+	hits, age, id := 1+c.random.Int64N(1000), oneOf(c, 10*time.Minute, time.Duration(1+c.random.IntN(6*24))*time.Hour), c.newID("late")
+	for range 1 + c.random.IntN(2) {
+		c.check(l, "call", hits, func(in *weirv1.CheckRequest) { in.Age, in.IdempotencyKey = age.Seconds(), id })
+	}
+	c.log(l.name, "reports %d of %v ago", hits, age)
+	l.used["budget"] += hits
+	l.unevenUntil = c.now.Add(60 * oneDay)
 }
 
 func (c *company) runJob(l *life) {
@@ -426,55 +450,5 @@ func (c *company) deliver(*life) {
 	}
 	if answer.GetCreated() || slices.ContainsFunc(answer.GetChanges(), newField) {
 		c.fail(w.of, "a repeated webhook has changed %v", answer)
-	}
-}
-
-// A planDocument has what the edits of the policies change.
-type planDocument struct {
-	id, name, zone, unit string
-	day                  int
-	raise                int64
-}
-
-func (c *company) allowance(l *life) int64 { return lifeRates[l.tier] + c.plan.raise }
-
-func (c *company) applyPlan() {
-	p := &c.plan
-	text := "domain: api\npolicies:\n" + `  - {name: wallet, match: {product: job}, key: [client], meter: true, limits: [
-      {name: credit, algorithm: fixed_window, rate: prepaid, cost: {attribute: cents}}]}` + "\n"
-	for _, tier := range []string{"", "pro", "team"} {
-		name, match := p.name, ""
-		if tier != "" {
-			name, match = tier, ", client.tier: "+tier
-		}
-		text += fmt.Sprintf(`  - {name: %s, id: %s, group: plan, match: {product: call%s}, key: [client], meter: true, limits: [
-      {name: budget, algorithm: fixed_window, rate: %d/month, anchor: {day: %d}, zone: %s, cost: {attribute: %s}}]}`+"\n",
-			name, p.id, match, lifeRates[tier]+p.raise, p.day, p.zone, p.unit)
-	}
-	c.log("", "policy %+v", *p)
-	c.cluster.Apply(c.cluster.Nodes[0], text)
-}
-
-func (c *company) edit(*life) {
-	p, uneven := &c.plan, true
-	switch c.random.IntN(12) {
-	case 0:
-		p.day = 1 + c.random.IntN(31)
-	case 1:
-		p.zone = oneOf(c, lifeZones...)
-	case 2:
-		p.id = c.newID("plan")
-	case 3:
-		p.unit = c.newID("unit")
-	case 4, 5, 6:
-		p.name, uneven = c.newID("free"), false
-	default:
-		p.raise, uneven = c.random.Int64N(1000), false
-	}
-	c.applyPlan()
-	for _, l := range c.customers {
-		if uneven {
-			l.unevenUntil = c.now.Add(60 * oneDay)
-		}
 	}
 }

@@ -1,11 +1,14 @@
 package integration
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -52,7 +55,9 @@ func (s *seller) ledgerRows(period, by string) (rows []*weirv1.LedgerRow, _ erro
 	return rows, nil
 }
 
-// A node crashes and is back two days later. Its loss ends at the crash, and the doctor names it until it is accepted.
+func safeMarkerOf(n *nodetest.Node) string { return filepath.Join(n.Config.DataDir, "state", "safe") }
+
+// A node's machine crashes and is back two days later. Its loss ends at the crash, and the doctor names it until it is accepted.
 func TestALossEndsAtTheCrash(t *testing.T) {
 	s := startMetered(t, 3, func(*node.Config) {})
 	first, killed := s.cluster.Nodes[0], s.cluster.Nodes[2]
@@ -70,6 +75,9 @@ func TestALossEndsAtTheCrash(t *testing.T) {
 	})
 	killed.Kill()
 	crashed := time.Unix(0, s.Now()).UTC()
+	if err := os.WriteFile(safeMarkerOf(killed), []byte("an earlier boot\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	watch := weirv1.NewWatchClient(first.Conn)
 	doctorNames := func(want bool) {
 		t.Helper()
@@ -115,6 +123,70 @@ func TestALossEndsAtTheCrash(t *testing.T) {
 	}
 }
 
+func TestACrashOfASafeNodeMarksOnlyItsOwnRows(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has a boot id")
+	}
+	s := startMetered(t, 3, func(*node.Config) {})
+	killed := s.cluster.Nodes[2]
+	s.useAll("c", 90, 1)
+	poll.Eventually(t, "the marker", poll.True(func() bool {
+		bootID, _ := os.ReadFile(safeMarkerOf(killed))
+		return len(bootID) > 0
+	}))
+	killed.Kill()
+	s.cluster.Restart(killed)
+	poll.Eventually(t, "the marks", func() error {
+		rows, err := s.ledgerRows("all", "day")
+		marked := 0
+		for _, row := range rows {
+			if slices.Contains(row.GetMarks(), "pending") {
+				return fmt.Errorf("got %v, want a row that is not pending", row)
+			}
+			if slices.Contains(row.GetMarks(), "lost") {
+				marked++
+			}
+		}
+		if len(rows) != 90 || marked == 0 || marked > 55 {
+			return errors.Join(err, fmt.Errorf("%d of %d rows are marked, want about 30 of 90", marked, len(rows)))
+		}
+		return nil
+	})
+}
+
+// The local copies of an orderly stop say that they lack nothing, and must not pass for those of the next processes.
+func TestACrashOfAllNodesIsMarkedBeforeTheirFirstCopies(t *testing.T) {
+	s := startMetered(t, 2, func(c *node.Config) { c.SnapshotInterval = time.Minute })
+	startAll := func() {
+		for _, n := range slices.Clone(s.cluster.Nodes) {
+			s.cluster.StartAgain(n)
+		}
+		s.cluster.Nodes = s.cluster.Running()
+		s.cluster.WaitReady()
+	}
+	s.useAll("c", 30, 1)
+	var stopping sync.WaitGroup
+	for _, n := range s.cluster.Nodes {
+		stopping.Go(func() { s.cluster.Leave(n) })
+	}
+	stopping.Wait()
+	startAll()
+	time.Sleep(6 * time.Second) // in which a marker must not appear
+	s.useAll("c", 30, 1)
+	for _, n := range s.cluster.Nodes {
+		s.cluster.Kill(n)
+	}
+	startAll()
+	poll.Eventually(t, "the marks", func() error {
+		rows, err := s.ledgerRows("all", "day")
+		wrong := slices.IndexFunc(rows, func(r *weirv1.LedgerRow) bool { return r.GetUsed() != 2 && r.GetMark() != "lost" })
+		if len(rows) != 30 || wrong >= 0 {
+			return errors.Join(err, fmt.Errorf("of %d rows, number %d lacks hits and is not marked lost", len(rows), wrong))
+		}
+		return nil
+	})
+}
+
 // Customers find no memory on one day, and have rows from the next day on. Their totals over both days are marked.
 func TestATotalIsMarkedForADayWithoutMemory(t *testing.T) {
 	s := startMetered(t, 1, func(c *node.Config) { c.BucketMemory = 4 << 20 })
@@ -153,6 +225,26 @@ func TestATotalIsMarkedForADayWithoutMemory(t *testing.T) {
 	}
 	if short == 0 {
 		t.Error("no total lacks hits, so memory was not full")
+	}
+}
+
+func TestTheDayOfARenameKeepsItsNameAfterTheNextOne(t *testing.T) {
+	s := startMetered(t, 1, func(*node.Config) {})
+	var want []string
+	for day, name := range []string{"a", "b", "c", "d", "e", "f"} {
+		s.skipTo(fmt.Sprint("2027-03-", 10+day))
+		s.useAll("c", 1, 1)
+		s.cluster.Apply(s.cluster.Nodes[0], strings.Replace(meteredClients, "name: quota", "id: quota, name: "+name, 1))
+		s.useAll("c", 1, 1)
+		want = append(want, name)
+	}
+	rows, err := s.ledgerRows("all", "day")
+	var got []string
+	for _, row := range rows {
+		got = append(got, row.GetPolicy())
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("the days have the policies %q, %v; want %q", got, err, want)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -77,6 +78,14 @@ policies:
 	}
 	wantAllowed("user", 0)
 	joinRegions(t, eu, us)
+	// Verdicts are degraded from when a node notices the new region until it has that region's counts.
+	us.shows(t, "/v1/regions", "", `"in_sync":true`)
+	poll.Eventually(t, "the key's owner has heard of the join", poll.True(func() bool {
+		peek := apitest.Request("shop", "user", "a")
+		peek.Peek = true
+		v, _ := us.Nodes[0].Limiter.Check(t.Context(), peek)
+		return v.GetAllowed() && !v.GetDegraded()
+	}))
 	wantAllowed("user", 10)
 	wantAllowed("team", 0)
 	if err := tryJoinRegions(t, eu, us, false); err != nil {
