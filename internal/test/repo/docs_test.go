@@ -272,6 +272,17 @@ func TestLinksLead(t *testing.T) {
 	}
 }
 
+func TestTheIndexLinksToEveryPage(t *testing.T) {
+	t.Parallel()
+	index := read(t, "docs/README.md")
+	for _, page := range pages(t) {
+		name := filepath.Base(page)
+		if filepath.Dir(page) == "docs" && name != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
+}
+
 var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N}_-]`)
 
 // headings returns the anchors of a page's headings.

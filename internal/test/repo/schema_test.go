@@ -24,7 +24,7 @@ const (
 	referenceFile = "docs/reference.md"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference.md from the schema")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference.md from the schema, and the table of docs/clients.md")
 
 // A schema is the part of JSON Schema that schemaFile uses.
 type schema struct {
@@ -144,7 +144,11 @@ const referenceHead = `# Reference of policy documents
 
 This page lists the fields of [policy.schema.json](policy.schema.json), a JSON Schema with which editors can complete
 and check documents. [policies.md](policies.md) explains them, and the rules that a schema cannot express.
-`
+
+An editor with the YAML language server, such as VS Code with its YAML extension, uses the schema if a document begins with this
+line. Give the path from the document to your copy of the schema.
+
+` + "```text\n# yaml-language-server: $schema=../docs/policy.schema.json\n```\n"
 
 func TestReferenceIsTheSchema(t *testing.T) {
 	t.Parallel()

@@ -64,5 +64,9 @@ func TestTutorial(t *testing.T) {
 	err = p.KillAfter(3 * time.Minute)
 	if got := strings.ReplaceAll(p.Logged(), "\r", ""); err != nil || !strings.HasSuffix(got, want) {
 		t.Errorf("the commands ended with %v, want at the end of their log\n%s", err, want)
+		logs, _ := filepath.Glob(filepath.Join(shell.Dir, "*.log")) // the pattern is valid
+		for _, path := range logs {
+			t.Logf("%s:\n%s", filepath.Base(path), read(t, path))
+		}
 	}
 }
