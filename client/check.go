@@ -28,7 +28,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	r.fallsBack = (r.fallsBack || c.fallsBack()) && r.intent != report
 	r.remembered = r.remembered || r.fallsBack
 	asked := c.memory.now()
-	resp, err := c.ask(ctx, "check", r.proto())
+	resp, err := c.ask(ctx, "check", r.proto(), c.late)
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelSoon(r)
 	}
@@ -58,12 +58,12 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 }
 
 // ask has a node decide one request.
-func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (resp *weirv1.CheckResponse, err error) {
+func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest, late lateHandler) (resp *weirv1.CheckResponse, err error) {
 	err = c.do(ctx, op, func(ctx context.Context, n *node, last bool) (err error) {
 		if c.unary {
-			resp, err = c.askUnary(ctx, n, r, last)
+			resp, err = c.askUnary(ctx, n, r, late, last)
 		} else {
-			resp, err = c.askInFrame(ctx, n, r, last)
+			resp, err = c.askInFrame(ctx, n, r, late, last)
 		}
 		if err != nil {
 			return err
@@ -75,14 +75,14 @@ func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest) (re
 }
 
 // askInFrame has a node decide one request, in one frame with those of other callers.
-func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, last bool) (*weirv1.CheckResponse, error) {
-	q := n.stream.ask(c.life, r, c.late)
+func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler, last bool) (*weirv1.CheckResponse, error) {
+	q := n.stream.ask(c.life, r, late)
 	resp, err := c.await(ctx, n, q, last)
 	if err != nil && q.outdated.Load() {
 		if q.unrepeatable() {
 			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 		}
-		q = n.stream.ask(c.life, r, c.late) // in a new stream, with the key as it is now
+		q = n.stream.ask(c.life, r, late) // in a new stream, with the key as it is now
 		resp, err = c.await(ctx, n, q, last)
 	}
 	if err != nil && q.unrepeatable() {

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bounds"
-	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const (
@@ -41,7 +40,7 @@ type Client struct {
 	noAnswer *FailMode // nil: an error
 	unary    bool      // each check is a call of its own
 	// late is cancelLate, bound once.
-	late func(*weirv1.CheckResponse)
+	late lateHandler
 	// owed counts the settlements that settleSoon has begun and not ended.
 	owed   atomic.Int64
 	hidden warning // of errors that noAnswer turns into verdicts

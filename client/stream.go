@@ -69,7 +69,7 @@ type question struct {
 	// closed is set once the caller has its answer or has stopped waiting.
 	closed atomic.Bool
 	// late gets an answer that comes after that. It must not block.
-	late func(*weirv1.CheckResponse)
+	late lateHandler
 }
 
 // deliver hands an answer to the caller, or to late.
@@ -92,7 +92,7 @@ type answer struct {
 }
 
 // ask adds a check to the next frame and returns where its answer will come.
-func (s *stream) ask(life *life, r *weirv1.CheckRequest, late func(*weirv1.CheckResponse)) *question {
+func (s *stream) ask(life *life, r *weirv1.CheckRequest, late lateHandler) *question {
 	q := &question{request: r, answer: make(chan answer, 1), late: late}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,7 +20,7 @@ var errGivenUp = errors.New("given up")
 
 // askUnary has a node decide one request in a call of its own, which interceptors see with the caller's
 // context. It gives a silent node up as [Client.await] does.
-func (c *Client) askUnary(ctx context.Context, n *node, r *weirv1.CheckRequest, last bool) (*weirv1.CheckResponse, error) {
+func (c *Client) askUnary(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler, last bool) (*weirv1.CheckResponse, error) {
 	asked, once := time.Now(), r.GetReserve() || r.GetReport()
 	call, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -39,8 +39,8 @@ func (c *Client) askUnary(ctx context.Context, n *node, r *weirv1.CheckRequest, 
 	var trailer metadata.MD
 	var resp *weirv1.CheckResponse
 	var err error
-	if r.GetReserve() {
-		resp, trailer, err = c.reserveUnary(call, n, r)
+	if r.GetReserve() || r.GetMaxWait() > 0 {
+		resp, trailer, err = c.askDetached(call, n, r, late)
 	} else {
 		resp, err = weirv1.NewLimiterClient(n.conn).Check(call, r, grpc.Trailer(&trailer))
 	}

@@ -17,8 +17,11 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// lateTime is how long a unary call waits for the late answer to a reservation.
+// lateTime is how long a unary call waits for the late answer to a reservation or a turn.
 const lateTime = 10 * time.Minute
+
+// A lateHandler gets the answer to a check whose caller has stopped waiting, or nil. It must not block.
+type lateHandler func(*weirv1.CheckResponse)
 
 // An unreserved is the error of a reservation without an answer. It names the client that can settle the real cost.
 type unreserved struct {
@@ -41,9 +44,9 @@ func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
 	})
 }
 
-// reserveUnary makes the call of a reservation, which goes on after ctx has ended.
-func (c *Client) reserveUnary(ctx context.Context, n *node, r *weirv1.CheckRequest) (*weirv1.CheckResponse, metadata.MD, error) {
-	q := &question{answer: make(chan answer, 1), late: c.late}
+// askDetached makes the unary call of a reservation or a turn, which goes on after ctx has ended.
+func (c *Client) askDetached(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler) (*weirv1.CheckResponse, metadata.MD, error) {
+	q := &question{answer: make(chan answer, 1), late: late}
 	var trailer metadata.MD
 	running := c.life.run(func(life context.Context) {
 		call, stop := context.WithCancel(context.WithoutCancel(ctx)) // a deadline would replace the node's own

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,6 +123,10 @@ func (c *Client) wait(ctx context.Context, r Request) (Verdict, *renewal, error)
 
 // book asks for a turn before the deadline of ctx. While older nodes are members, it makes a plain check.
 func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
+	late := c.late
+	if r.intent != reserve {
+		late = c.giveBackLate(r)
+	}
 	if !r.Peek {
 		r.maxWait = longestTurn
 		if deadline, ok := ctx.Deadline(); ok {
@@ -133,10 +138,10 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	}
 	r.remembered = c.fallsBack()
 	asked := c.memory.now()
-	resp, err := c.ask(c.question(ctx), "wait", r.proto())
+	resp, err := c.ask(c.question(ctx), "wait", r.proto(), late)
 	if needsUpgrade(err) {
 		r.maxWait = 0
-		resp, err = c.ask(c.question(ctx), "wait", r.proto())
+		resp, err = c.ask(c.question(ctx), "wait", r.proto(), late)
 	}
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		r.maxWait = 0
@@ -228,6 +233,23 @@ func (c *Client) giveBack(ctx context.Context, r Request, v *Verdict) {
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.reservation}, new(bool))
 	case len(held) == 0:
 		_, _ = c.Refund(back, r)
+	}
+}
+
+// giveBackLate returns a handler that gives back what a request was allowed after its caller had stopped waiting.
+func (c *Client) giveBackLate(r Request) lateHandler {
+	r.Attributes = slices.Clone(r.Attributes)
+	if r.Limit != nil {
+		r.Limit = new(*r.Limit)
+	}
+	return func(resp *weirv1.CheckResponse) {
+		if !resp.GetAllowed() {
+			return
+		}
+		c.soon(func(ctx context.Context) error {
+			c.giveBack(ctx, r, new(verdict(resp)))
+			return nil
+		})
 	}
 }
 

@@ -3,12 +3,15 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
 	"strconv"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -66,7 +69,7 @@ func (at waiters) peek(t *testing.T, r client.Request) client.Verdict {
 	return v
 }
 
-// sleeper starts a Wait that takes hits of the payer of its request, and returns once its turn is booked.
+// sleeper starts a Wait that takes hits of the payer of its request, and returns once the payer is charged.
 func (at waiters) sleeper(ctx context.Context, t *testing.T, c *client.Client, r client.Request) <-chan error {
 	t.Helper()
 	payer := client.Request{Domain: "out", Attributes: r.Attributes[1:]}
@@ -88,16 +91,21 @@ func (at waiters) unusedTurns(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := at.sleeper(ctx, t, c, r)
-		if v := at.peek(t, outgoing(1, "slow", key)); v.RetryAfter < 30*time.Second {
-			t.Errorf("a small request could pass in %v, before the large one that waits", v.RetryAfter)
-		}
+		poll.Eventually(t, "the place of the large request before a small one", poll.True(func() bool {
+			return at.peek(t, outgoing(1, "slow", key)).RetryAfter >= 30*time.Second
+		}))
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Fatalf("Wait: %v, want it cancelled", err)
 		}
-		if pace, budget := at.peek(t, outgoing(1, "slow", key)), at.peek(t, outgoing(1, "payer", key)); pace.RetryAfter > 6*time.Second || budget.Remaining != 90 {
-			t.Errorf("after an unused turn: retry after %v and %d left, want at most 6s and 90", pace.RetryAfter, budget.Remaining)
-		}
+		// The answer may have been on its way. The turn then goes back after Wait has returned.
+		poll.Eventually(t, "the return of the turn", func() error {
+			pace, budget := at.peek(t, outgoing(1, "slow", key)), at.peek(t, outgoing(1, "payer", key))
+			if pace.RetryAfter > 6*time.Second || budget.Remaining != 90 {
+				return fmt.Errorf("retry after %v and %d left, want at most 6s and 90", pace.RetryAfter, budget.Remaining)
+			}
+			return nil
+		})
 	}
 }
 
@@ -229,6 +237,41 @@ func TestWaitDoesNotPassWithoutAnAnswer(t *testing.T) {
 	defer func() { _ = c.Close() }()
 	if v, err := c.Wait(t.Context(), outgoing(1)); v.Allowed || !errors.Is(err, client.ErrNoNode) {
 		t.Errorf("Wait = %+v, %v; want ErrNoNode", v, err)
+	}
+}
+
+func TestWaitGivesBackWhatIsAllowedAfterItsContextHasEnded(t *testing.T) {
+	t.Parallel()
+	transports := map[string][]client.Option{"frames": nil, "unary": {client.WithGRPC(grpc.WithUserAgent("unary"))}}
+	for name, options := range transports {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			returned, refunds := make(chan struct{}), make(chan uint32, 1)
+			s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+				if r.GetRefund() {
+					refunds <- r.GetHits()
+				} else {
+					cancel()
+					<-returned
+				}
+				return &weirv1.CheckResponse{Allowed: true}, nil
+			})
+			_, err := dialWith(t, []string{s.addr}, append(options, client.WithTimeout(poll.Patience))...).Wait(ctx, outgoing(7))
+			close(returned)
+			if !errors.Is(err, context.Canceled) {
+				t.Fatalf("Wait: %v, want it cancelled", err)
+			}
+			select {
+			case hits := <-refunds:
+				if hits != 7 {
+					t.Errorf("%d hits came back, want 7", hits)
+				}
+			case <-time.After(poll.Patience):
+				t.Error("the hits did not come back")
+			}
+		})
 	}
 }
 
