@@ -24,7 +24,7 @@ func Direct(c net.Conn) net.Conn {
 		return c
 	}
 	d := &direct{TCPConn: tcp, raw: raw}
-	d.in.try, d.out.try = d.in.read, d.out.write
+	d.in.try, d.out.try, d.wait.try = d.in.read, d.out.write, d.wait.step
 	return d
 }
 
@@ -32,6 +32,7 @@ type direct struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
+	wait    wait
 }
 
 // A transfer has the arguments and results of the running Read or Write, which a closure would allocate each time.
@@ -65,6 +66,38 @@ func (d *direct) Write(p []byte) (int, error) {
 	}
 	n, err := d.out.run(p, d.raw.Write)
 	return n, d.describe("write", err)
+}
+
+// WaitAfter implements [Waiter].
+func (d *direct) WaitAfter(send func() error) error {
+	w := &d.wait
+	w.send = send
+	// The poller forgets earlier arrivals when Read begins. So send runs inside Read, where a reply cannot come too early.
+	_ = d.raw.Read(w.try) // the next Read returns the same error
+	if w.send != nil {    // the deadline had passed, or the connection is closed
+		w.step(0)
+	}
+	return w.err
+}
+
+// A wait has the argument and the result of the running WaitAfter.
+type wait struct {
+	// try is step.
+	try func(fd uintptr) bool
+	// send is nil once it has been called, and err is its result.
+	send func() error
+	err  error
+}
+
+// step sends when it is first called. It reports false if the wait is to begin.
+func (w *wait) step(uintptr) bool {
+	send := w.send
+	if send == nil {
+		return true
+	}
+	w.send = nil
+	w.err = send()
+	return w.err != nil
 }
 
 // describe returns an error as package net would. net/http tells errors apart by their operation.

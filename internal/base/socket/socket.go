@@ -10,6 +10,14 @@ package socket
 
 import "net"
 
+// A Waiter is a connection that can wait for its peer without a system call. [Direct] returns one on Linux.
+type Waiter interface {
+	// WaitAfter calls send, which may write to the connection, and returns its error. If that is nil, it first waits
+	// until something arrives or the read deadline passes. It may not notice bytes or an end that
+	// arrived before the call, so the deadline must be near. It must not run beside a Read or another WaitAfter.
+	WaitAfter(send func() error) error
+}
+
 // Listener returns l with [Direct] applied to its connections.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 

@@ -88,3 +88,35 @@ func TestAllocatesNothing(t *testing.T) {
 		t.Errorf("a write and a read allocate %v times", n)
 	}
 }
+
+func TestWaitAfter(t *testing.T) {
+	a, b := pair(t, Direct)
+	waiter, ok := a.(Waiter)
+	if !ok {
+		t.Skip("this system has no Waiter")
+	}
+	go func() { _, _ = io.Copy(b, b) }()
+	p, sent := make([]byte, 1), 0
+	send := func() error {
+		sent++
+		_, err := a.Write(p)
+		return err
+	}
+	deadline := time.Now().Add(time.Minute)
+	_ = a.SetReadDeadline(deadline)
+	for range 1000 {
+		if err := waiter.WaitAfter(send); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.Read(p); err != nil {
+			t.Fatalf("a reply was missed: %v", err)
+		}
+	}
+	if err := waiter.WaitAfter(func() error { return io.ErrShortWrite }); !errors.Is(err, io.ErrShortWrite) || time.Now().After(deadline) {
+		t.Errorf("WaitAfter: %v, want the error of send at once", err)
+	}
+	_ = a.SetReadDeadline(time.Unix(1, 0))
+	if err := waiter.WaitAfter(send); err != nil || sent != 1001 {
+		t.Errorf("after the deadline: %v, and %d sent in all; want 1001", err, sent)
+	}
+}

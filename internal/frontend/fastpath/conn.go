@@ -3,9 +3,11 @@ package fastpath
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"sync/atomic"
@@ -36,6 +38,7 @@ type conn struct {
 	renewed time.Time
 	// crowded is true if the request has met others; see [crowd].
 	crowded bool
+	sender  sender
 
 	head    head
 	request http.Request
@@ -71,7 +74,7 @@ func (c *conn) serve() net.Conn {
 			rest.waited.Store(int64(time.Since(began)))
 			return rest
 		}
-		if !c.handle(size) || !c.await(lookAhead) {
+		if !c.respond(size) || !c.await(lookAhead) {
 			return nil
 		}
 		if c.request.Method == http.MethodPost {
@@ -89,6 +92,7 @@ func (c *conn) prepare() {
 	c.ctx = newConnContext(c.server.standard.ConnContext(base, c.raw), c)
 	c.in, c.head = make([]byte, 0, firstBuffer), newHead(c.raw.RemoteAddr().String())
 	c.answer = answer{conn: c.raw, header: http.Header{}, stopping: &c.server.stopping}
+	c.sender = newSender(c)
 }
 
 // lookAhead is how many bytes end a connection's idle time. After a POST, line ends among them are skipped, because old
@@ -102,7 +106,11 @@ func (c *conn) await(n int) bool {
 		return false
 	}
 	for len(c.in) < n {
-		if c.read() != nil {
+		switch err := c.read(); {
+		case err == nil:
+		case c.sender.shortened() && errors.Is(err, os.ErrDeadlineExceeded):
+			c.resumeReads()
+		default:
 			return false
 		}
 	}
@@ -171,8 +179,17 @@ func (c *conn) receiveChunks(began time.Time, start int) (size int, unusual Reas
 	return chunks.end, ""
 }
 
-// handle answers the request of size bytes that was received, and reports whether the connection may carry another.
-func (c *conn) handle(size int) bool {
+// respond answers the request of size bytes that was received, and reports whether the connection may carry another.
+func (c *conn) respond(size int) bool {
+	c.handle(size)
+	if c.crowded {
+		runtime.Gosched()
+	}
+	return c.send() == nil && !c.answer.last
+}
+
+// handle makes the answer to the request of size bytes, and drops that from c.in.
+func (c *conn) handle(size int) {
 	if c.body.left == 0 {
 		c.ctx.begin()
 	} else {
@@ -193,10 +210,6 @@ func (c *conn) handle(size int) bool {
 		c.answer.last = true
 	}
 	c.answer.finish()
-	if c.crowded {
-		runtime.Gosched()
-	}
-	return c.answer.send() == nil && !c.answer.last
 }
 
 // deadlineSlack is by how much the timeouts of an answer and of an idle connection may be off. It saves a busy connection
@@ -215,7 +228,7 @@ func (c *conn) renewDeadlines(now time.Time) {
 }
 
 func (c *conn) setReadDeadline(t time.Time) {
-	c.renewed = time.Time{}
+	c.renewed, c.sender.deadline = time.Time{}, time.Time{}
 	_ = c.raw.SetReadDeadline(t) // if it is closed, the next read says so
 }
 

@@ -46,6 +46,11 @@ func (x *connContext) Done() <-chan struct{} {
 
 // watch cancels the context if the connection ends before the client sends anything more.
 func (x *connContext) watch() {
+	x.mu.Lock()
+	if x.handling { // otherwise end sets the deadline
+		x.conn.resumeReads()
+	}
+	x.mu.Unlock()
 	err := x.conn.read()
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, io.ErrShortBuffer) {
 		x.cancel()
