@@ -23,7 +23,7 @@ func (p *partition) giveBackOrCredit(now int64, name Hash, rule *Rule, hits, tak
 	}
 	credit := record.CreditOf(&p.Table, name)
 	earlier, _ := credit.Hits(now)
-	back := p.giveBackHeld(now, name, n)
+	back := p.giveBackHeld(now, name, n, taken)
 	if back < n {
 		credit.Set(rule.Domain, now, l.Forgets(taken), earlier+n-back, taken)
 	}
@@ -34,16 +34,24 @@ func (p *partition) giveBackOrCredit(now int64, name Hash, rule *Rule, hits, tak
 func (p *partition) redeem(now int64, name Hash, rule *Rule) {
 	credit := record.CreditOf(&p.Table, name)
 	if hits, taken := credit.Hits(now); hits > 0 {
-		back := p.giveBackHeld(now, name, stillCounted(&rule.Limit, hits, taken, now))
+		back := p.giveBackHeld(now, name, stillCounted(&rule.Limit, hits, taken, now), taken)
 		credit.Set(rule.Domain, now, rule.Limit.Forgets(taken), hits-back, taken)
 	}
 }
 
-// giveBackHeld takes up to n hits out of a bucket, and returns how many it had.
-func (p *partition) giveBackHeld(now int64, name Hash, n int64) (back int64) {
+// giveBackHeld takes up to n hits that were taken at a time out of a bucket, and returns how many it had.
+func (p *partition) giveBackHeld(now int64, name Hash, n, taken int64) (back int64) {
 	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
-		back = min(n, p.Hits(sl, at))
-		l.GiveBack(&sl.State, &limit.Place{Heap: p.Heap()}, at, back)
+		held := p.Hits(sl, at)
+		back = min(n, held)
+		rest := back
+		// A log gives up the entry of these hits first, since other reservations need theirs to be settled.
+		mayBeLog := l.Algorithm == SlidingLog || l.Algorithm == SlidingWindow // a small window is a log
+		if mayBeLog && back > 0 {
+			l.Refund(nil, &sl.State, &p.Heap().Arena, at, sl.Last, back, Receipt(taken))
+			rest -= held - p.Hits(sl, at)
+		}
+		l.GiveBack(&sl.State, &limit.Place{Heap: p.Heap()}, at, rest)
 		return back > 0
 	})
 	return back

@@ -212,6 +212,25 @@ func FuzzSettle(f *testing.F) {
 	})
 }
 
+// A settlement finds its hits in a sliding log by their time, so the cancel of another reservation must leave them there.
+func TestCancelByIDLeavesLaterEntriesOfALog(t *testing.T) {
+	for _, algorithm := range []string{"sliding_log", "sliding_window"} {
+		w := newWorld(t, "domain: costs\npolicies: [{name: log, key: [user], limits: [{algorithm: "+algorithm+", rate: 6/h}]}]\n")
+		r := request("costs", "user", "a")
+		r.Hits, r.Reserve = 3, true
+		first, second := r, r
+		first.ReservationID, second.ReservationID = "x", "y"
+		w.check(t, first)
+		w.local.Time.Add(int64(time.Second))
+		later := w.check(t, second).AppendReservation(nil)
+		first.Intent = bucket.Return
+		w.check(t, first)
+		if err := w.Settle(t.Context(), later, 1); err != nil || left(t, w, "a") != 5 {
+			t.Errorf("%s: %d are left, want 5; the error is %v", algorithm, left(t, w, "a"), err)
+		}
+	}
+}
+
 func TestCancelByID(t *testing.T) {
 	w := newWorld(t, costs)
 	named := func(id string, change func(*limiter.Request)) *limiter.Verdict {
