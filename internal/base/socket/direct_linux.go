@@ -3,6 +3,7 @@
 package socket
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -69,15 +70,15 @@ func (d *direct) Write(p []byte) (int, error) {
 }
 
 // WaitAfter implements [Waiter].
-func (d *direct) WaitAfter(send func() error) error {
+func (d *direct) WaitAfter(send func() error) (timedOut bool, _ error) {
 	w := &d.wait
 	w.send = send
 	// The poller forgets earlier arrivals when Read begins. So send runs inside Read, where a reply cannot come too early.
-	_ = d.raw.Read(w.try) // the next Read returns the same error
-	if w.send != nil {    // the deadline had passed, or the connection is closed
+	timedOut = errors.Is(d.raw.Read(w.try), os.ErrDeadlineExceeded) // other errors come again with the next Read
+	if w.send != nil {                                              // the deadline had passed, or the connection is closed
 		w.step(0)
 	}
-	return w.err
+	return timedOut, w.err
 }
 
 // A wait has the argument and the result of the running WaitAfter.

@@ -13,9 +13,9 @@ import "net"
 // A Waiter is a connection that can wait for its peer without a system call. [Direct] returns one on Linux.
 type Waiter interface {
 	// WaitAfter calls send, which may write to the connection, and returns its error. If that is nil, it first waits
-	// until something arrives or the read deadline passes. It may not notice bytes or an end that
-	// arrived before the call, so the deadline must be near. It must not run beside a Read or another WaitAfter.
-	WaitAfter(send func() error) error
+	// until something arrives or the read deadline passes. It may miss bytes that arrived before the call, and the peer's
+	// close too, so the deadline must be near. It must not run beside a Read or another WaitAfter.
+	WaitAfter(send func() error) (timedOut bool, _ error)
 }
 
 // Listener returns l with [Direct] applied to its connections.

@@ -102,21 +102,20 @@ func TestWaitAfter(t *testing.T) {
 		_, err := a.Write(p)
 		return err
 	}
-	deadline := time.Now().Add(time.Minute)
-	_ = a.SetReadDeadline(deadline)
+	_ = a.SetReadDeadline(time.Now().Add(time.Minute))
 	for range 1000 {
-		if err := waiter.WaitAfter(send); err != nil {
-			t.Fatal(err)
+		if timedOut, err := waiter.WaitAfter(send); timedOut || err != nil {
+			t.Fatalf("WaitAfter = %t, %v; want the reply", timedOut, err)
 		}
 		if _, err := a.Read(p); err != nil {
 			t.Fatalf("a reply was missed: %v", err)
 		}
 	}
-	if err := waiter.WaitAfter(func() error { return io.ErrShortWrite }); !errors.Is(err, io.ErrShortWrite) || time.Now().After(deadline) {
+	if timedOut, err := waiter.WaitAfter(func() error { return io.ErrShortWrite }); timedOut || !errors.Is(err, io.ErrShortWrite) {
 		t.Errorf("WaitAfter: %v, want the error of send at once", err)
 	}
 	_ = a.SetReadDeadline(time.Unix(1, 0))
-	if err := waiter.WaitAfter(send); err != nil || sent != 1001 {
-		t.Errorf("after the deadline: %v, and %d sent in all; want 1001", err, sent)
+	if timedOut, err := waiter.WaitAfter(send); !timedOut || err != nil || sent != 1001 {
+		t.Errorf("after the deadline: %t, %v, and %d sent in all; want a timeout and 1001", timedOut, err, sent)
 	}
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // A read right after an answer nearly always finds nothing, because the client waits for that answer. A busy connection
-// skips this system call and waits for the next request at once. That wait may miss a request or an end that came
-// before the answer, so its deadline is short, and a read follows it.
+// skips this system call and waits for the next request at once. That wait may miss a request or the client's close if
+// it came before the answer, so its deadline is short, and a read follows it.
 const (
 	// longestWait bounds a wait without a read. It is the longest delay of a request that was missed.
 	longestWait = 10 * time.Millisecond
@@ -56,7 +56,11 @@ func (c *conn) send() error {
 		s.deadline = time.Now().Add(longestWait)
 		_ = c.raw.SetReadDeadline(s.deadline) // if it is closed, the write says so
 	}
-	return s.waiter.WaitAfter(s.flush)
+	timedOut, err := s.waiter.WaitAfter(s.flush)
+	if timedOut { // the next read need not time out too, since TLS may have buffered the request
+		c.resumeReads()
+	}
+	return err
 }
 
 // resumeReads has the next answers followed by a read, and gives the connection its idle timeout back.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 type busyClient struct {
 	*net.TCPConn
 	t       *testing.T
+	far     *countingWaiter
 	answers *bufio.Reader
 	// handling gets a token when the handler of a held request has begun. It goes on at a token in proceed.
 	handling, proceed chan struct{}
@@ -27,13 +29,17 @@ type busyClient struct {
 
 const held = "GET /a?held HTTP/1.1\r\nHost: x\r\n\r\n"
 
-// A countingWaiter counts the answers that are sent without a read behind them.
+// A countingWaiter counts the answers that are sent without a read behind them. As TLS does with records, it reads
+// ahead and returns one request at a time.
 type countingWaiter struct {
 	net.Conn
+	ahead *bufio.Reader
 	waits atomic.Int32
 }
 
-func (c *countingWaiter) WaitAfter(send func() error) error {
+func (c *countingWaiter) Read(p []byte) (int, error) { return c.ahead.Read(p[:min(len(p), len(next))]) }
+
+func (c *countingWaiter) WaitAfter(send func() error) (timedOut bool, _ error) {
 	c.waits.Add(1)
 	return c.Conn.(socket.Waiter).WaitAfter(send)
 }
@@ -61,9 +67,9 @@ func connectBusy(t *testing.T, idle time.Duration, watches bool) *busyClient {
 		_ = s.Close()
 		<-served
 	})
-	counting := &countingWaiter{Conn: far}
-	l.give(counting)
-	for counting.waits.Load() == 0 {
+	c.far = &countingWaiter{Conn: far, ahead: bufio.NewReader(far)}
+	l.give(c.far)
+	for c.far.waits.Load() == 0 {
 		c.send(next)
 		c.expectAnswer()
 	}
@@ -142,6 +148,19 @@ func TestBusyConnectionAnswersARequestThatCameBeforeTheAnswer(t *testing.T) {
 	c.duringRequest(func() { c.send(next) })
 	c.expectAnswer()
 	c.expectAnswer()
+}
+
+// TLS keeps the records that it has not returned yet, so a wait does not see them and the next read needs no socket.
+func TestBusyConnectionStopsWaitingForRequestsThatALayerHasBuffered(t *testing.T) {
+	c := connectBusy(t, time.Hour, false)
+	before := c.far.waits.Load()
+	c.send(strings.Repeat(next, readsBeforeSkip))
+	for range readsBeforeSkip {
+		c.expectAnswer()
+	}
+	if waits := c.far.waits.Load() - before; waits > 2 {
+		t.Errorf("the server has waited %d times for requests that it had", waits)
+	}
 }
 
 func TestBusyConnectionEndsIfItsClientEndedBeforeTheAnswer(t *testing.T) {
