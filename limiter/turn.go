@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -91,10 +92,13 @@ func canBook(limits []LimitStatus, charges []bucket.Charge) bool {
 }
 
 // AppendTurn appends the token by which [Limiter.Settle] gives back a turn that is not used. It is a reservation that
-// also has the limits with a fixed cost. It appends nothing unless the request had a MaxWait and must wait now.
+// also has the limits with a fixed cost. It appends nothing unless the request had a MaxWait and has taken hits.
 func (v *Verdict) AppendTurn(dst []byte) []byte {
 	r := v.issuer.request
-	if v.Wait <= 0 || r == nil || r.MaxWait == 0 || r.Peek || len(v.Limits) > maxReserved {
+	if r == nil || r.MaxWait == 0 || r.Peek || !v.Allowed || len(v.Limits) > maxReserved {
+		return dst
+	}
+	if !slices.ContainsFunc(v.Limits, func(s LimitStatus) bool { return s.reserved(true) }) {
 		return dst
 	}
 	with := v.appendToken(dst, true)

@@ -136,6 +136,24 @@ func TestUnusedTurn(t *testing.T) {
 	}
 }
 
+// A caller can give up while its answer is on the way, also if that answer has no wait.
+func TestUnusedTurnWithoutAWait(t *testing.T) {
+	w := newWorld(t, provider)
+	paid := call(500, time.Minute, "payer", "p")
+	w.giveBack(t, w.book(t, paid, 0))
+	if left := w.book(t, paid, 0).Limits[2].Remaining; left != 1500 {
+		t.Errorf("%d of the quota are left, want 1500", left)
+	}
+	permit := request("out", "job", "j")
+	permit.MaxWait = time.Minute
+	if turn := w.book(t, permit, 0).AppendTurn(nil); len(turn) > 0 {
+		t.Errorf("a request that has only taken a permit got the turn %q", turn)
+	}
+	if turn := w.check(t, call(500, time.Second, "payer", "p")).AppendTurn(nil); len(turn) > 0 {
+		t.Errorf("a request that was denied got the turn %q", turn)
+	}
+}
+
 func TestNoTurnIsBookedIntoAnotherPolicy(t *testing.T) {
 	for _, shared := range []string{"site", "job"} {
 		w := newWorld(t, provider)

@@ -692,7 +692,7 @@ type CheckResponse struct {
 	Response *Response `protobuf:"bytes,20,opt,name=response,proto3" json:"response,omitempty"`
 	// Set if the request has describe and no inline limit. Nodes of v0.5.0 and earlier never set it.
 	Description *Description `protobuf:"bytes,21,opt,name=description,proto3" json:"description,omitempty"`
-	// Set if the request had max_wait and must wait. If the caller does not use its turn, it settles this in place of a
+	// Set if the request had max_wait and took hits. If the caller does not use its turn, it settles this in place of a
 	// reservation, with 0 hits. Opaque, at most 2 KiB.
 	Turn []byte `protobuf:"bytes,25,opt,name=turn,proto3" json:"turn,omitempty"`
 	// The request is allowed beyond one of its limits, because a cap had room to spare.
