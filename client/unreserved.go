@@ -38,6 +38,7 @@ func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
 	}
 	c.life.run(func(ctx context.Context) {
 		late := Reservation{Verdict: verdict(resp), client: c, token: resp.GetReservation()}
+		late.hold = c.newHold(late.Verdict, nil)
 		if err := late.Cancel(ctx); err != nil {
 			c.hidden.undecided(err)
 		}

@@ -61,7 +61,8 @@ const (
 // Wait returns when it is the request's turn, and has taken its hits then. The token and leaky buckets of one policy
 // book the turn, so callers in all processes are served in their order. If other limits deny, Wait sleeps until there
 // should be room and asks again. It also waits while the key is paused: see [Client.Pause]. The context bounds the
-// whole wait, and a turn that it cuts short is given back. Each question is bounded as [Client.Check] is.
+// whole wait, and a turn that it cuts short is given back. If the node's answer is on its way then, that happens in
+// the background, unless the client is closed first. Each question is bounded as [Client.Check] is.
 //
 // The error wraps [ErrDenied] at once, without a sleep, if the hits never fit or if the context's deadline would
 // pass before they do. It wraps [ErrNoNode] if no node answers, whatever [WithNoAnswer] says. For concurrency limits,
@@ -123,6 +124,11 @@ func (c *Client) wait(ctx context.Context, r Request) (Verdict, *renewal, error)
 
 // book asks for a turn before the deadline of ctx. While older nodes are members, it makes a plain check.
 func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
+	if err := ctx.Err(); err != nil {
+		return Verdict{}, fmt.Errorf("wait: %w", err)
+	}
+	asking, done := forQuestion(ctx)
+	defer done()
 	late := c.late
 	if r.intent != reserve {
 		late = c.giveBackLate(r)
@@ -138,17 +144,17 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	}
 	r.remembered = c.fallsBack()
 	asked := c.memory.now()
-	resp, err := c.ask(c.question(ctx), "wait", r.proto(), late)
+	resp, err := c.ask(asking, "wait", r.proto(), late)
 	if needsUpgrade(err) {
 		r.maxWait = 0
-		resp, err = c.ask(c.question(ctx), "wait", r.proto(), late)
+		resp, err = c.ask(asking, "wait", r.proto(), late)
 	}
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		r.maxWait = 0
 		c.cancelSoon(r)
 	}
 	if err != nil {
-		return Verdict{}, err
+		return Verdict{}, waitError(ctx, err)
 	}
 	v := verdict(resp)
 	if r.remembered {
@@ -198,11 +204,13 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 	if v.Wait <= 0 || r.Peek || r.Limit != nil {
 		return true, nil
 	}
-	paused, err := c.askPause(c.question(ctx), r, "", 0)
+	asking, done := forQuestion(ctx)
+	defer done()
+	paused, err := c.askPause(asking, r, "", 0)
 	if needsUpgrade(err) {
 		return true, nil
 	}
-	return err == nil && paused == 0, err
+	return err == nil && paused == 0, waitError(ctx, err)
 }
 
 // sleepTurn sleeps for the wait of an allowed request, unless the deadline would pass first.
@@ -224,14 +232,13 @@ func (c *Client) giveBack(ctx context.Context, r Request, v *Verdict) {
 	}
 	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	held := v.Permits()
-	_, _ = c.Release(back, held...)
+	_, _ = c.Release(back, v.Permits()...)
 	switch {
 	case len(v.turn) > 0:
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.turn}, new(bool))
 	case len(v.reservation) > 0:
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.reservation}, new(bool))
-	case len(held) == 0:
+	default: // a node of v0.5.0 or earlier gives no turn
 		_, _ = c.Refund(back, r)
 	}
 }
@@ -253,17 +260,24 @@ func (c *Client) giveBackLate(r Request) lateHandler {
 	}
 }
 
-// question returns a context for one question within a wait: without its deadline, which may
-// be far away, but ended with it.
-func (c *Client) question(ctx context.Context) context.Context {
-	return untimed{ctx}
+// forQuestion returns a context for one question within a wait. It has no deadline, since the wait's may be far away and a call
+// sets its own. It is cancelled when the wait ends, so that the wait's deadline does not count as the node's silence.
+func forQuestion(wait context.Context) (_ context.Context, done func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(wait))
+	stop := context.AfterFunc(wait, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
-// untimed is a context whose deadline is not told: a call sets its own.
-type untimed struct{ context.Context }
-
-// Deadline reports that there is none.
-func (untimed) Deadline() (time.Time, bool) { return time.Time{}, false }
+// waitError returns the error of a wait whose question has failed with err.
+func waitError(wait context.Context, err error) error {
+	if wait.Err() != nil && errors.Is(err, context.Canceled) {
+		return fmt.Errorf("wait: %w", wait.Err())
+	}
+	return err
+}
 
 // passes reports whether the deadline of ctx passes within d.
 func passes(ctx context.Context, d time.Duration) bool {

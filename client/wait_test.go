@@ -48,6 +48,7 @@ func TestWaiting(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"unused turns": at.unusedTurns, "a pause reaches sleepers": at.pausedSleeper, "transport": at.transport,
 		"dropped hold": at.droppedHold,
+		"late answers": at.lateAnswers,
 		"permits":      at.permits, "middleware": at.middleware,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,6 +108,34 @@ func (at waiters) unusedTurns(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+// lateAnswers cancels calls at about the time of their answer. Only those that succeed may keep their hits.
+func (at waiters) lateAnswers(t *testing.T) {
+	var used uint64
+	for i := range 90 {
+		c, r := at[i%3], outgoing(1, "job", "late"+strconv.Itoa(i), "payer", "late")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i)*10*time.Microsecond)
+		var err error
+		if i%2 == 0 {
+			_, err = c.WaitAcquire(ctx, r)
+		} else {
+			_, err = c.WaitReserve(ctx, r)
+		}
+		cancel()
+		switch {
+		case err == nil:
+			used++
+		case !errors.Is(err, context.DeadlineExceeded):
+			t.Fatalf("call %d: %v, want its context's error", i, err)
+		}
+	}
+	poll.Eventually(t, "the return of the hits", func() error {
+		if left := at.peek(t, outgoing(1, "payer", "late")).Remaining; left != 100-used {
+			return fmt.Errorf("%d of 100 are left after %d calls that succeeded", left, used)
+		}
+		return nil
+	})
 }
 
 func (at waiters) pausedSleeper(t *testing.T) {
@@ -272,6 +301,48 @@ func TestWaitGivesBackWhatIsAllowedAfterItsContextHasEnded(t *testing.T) {
 				t.Error("the hits did not come back")
 			}
 		})
+	}
+}
+
+func TestLateReservationGivesItsPermitBack(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	returned := make(chan struct{})
+	s := startServer(t, func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		cancel()
+		<-returned
+		return &weirv1.CheckResponse{Allowed: true, Reservation: []byte("r"), Permit: []byte("p")}, nil
+	})
+	_, err := dialPatiently(t, s.addr).Reserve(ctx, outgoing(1))
+	close(returned)
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("Reserve: %v, want it cancelled", err)
+	}
+	poll.Eventually(t, "the release", poll.True(func() bool {
+		_, released := s.counts()
+		return len(released) == 1
+	}))
+}
+
+func TestDeadlineOfAWaitIsNotHeldAgainstTheNode(t *testing.T) {
+	t.Parallel()
+	returned := make(chan struct{})
+	s := startServer(t, func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		<-returned
+		return &weirv1.CheckResponse{}, nil
+	})
+	s.health = func(ctx context.Context) { <-ctx.Done() } // a node that was given up stays so
+	c := dialPatiently(t, s.addr)
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	_, err := c.Wait(ctx, outgoing(1))
+	close(returned)
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Wait: %v, want its context's error", err)
+	}
+	if _, err := c.Check(t.Context(), outgoing(1)); err != nil {
+		t.Errorf("the next check: %v", err)
 	}
 }
 
