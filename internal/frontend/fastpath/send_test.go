@@ -65,7 +65,9 @@ func connectBusy(t *testing.T, idle time.Duration, watches bool) *busyClient {
 	t.Cleanup(func() {
 		close(c.proceed)
 		_ = s.Close()
-		<-served
+		if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+			t.Errorf("Serve: %v", err)
+		}
 	})
 	c.far = &countingWaiter{Conn: far, ahead: bufio.NewReader(far)}
 	l.give(c.far)
