@@ -51,42 +51,55 @@ func newConn(s *Server, raw net.Conn) *conn {
 }
 
 // serve answers plain requests. It returns the connection for net/http, or nil if the connection is to be closed.
+//
+// It leaves all work to other functions, so that an idle goroutine uses less than a quarter of its stack, which the
+// garbage collector then halves. make bench-idle shows whether that still holds.
 func (c *conn) serve() net.Conn {
-	standard := c.server.standard
-	defer func() {
-		if cause := recover(); cause != nil {
-			standard.ErrorLog.Printf("http: panic serving %v: %v\n%s", c.raw.RemoteAddr(), cause, debug.Stack())
-		}
-	}()
+	defer c.logPanic()
 	c.prepare()
 	defer c.ctx.cancel()
 
 	began := time.Now()
-	c.setReadDeadline(began.Add(standard.ReadHeaderTimeout))
+	c.setReadDeadline(began.Add(c.server.standard.ReadHeaderTimeout))
 	if !c.await(1) {
 		return nil
 	}
 	for {
 		size, unusual := c.receive(began)
 		if unusual != "" {
-			c.server.OnHandover(unusual)
-			rest := &handedConn{Conn: c.raw, unread: c.in, pooled: c.pooled}
-			rest.waited.Store(int64(time.Since(began)))
-			return rest
+			return c.handOver(unusual, began)
 		}
 		if !c.respond(size) || !c.await(lookAhead) {
 			return nil
 		}
-		if c.request.Method == http.MethodPost {
-			c.discard(lookAhead - len(bytes.TrimLeft(c.in[:lookAhead], "\r\n")))
-		}
+		c.skipLineEnds()
 		c.crowded = c.server.crowd.gather()
 		began = time.Now()
 	}
 }
 
-// prepare makes the context and the buffers. It is apart from serve so that an idle goroutine uses less than a quarter
-// of its stack, which the garbage collector then halves.
+func (c *conn) logPanic() {
+	if cause := recover(); cause != nil {
+		c.server.standard.ErrorLog.Printf("http: panic serving %v: %v\n%s", c.raw.RemoteAddr(), cause, debug.Stack())
+	}
+}
+
+// handOver returns the connection for net/http, with a request whose time began to run at began.
+func (c *conn) handOver(why Reason, began time.Time) net.Conn {
+	c.server.OnHandover(why)
+	rest := &handedConn{Conn: c.raw, unread: c.in, pooled: c.pooled}
+	rest.waited.Store(int64(time.Since(began)))
+	return rest
+}
+
+// skipLineEnds drops the line ends that follow a POST; see lookAhead.
+func (c *conn) skipLineEnds() {
+	if c.request.Method == http.MethodPost {
+		c.discard(lookAhead - len(bytes.TrimLeft(c.in[:lookAhead], "\r\n")))
+	}
+}
+
+// prepare makes the context and the buffers.
 func (c *conn) prepare() {
 	base := context.WithValue(context.Background(), http.LocalAddrContextKey, c.raw.LocalAddr())
 	c.ctx = newConnContext(c.server.standard.ConnContext(base, c.raw), c)
