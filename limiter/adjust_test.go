@@ -215,11 +215,14 @@ func FuzzSettle(f *testing.F) {
 // A settlement finds its hits in a sliding log by their time, so the cancel of another reservation must leave them there.
 func TestCancelByIDLeavesLaterEntriesOfALog(t *testing.T) {
 	for _, algorithm := range []string{"sliding_log", "sliding_window"} {
-		w := newWorld(t, "domain: costs\npolicies: [{name: log, key: [user], limits: [{algorithm: "+algorithm+", rate: 6/h}]}]\n")
+		w := newWorld(t, "domain: costs\npolicies: [{name: log, key: [user], limits: [{algorithm: "+algorithm+", rate: 7/h}]}]\n")
 		r := request("costs", "user", "a")
 		r.Hits, r.Reserve = 3, true
 		first, second := r, r
 		first.ReservationID, second.ReservationID = "x", "y"
+		overtaking := request("costs", "user", "a")
+		w.check(t, overtaking)
+		w.local.Time.Add(-int64(time.Millisecond)) // the entry of first gets the time of that check
 		w.check(t, first)
 		w.local.Time.Add(int64(time.Second))
 		later := w.check(t, second).AppendReservation(nil)

@@ -48,6 +48,9 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	}
 	if bucket, _ := b.table.Get(k.Bucket); status.Receipt != 0 {
 		e.Generation = bucket.Resets() + 1
+		if a := k.Rule.Limit.Algorithm; a == limit.SlidingLog || a == limit.SlidingWindow {
+			e.At = max(now, bucket.Last) // the time of its entry in a log, by which a cancel finds that
+		}
 	}
 	bytes, memory := b.table.Share(domain)
 	r := record.ReservationOf(b.table, k.Bucket, id)
