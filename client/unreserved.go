@@ -31,9 +31,10 @@ type unreserved struct {
 
 func (u unreserved) Unwrap() error { return u.error }
 
-// cancelLate gives back what a reservation took whose caller has stopped waiting. resp may be nil.
+// cancelLate gives back the reservation and the permits of a check whose caller has stopped waiting. resp may be nil.
 func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
 	if len(resp.GetReservation()) == 0 {
+		c.releaseLate(resp)
 		return
 	}
 	c.life.run(func(ctx context.Context) {
@@ -43,6 +44,17 @@ func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
 			c.hidden.undecided(err)
 		}
 	})
+}
+
+// releaseLate gives back the permits of a late answer. Its hits stay taken.
+func (c *Client) releaseLate(resp *weirv1.CheckResponse) {
+	v := verdict(resp)
+	if permits := v.Permits(); len(permits) > 0 {
+		c.soon(func(ctx context.Context) error {
+			_, err := c.Release(ctx, permits...)
+			return err
+		})
+	}
 }
 
 // askDetached makes the unary call of a reservation or a turn, which goes on after ctx has ended.

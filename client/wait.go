@@ -238,9 +238,15 @@ func (c *Client) giveBack(ctx context.Context, r Request, v *Verdict) {
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.turn}, new(bool))
 	case len(v.reservation) > 0:
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.reservation}, new(bool))
-	default: // a node of v0.5.0 or earlier gives no turn
+	case v.tookHits(): // a node of v0.5.0 or earlier gives no turn
 		_, _ = c.Refund(back, r)
 	}
+}
+
+// tookHits reports whether a limit other than a concurrency limit has counted an allowed request.
+func (v *Verdict) tookHits() bool {
+	took := func(s LimitStatus) bool { return s.Allowed && s.Algorithm != "" && s.Algorithm != "concurrency" }
+	return took(v.LimitStatus) || slices.ContainsFunc(v.Others, took)
 }
 
 // giveBackLate returns a handler that gives back what a request was allowed after its caller had stopped waiting.

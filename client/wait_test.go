@@ -285,7 +285,7 @@ func TestWaitGivesBackWhatIsAllowedAfterItsContextHasEnded(t *testing.T) {
 					cancel()
 					<-returned
 				}
-				return &weirv1.CheckResponse{Allowed: true}, nil
+				return &weirv1.CheckResponse{Allowed: true, Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW}, nil
 			})
 			_, err := dialWith(t, []string{s.addr}, append(options, client.WithTimeout(poll.Patience))...).Wait(ctx, outgoing(7))
 			close(returned)
@@ -304,25 +304,54 @@ func TestWaitGivesBackWhatIsAllowedAfterItsContextHasEnded(t *testing.T) {
 	}
 }
 
-func TestLateReservationGivesItsPermitBack(t *testing.T) {
+func TestLateAnswerGivesItsPermitBack(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	returned := make(chan struct{})
-	s := startServer(t, func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
-		cancel()
-		<-returned
-		return &weirv1.CheckResponse{Allowed: true, Reservation: []byte("r"), Permit: []byte("p")}, nil
-	})
-	_, err := dialPatiently(t, s.addr).Reserve(ctx, outgoing(1))
-	close(returned)
-	if !errors.Is(err, context.Canceled) {
-		t.Fatalf("Reserve: %v, want it cancelled", err)
+	for name, call := range map[string]func(context.Context, *client.Client) error{
+		"Reserve": func(ctx context.Context, c *client.Client) error { _, err := c.Reserve(ctx, outgoing(1)); return err },
+		"Check":   func(ctx context.Context, c *client.Client) error { _, err := c.Check(ctx, outgoing(1)); return err },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			returned := make(chan struct{})
+			s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+				cancel()
+				<-returned
+				resp := &weirv1.CheckResponse{Allowed: true, Permit: []byte("p")}
+				if r.GetReserve() {
+					resp.Reservation = []byte("r")
+				}
+				return resp, nil
+			})
+			err := call(ctx, dialPatiently(t, s.addr))
+			close(returned)
+			if !errors.Is(err, context.Canceled) {
+				t.Fatalf("%v, want the call to be cancelled", err)
+			}
+			poll.Eventually(t, "the release", poll.True(func() bool {
+				_, released := s.counts()
+				return len(released) == 1
+			}))
+		})
 	}
-	poll.Eventually(t, "the release", poll.True(func() bool {
-		_, released := s.counts()
-		return len(released) == 1
+}
+
+// A node gives no turn if no hits were taken. A refund would then give back those of other requests.
+func TestWaitRefundsNothingThatItHasNotTaken(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, answer(&weirv1.CheckResponse{
+		Allowed: true, Wait: 3600, Algorithm: weirv1.Algorithm_ALGORITHM_CONCURRENCY, Permit: []byte("p"),
+		Others: []*weirv1.LimitStatus{{Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Mode: weirv1.Mode_MODE_SHADOW}},
 	}))
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
+	defer cancel()
+	if _, err := dialPatiently(t, s.addr).WaitAcquire(ctx, outgoing(1)); !errors.Is(err, client.ErrDenied) {
+		t.Fatalf("WaitAcquire: %v, want a denial, since the deadline would pass", err)
+	}
+	if checks, released := s.counts(); checks != 1 || len(released) != 1 {
+		t.Errorf("%d checks and %d releases, want one of each and no refund", checks, len(released))
+	}
 }
 
 func TestDeadlineOfAWaitIsNotHeldAgainstTheNode(t *testing.T) {
