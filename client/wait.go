@@ -62,7 +62,7 @@ const (
 // book the turn, so callers in all processes are served in their order. If other limits deny, Wait sleeps until there
 // should be room and asks again. It also waits while the key is paused: see [Client.Pause]. The context bounds the
 // whole wait, and a turn that it cuts short is given back. If the node's answer is on its way then, that happens in
-// the background, unless the client is closed first. Each question is bounded as [Client.Check] is.
+// the background, unless the client is closed first. Each call to a node is bounded as [Client.Check] is.
 //
 // The error wraps [ErrDenied] at once, without a sleep, if the hits never fit or if the context's deadline would
 // pass before they do. It wraps [ErrNoNode] if no node answers, whatever [WithNoAnswer] says. For concurrency limits,
@@ -127,7 +127,7 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	if err := ctx.Err(); err != nil {
 		return Verdict{}, fmt.Errorf("wait: %w", err)
 	}
-	asking, done := forQuestion(ctx)
+	call, done := callContext(ctx)
 	defer done()
 	late := c.late
 	if r.intent != reserve {
@@ -144,10 +144,10 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	}
 	r.remembered = c.fallsBack()
 	asked := c.memory.now()
-	resp, err := c.ask(asking, "wait", r.proto(), late)
+	resp, err := c.ask(call, "wait", r.proto(), late)
 	if needsUpgrade(err) {
 		r.maxWait = 0
-		resp, err = c.ask(asking, "wait", r.proto(), late)
+		resp, err = c.ask(call, "wait", r.proto(), late)
 	}
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		r.maxWait = 0
@@ -204,9 +204,9 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 	if v.Wait <= 0 || r.Peek || r.Limit != nil {
 		return true, nil
 	}
-	asking, done := forQuestion(ctx)
+	call, done := callContext(ctx)
 	defer done()
-	paused, err := c.askPause(asking, r, "", 0)
+	paused, err := c.askPause(call, r, "", 0)
 	if needsUpgrade(err) {
 		return true, nil
 	}
@@ -266,9 +266,9 @@ func (c *Client) giveBackLate(r Request) lateHandler {
 	}
 }
 
-// forQuestion returns a context for one question within a wait. It has no deadline, since the wait's may be far away and a call
+// callContext returns a context for one call within a wait. It has no deadline, since the wait's may be far away and a call
 // sets its own. It is cancelled when the wait ends, so that the wait's deadline does not count as the node's silence.
-func forQuestion(wait context.Context) (_ context.Context, done func()) {
+func callContext(wait context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(wait))
 	stop := context.AfterFunc(wait, cancel)
 	return ctx, func() {
@@ -277,7 +277,7 @@ func forQuestion(wait context.Context) (_ context.Context, done func()) {
 	}
 }
 
-// waitError returns the error of a wait whose question has failed with err.
+// waitError returns the error of a wait whose call has failed with err.
 func waitError(wait context.Context, err error) error {
 	if wait.Err() != nil && errors.Is(err, context.Canceled) {
 		return fmt.Errorf("wait: %w", wait.Err())
