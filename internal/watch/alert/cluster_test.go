@@ -272,3 +272,13 @@ func TestALimitedCallerSeesItsDomains(t *testing.T) {
 		}
 	})
 }
+
+func TestTheJudgeListsItsReceiversBeforeItHandsARoundOn(t *testing.T) {
+	inWorld(t, func(w *world) {
+		leader := w.nodes["n2"]
+		leader.judge(w.t.Context())
+		if got := must(leader.List(w.t.Context())).GetReceivers(); len(got) != 1 {
+			t.Errorf("the judge lists the receivers %v, want the webhook", got)
+		}
+	})
+}
