@@ -9,7 +9,9 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/cluster/core/event"
 )
@@ -41,10 +43,21 @@ func (i *Identity) dialCalls(to event.Process, addr string, protocol *atomic.Uin
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
 			MinConnectTimeout: time.Second + i.handshakeTime(),
 		}),
+		grpc.WithUnaryInterceptor(closedIsUnavailable),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
 		grpc.WithInitialWindowSize(Window), grpc.WithInitialConnWindowSize(Window))
 	if err != nil {
 		return nil, fmt.Errorf("dial %s at %s: %w", to.ID, addr, err)
 	}
 	return conn, nil
+}
+
+// closedIsUnavailable reports a call whose connection this node has closed like one whose connection broke. gRPC reports
+// it as cancelled, and its caller would not try again.
+func closedIsUnavailable(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	err := invoke(ctx, method, in, out, conn, opts...)
+	if status.Code(err) == codes.Canceled && ctx.Err() == nil {
+		return status.Error(codes.Unavailable, status.Convert(err).Message())
+	}
+	return err
 }
