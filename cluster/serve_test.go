@@ -206,14 +206,14 @@ func TestFrameOfItemsThatWait(t *testing.T) {
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
 	h := s.header(1)
 	h.Epoch = 2
-	const own = 20 * time.Millisecond
+	const own = 250 * time.Millisecond // so the item waits for the whole of route.CatchUpTime
 	s.enc.Begin()
 	s.enc.Add(wire.Ask{Kind: wire.Take}, own, []bucket.Charge{one}, nil)
 	if err := s.stream.Send(s.enc.Append(nil, &h)); err != nil {
 		t.Fatal(err)
 	}
 	if n, outcomes, _ := s.next(); n != 1 || len(outcomes) != 0 {
-		t.Errorf("the first part is of frame %d: %v, want none of frame 1", n, outcomes)
+		t.Fatalf("the first part is of frame %d: %v, want none of frame 1", n, outcomes)
 	}
 	over := time.NewTimer(2 * own)
 	defer over.Stop()

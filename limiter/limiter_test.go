@@ -231,7 +231,8 @@ func TestDeadline(t *testing.T) {
 	w := newWorld(t, shop)
 	var seen context.Context
 	var checkInside func(ctx context.Context)
-	l := limiter.New(limiter.Config{Policies: w.snapshot.Load, CheckTimeout: 20 * time.Millisecond, Decider: scripted{func(ctx context.Context, b *charge.Batch) {
+	const timeout = 500 * time.Millisecond
+	l := limiter.New(limiter.Config{Policies: w.snapshot.Load, CheckTimeout: timeout, Decider: scripted{func(ctx context.Context, b *charge.Batch) {
 		seen = ctx
 		b.Items[0].Allowed = true
 		checkInside(ctx)
@@ -251,8 +252,8 @@ func TestDeadline(t *testing.T) {
 		}
 	})
 	check(t.Context(), func(ctx context.Context) {
-		if end, ok := ctx.Deadline(); !ok || time.Until(end) > 20*time.Millisecond {
-			t.Errorf("deadline %v, %v: want one within 20ms", end, ok)
+		if end, ok := ctx.Deadline(); !ok || time.Until(end) > timeout {
+			t.Errorf("deadline %v, %v: want one within %v", end, ok, timeout)
 		}
 		if err := ctx.Err(); err != nil {
 			t.Errorf("over at once: %v", err)

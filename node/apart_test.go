@@ -120,13 +120,15 @@ func TestAllSeedsAreForeign(t *testing.T) {
 }
 
 func allSeedsAreForeign(t *testing.T, size int) *node.Node {
-	own, other := nodetest.Start(t, size), nodetest.Start(t, 1)
+	own := nodetest.Start(t, size, func(cfg *node.Config) { cfg.NoLocalCopy = true }) // so it starts again without counts
+	other := nodetest.Start(t, 1)
 	own.Apply(own.Nodes[0], hundredADay)
 	savedCluster(t, own)
 	own.Kill(own.Nodes[0])
 	cfg := nodetest.Config(t, "n1")
 	cfg.DataDir, cfg.Join = own.Nodes[0].Config.DataDir, []string{other.Nodes[0].Addresses().Gossip}
 	cfg.PeerAddr, cfg.GossipAddr = own.Nodes[0].Addresses().Peer, own.Nodes[0].Addresses().Gossip
+	cfg.NoLocalCopy = true
 	n := makeMistake(t, &cfg, true, "another cluster")
 	nodetest.Eventually(t, "/readyz to name the seeds", func() error {
 		r, err := http.Get("http://" + n.Addresses().HTTP + "/readyz")

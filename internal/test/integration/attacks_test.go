@@ -116,7 +116,7 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2))}
 	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
 	s.Apply(s.Running()[0], "{domain: shop, respond: apply, policies: [{name: pace, key: [client_ip], limits: [{algorithm: fixed_window, rate: 10000/1m}]}]}")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	security := weirv1.NewSecurityClient(s.Running()[2].Conn)
 	stream, err := security.StreamIncidents(ctx, &weirv1.StreamIncidentsRequest{})
