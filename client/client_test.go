@@ -169,6 +169,18 @@ func TestFailover(t *testing.T) {
 			t.Errorf("%d checks at the address that is unavailable, want 1", n)
 		}
 	})
+	t.Run("also if it found the request wrong", func(t *testing.T) {
+		a, b := startServer(t, refuse(unavailable)), startServer(t, refuse(status.Error(codes.InvalidArgument, "domain: is wrong")))
+		c := dialPatiently(t, a.addr, b.addr)
+		for range 3 {
+			if _, err := c.Allow(t.Context(), "d"); status.Code(err) != codes.InvalidArgument {
+				t.Fatalf("error %v, want INVALID_ARGUMENT", err)
+			}
+		}
+		if n, _ := a.counts(); n != 1 {
+			t.Errorf("%d checks at the address that is unavailable, want 1", n)
+		}
+	})
 	t.Run("each address once", func(t *testing.T) {
 		a, b, gone := startServer(t, refuse(unavailable)), startServer(t, refuse(unavailable)), deadAddr(t)
 		_, err := dial(t, a.addr, gone, b.addr).Allow(t.Context(), "d")

@@ -130,9 +130,10 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 		default:
 			if refuses(code) {
 				n.refused(ctx)
-				if i > 0 {
-					c.pool.prefer(n) // it has answered
-				}
+			}
+			nodeIsWell := refuses(code) || code == codes.InvalidArgument
+			if nodeIsWell && i > 0 {
+				c.pool.prefer(n)
 			}
 			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, err})
 		}
