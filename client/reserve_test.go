@@ -297,6 +297,20 @@ func TestSettleOnce(t *testing.T) {
 	}
 }
 
+// startSpare starts a server that allows all, and counts its calls. It leaves out cancels by id, which a client sends
+// in the background after a reservation of unknown outcome.
+func startSpare(t *testing.T) (*server, *atomic.Int64) {
+	t.Helper()
+	calls := new(atomic.Int64)
+	return startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		cancels := r.GetReserve() && r.GetRefund()
+		if !cancels {
+			calls.Add(1)
+		}
+		return allow(ctx, r)
+	}), calls
+}
+
 // A call passes over a node that cannot be reached. It is not repeated after a node has read it and died.
 func TestNeverSentTwice(t *testing.T) {
 	r := ask("ann", "/")
@@ -321,10 +335,10 @@ func TestNeverSentTwice(t *testing.T) {
 			return &weirv1.CheckResponse{Allowed: true, Reservation: []byte("r")}, nil
 		})
 		context.AfterFunc(read, dying.grpc.Stop)
-		spare := startServer(t, allow)
+		spare, repeats := startSpare(t)
 		c := dialPatiently(t, deadAddr(t), dying.addr, spare.addr)
 		err := call(c)
-		if again, _ := spare.counts(); !errors.Is(err, client.ErrUnknownOutcome) || again != 0 {
+		if again := repeats.Load(); !errors.Is(err, client.ErrUnknownOutcome) || again != 0 {
 			t.Errorf("%s: error %v, repeated %d times; want ErrUnknownOutcome and 0", name, err, again)
 		}
 		if err := call(c); err != nil {

@@ -86,10 +86,10 @@ func TestUnaryReserveIsNotSentTwice(t *testing.T) {
 	broken := startServer(t, refuse(status.Error(codes.Unavailable, "a proxy lost its upstream")))
 	old := startServer(t, refuse(status.Error(codes.Unavailable, "the node is starting: no table yet"))) // as 6bfe06e, without a trailer
 	for addr, want := range map[string]error{starting.Addr: nil, old.addr: nil, deadAddr(t): nil, broken.addr: client.ErrUnknownOutcome} {
-		spare := startServer(t, allow)
+		spare, calls := startSpare(t)
 		c := dialWith(t, []string{addr, spare.addr}, ownOptions, client.WithTimeout(10*time.Second))
 		_, err := c.Reserve(t.Context(), ask("ann", "/"))
-		if asked, _ := spare.counts(); !errors.Is(err, want) || (asked == 1) != (want == nil) {
+		if asked := calls.Load(); !errors.Is(err, want) || (asked == 1) != (want == nil) {
 			t.Errorf("error %v, and the next node was asked %d times; want %v", err, asked, want)
 		}
 	}

@@ -455,6 +455,8 @@ func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
 	m.clock = slowClock{stuck.Clock, sync.OnceFunc(func() {
 		func() {
 			defer stuck.hold()() // the control plane renews nothing meanwhile
+			// A renewal that has just arrived is applied after the hold. It must have ended by then, too.
+			time.Sleep(timings().Lease)
 			awaitLease(false)
 		}()
 		awaitLease(true)

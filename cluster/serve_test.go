@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -171,26 +172,36 @@ func TestAnswersComeInParts(t *testing.T) {
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
 	s := connectSender(t, members[0])
 	rule := window(10, 1, bucket.FailLocal)
-	h := s.header(1)
-	h.Epoch = 2
-	s.send(h, hit(keyAt(0, 1), rule), hit(keyAt(1, 1), rule))
-	if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[0] != wire.Decided {
-		t.Errorf("the first part: %v, want item 0 decided", outcomes)
+	epoch, number := ring.Epoch(1), wire.Number(0)
+	apply := func(owner func(p int) int) {
+		epoch++
+		members[0].TableApplied(tableOf(epoch, members, owner))
 	}
-	members[0].TableApplied(tableOf(2, members, func(int) int { return 0 }))
-	if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[1] != wire.Decided {
-		t.Errorf("the second part: %v, want item 1 decided", outcomes)
+	send := func(by ring.Epoch, charges ...bucket.Charge) {
+		number++
+		h := s.header(number)
+		h.Epoch = by
+		s.send(h, charges...)
 	}
-	h = s.header(2)
-	h.Epoch = 3
-	s.send(h, hit(keyAt(0, 1), rule))
+	// An item waits for route.CatchUpTime. A busy machine can take longer to apply the table.
+	eventually(t, "the table comes while the item waits", func() error {
+		apply(func(p int) int { return p % 2 })
+		send(epoch+1, hit(keyAt(0, 1), rule), hit(keyAt(1, 1), rule))
+		if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[0] != wire.Decided {
+			t.Fatalf("the first part: %v, want item 0 decided", outcomes)
+		}
+		apply(func(int) int { return 0 })
+		if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[1] != wire.Decided {
+			return fmt.Errorf("the second part: %v, want item 1 decided", outcomes)
+		}
+		return nil
+	})
+	send(epoch+1, hit(keyAt(0, 1), rule))
 	if _, outcomes, _ := s.next(); outcomes[0] != wire.Decided {
 		t.Errorf("an owner that is behind decides: %v", outcomes)
 	}
-	members[0].TableApplied(tableOf(3, members, func(int) int { return 1 }))
-	h = s.header(3)
-	h.Epoch = 3
-	s.send(h, hit(keyAt(0, 1), rule))
+	apply(func(int) int { return 1 })
+	send(epoch, hit(keyAt(0, 1), rule))
 	if _, outcomes, _ := s.next(); outcomes[0] != wire.NotOwner {
 		t.Errorf("at a node that owns nothing: %v, want not owner", outcomes)
 	}

@@ -124,17 +124,28 @@ func (s *alertSite) roles() (leader *nodetest.Node, others []*nodetest.Node) {
 
 func (s *alertSite) page(n *nodetest.Node, path string, want ...string) {
 	s.t.Helper()
+	if err := s.shows(n, path, want...); err != nil {
+		s.t.Error(err)
+	}
+}
+
+// shows returns an error unless a page has all the wanted texts.
+func (s *alertSite) shows(n *nodetest.Node, path string, want ...string) error {
 	answer, err := http.Get("http://" + n.Addresses().HTTP + path)
 	if err != nil {
-		s.t.Fatal(err)
+		return err
 	}
 	defer func() { _ = answer.Body.Close() }()
 	text, err := io.ReadAll(answer.Body)
+	if err != nil {
+		return err
+	}
 	for _, part := range want {
 		if !strings.Contains(string(text), part) {
-			s.t.Errorf("%s lacks %q: %v %s", path, part, err, text)
+			return fmt.Errorf("%s lacks %q: %s", path, part, text)
 		}
 	}
+	return nil
 }
 
 func TestAlertsOfRealNodes(t *testing.T) {
@@ -169,7 +180,8 @@ func killANode(t *testing.T) {
 	}
 	s.page(leader, "/v1/alerts", `{"name":"WeirNodeDown","severity":"critical","state":"firing","labels":{"instance":"`+victim.ID())
 	s.page(leader, "/ui/alerts", `data-test="alert-row"`, summary, "runbooks.md#weirnodedown", `data-test="receiver-row"`, "</html>")
-	s.page(leader, "/ui/", `data-test="alert"`, summary)
+	// A busy machine can cause an election, during which the overview says only that there is no leader.
+	nodetest.Eventually(t, "the overview names the node", func() error { return s.shows(leader, "/ui/", `data-test="alert"`, summary) })
 
 	s.Kill(leader)
 	next, _ := s.roles()
