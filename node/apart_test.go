@@ -101,9 +101,9 @@ func wantOwner(t *testing.T, c *nodetest.Cluster, owner *nodetest.Node) {
 	}
 }
 
-// keepAddresses gives a node addresses that no other test takes after the node is killed.
-func keepAddresses(t *testing.T) func(*node.Config) {
-	return func(cfg *node.Config) { cfg.PeerAddr, cfg.GossipAddr = freeaddr.Free(t), freeaddr.Free(t) }
+// keepPeerAddr gives a node a peer address that no other test takes after the node is killed.
+func keepPeerAddr(t *testing.T) func(*node.Config) {
+	return func(cfg *node.Config) { cfg.PeerAddr = freeaddr.Free(t) }
 }
 
 func lastEntry(t *testing.T, c *nodetest.Cluster) float64 {
@@ -126,7 +126,7 @@ func TestAllSeedsAreForeign(t *testing.T) {
 }
 
 func allSeedsAreForeign(t *testing.T, size int) *node.Node {
-	own := nodetest.Start(t, size, keepAddresses(t), func(cfg *node.Config) { cfg.NoLocalCopy = true }) // so it starts again without counts
+	own := nodetest.Start(t, size, keepPeerAddr(t), func(cfg *node.Config) { cfg.NoLocalCopy = true }) // so it starts again without counts
 	other := nodetest.Start(t, 1)
 	own.Apply(own.Nodes[0], hundredADay)
 	savedCluster(t, own)
@@ -216,7 +216,7 @@ func savedCluster(t *testing.T, c *nodetest.Cluster) string {
 // may write to its log.
 func TestFreshNodeBetweenTwoClusters(t *testing.T) {
 	t.Parallel()
-	a, b := nodetest.Start(t, 3, keepAddresses(t)), nodetest.Start(t, 3)
+	a, b := nodetest.Start(t, 3, keepPeerAddr(t)), nodetest.Start(t, 3)
 	a.Kill(a.Nodes[1])
 	b.Kill(b.Nodes[1])
 	n, log := startFresh(t, a.Nodes[1], a.Nodes[0], b.Nodes[0])
@@ -230,7 +230,7 @@ func TestFreshNodeBetweenTwoClusters(t *testing.T) {
 // node's seeds has no leader. The node waits for the cluster of its seeds.
 func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
 	t.Parallel()
-	own, other := nodetest.Start(t, 3), nodetest.Start(t, 3, keepAddresses(t))
+	own, other := nodetest.Start(t, 3), nodetest.Start(t, 3, keepPeerAddr(t))
 	ownID, otherID := savedCluster(t, own), savedCluster(t, other)
 	own.Kill(own.Nodes[1])
 	own.Kill(own.Nodes[2])
@@ -247,7 +247,7 @@ func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
 // A node with an emptied directory whose seeds are down joins the cluster that dials its address.
 func TestFreshNodeWhoseSeedsAreDown(t *testing.T) {
 	t.Parallel()
-	c := nodetest.Start(t, 3, keepAddresses(t))
+	c := nodetest.Start(t, 3, keepPeerAddr(t))
 	gone := c.Join("n4")
 	c.Kill(gone)
 	c.Kill(c.Nodes[1])

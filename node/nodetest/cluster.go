@@ -21,7 +21,8 @@ import (
 // A Cluster is nodes that know each other.
 type Cluster struct {
 	*local.Cluster
-	t testing.TB
+	t     testing.TB
+	ports *gossipPorts
 }
 
 // A Node is one running node and a connection to its gRPC server.
@@ -55,11 +56,13 @@ func logger(t testing.TB) *slog.Logger {
 // to the settings of each node.
 func Start(t testing.TB, n int, changes ...func(*node.Config)) *Cluster {
 	t.Helper()
+	ports := &gossipPorts{t: t}
 	change := func(cfg *node.Config) {
 		settle(cfg)
 		for _, f := range changes {
 			f(cfg)
 		}
+		ports.choose(cfg)
 	}
 	started, err := local.Start(t.Context(), local.Config{Nodes: n, Dir: volume.InMemory(t), Logger: logger(t), Change: change})
 	if err != nil {
@@ -70,26 +73,40 @@ func Start(t testing.TB, n int, changes ...func(*node.Config)) *Cluster {
 			t.Error(err)
 		}
 	})
-	return &Cluster{started, t}
+	for _, n := range started.Nodes {
+		ports.forget(n)
+	}
+	return &Cluster{started, t, ports}
 }
 
 // Join starts one more node that joins the cluster, and waits until it is ready.
 func (c *Cluster) Join(id string) *Node {
 	c.t.Helper()
-	return must(c.t, c.Cluster.Join, id)
+	n := must(c.t, c.Cluster.Join, id)
+	c.ports.forget(n)
+	return n
 }
 
 // Restart starts a stopped node again with its data directory and waits until it is ready.
 func (c *Cluster) Restart(old *Node) *Node {
 	c.t.Helper()
-	return must(c.t, c.Cluster.Restart, old)
+	return c.again(c.Cluster.Restart, *old)
 }
 
 // StartAgain starts a stopped node again with its data directory. It may be ready only
 // when others are back too.
 func (c *Cluster) StartAgain(old *Node) *Node {
 	c.t.Helper()
-	return must(c.t, c.Cluster.StartAgain, old)
+	return c.again(c.Cluster.StartAgain, *old)
+}
+
+// again starts a stopped node at a new gossip address.
+func (c *Cluster) again(start func(context.Context, *Node) (*Node, error), old Node) *Node {
+	c.t.Helper()
+	c.ports.choose(&old.Config)
+	n := must(c.t, start, &old)
+	c.ports.forget(n)
+	return n
 }
 
 // must starts a node, or ends the test.
