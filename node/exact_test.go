@@ -94,6 +94,26 @@ func (w *witness) answered(ctx context.Context, l *load, via weirv1.LimiterClien
 // owner's.
 func TestThreeNodesAreExact(t *testing.T) {
 	t.Parallel()
+	// Nodes whose process stands still give up on each other and decide by their shares. Such a run says nothing about
+	// a healthy cluster, so a new cluster repeats it. The last run is judged in any case.
+	const runs = 3
+	for run, judged := 1, false; !judged; run++ {
+		judged = true
+		t.Run(strconv.Itoa(run), func(t *testing.T) {
+			l, w := askThreeNodes(t)
+			stalled := l.degraded.Load() > 0 && l.stalls() > poll.Unanswered
+			if stalled && run < runs {
+				judged = false
+				t.Skipf("the process stood still for %v, and %d answers were degraded", l.stalls(), l.degraded.Load())
+			}
+			w.wantExact(t, l)
+		})
+	}
+}
+
+// askThreeNodes starts a cluster, puts the load on it, and returns what the clients saw.
+func askThreeNodes(t *testing.T) (*load, *witness) {
+	t.Helper()
 	const clients, checks = 64, 10_000
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], everyAlgorithm)
@@ -125,7 +145,12 @@ func TestThreeNodesAreExact(t *testing.T) {
 	})
 	l.WaitChecks(t, checks)
 	l.Stop()
+	return l, w
+}
 
+// wantExact fails the test unless every call was answered as an exact limiter would.
+func (w *witness) wantExact(t *testing.T, l *load) {
+	t.Helper()
 	if n, err := l.Failures(); n != 0 {
 		t.Errorf("%d of %d calls failed, the first: %v", n, l.checks.Load(), err)
 	}
