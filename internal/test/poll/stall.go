@@ -2,6 +2,7 @@ package poll
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,8 @@ func Stalls(t interface {
 		defer tick.Stop()
 		for last := time.Now(); ctx.Err() == nil; {
 			<-tick.C
+			// A goroutine that a timer wakes runs next. Those of a node wait in the run queue, so this one must too.
+			runtime.Gosched()
 			now := time.Now()
 			worst.Store(max(worst.Load(), int64(now.Sub(last)-interval)))
 			last = now
