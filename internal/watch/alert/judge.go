@@ -54,7 +54,7 @@ func (a *Alerter) judge(ctx context.Context) {
 		firing[i].Silenced = a.silences.until(one.Name, one.Labels).After(r.now)
 	}
 	a.notifier.Update(firing)
-	s.Receivers = a.notifier.Statuses() // List may read the state before hand completes it
+	s.Receivers = a.notifier.Statuses() // List can read this state before it is sent to the members
 	a.log("an alert fires", s.Verdict.firingBeyond(before.Verdict))
 	a.log("an alert is resolved", before.Verdict.firingBeyond(s.Verdict))
 }
