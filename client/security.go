@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/loopback"
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 const (
@@ -123,7 +124,7 @@ func (s *settings) connect(at endpoint, options []grpc.DialOption) (*node, error
 	if s.key != nil {
 		own = append(own, grpc.WithPerRPCCredentials(bearer{s.key, !s.plaintextKey && !isLocal(at.addr)}))
 	}
-	conn, err := grpc.NewClient(at.addr, append(own, options...)...)
+	conn, err := netstack.NewGRPCClient(at.addr, append(own, options...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -3,11 +3,14 @@
 package listen
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"strings"
+
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // unixScheme begins the address of a socket.
@@ -21,17 +24,17 @@ func Socket(addr string) (path string, ok bool) { return strings.CutPrefix(addr,
 func Listen(addr string) (net.Listener, error) {
 	path, ok := Socket(addr)
 	if !ok {
-		return net.Listen("tcp", addr)
+		return netstack.Listen("tcp", addr)
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode()&os.ModeSocket != 0 {
-		if conn, err := net.Dial("unix", path); err == nil {
+		if conn, err := netstack.Dial(context.Background(), "unix", path); err == nil {
 			return nil, errors.Join(fmt.Errorf("listen at %s: another process listens there", addr), conn.Close())
 		}
 		if err := os.Remove(path); err != nil {
 			return nil, fmt.Errorf("replace an old socket: %w", err)
 		}
 	}
-	return net.Listen("unix", path)
+	return netstack.Listen("unix", path)
 }
 
 // Addr returns the address at which l is bound, as Listen takes it.

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/security"
 	"github.com/weir-io/weir/internal/subsystem/sources"
@@ -24,7 +25,7 @@ import (
 // Check returns what would keep a node with these settings from starting, as far as that can be told beside a node that
 // runs. It validates the settings, reads the files that they name, and compares the id and the keys with the data
 // directory's. It writes nothing, takes no lock, binds none of the node's ports, and calls no other machine.
-func Check(ctx context.Context, cfg Config) (err error) {
+func Check(_ context.Context, cfg Config) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
@@ -41,7 +42,7 @@ func Check(ctx context.Context, cfg Config) (err error) {
 	if err == nil {
 		_, err = n.security.CertifiedID(id)
 	}
-	errs := []error{err, member.CheckExpected(cfg.ExpectedMembers), cfg.checkHosts(ctx), cfg.checkLogFolders()}
+	errs := []error{err, member.CheckExpected(cfg.ExpectedMembers), cfg.checkHosts(), cfg.checkLogFolders()}
 	if n.sources, err = sources.Open(n.sourcesConfig()); err == nil {
 		err = n.sources.Close()
 	}
@@ -69,7 +70,7 @@ func (c *Config) checkLogFolders() error {
 }
 
 // checkHosts reports the listeners that share an address, or whose hosts are not this machine's. It binds a free port of each.
-func (c *Config) checkHosts(ctx context.Context) error {
+func (c *Config) checkHosts() error {
 	var errs []error
 	flags := map[string]string{} // by their addresses
 	for _, l := range append(c.listeners(), listener{"region-addr", c.RegionAddr}, listener{"debug-addr", c.DebugAddr}) {
@@ -81,7 +82,7 @@ func (c *Config) checkHosts(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("--%s: %s is also the address of --%s: give another port", l.flag, l.addr, other))
 		}
 		flags[l.addr] = l.flag
-		bound, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
+		bound, err := netstack.Listen("tcp", net.JoinHostPort(host, "0"))
 		if err == nil {
 			err = bound.Close()
 		}

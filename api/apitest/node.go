@@ -25,6 +25,7 @@ import (
 	"github.com/weir-io/weir/api/grpcapi"
 	"github.com/weir-io/weir/api/httpapi"
 	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/frontend/gubernator"
 	"github.com/weir-io/weir/limiter"
@@ -142,7 +143,7 @@ func New(t testing.TB, documents ...string) *Node {
 // serve runs a server on a free port until the test ends, and returns its address.
 func serve(t testing.TB, serve func(net.Listener) error, shutdown func(context.Context) error) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +166,7 @@ func serve(t testing.TB, serve func(net.Listener) error, shutdown func(context.C
 func Dial(t testing.TB, addr string, opts ...grpc.DialOption) *grpc.ClientConn {
 	t.Helper()
 	opts = append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, opts...) // the caller's come later, and count
-	conn, err := grpc.NewClient("passthrough:///"+addr, append(opts, grpc.WithNoProxy(),
+	conn, err := netstack.NewGRPCClient("passthrough:///"+addr, append(opts, grpc.WithNoProxy(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(8<<20)))...)
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"sync"
 	"syscall"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -28,8 +28,8 @@ const (
 // cannot be bound, treats a host name as the wildcard address, and leaks connections and their
 // goroutines when it is shut down.
 type network struct {
-	listener  *net.TCPListener
-	datagrams *net.UDPConn
+	listener  net.Listener
+	datagrams net.PacketConn
 	advertise net.IP
 	keys      func() []keyring.Key // nil = nothing is encrypted
 	log       *slog.Logger
@@ -77,11 +77,12 @@ func (n *network) bind(addr string) error {
 		return err
 	}
 	for try := 1; ; try++ {
-		if n.listener, err = net.ListenTCP("tcp", tcp); err != nil {
+		if n.listener, err = netstack.Listen("tcp", tcp.String()); err != nil {
 			return err
 		}
 		bound := n.listener.Addr().(*net.TCPAddr)
-		if n.datagrams, err = net.ListenUDP("udp", &net.UDPAddr{IP: tcp.IP, Port: bound.Port, Zone: tcp.Zone}); err == nil {
+		udp := &net.UDPAddr{IP: tcp.IP, Port: bound.Port, Zone: tcp.Zone}
+		if n.datagrams, err = netstack.ListenPacket("udp", udp.String()); err == nil {
 			break
 		}
 		err = errors.Join(err, n.listener.Close())
@@ -89,7 +90,9 @@ func (n *network) bind(addr string) error {
 			return err
 		}
 	}
-	for size := datagramBytes; size > 0 && n.datagrams.SetReadBuffer(size) != nil; size /= 2 { // what the kernel gives will do
+	if udp, ok := n.datagrams.(*net.UDPConn); ok {
+		for size := datagramBytes; size > 0 && udp.SetReadBuffer(size) != nil; size /= 2 { // what the kernel gives will do
+		}
 	}
 	return nil
 }
@@ -153,11 +156,10 @@ func (n *network) WriteToAddress(b []byte, a memberlist.Address) (time.Time, err
 
 // DialTimeout opens a connection.
 func (n *network) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	d := net.Dialer{Timeout: timeout}
-	if from := nodeinfo.Source(n.listener.Addr().(*net.TCPAddr).AddrPort().Addr().Unmap(), addr); from.IsValid() {
-		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
-	}
-	c, err := d.DialContext(n.ctx, "tcp", addr)
+	ctx, cancel := context.WithTimeout(n.ctx, timeout)
+	defer cancel()
+	from := nodeinfo.Source(n.listener.Addr().(*net.TCPAddr).AddrPort().Addr().Unmap(), addr)
+	c, err := netstack.DialFrom(ctx, from, addr)
 	if err != nil {
 		return nil, err
 	}

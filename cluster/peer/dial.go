@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // Window is how many bytes may be on their way on a stream of gRPC: partitions are sent over one.
@@ -30,7 +31,7 @@ func (i *Identity) Dial(to event.Process, addr string) (*grpc.ClientConn, error)
 
 // dialCalls is Dial. Each greeting stores the version of the protocol that was agreed on.
 func (i *Identity) dialCalls(to event.Process, addr string, protocol *atomic.Uint32) (*grpc.ClientConn, error) {
-	conn, err := grpc.NewClient("passthrough:///"+addr,
+	conn, err := netstack.NewGRPCClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			c, agreed, err := i.connect(ctx, addr, to, forCalls)

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -83,11 +84,7 @@ func (i *Identity) dial(ctx context.Context, addr string, to event.Process, p pu
 
 // connect is dial, and also returns the version of the protocol that the two have agreed on.
 func (i *Identity) connect(ctx context.Context, addr string, to event.Process, p purpose) (net.Conn, uint32, error) {
-	var d net.Dialer
-	if from := nodeinfo.Source(i.bound, addr); from.IsValid() {
-		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
-	}
-	raw, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := netstack.DialFrom(ctx, nodeinfo.Source(i.bound, addr), addr)
 	if err != nil {
 		return nil, 0, err
 	}

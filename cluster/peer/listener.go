@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
 )
 
@@ -61,7 +62,7 @@ func Listen(addr string, self *Identity) (*Listener, error) {
 // Bind is [Listen], except that no connection is greeted before [Listener.Start]. Until then, the caller may still
 // set the functions of self.
 func Bind(addr string, self *Identity) (*Listener, error) {
-	listener, err := net.Listen("tcp", addr)
+	listener, err := netstack.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for peers: %w", err)
 	}

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/listen"
 )
 
@@ -81,7 +81,7 @@ func (c *healthcheckCmd) ask(ctx context.Context, config *tls.Config) (ready boo
 	if path, ok := listen.Socket(c.HTTPAddr); ok {
 		network, addr, host = "unix", path, "localhost"
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	conn, err := netstack.Dial(ctx, network, addr)
 	if err != nil {
 		return false, "", err
 	}

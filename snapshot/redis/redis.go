@@ -19,6 +19,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/snapshot"
@@ -97,6 +98,7 @@ func Open(cfg Config) *Store {
 		Addrs: cfg.Addrs, CredentialsProviderContext: cfg.credentials, DB: cfg.DB, MasterName: cfg.MasterName, IsClusterMode: cfg.Cluster,
 		DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout, PoolTimeout: timeout, ContextTimeoutEnabled: true,
 		MaxRetries: -1, DialerRetries: 1, PoolSize: connections, SentinelPassword: cfg.SentinelPassword,
+		Dialer: netstack.Dialer(),
 	}
 	if cfg.SentinelAuth { // an error comes again with each connection
 		o.SentinelUsername, o.SentinelPassword, _ = cfg.credentials(context.Background())

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"testing"
+
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // Ports below those that systems give to outgoing connections, of which a busy machine has
@@ -25,7 +27,7 @@ func Free(t testing.TB) string {
 	for range 100 {
 		port := first + rand.IntN(count)
 		var lock net.PacketConn
-		if lock, err = net.ListenPacket("udp", loopback(port+count)); err != nil {
+		if lock, err = netstack.ListenPacket("udp", loopback(port+count)); err != nil {
 			continue
 		}
 		if err = probe(loopback(port)); err == nil {
@@ -42,11 +44,11 @@ func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 // probe returns an error unless an address is free for TCP, and for UDP, which gossip uses too.
 func probe(addr string) error {
-	tcp, err := net.Listen("tcp", addr)
+	tcp, err := netstack.Listen("tcp", addr)
 	if err != nil {
 		return err
 	}
-	udp, err := net.ListenPacket("udp", addr)
+	udp, err := netstack.ListenPacket("udp", addr)
 	if err == nil {
 		err = udp.Close()
 	}

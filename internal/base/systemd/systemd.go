@@ -10,10 +10,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // Supervised reports whether systemd waits for this process to say that it is ready.
@@ -35,7 +36,7 @@ func notify(state, status string) error {
 	if !Supervised() {
 		return nil
 	}
-	socket, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: os.Getenv("NOTIFY_SOCKET"), Net: "unixgram"})
+	socket, err := netstack.Dial(context.Background(), "unixgram", os.Getenv("NOTIFY_SOCKET"))
 	if err != nil {
 		return fmt.Errorf("notify systemd: %w", err)
 	}

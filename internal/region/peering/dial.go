@@ -16,6 +16,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 
 // Dial returns a connection to one address of a peer, which is made with the first call. The caller closes it.
 func (p *Peering) Dial(peer Peer, address string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+address, grpc.WithNoProxy(),
+	return netstack.NewGRPCClient("passthrough:///"+address, grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(credentials.NewTLS(p.clientTLS(peer))),
 		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window), grpc.WithMaxHeaderListSize(maxHeaders),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
@@ -67,7 +68,7 @@ func (p *Peering) handshake(ctx context.Context, peer Peer, address string) erro
 	config.ServerName, _, _ = net.SplitHostPort(address) // gRPC sends it too, and a load balancer may route by it
 	var first error
 	for {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		conn, err := netstack.Dial(ctx, "tcp", address)
 		if err != nil {
 			return cmp.Or(first, err)
 		}

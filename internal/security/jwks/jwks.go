@@ -18,6 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/weir-io/weir/internal/base/loopback"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
@@ -62,7 +63,7 @@ func NewClient(issuer string, roots *x509.CertPool) *http.Client {
 	u, err := url.Parse(issuer)
 	next := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader,
-		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		DialContext: netstack.Dialer(), TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 	}
 	return &http.Client{Transport: transport{next, err == nil && PlainOnLoopback(u)}}
 }

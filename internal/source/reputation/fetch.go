@@ -13,6 +13,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/source/listedit"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -38,8 +39,10 @@ var (
 
 func newClient() *http.Client {
 	return &http.Client{
-		Timeout:   fetchTimeout,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
+		Timeout: fetchTimeout,
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DialContext: netstack.Dialer(), DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
+		},
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
 			next.Header.Del("Referer") // the query of the URL may hold a key
 			switch {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/file/filepoll"
@@ -230,7 +231,9 @@ func (w *Watching) transport() http.RoundTripper {
 		return nil
 	}
 	trust := &tls.Config{RootCAs: w.cfg.RootCAs, MinVersion: tls.VersionTLS12}
-	return &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: trust}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: netstack.Dialer(), DisableKeepAlives: true, TLSClientConfig: trust,
+	}
 }
 
 // ClientLabel returns a client's id, or the hash that top keys show if the domain names its clients by a secret.

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // Config is what a Notifier is made of.
@@ -80,7 +81,7 @@ func (s *sender) status(now time.Time) (_ Status, failing bool) {
 // New returns a Notifier that sends nothing before Update.
 func New(cfg Config) *Notifier {
 	if cfg.Transport == nil {
-		cfg.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+		cfg.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: netstack.Dialer(), DisableKeepAlives: true}
 	}
 	n := &Notifier{cfg: cfg, outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_notifications_total", Help: "Messages to receivers of alerts, by outcome (sent, failed).",

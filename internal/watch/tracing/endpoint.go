@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"strconv"
@@ -14,6 +15,8 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // The protocols, as OTEL_EXPORTER_OTLP_PROTOCOL spells them.
@@ -107,11 +110,20 @@ func checkHeaders() error {
 // client returns the SDK's client of the collector, which reads headers and certificates from the environment.
 func (e Endpoint) client() otlptrace.Client {
 	if e.Protocol == overHTTP {
-		return otlptracehttp.NewClient(otlptracehttp.WithEndpointURL(e.URL), otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
+		options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(e.URL), otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
 			Enabled: true, InitialInterval: retryPause, MaxInterval: retryPause, MaxElapsedTime: retryTime,
-		}))
+		})}
+		if netstack.Replaced() { // the SDK applies no settings from the environment to a given client
+			transport := &http.Transport{DialContext: netstack.Dialer(), DisableKeepAlives: true}
+			options = append(options, otlptracehttp.WithHTTPClient(&http.Client{Transport: transport}))
+		}
+		return otlptracehttp.NewClient(options...)
 	}
-	return otlptracegrpc.NewClient(otlptracegrpc.WithEndpointURL(e.URL), otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{
+	options := []otlptracegrpc.Option{otlptracegrpc.WithEndpointURL(e.URL), otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{
 		Enabled: true, InitialInterval: retryPause, MaxInterval: retryPause, MaxElapsedTime: retryTime,
-	}))
+	})}
+	if netstack.Replaced() { // any dial option removes the SDK's user agent
+		options = append(options, otlptracegrpc.WithDialOption(netstack.GRPCDialer()))
+	}
+	return otlptracegrpc.NewClient(options...)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -244,7 +245,7 @@ func Misasked(err error) error {
 // Dial returns a bare connection to one node, for what measures calls; it is made with the
 // first.
 func Dial(addr string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort), grpc.WithNoProxy(),
+	return netstack.NewGRPCClient("passthrough:///"+Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort), grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(bounds.MaxAnswer)))
 }

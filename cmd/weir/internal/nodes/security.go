@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/base/loopback"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/listen"
 )
 
@@ -154,7 +155,7 @@ func (s *Security) Dial(addr string) (*grpc.ClientConn, error) {
 	if s.loaded.key != "" {
 		opts = append(opts, grpc.WithPerRPCCredentials(bearer{"authorization": "Bearer " + s.loaded.key}))
 	}
-	conn, err := grpc.NewClient("passthrough:///"+addr, opts...)
+	conn, err := netstack.NewGRPCClient("passthrough:///"+addr, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
