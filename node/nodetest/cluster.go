@@ -1,7 +1,7 @@
 // Package nodetest runs clusters of package local inside a test.
 //
 // All functions end the test instead of returning errors, and everything they start is
-// stopped when the test ends.
+// stopped when the test ends. Nodes use real sockets and the real clock, except inside [InVirtualTime].
 package nodetest
 
 import (
@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/node"
@@ -42,6 +43,9 @@ func Config(t testing.TB, id string) node.Config {
 // settle sets what all nodes of tests have in common.
 func settle(cfg *node.Config) {
 	cfg.BucketMemory, cfg.RESPAddr = 64<<20, "127.0.0.1:0"
+	if bubble.Network() != nil {
+		return // virtual time has no stalls, so the timeouts of production hold
+	}
 	// All nodes of a test share one process, and the machine with other tests: an owner
 	// that gets no CPU for a quarter of a second is not what they are about.
 	cfg.ForwardTimeout, cfg.CheckTimeout = 2*time.Second, 5*time.Second

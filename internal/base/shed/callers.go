@@ -69,7 +69,11 @@ func (c *Counts) MarkOverloaded() {
 
 // Overloaded reports whether calls had to wait, or were refused by the queue, within the last second.
 func (c *Counts) Overloaded() bool {
-	return c != nil && int64(time.Since(start)) < c.overloadedUntil.Load()
+	if c == nil {
+		return false
+	}
+	until := c.overloadedUntil.Load()
+	return until != 0 && int64(time.Since(start)) < until // in virtual time, the time since start may be negative
 }
 
 func (c *callers) collect(ch chan<- prometheus.Metric) {

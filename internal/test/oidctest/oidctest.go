@@ -18,6 +18,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 	"golang.org/x/oauth2"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Claims are those of a token.
@@ -39,7 +41,7 @@ type Provider struct {
 func New(t testing.TB) *Provider {
 	mux := http.NewServeMux()
 	public, private, _ := ed25519.GenerateKey(nil) // the system's randomness does not fail
-	p := &Provider{Server: httptest.NewUnstartedServer(mux), t: t, key: private}
+	p := &Provider{Server: bubble.NewUnstartedServer(mux), t: t, key: private}
 	t.Cleanup(p.Close)
 	mux.HandleFunc("GET /.well-known/", func(w http.ResponseWriter, r *http.Request) { // one document serves as both
 		if p.Bearer != "" && r.Header.Get("Authorization") != "Bearer "+p.Bearer {
