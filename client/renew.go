@@ -37,8 +37,10 @@ type renewal struct {
 	lost  chan struct{}
 	timer *time.Timer
 	// ended is set by stop or by the loss, whichever comes first.
-	ended  atomic.Bool
-	cancel context.CancelFunc
+	ended atomic.Bool
+	// dropped is set when the garbage collector has found the Hold unused. The next renewal then reports the loss.
+	dropped atomic.Bool
+	cancel  context.CancelFunc
 }
 
 // keep starts to renew the permits of a verdict, each time after a third of their ttl. tell, unless it is nil, is called
@@ -55,12 +57,13 @@ func (c *Client) keep(v *Verdict, tell func(error)) *renewal {
 			return
 		}
 		close(k.lost)
+		cancel()
 		if tell != nil {
 			tell(fmt.Errorf("%w: %w", ErrPermitLost, why))
 		}
 	}
 	k.timer = time.AfterFunc(ttl/3, func() {
-		started := c.life.run(func(context.Context) { lose(c.renewUntilLost(ctx, permits, expires)) })
+		started := c.life.run(func(context.Context) { lose(c.renewUntilLost(ctx, k, permits, expires)) })
 		if !started {
 			lose(errClosed)
 		}
@@ -68,11 +71,17 @@ func (c *Client) keep(v *Verdict, tell func(error)) *renewal {
 	return k
 }
 
-var errExpired = errors.New("it has expired, or its node has lost it")
+var (
+	errExpired = errors.New("it has expired, or its node has lost it")
+	errDropped = errors.New("its Hold was dropped without a release")
+)
 
 // renewUntilLost renews permits until ctx ends or they are lost, and returns why.
-func (c *Client) renewUntilLost(ctx context.Context, permits []Permit, expires time.Time) error {
+func (c *Client) renewUntilLost(ctx context.Context, k *renewal, permits []Permit, expires time.Time) error {
 	for why := errExpired; ; {
+		if k.dropped.Load() {
+			return errDropped
+		}
 		asked := time.Now()
 		if !asked.Before(expires) {
 			return why
@@ -118,13 +127,9 @@ func (k *renewal) stop() {
 	}
 }
 
-// abandon stops the renewal of permits that were not released, and so will expire.
-func (k *renewal) abandon() {
-	if ended := k.ended.Swap(true); !ended {
-		close(k.lost)
-	}
-	k.stop()
-}
+// abandon ends the renewal of permits that were not released, and so will expire. It only sets a flag, because cleanups
+// run outside a bubble of testing/synctest, where it is fatal to use the bubble's channels and timers.
+func (k *renewal) abandon() { k.dropped.Store(true) }
 
 // whenLost returns a channel that is closed at the loss. That of the nil renewal never is.
 func (k *renewal) whenLost() <-chan struct{} {
