@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/quorum"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -79,7 +80,7 @@ func (n *Node) operate(ctx context.Context, in *weirv1.LeaveRequest) (epoch ring
 func (n *Node) awaitNoLeader(ctx context.Context) {
 	look := time.NewTicker(findLeaderAgain)
 	defer look.Stop()
-	began := time.Now()
+	began := quorum.SearchStart(ctx, time.Now())
 	for led := began; ; {
 		select {
 		case <-look.C:

@@ -26,6 +26,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/quorum"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/watch/directory"
@@ -467,6 +468,7 @@ func (a *Admin) DrainMember(ctx context.Context, in *weirv1.DrainMemberRequest) 
 	if in.GetUndo() {
 		record.Action, record.After = "members.undrain", "up"
 	}
+	ctx = quorum.WithSearchStart(ctx, time.Now())
 	var epoch ring.Epoch
 	err := a.recorded(ctx, record, func() (err error) {
 		epoch, err = a.cfg.Members.Drain(ctx, in.GetNodeId(), in.GetUndo())
@@ -483,6 +485,7 @@ func (a *Admin) RemoveMember(ctx context.Context, in *weirv1.RemoveMemberRequest
 	if a.cfg.Members == nil {
 		return nil, errFixedMembers
 	}
+	ctx = quorum.WithSearchStart(ctx, time.Now())
 	var epoch ring.Epoch
 	err := a.recorded(ctx, a.memberRecord("members.remove", in.GetNodeId(), "none"), func() (err error) {
 		epoch, err = a.cfg.Members.Remove(ctx, in.GetNodeId())
