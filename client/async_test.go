@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -45,12 +46,11 @@ func startAsync(t *testing.T) (*client.Async, *client.Client, *nodetest.Cluster)
 	if _, err := cluster.Nodes[0].Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: asyncPolicies}}}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.New([]string{cluster.Nodes[0].Addresses().GRPC}, client.WithTimeout(5*time.Second))
+	c, err := client.New([]string{cluster.Nodes[0].Addresses().GRPC})
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := client.NewAsync(c, client.AsyncOptions{OnError: func(err error) { t.Log(err) }})
-	client.SetAskTimeout(a, poll.Patience)
 	t.Cleanup(func() {
 		if err := errors.Join(a.Close(), c.Close()); err != nil {
 			t.Error(err)
@@ -64,8 +64,9 @@ func ask(who, path string) client.Request {
 }
 
 // Requests that pass without a node are counted.
-func TestAsyncCountsWhatPassed(t *testing.T) {
-	t.Parallel()
+func TestAsyncCountsWhatPassed(t *testing.T) { bubble.Run(t, testAsyncCountsWhatPassed) }
+
+func testAsyncCountsWhatPassed(t *testing.T) {
 	a, c, _ := startAsync(t)
 	passed := 0
 	poll.Eventually(t, "a denial", func() error {
@@ -113,8 +114,9 @@ func TestAsyncCountsWhatPassed(t *testing.T) {
 }
 
 // One Async admits exactly the limit, whatever the paths and costs of concurrent requests, and the node counts all of it.
-func TestAsyncIsExact(t *testing.T) {
-	t.Parallel()
+func TestAsyncIsExact(t *testing.T) { bubble.Run(t, testAsyncIsExact) }
+
+func testAsyncIsExact(t *testing.T) {
 	a, c, _ := startAsync(t)
 	var passed, tokens atomic.Uint64
 	var wg sync.WaitGroup
@@ -145,11 +147,12 @@ func TestAsyncIsExact(t *testing.T) {
 }
 
 // Far from a limit, and for a key's first request, an Async needs no node.
-func TestAsyncDoesNotWait(t *testing.T) {
-	t.Parallel()
+func TestAsyncDoesNotWait(t *testing.T) { bubble.Run(t, testAsyncDoesNotWait) }
+
+func testAsyncDoesNotWait(t *testing.T) {
 	o := newOutage(t)
 	o.cluster.Apply(o.node, asyncPolicies)
-	a := patientAsync(t, o.local)
+	a := newAsync(t, o.local)
 	for range 2 {
 		if _, err := a.Check(t.Context(), ask("ann", "/many/1")); err != nil {
 			t.Fatal(err)
@@ -165,8 +168,9 @@ func TestAsyncDoesNotWait(t *testing.T) {
 }
 
 // Another spelling of a key that nodes normalise is no first request.
-func TestAsyncAsksForNormalisedKeys(t *testing.T) {
-	t.Parallel()
+func TestAsyncAsksForNormalisedKeys(t *testing.T) { bubble.Run(t, testAsyncAsksForNormalisedKeys) }
+
+func testAsyncAsksForNormalisedKeys(t *testing.T) {
 	a, _, _ := startAsync(t)
 	for i, who := range []string{"ann", "ann", "Ann", "aNn", "anN", "ANN"} {
 		if v, err := a.Check(t.Context(), ask(who, "/mail")); err != nil || v.Allowed != (i < 3) {
@@ -176,8 +180,9 @@ func TestAsyncAsksForNormalisedKeys(t *testing.T) {
 }
 
 // A node that is too slow for the requests that wait frees no limit.
-func TestAsyncAtASlowNode(t *testing.T) {
-	t.Parallel()
+func TestAsyncAtASlowNode(t *testing.T) { bubble.Run(t, testAsyncAtASlowNode) }
+
+func testAsyncAtASlowNode(t *testing.T) {
 	var frozen atomic.Bool
 	s := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if frozen.Load() {
@@ -209,8 +214,9 @@ func TestAsyncAtASlowNode(t *testing.T) {
 	}
 }
 
-func TestAsyncPermits(t *testing.T) {
-	t.Parallel()
+func TestAsyncPermits(t *testing.T) { bubble.Run(t, testAsyncPermits) }
+
+func testAsyncPermits(t *testing.T) {
 	a, _, _ := startAsync(t)
 	var held []client.Permit
 	poll.Eventually(t, "a permit", func() error {
@@ -231,8 +237,9 @@ func TestAsyncPermits(t *testing.T) {
 	}
 }
 
-func TestAsyncWithoutNodes(t *testing.T) {
-	t.Parallel()
+func TestAsyncWithoutNodes(t *testing.T) { bubble.Run(t, testAsyncWithoutNodes) }
+
+func testAsyncWithoutNodes(t *testing.T) {
 	a, _, cluster := startAsync(t)
 	cluster.Nodes[0].Kill()
 	poll.Eventually(t, "the error of a report", func() error {

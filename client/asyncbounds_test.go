@@ -6,12 +6,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Callers choose paths and addresses: the memory for them is bounded, and a request that finds no room passes
 // and is reported.
-func TestAsyncIsBounded(t *testing.T) {
-	t.Parallel()
+func TestAsyncIsBounded(t *testing.T) { bubble.Run(t, testAsyncIsBounded) }
+
+func testAsyncIsBounded(t *testing.T) {
 	c, err := Dial("127.0.0.1:1") // nothing listens
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -27,7 +28,10 @@ func passing(t *testing.T, c client.Checker, r client.Request, n int) (passed in
 // After a failed report, an Async returns an error for every request, as in v0.5.0. So the open mode serves all of them,
 // also those of a key that was denied, and the closed mode none.
 func TestAsyncFailsEveryCheckAfterAFailedReport(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAsyncFailsEveryCheckAfterAFailedReport)
+}
+
+func testAsyncFailsEveryCheckAfterAFailedReport(t *testing.T) {
 	o := newOutage(t)
 	a := client.NewAsync(connect(t, o.addr), client.AsyncOptions{OnError: func(error) {}})
 	defer func() { _ = a.Close() }() // it has no error
@@ -63,7 +67,6 @@ func TestAsyncFailsEveryCheckAfterAFailedReport(t *testing.T) {
 
 // Each case has two requests while the node answers, and 40 while it is frozen.
 func TestAsyncKeepsVerdictsAtASlowNode(t *testing.T) {
-	t.Parallel()
 	window := func(limit, remaining uint64) *weirv1.CheckResponse {
 		return &weirv1.CheckResponse{Allowed: true, Policy: "p", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW,
 			Limit: limit, Remaining: remaining, Window: 3600, Reset_: 3600}
@@ -79,8 +82,7 @@ func TestAsyncKeepsVerdictsAtASlowNode(t *testing.T) {
 		"open client":  {window(5, 3), []client.Option{client.WithNoAnswer(client.FailOpen)}, 3},
 		"local client": {window(40, 32), []client.Option{client.WithNoAnswer(client.FailLocal)}, 32},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			var frozen atomic.Bool
 			s := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 				if frozen.Load() {
@@ -105,10 +107,11 @@ func TestAsyncKeepsVerdictsAtASlowNode(t *testing.T) {
 }
 
 // What passes at a slow node goes into the next report. A late report would come after the next verdict.
-func TestLocalAsyncReportsAtASlowNode(t *testing.T) {
-	t.Parallel()
+func TestLocalAsyncReportsAtASlowNode(t *testing.T) { bubble.Run(t, testLocalAsyncReportsAtASlowNode) }
+
+func testLocalAsyncReportsAtASlowNode(t *testing.T) {
 	o := newOutage(t)
-	a := patientAsync(t, o.local)
+	a := newAsync(t, o.local)
 	r := (&sharedStep{Path: "/api/1"}).request("ann", 0)
 	passed := passing(t, a, r, 2)
 	client.SetAskTimeout(a, 0) // only reports get an answer

@@ -12,10 +12,15 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestAStreamLeavesOldConnectionsAndLosesNoCheck(t *testing.T) {
+	bubble.Run(t, testAStreamLeavesOldConnectionsAndLosesNoCheck)
+}
+
+func testAStreamLeavesOldConnectionsAndLosesNoCheck(t *testing.T) {
 	client.SetCallAge(t, 10*time.Millisecond)
 	var addresses sync.Map
 	var connections, decided, asked atomic.Int64
@@ -27,7 +32,7 @@ func TestAStreamLeavesOldConnectionsAndLosesNoCheck(t *testing.T) {
 		decided.Add(1)
 		return allow(ctx, r)
 	}, grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: 50 * time.Millisecond}))
-	c := dialPatiently(t, s.addr)
+	c := dial(t, s.addr)
 	var callers sync.WaitGroup
 	for range 8 {
 		callers.Go(func() {

@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -32,16 +34,10 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// dial returns a client whose timeout a busy machine does not use up.
+// dial returns a client with the default options.
 func dial(t testing.TB, addrs ...string) *client.Client {
 	t.Helper()
-	return dialWith(t, addrs, client.WithTimeout(3*time.Second))
-}
-
-// dialPatiently returns a client that waits for real nodes on a busy machine.
-func dialPatiently(t testing.TB, addrs ...string) *client.Client {
-	t.Helper()
-	return dialWith(t, addrs, client.WithTimeout(10*time.Second))
+	return dialWith(t, addrs)
 }
 
 func dialWith(t testing.TB, addrs []string, options ...client.Option) *client.Client {
@@ -74,7 +70,9 @@ func (d *refusingListener) Accept() (net.Conn, error) {
 	}
 }
 
-func TestCheckCarriesEverything(t *testing.T) {
+func TestCheckCarriesEverything(t *testing.T) { bubble.Run(t, testCheckCarriesEverything) }
+
+func testCheckCarriesEverything(t *testing.T) {
 	var got *weirv1.CheckRequest
 	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		got = r
@@ -113,7 +111,9 @@ func TestCheckCarriesEverything(t *testing.T) {
 	}
 }
 
-func TestRetryAfterIsNeverEarly(t *testing.T) {
+func TestRetryAfterIsNeverEarly(t *testing.T) { bubble.Run(t, testRetryAfterIsNeverEarly) }
+
+func testRetryAfterIsNeverEarly(t *testing.T) {
 	for _, row := range []struct {
 		seconds float64
 		want    time.Duration
@@ -136,9 +136,8 @@ func TestRetryAfterIsNeverEarly(t *testing.T) {
 }
 
 func TestFailover(t *testing.T) {
-	t.Parallel()
 	unavailable := status.Error(codes.Unavailable, "starting")
-	t.Run("first address refuses connections", func(t *testing.T) {
+	bubble.Subtest(t, "first address refuses connections", func(t *testing.T) {
 		s := startServer(t, allow)
 		c := dial(t, deadAddr(t), s.addr)
 		for range 3 {
@@ -150,14 +149,14 @@ func TestFailover(t *testing.T) {
 			t.Errorf("%d checks at the second address, want 3", n)
 		}
 	})
-	t.Run("first address keeps silent", func(t *testing.T) {
+	bubble.Subtest(t, "first address keeps silent", func(t *testing.T) {
 		s := startServer(t, allow)
 		c := dial(t, silentAddr(t), s.addr)
 		if ok, err := c.Allow(t.Context(), "d"); !ok || err != nil {
 			t.Fatalf("Allow = %v, %v; want the second address to answer within the deadline", ok, err)
 		}
 	})
-	t.Run("the one that answered is asked first", func(t *testing.T) {
+	bubble.Subtest(t, "the one that answered is asked first", func(t *testing.T) {
 		a, b := startServer(t, refuse(unavailable)), startServer(t, allow)
 		c := dial(t, a.addr, b.addr)
 		for range 3 {
@@ -169,9 +168,9 @@ func TestFailover(t *testing.T) {
 			t.Errorf("%d checks at the address that is unavailable, want 1", n)
 		}
 	})
-	t.Run("also if it found the request wrong", func(t *testing.T) {
+	bubble.Subtest(t, "also if it found the request wrong", func(t *testing.T) {
 		a, b := startServer(t, refuse(unavailable)), startServer(t, refuse(status.Error(codes.InvalidArgument, "domain: is wrong")))
-		c := dialPatiently(t, a.addr, b.addr)
+		c := dial(t, a.addr, b.addr)
 		for range 3 {
 			if _, err := c.Allow(t.Context(), "d"); status.Code(err) != codes.InvalidArgument {
 				t.Fatalf("error %v, want INVALID_ARGUMENT", err)
@@ -181,7 +180,7 @@ func TestFailover(t *testing.T) {
 			t.Errorf("%d checks at the address that is unavailable, want 1", n)
 		}
 	})
-	t.Run("each address once", func(t *testing.T) {
+	bubble.Subtest(t, "each address once", func(t *testing.T) {
 		a, b, gone := startServer(t, refuse(unavailable)), startServer(t, refuse(unavailable)), deadAddr(t)
 		_, err := dial(t, a.addr, gone, b.addr).Allow(t.Context(), "d")
 		if !errors.Is(err, client.ErrNoNode) || status.Code(err) != codes.Unavailable {
@@ -201,7 +200,7 @@ func TestFailover(t *testing.T) {
 			t.Errorf("%d and %d attempts, want 1 each", na, nb)
 		}
 	})
-	t.Run("a wrong request is wrong everywhere", func(t *testing.T) {
+	bubble.Subtest(t, "a wrong request is wrong everywhere", func(t *testing.T) {
 		a, b := startServer(t, refuse(status.Error(codes.InvalidArgument, "domain: is empty"))), startServer(t, allow)
 		_, err := dial(t, a.addr, b.addr).Check(t.Context(), client.Request{})
 		if status.Code(err) != codes.InvalidArgument || errors.Is(err, client.ErrNoNode) {
@@ -211,8 +210,8 @@ func TestFailover(t *testing.T) {
 			t.Errorf("%d checks at the second address, want none", n)
 		}
 	})
-	t.Run("a node that comes back is found", func(t *testing.T) {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+	bubble.Subtest(t, "a node that comes back is found", func(t *testing.T) {
+		l, err := netstack.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -232,6 +231,7 @@ func TestFailover(t *testing.T) {
 			if ctx.Err() != nil {
 				t.Fatalf("not found again: %v", err)
 			}
+			time.Sleep(10 * time.Millisecond)
 		}
 	})
 }
@@ -241,7 +241,7 @@ func TestDeadline(t *testing.T) {
 		<-ctx.Done()
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	t.Run("of the caller", func(t *testing.T) {
+	bubble.Subtest(t, "of the caller", func(t *testing.T) {
 		c := dial(t, startServer(t, hang).addr)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
@@ -250,7 +250,7 @@ func TestDeadline(t *testing.T) {
 			t.Errorf("error %v, want ErrNoNode with status DEADLINE_EXCEEDED", err)
 		}
 	})
-	t.Run("of the client", func(t *testing.T) {
+	bubble.Subtest(t, "of the client", func(t *testing.T) {
 		left := make(chan time.Duration, 1)
 		s := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 			deadline, _ := ctx.Deadline()
@@ -265,7 +265,7 @@ func TestDeadline(t *testing.T) {
 			t.Errorf("the node was told %v, want at most %v", d, client.DefaultTimeout)
 		}
 	})
-	t.Run("cancelled", func(t *testing.T) {
+	bubble.Subtest(t, "cancelled", func(t *testing.T) {
 		b := startServer(t, allow)
 		ctx, cancel := context.WithCancel(t.Context())
 		a := startServer(t, func(own context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
@@ -282,7 +282,9 @@ func TestDeadline(t *testing.T) {
 	})
 }
 
-func TestCheckBatch(t *testing.T) {
+func TestCheckBatch(t *testing.T) { bubble.Run(t, testCheckBatch) }
+
+func testCheckBatch(t *testing.T) {
 	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if r.GetDomain() == "" {
 			return &weirv1.CheckResponse{Error: &weirv1.ItemError{Code: int32(codes.InvalidArgument), Field: "domain", Message: "is empty"}}, nil
@@ -302,7 +304,9 @@ func TestCheckBatch(t *testing.T) {
 	}
 }
 
-func TestRelease(t *testing.T) {
+func TestRelease(t *testing.T) { bubble.Run(t, testRelease) }
+
+func testRelease(t *testing.T) {
 	s := startServer(t, allow)
 	c := dial(t, deadAddr(t), s.addr)
 	if n, err := c.Release(t.Context(), client.Permit("a"), client.Permit("b")); n != 2 || err != nil {
@@ -317,7 +321,9 @@ func TestRelease(t *testing.T) {
 }
 
 // An answer grows beyond what gRPC takes by default.
-func TestLargeAnswer(t *testing.T) {
+func TestLargeAnswer(t *testing.T) { bubble.Run(t, testLargeAnswer) }
+
+func testLargeAnswer(t *testing.T) {
 	name := strings.Repeat("n", 64)
 	full := &weirv1.CheckResponse{Allowed: true, Policy: name, LimitName: name}
 	for range 4 {
@@ -333,7 +339,9 @@ func TestLargeAnswer(t *testing.T) {
 	}
 }
 
-func TestDial(t *testing.T) {
+func TestDial(t *testing.T) { bubble.Run(t, testDial) }
+
+func testDial(t *testing.T) {
 	if _, err := client.Dial(); err == nil {
 		t.Error("Dial without an address succeeded")
 	}

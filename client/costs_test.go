@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-func TestCommitCosts(t *testing.T) {
-	t.Parallel()
+func TestCommitCosts(t *testing.T) { bubble.Run(t, testCommitCosts) }
+
+func testCommitCosts(t *testing.T) {
 	cluster := nodetest.Start(t, 1)
 	cluster.Apply(cluster.Nodes[0], `domain: llm
 policies:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -58,10 +59,8 @@ func answeredBy(name string, ask func() (client.Verdict, error)) func() error {
 }
 
 func TestCallsAvoidANodeThatIsCutOff(t *testing.T) {
-	t.Parallel()
 	for _, way := range []string{"check", "batch", "round robin"} {
-		t.Run(way, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, way, func(t *testing.T) {
 			near := startMember(t, "near", weirv1.DegradedReason_DEGRADED_REASON_OWN_RIGHT)
 			beside := startMember(t, "beside", weirv1.DegradedReason_DEGRADED_REASON_UNLEASED)
 			far := startMember(t, "far", 0)
@@ -89,8 +88,9 @@ func TestCallsAvoidANodeThatIsCutOff(t *testing.T) {
 	}
 }
 
-func TestCallsStayIfNoNodeIsBetter(t *testing.T) {
-	t.Parallel()
+func TestCallsStayIfNoNodeIsBetter(t *testing.T) { bubble.Run(t, testCallsStayIfNoNodeIsBetter) }
+
+func testCallsStayIfNoNodeIsBetter(t *testing.T) {
 	near := startMember(t, "near", weirv1.DegradedReason_DEGRADED_REASON_REPLICA)
 	beside := startMember(t, "beside", weirv1.DegradedReason_DEGRADED_REASON_REPLICA)
 	unlimited := startServer(t, allow) // it has no policy
@@ -104,8 +104,9 @@ func TestCallsStayIfNoNodeIsBetter(t *testing.T) {
 	}))
 }
 
-func TestReasonsOfTheOwnerMoveNoCall(t *testing.T) {
-	t.Parallel()
+func TestReasonsOfTheOwnerMoveNoCall(t *testing.T) { bubble.Run(t, testReasonsOfTheOwnerMoveNoCall) }
+
+func testReasonsOfTheOwnerMoveNoCall(t *testing.T) {
 	for _, reason := range []weirv1.DegradedReason{weirv1.DegradedReason_DEGRADED_REASON_MEMORY, 99} {
 		near, far := startMember(t, "near", reason), startMember(t, "far", 0)
 		c := dialMembers(t, []string{near.addr, far.addr})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -43,7 +44,9 @@ func (c *watchedContext) Deadline() (time.Time, bool) {
 	return c.Context.Deadline()
 }
 
-func TestFiguresOfAsync(t *testing.T) {
+func TestFiguresOfAsync(t *testing.T) { bubble.Run(t, testFiguresOfAsync) }
+
+func testFiguresOfAsync(t *testing.T) {
 	cluster := nodetest.Start(t, 1)
 	for i, c := range []struct{ clients, perSecond, limit int }{{1, 100, 100}, {1, 2000, 100}, {4, 500, 100}, {8, 2000, 100}, {8, 2000, 10_000}} {
 		cluster.Apply(cluster.Nodes[0], fmt.Sprintf(
@@ -76,7 +79,9 @@ func TestFiguresOfAsync(t *testing.T) {
 	}
 }
 
-func TestFiguresOfAnOutage(t *testing.T) {
+func TestFiguresOfAnOutage(t *testing.T) { bubble.Run(t, testFiguresOfAnOutage) }
+
+func testFiguresOfAnOutage(t *testing.T) {
 	const clients, limit = 4, 120
 	o := newOutage(t)
 	policies := "domain: site\npolicies:\n"

@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -16,6 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -46,7 +47,7 @@ func (g *greeter) Watch(_ *healthv1.HealthCheckRequest, s grpc.ServerStreamingSe
 // startGreeter serves a greeter and returns a client of it, each with options.
 func startGreeter(t *testing.T, server []grpc.ServerOption, dial ...grpc.DialOption) (*greeter, healthv1.HealthClient) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,7 @@ func startGreeter(t *testing.T, server []grpc.ServerOption, dial ...grpc.DialOpt
 	healthv1.RegisterHealthServer(s, g)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
-	conn, err := grpc.NewClient(l.Addr().String(), append(dial, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	conn, err := netstack.NewGRPCClient(l.Addr().String(), append(dial, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ func byMethod(ctx context.Context, method string) client.Request {
 func TestInterceptors(t *testing.T) {
 	const unary, stream = "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"
 	for _, at := range []string{"server", "client"} {
-		t.Run(at, func(t *testing.T) {
+		bubble.Subtest(t, at, func(t *testing.T) {
 			left := map[string]int{unary: 1, stream: 1}
 			var mu sync.Mutex
 			var ips []string
@@ -141,7 +142,9 @@ func TestInterceptors(t *testing.T) {
 	}
 }
 
-func TestInterceptorWithoutAnswer(t *testing.T) {
+func TestInterceptorWithoutAnswer(t *testing.T) { bubble.Run(t, testInterceptorWithoutAnswer) }
+
+func testInterceptorWithoutAnswer(t *testing.T) {
 	for mode, want := range map[client.FailMode]codes.Code{client.FailOpen: codes.OK, client.FailClosed: codes.Unavailable} {
 		var told error
 		opts := client.CallOptions{NoAnswer: mode, OnError: func(_ context.Context, _ string, err error) { told = err }}

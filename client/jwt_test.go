@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
-func TestFromJWT(t *testing.T) {
+func TestFromJWT(t *testing.T) { bubble.Run(t, testFromJWT) }
+
+func testFromJWT(t *testing.T) {
 	provider, forger := oidctest.New(t), oidctest.New(t)
 	provider.Start()
 	tokens, err := client.NewJWTVerifier(client.JWTOptions{Issuer: provider.URL, Audience: "weir"})

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -31,7 +33,7 @@ type cable struct {
 
 func newCable(t *testing.T, target string) *cable {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +45,7 @@ func newCable(t *testing.T, target string) *cable {
 			if err != nil {
 				return
 			}
-			far, err := net.Dial("tcp", target)
+			far, err := netstack.Dial(t.Context(), "tcp", target)
 			if err != nil {
 				_ = near.Close()
 				continue
@@ -102,7 +104,7 @@ func newOutage(t *testing.T) *outage {
 
 func connect(t *testing.T, addr string, opts ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.New([]string{addr}, append(opts, client.WithTimeout(10*time.Second))...)
+	c, err := client.New([]string{addr}, opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +125,7 @@ func (o *outage) awaitLedger(t *testing.T, id string, want int64) {
 }
 
 func ledgerOf(n *nodetest.Node, domain, id string) (used int64, _ error) {
-	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	c := &http.Client{Transport: &http.Transport{DialContext: netstack.Dialer(), DisableKeepAlives: true}}
 	resp, err := c.Get("http://" + n.Addresses().HTTP + "/v1/ledger?domain=" + domain + "&key=" + id) //nolint:noctx // a test's own node
 	if err != nil {
 		return 0, err
@@ -214,14 +216,12 @@ func (o *outage) play(t *testing.T, c client.Checker, sc *sharedCase, steps []sh
 }
 
 func TestSharedCasesWithoutAnAnswer(t *testing.T) {
-	t.Parallel()
 	for _, async := range []bool{false, true} {
-		t.Run(fmt.Sprint("async=", async), func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, fmt.Sprint("async=", async), func(t *testing.T) {
 			o := newOutage(t)
 			var c client.Checker = o.local
 			if async {
-				c = patientAsync(t, o.local)
+				c = newAsync(t, o.local)
 			}
 			cases := o.sharedCases(t, async)
 			for _, sc := range cases {
@@ -267,16 +267,18 @@ func (o *outage) sharedCases(t *testing.T, async bool) (cases []*sharedCase) {
 	return cases
 }
 
-// patientAsync returns an Async whose requests wait for a node even on a busy machine.
-func patientAsync(t *testing.T, c *client.Client) *client.Async {
+// newAsync returns an Async whose errors fail the test.
+func newAsync(t *testing.T, c *client.Client) *client.Async {
 	a := client.NewAsync(c, client.AsyncOptions{OnError: func(err error) { t.Error(err) }})
-	client.SetAskTimeout(a, 10*time.Second)
 	t.Cleanup(func() { _ = a.Close() }) // it has no error
 	return a
 }
 
 func TestLocalSettlementAfterItsReport(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testLocalSettlementAfterItsReport)
+}
+
+func testLocalSettlementAfterItsReport(t *testing.T) {
 	o := newOutage(t)
 	r := (&sharedStep{Path: "/tokens", Tokens: 30}).request("ann", 0)
 	if _, err := o.local.Check(t.Context(), r); err != nil {
@@ -296,8 +298,9 @@ func TestLocalSettlementAfterItsReport(t *testing.T) {
 }
 
 // A node that gives no description is one of an earlier release.
-func TestLocalAtAnOlderNode(t *testing.T) {
-	t.Parallel()
+func TestLocalAtAnOlderNode(t *testing.T) { bubble.Run(t, testLocalAtAnOlderNode) }
+
+func testLocalAtAnOlderNode(t *testing.T) {
 	s := startServer(t, answer(&weirv1.CheckResponse{
 		Reason: weirv1.Reason_REASON_LIMITED, Policy: "p", LimitName: "l", Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET,
 		Limit: 5, Window: 3600, Reset_: 3600, RetryAfter: 720,
@@ -315,8 +318,9 @@ func TestLocalAtAnOlderNode(t *testing.T) {
 }
 
 // The age of a late report reaches the key's owner from any node.
-func TestLateReportAtAnotherNode(t *testing.T) {
-	t.Parallel()
+func TestLateReportAtAnotherNode(t *testing.T) { bubble.Run(t, testLateReportAtAnotherNode) }
+
+func testLateReportAtAnotherNode(t *testing.T) {
 	cluster := nodetest.Start(t, 2)
 	for i, n := range cluster.Nodes {
 		limit := &weirv1.InlineLimit{Name: "l", Key: []byte("ann"), Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET, Count: 10, Period: 3600}
@@ -334,8 +338,9 @@ func TestLateReportAtAnotherNode(t *testing.T) {
 	}
 }
 
-func TestResetLimit(t *testing.T) {
-	t.Parallel()
+func TestResetLimit(t *testing.T) { bubble.Run(t, testResetLimit) }
+
+func testResetLimit(t *testing.T) {
 	o := newOutage(t)
 	r := (&sharedStep{PerHour: 1}).request("ann", 0)
 	for i, want := range []bool{true, false, true} {
@@ -351,7 +356,10 @@ func TestResetLimit(t *testing.T) {
 }
 
 func TestLocalRemembersTheVerdictsOfWait(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testLocalRemembersTheVerdictsOfWait)
+}
+
+func testLocalRemembersTheVerdictsOfWait(t *testing.T) {
 	o := newOutage(t)
 	r := (&sharedStep{Path: "/api/1"}).request("ann", 0)
 	for range 3 {

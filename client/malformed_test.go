@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -26,7 +27,9 @@ var malformed = map[string]struct {
 	"long":  {client.Request{Domain: "d", Attributes: []client.Attribute{client.Attr("a", strings.Repeat("x", 2<<20))}}, "attributes[0].value"},
 }
 
-func TestMalformedRequests(t *testing.T) {
+func TestMalformedRequests(t *testing.T) { bubble.Run(t, testMalformedRequests) }
+
+func testMalformedRequests(t *testing.T) {
 	s := startServer(t, allow)
 	c := dial(t, s.addr)
 	for name, m := range malformed {
@@ -53,6 +56,10 @@ func TestMalformedRequests(t *testing.T) {
 // A client cannot escape a limit by bytes that a node would refuse: they are counted as a
 // value of their own, and a path keeps the prefix that policies name.
 func TestMiddlewareCountsWhatIsMalformed(t *testing.T) {
+	bubble.Run(t, testMiddlewareCountsWhatIsMalformed)
+}
+
+func testMiddlewareCountsWhatIsMalformed(t *testing.T) {
 	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		path := r.GetAttributes()[0].GetValue()
 		return &weirv1.CheckResponse{Allowed: !strings.HasPrefix(path, "/login/")}, nil

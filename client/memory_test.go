@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -61,7 +62,10 @@ func TestSlidingCount(t *testing.T) {
 }
 
 func TestAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAFloodOfNewCallersFreesNoKnownOne)
+}
+
+func testAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
 	c, err := New([]string{"127.0.0.1:1"}) // it is never asked
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +95,10 @@ func TestAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
 
 // A refund that overtook its report would give back nothing.
 func TestBacklogKeepsItsOrderWhileNoNodeAnswers(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testBacklogKeepsItsOrderWhileNoNodeAnswers)
+}
+
+func testBacklogKeepsItsOrderWhileNoNodeAnswers(t *testing.T) {
 	c, err := New([]string{"127.0.0.1:1"}) // nothing listens there
 	if err != nil {
 		t.Fatal(err)

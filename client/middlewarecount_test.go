@@ -12,14 +12,18 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
 // A handler serves the parts of a batch through a further middleware, which refuses one of them.
 func TestReportedCostCountsBesideARefusal(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testReportedCostCountsBesideARefusal)
+}
+
+func testReportedCostCountsBesideARefusal(t *testing.T) {
 	n := apitest.Open(t, "domain: d\npolicies: [{name: p, key: [], limits: [{algorithm: sliding_log, rate: 100/1h}]}]\n")
-	c := dialPatiently(t, n.Addr)
+	c := dial(t, n.Addr)
 	request := func(hits uint32) func(*http.Request) client.Request {
 		return func(*http.Request) client.Request { return client.Request{Domain: "d", Hits: hits} }
 	}
@@ -54,6 +58,10 @@ func (l *sharedLog) String() string {
 }
 
 func TestMissedPolicyIsNamedAfterItsFormWasShown(t *testing.T) {
+	bubble.Run(t, testMissedPolicyIsNamedAfterItsFormWasShown)
+}
+
+func testMissedPolicyIsNamedAfterItsFormWasShown(t *testing.T) {
 	var logged sharedLog
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&logged)
@@ -63,7 +71,7 @@ policies:
   - {name: login, match: {path: /login/, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
   - {name: reset, match: {path: /app/reset, method: POST}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
 `)
-	limit := client.Middleware(dialPatiently(t, n.Addr), client.HTTPRequest("d", client.FromHTTP(nil)), client.MiddlewareOptions{})
+	limit := client.Middleware(dial(t, n.Addr), client.HTTPRequest("d", client.FromHTTP(nil)), client.MiddlewareOptions{})
 	app := http.StripPrefix("/app", limit(http.NotFoundHandler()))
 	for path, policy := range map[string]string{"/app/users/": "signup", "/app/login/": "login", "/app/reset/": "reset"} {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {

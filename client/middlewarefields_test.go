@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // limitOf returns a middleware whose checks leave so many of 100 hits; it denies if that is negative.
@@ -44,13 +45,17 @@ func TestStackedMiddlewares(t *testing.T) {
 }
 
 func TestMiddlewareBeforeAReverseProxy(t *testing.T) {
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	bubble.Run(t, testMiddlewareBeforeAReverseProxy)
+}
+
+func testMiddlewareBeforeAReverseProxy(t *testing.T) {
+	service := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusEarlyHints)
 	}))
 	defer service.Close()
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: service.Listener.Addr().String()})
 	forward.Transport = service.Client().Transport
-	front := httptest.NewServer(limitOf("outer", 2)(limitOf("inner", 9)(forward)))
+	front := bubble.NewServer(limitOf("outer", 2)(limitOf("inner", 9)(forward)))
 	defer front.Close()
 	resp, err := front.Client().Get(front.URL)
 	if err != nil {

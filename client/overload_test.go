@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -18,6 +19,10 @@ import (
 var errOverloaded = problem.Status(admission.ErrOverloaded)
 
 func TestRefusedCallsDoNotGoToEveryNode(t *testing.T) {
+	bubble.Run(t, testRefusedCallsDoNotGoToEveryNode)
+}
+
+func testRefusedCallsDoNotGoToEveryNode(t *testing.T) {
 	const calls = 100
 	var arrived, elsewhere atomic.Int32
 	all := make(chan struct{})
@@ -51,8 +56,9 @@ func TestRefusedCallsDoNotGoToEveryNode(t *testing.T) {
 	}
 }
 
-func TestCallsBackOffFromTheOnlyNode(t *testing.T) {
-	t.Parallel()
+func TestCallsBackOffFromTheOnlyNode(t *testing.T) { bubble.Run(t, testCallsBackOffFromTheOnlyNode) }
+
+func testCallsBackOffFromTheOnlyNode(t *testing.T) {
 	c := dialWith(t, []string{startServer(t, refuse(errOverloaded)).addr}, client.WithTimeout(time.Minute))
 	began := time.Now()
 	for range 3 {
@@ -66,7 +72,10 @@ func TestCallsBackOffFromTheOnlyNode(t *testing.T) {
 }
 
 func TestAsyncReportsAgainAfterOverload(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAsyncReportsAgainAfterOverload)
+}
+
+func testAsyncReportsAgainAfterOverload(t *testing.T) {
 	var calls, counted atomic.Uint32
 	s := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if calls.Add(1) == 1 {

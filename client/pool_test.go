@@ -7,10 +7,14 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func TestNameThatDoesNotResolveLeavesTheOthers(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testNameThatDoesNotResolveLeavesTheOthers)
+}
+
+func testNameThatDoesNotResolveLeavesTheOthers(t *testing.T) {
 	s := startServer(t, allow)
 	_, port, _ := net.SplitHostPort(s.addr)
 	lookUp := func(ctx context.Context, host string) ([]string, error) {

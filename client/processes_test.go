@@ -55,7 +55,7 @@ func TestProcessesShareALimit(t *testing.T) {
 			t.Errorf("%s: %d passed at a limit of %d", mode, passed.Load(), sharedLimit)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
-		v, err := dial(t, addr).Check(ctx, ask(mode, "/"))
+		v, err := dialWith(t, []string{addr}, patient).Check(ctx, ask(mode, "/"))
 		cancel()
 		const day = 24 * time.Hour
 		if want := time.Duration(excess+1) * day; err != nil || v.RetryAfter.Round(day) != want {

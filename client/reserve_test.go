@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,8 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -52,15 +53,16 @@ policies:
 
 // TestUsage tries what the client promises against three nodes, each subtest with keys of its
 // own.
-func TestUsage(t *testing.T) {
-	t.Parallel()
+func TestUsage(t *testing.T) { bubble.Run(t, testUsage) }
+
+func testUsage(t *testing.T) {
 	cluster := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.InlineLimits = false })
 	cluster.Apply(cluster.Nodes[0], usagePolicies)
 	addrs := make([]string, len(cluster.Nodes))
 	for i, n := range cluster.Nodes {
 		addrs[i] = n.Addresses().GRPC
 	}
-	c := dialPatiently(t, addrs...)
+	c := dial(t, addrs...)
 	request := func(kind, who string, hits uint32) client.Request {
 		return client.Request{Domain: "shop", Hits: hits, Attributes: []client.Attribute{client.Attr("kind", kind), client.Attr("client", who)}}
 	}
@@ -72,8 +74,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("%s has %d left, %v; want %d", who, v.Remaining, err, want)
 		}
 	}
-	t.Run("the versions of all nodes", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "the versions of all nodes", func(t *testing.T) {
 		poll.Eventually(t, "the first pings", func() error {
 			r, err := weirv1.NewAdminClient(c.Conn()).ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 			if err != nil {
@@ -87,12 +88,11 @@ func TestUsage(t *testing.T) {
 			return nil
 		})
 	})
-	t.Run("one key from everywhere", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "one key from everywhere", func(t *testing.T) {
 		var admitted atomic.Int64
 		var wg sync.WaitGroup
 		for _, addr := range addrs {
-			one := dialPatiently(t, addr)
+			one := dial(t, addr)
 			for range 16 {
 				wg.Go(func() {
 					for range 20 { // 960 in all, for a limit of 100
@@ -111,8 +111,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("%d admitted, want 100", admitted.Load())
 		}
 	})
-	t.Run("several hits", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "several hits", func(t *testing.T) {
 		for _, want := range []bool{true, false} {
 			if ok, err := c.AllowN(t.Context(), 60, "shop", client.Attr("kind", "hour"), client.Attr("client", "bulk")); ok != want || err != nil {
 				t.Errorf("AllowN(60) = %v, %v; want %v", ok, err, want)
@@ -120,8 +119,7 @@ func TestUsage(t *testing.T) {
 			left(t, "bulk", 40)
 		}
 	})
-	t.Run("reserve", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "reserve", func(t *testing.T) {
 		r, err := c.Reserve(t.Context(), request("hour", "reserver", 70))
 		if err != nil {
 			t.Fatal(err)
@@ -145,8 +143,7 @@ func TestUsage(t *testing.T) {
 		}
 		left(t, "reserver", 60)
 	})
-	t.Run("report and refund", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "report and refund", func(t *testing.T) {
 		if v, err := c.Report(t.Context(), request("hour", "late", 130)); err != nil || !v.Allowed || v.Remaining != 0 {
 			t.Errorf("report: %+v, %v; want it allowed and nothing left", v, err)
 		}
@@ -155,8 +152,7 @@ func TestUsage(t *testing.T) {
 		}
 		left(t, "late", 50)
 	})
-	t.Run("together", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "together", func(t *testing.T) {
 		a, b := request("hour", "left", 60), request("hour", "right", 60)
 		if ok, v, err := c.CheckTogether(t.Context(), a, b); !ok || len(v) != 2 || err != nil {
 			t.Fatal(ok, v, err)
@@ -171,8 +167,7 @@ func TestUsage(t *testing.T) {
 			t.Error("a set with a malformed request was decided")
 		}
 	})
-	t.Run("acquire", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "acquire", func(t *testing.T) {
 		first, err := c.Acquire(t.Context(), request("slots", "worker", 1))
 		if err != nil {
 			t.Fatal(err)
@@ -190,8 +185,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("after a release: %v", err)
 		}
 	})
-	t.Run("wait", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "wait", func(t *testing.T) {
 		began := time.Now()
 		for range 5 { // the first at once, then one each 50 ms
 			if v, err := c.Wait(t.Context(), request("pace", "patient", 1)); err != nil || !v.Allowed {
@@ -214,8 +208,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("101 of 100: %v, want a denial for ever", denied)
 		}
 	})
-	t.Run("wait for a turn", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "wait for a turn", func(t *testing.T) {
 		if _, err := c.Check(t.Context(), request("queue", "caller", 1)); err != nil {
 			t.Fatal(err)
 		}
@@ -229,8 +222,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("the next one's turn is in %v, %v; want the place given back", v.Wait, err)
 		}
 	})
-	t.Run("limits of requests are refused by name", func(t *testing.T) {
-		t.Parallel()
+	bubble.Step(t, "limits of requests are refused by name", func(t *testing.T) {
 		_, err := c.Check(t.Context(), client.Request{Domain: "shop", Limit: &client.Limit{Name: "n", Key: []byte("k"), Algorithm: "fixed_window", Count: 1, Period: time.Hour}})
 		if err == nil || !strings.Contains(err.Error(), "inline_limits") {
 			t.Errorf("error %v, want one that names inline_limits", err)
@@ -242,35 +234,32 @@ func second[A, B any](_ A, b B) B { return b }
 
 // Each reservation is settled at most once: its hits may stay taken, but never come back
 // twice.
-func TestSettleOnce(t *testing.T) {
-	t.Parallel()
+func TestSettleOnce(t *testing.T) { bubble.Run(t, testSettleOnce) }
+
+func testSettleOnce(t *testing.T) {
 	cluster := nodetest.Start(t, 3)
 	cluster.Apply(cluster.Nodes[0], usagePolicies)
 	var addrs []string
 	for _, n := range cluster.Nodes {
 		addrs = append(addrs, n.Addresses().GRPC)
 	}
-	c := dialPatiently(t, addrs...)
+	c := dial(t, addrs...)
 	const keys, callers = 20, 8
 	var taken [keys]atomic.Int64 // that must count at least: committed without an error, and lost ones whole
 	var wg sync.WaitGroup
 	half := make(chan struct{})
-	var done, apart atomic.Int64
+	var done atomic.Int64
 	for i := range callers {
 		wg.Go(func() {
 			for k := range 40 {
 				key := (i + k) % keys
 				r, err := c.Reserve(t.Context(), client.Request{Domain: "shop", Hits: 3, Attributes: []client.Attribute{client.Attr("kind", "hour"), client.Attr("client", fmt.Sprint(key))}})
 				if err == nil {
-					// On a busy machine a partition may be handed over for longer than a request waits.
-					// Hits are then taken from the asked node's own right, and the owner does not count them.
-					degraded := r.Verdict.Degraded
-					err = r.Commit(t.Context(), 1)
-					if degraded {
-						apart.Add(1)
-					} else {
-						taken[key].Add(1)
+					if r.Verdict.Degraded {
+						t.Error("a planned leave has degraded a reservation")
 					}
+					err = r.Commit(t.Context(), 1)
+					taken[key].Add(1)
 				}
 				if err != nil && !errors.Is(err, client.ErrDenied) && !errors.Is(err, client.ErrNoNode) && !errors.Is(err, client.ErrUnknownOutcome) {
 					t.Error(err)
@@ -285,7 +274,6 @@ func TestSettleOnce(t *testing.T) {
 	// The node that is asked goes the planned way, so that its counts are moved and none is lost.
 	cluster.Leave(cluster.Nodes[0])
 	wg.Wait()
-	t.Logf("%d reservations were degraded", apart.Load())
 	for key := range taken {
 		v, err := c.Check(t.Context(), client.Request{Domain: "shop", Peek: true, Attributes: []client.Attribute{client.Attr("kind", "hour"), client.Attr("client", fmt.Sprint(key))}})
 		if err != nil {
@@ -312,7 +300,9 @@ func startSpare(t *testing.T) (*server, *atomic.Int64) {
 }
 
 // A call passes over a node that cannot be reached. It is not repeated after a node has read it and died.
-func TestNeverSentTwice(t *testing.T) {
+func TestNeverSentTwice(t *testing.T) { bubble.Run(t, testNeverSentTwice) }
+
+func testNeverSentTwice(t *testing.T) {
 	r := ask("ann", "/")
 	for name, call := range map[string]func(*client.Client) error{
 		"reserve": func(c *client.Client) error { return second(c.Reserve(t.Context(), r)) },
@@ -336,7 +326,7 @@ func TestNeverSentTwice(t *testing.T) {
 		})
 		context.AfterFunc(read, dying.grpc.Stop)
 		spare, repeats := startSpare(t)
-		c := dialPatiently(t, deadAddr(t), dying.addr, spare.addr)
+		c := dial(t, deadAddr(t), dying.addr, spare.addr)
 		err := call(c)
 		if again := repeats.Load(); !errors.Is(err, client.ErrUnknownOutcome) || again != 0 {
 			t.Errorf("%s: error %v, repeated %d times; want ErrUnknownOutcome and 0", name, err, again)
@@ -348,15 +338,19 @@ func TestNeverSentTwice(t *testing.T) {
 }
 
 // A node that sheds a reservation has not counted it, so the next node is asked.
-func TestShedReserveFailsOver(t *testing.T) {
-	c := dialPatiently(t, startServer(t, refuse(status.Error(codes.Unavailable, "starting"))).addr, startServer(t, allow).addr)
+func TestShedReserveFailsOver(t *testing.T) { bubble.Run(t, testShedReserveFailsOver) }
+
+func testShedReserveFailsOver(t *testing.T) {
+	c := dial(t, startServer(t, refuse(status.Error(codes.Unavailable, "starting"))).addr, startServer(t, allow).addr)
 	if _, err := c.Reserve(t.Context(), ask("ann", "/")); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestInlineLimit(t *testing.T) {
-	c := dialPatiently(t, apitest.Open(t, apitest.Shop).Addr)
+func TestInlineLimit(t *testing.T) { bubble.Run(t, testInlineLimit) }
+
+func testInlineLimit(t *testing.T) {
+	c := dial(t, apitest.Open(t, apitest.Shop).Addr)
 	for i, step := range []struct {
 		key   string
 		retry time.Duration // 0 if it is allowed
@@ -382,8 +376,10 @@ func (leavingNode) CheckStream(stream grpc.BidiStreamingServer[weirv1.CheckStrea
 	return status.Error(codes.Unavailable, "the node is leaving")
 }
 
-func TestUndecidedReserveFailsOver(t *testing.T) {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+func TestUndecidedReserveFailsOver(t *testing.T) { bubble.Run(t, testUndecidedReserveFailsOver) }
+
+func testUndecidedReserveFailsOver(t *testing.T) {
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -393,7 +389,7 @@ func TestUndecidedReserveFailsOver(t *testing.T) {
 	defer serving.Wait()
 	defer server.Stop()
 	serving.Go(func() { _ = server.Serve(l) }) // ends with Stop
-	c := dialPatiently(t, l.Addr().String(), startServer(t, allow).addr)
+	c := dial(t, l.Addr().String(), startServer(t, allow).addr)
 	if _, err := c.Reserve(t.Context(), ask("ann", "/")); err != nil {
 		t.Error(err)
 	}

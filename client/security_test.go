@@ -23,7 +23,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -81,7 +83,7 @@ func startGuarded(t *testing.T, l net.Listener, hosts ...string) *guarded {
 	return g
 }
 
-func listenLocally() net.Listener { return must(net.Listen("tcp", "127.0.0.1:0")) }
+func listenLocally() net.Listener { return must(netstack.Listen("tcp", "127.0.0.1:0")) }
 
 func callerOf(ctx context.Context) string {
 	p, _ := peer.FromContext(ctx)
@@ -120,7 +122,7 @@ func (g *guarded) trust(name string) *tls.Config {
 	return config
 }
 
-var patient = client.WithTimeout(10 * time.Second)
+var patient = client.WithTimeout(poll.Patience)
 
 func TestTLSAndKeyCoverEveryPath(t *testing.T) {
 	t.Parallel()
@@ -169,7 +171,10 @@ func TestTLSAndKeyCoverEveryPath(t *testing.T) {
 }
 
 func TestKeyStaysOnTheMachineWithoutTLS(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testKeyStaysOnTheMachineWithoutTLS)
+}
+
+func testKeyStaysOnTheMachineWithoutTLS(t *testing.T) {
 	g := startGuarded(t, listenLocally())
 	_, port, _ := net.SplitHostPort(g.addr)
 	key, beyond := client.WithKey("good"), "0.0.0.0:"+port // the same server, by an address that is not loopback
@@ -189,8 +194,9 @@ func TestKeyStaysOnTheMachineWithoutTLS(t *testing.T) {
 	}
 }
 
-func TestChangedCredentialsAreUsed(t *testing.T) {
-	t.Parallel()
+func TestChangedCredentialsAreUsed(t *testing.T) { bubble.Run(t, testChangedCredentialsAreUsed) }
+
+func testChangedCredentialsAreUsed(t *testing.T) {
 	g := startGuarded(t, listenLocally(), "weir.test")
 	var key atomic.Value
 	var config atomic.Pointer[tls.Config]
@@ -219,8 +225,9 @@ func TestChangedCredentialsAreUsed(t *testing.T) {
 	}
 }
 
-func TestRefusedChecksAreFewLogins(t *testing.T) {
-	t.Parallel()
+func TestRefusedChecksAreFewLogins(t *testing.T) { bubble.Run(t, testRefusedChecksAreFewLogins) }
+
+func testRefusedChecksAreFewLogins(t *testing.T) {
 	first, second := startGuarded(t, listenLocally()), startGuarded(t, listenLocally())
 	c, began := dialWith(t, []string{first.addr, second.addr}, client.WithKey("bad"), patient), time.Now()
 	for range 500 {
@@ -234,6 +241,10 @@ func TestRefusedChecksAreFewLogins(t *testing.T) {
 }
 
 func TestRefusalsAreLoudAndFollowTheFailMode(t *testing.T) {
+	bubble.Run(t, testRefusalsAreLoudAndFollowTheFailMode)
+}
+
+func testRefusalsAreLoudAndFollowTheFailMode(t *testing.T) {
 	var lines bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&lines) // the default of slog writes there

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -47,7 +48,7 @@ func refuse(err error) func(context.Context, *weirv1.CheckRequest) (*weirv1.Chec
 
 func startServer(t testing.TB, check func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error)) *server {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +157,7 @@ func deadAddr(t testing.TB) string {
 // behind a firewall that drops packets.
 func silentAddr(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,12 +14,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // Checks of many callers share frames, and each caller gets the answer to its own check.
-func TestCallersShareFrames(t *testing.T) {
+func TestCallersShareFrames(t *testing.T) { bubble.Run(t, testCallersShareFrames) }
+
+func testCallersShareFrames(t *testing.T) {
 	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		return &weirv1.CheckResponse{Allowed: true, Remaining: uint64(r.GetHits())}, nil
 	})
@@ -47,7 +50,9 @@ func TestCallersShareFrames(t *testing.T) {
 }
 
 // A check that waits for something slow at the node does not hold back those of later frames.
-func TestSlowCheckDelaysNoOther(t *testing.T) {
+func TestSlowCheckDelaysNoOther(t *testing.T) { bubble.Run(t, testSlowCheckDelaysNoOther) }
+
+func testSlowCheckDelaysNoOther(t *testing.T) {
 	gate, arrived := make(chan struct{}), make(chan struct{})
 	s := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if r.GetDomain() == "slow" {
@@ -78,8 +83,9 @@ func TestSlowCheckDelaysNoOther(t *testing.T) {
 
 // A frozen node costs the calls of one moment some time; those after it pass it over until it
 // answers again.
-func TestFrozenNodeIsPassedOver(t *testing.T) {
-	t.Parallel()
+func TestFrozenNodeIsPassedOver(t *testing.T) { bubble.Run(t, testFrozenNodeIsPassedOver) }
+
+func testFrozenNodeIsPassedOver(t *testing.T) {
 	var frozen atomic.Bool
 	frozen.Store(true)
 	thaw := make(chan struct{})
@@ -127,7 +133,9 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	poll.Eventually(t, what, poll.True(holds))
 }
 
-func TestRoundRobin(t *testing.T) {
+func TestRoundRobin(t *testing.T) { bubble.Run(t, testRoundRobin) }
+
+func testRoundRobin(t *testing.T) {
 	a, b := startServer(t, allow), startServer(t, allow)
 	c, err := client.New([]string{a.addr, b.addr}, client.WithRoundRobin())
 	if err != nil {
@@ -146,8 +154,9 @@ func TestRoundRobin(t *testing.T) {
 }
 
 // A name stands for all its addresses, and is looked up again if they do not answer.
-func TestNameWithSeveralAddresses(t *testing.T) {
-	t.Parallel()
+func TestNameWithSeveralAddresses(t *testing.T) { bubble.Run(t, testNameWithSeveralAddresses) }
+
+func testNameWithSeveralAddresses(t *testing.T) {
 	s := startServer(t, allow)
 	_, port, _ := net.SplitHostPort(s.addr)
 	var asked atomic.Int64
@@ -186,7 +195,9 @@ func TestNameWithSeveralAddresses(t *testing.T) {
 	}
 }
 
-func TestNoAnswer(t *testing.T) {
+func TestNoAnswer(t *testing.T) { bubble.Run(t, testNoAnswer) }
+
+func testNoAnswer(t *testing.T) {
 	for mode, allowed := range map[client.FailMode]bool{client.FailOpen: true, client.FailClosed: false} {
 		c, err := client.New([]string{deadAddr(t)}, client.WithNoAnswer(mode))
 		if err != nil {

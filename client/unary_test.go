@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -22,6 +23,10 @@ import (
 var ownOptions = client.WithGRPC(grpc.WithUserAgent("test"))
 
 func TestUnaryInterceptorSeesEveryCheck(t *testing.T) {
+	bubble.Run(t, testUnaryInterceptorSeesEveryCheck)
+}
+
+func testUnaryInterceptorSeesEveryCheck(t *testing.T) {
 	s := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		sent := slices.Concat(metadata.ValueFromIncomingContext(ctx, "token"), metadata.ValueFromIncomingContext(ctx, "trace"))
 		return &weirv1.CheckResponse{Allowed: slices.Equal(sent, []string{"secret", "7"})}, nil
@@ -57,7 +62,10 @@ func TestUnaryInterceptorSeesEveryCheck(t *testing.T) {
 }
 
 func TestUnaryChecksPassAFrozenNodeOver(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testUnaryChecksPassAFrozenNodeOver)
+}
+
+func testUnaryChecksPassAFrozenNodeOver(t *testing.T) {
 	frozen := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -75,7 +83,9 @@ func TestUnaryChecksPassAFrozenNodeOver(t *testing.T) {
 }
 
 // A reservation goes on to the next node only if it is known not to have been counted.
-func TestUnaryReserveIsNotSentTwice(t *testing.T) {
+func TestUnaryReserveIsNotSentTwice(t *testing.T) { bubble.Run(t, testUnaryReserveIsNotSentTwice) }
+
+func testUnaryReserveIsNotSentTwice(t *testing.T) {
 	starting := apitest.Open(t, apitest.Shop)
 	starting.Missing.Store(new(errors.New("no table yet")))
 	var trailer metadata.MD

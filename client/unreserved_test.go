@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -31,7 +32,10 @@ func (h holding) RecvMsg(m any) error {
 
 // The node takes the estimate, and its answer comes too late. In the end only the real cost counts.
 func TestLateReservationCostsWhatIsSettled(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testLateReservationCostsWhatIsSettled)
+}
+
+func testLateReservationCostsWhatIsSettled(t *testing.T) {
 	n := apitest.Open(t, "domain: d\npolicies: [{name: p, key: [user], limits: [{algorithm: fixed_window, rate: 100/1h}]}]\n")
 	for user, own := range map[string][]client.Option{"unary": nil, "stream": {client.WithSharedFrames()}} {
 		until := make(chan struct{})
@@ -75,7 +79,10 @@ func TestLateReservationCostsWhatIsSettled(t *testing.T) {
 
 // The node takes the estimate, and the connection breaks before its answer.
 func TestUnansweredReservationIsCancelled(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testUnansweredReservationIsCancelled)
+}
+
+func testUnansweredReservationIsCancelled(t *testing.T) {
 	n := apitest.Open(t, "domain: d\npolicies: [{name: p, key: [user], limits: [{algorithm: fixed_window, rate: 100/1h}]}]\n")
 	breaks := client.WithGRPC(grpc.WithUnaryInterceptor(func(
 		ctx context.Context, method string, in, out any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,

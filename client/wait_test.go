@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -37,13 +38,14 @@ func outgoing(hits uint32, pairs ...string) client.Request {
 }
 
 // TestWaiting has a client at each of three nodes, so that most calls are forwarded.
-func TestWaiting(t *testing.T) {
-	t.Parallel()
+func TestWaiting(t *testing.T) { bubble.Run(t, testWaiting) }
+
+func testWaiting(t *testing.T) {
 	cluster := nodetest.Start(t, 3)
 	cluster.Apply(cluster.Nodes[0], waitPolicies)
 	var at waiters
 	for i, n := range cluster.Nodes {
-		at[i] = dialPatiently(t, n.Addresses().GRPC)
+		at[i] = dial(t, n.Addresses().GRPC)
 	}
 	for name, test := range map[string]func(*testing.T){
 		"unused turns": at.unusedTurns, "a pause reaches sleepers": at.pausedSleeper, "transport": at.transport,
@@ -51,10 +53,7 @@ func TestWaiting(t *testing.T) {
 		"late answers": at.lateAnswers,
 		"permits":      at.permits, "middleware": at.middleware,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t)
-		})
+		bubble.Step(t, name, test)
 	}
 }
 
@@ -158,7 +157,7 @@ func (at waiters) pausedSleeper(t *testing.T) {
 }
 
 func (at waiters) transport(t *testing.T) {
-	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	provider := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status, _ := strconv.Atoi(r.FormValue("status"))
 		w.Header().Set("Retry-After", r.FormValue("after"))
 		w.WriteHeader(status)
@@ -258,7 +257,10 @@ func (at waiters) middleware(t *testing.T) {
 }
 
 func TestWaitDoesNotPassWithoutAnAnswer(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testWaitDoesNotPassWithoutAnAnswer)
+}
+
+func testWaitDoesNotPassWithoutAnAnswer(t *testing.T) {
 	c, err := client.New([]string{deadAddr(t)}, client.WithNoAnswer(client.FailOpen))
 	if err != nil {
 		t.Fatal(err)
@@ -270,11 +272,9 @@ func TestWaitDoesNotPassWithoutAnAnswer(t *testing.T) {
 }
 
 func TestWaitGivesBackWhatIsAllowedAfterItsContextHasEnded(t *testing.T) {
-	t.Parallel()
 	transports := map[string][]client.Option{"frames": nil, "unary": {client.WithGRPC(grpc.WithUserAgent("unary"))}}
 	for name, options := range transports {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			returned, refunds := make(chan struct{}), make(chan uint32, 1)
@@ -305,13 +305,11 @@ func TestWaitGivesBackWhatIsAllowedAfterItsContextHasEnded(t *testing.T) {
 }
 
 func TestLateAnswerGivesItsPermitBack(t *testing.T) {
-	t.Parallel()
 	for name, call := range map[string]func(context.Context, *client.Client) error{
 		"Reserve": func(ctx context.Context, c *client.Client) error { _, err := c.Reserve(ctx, outgoing(1)); return err },
 		"Check":   func(ctx context.Context, c *client.Client) error { _, err := c.Check(ctx, outgoing(1)); return err },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			returned := make(chan struct{})
@@ -324,7 +322,7 @@ func TestLateAnswerGivesItsPermitBack(t *testing.T) {
 				}
 				return resp, nil
 			})
-			err := call(ctx, dialPatiently(t, s.addr))
+			err := call(ctx, dial(t, s.addr))
 			close(returned)
 			if !errors.Is(err, context.Canceled) {
 				t.Fatalf("%v, want the call to be cancelled", err)
@@ -339,14 +337,17 @@ func TestLateAnswerGivesItsPermitBack(t *testing.T) {
 
 // A node gives no turn if no hits were taken. A refund would then give back those of other requests.
 func TestWaitRefundsNothingThatItHasNotTaken(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testWaitRefundsNothingThatItHasNotTaken)
+}
+
+func testWaitRefundsNothingThatItHasNotTaken(t *testing.T) {
 	s := startServer(t, answer(&weirv1.CheckResponse{
 		Allowed: true, Wait: 3600, Algorithm: weirv1.Algorithm_ALGORITHM_CONCURRENCY, Permit: []byte("p"),
 		Others: []*weirv1.LimitStatus{{Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Mode: weirv1.Mode_MODE_SHADOW}},
 	}))
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
-	if _, err := dialPatiently(t, s.addr).WaitAcquire(ctx, outgoing(1)); !errors.Is(err, client.ErrDenied) {
+	if _, err := dial(t, s.addr).WaitAcquire(ctx, outgoing(1)); !errors.Is(err, client.ErrDenied) {
 		t.Fatalf("WaitAcquire: %v, want a denial, since the deadline would pass", err)
 	}
 	if checks, released := s.counts(); checks != 1 || len(released) != 1 {
@@ -355,14 +356,17 @@ func TestWaitRefundsNothingThatItHasNotTaken(t *testing.T) {
 }
 
 func TestDeadlineOfAWaitIsNotHeldAgainstTheNode(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDeadlineOfAWaitIsNotHeldAgainstTheNode)
+}
+
+func testDeadlineOfAWaitIsNotHeldAgainstTheNode(t *testing.T) {
 	returned := make(chan struct{})
 	s := startServer(t, func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		<-returned
 		return &weirv1.CheckResponse{}, nil
 	})
 	s.health = func(ctx context.Context) { <-ctx.Done() } // a node that was given up stays so
-	c := dialPatiently(t, s.addr)
+	c := dial(t, s.addr)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	_, err := c.Wait(ctx, outgoing(1))
@@ -376,15 +380,16 @@ func TestDeadlineOfAWaitIsNotHeldAgainstTheNode(t *testing.T) {
 }
 
 // The server knows neither Pause nor Renew, and refuses max_wait as a node does beside an older member.
-func TestWaitAtOlderNodes(t *testing.T) {
-	t.Parallel()
+func TestWaitAtOlderNodes(t *testing.T) { bubble.Run(t, testWaitAtOlderNodes) }
+
+func testWaitAtOlderNodes(t *testing.T) {
 	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if r.GetMaxWait() > 0 {
 			return &weirv1.CheckResponse{Error: &weirv1.ItemError{Code: 3, Field: "max_wait", Message: "finish the upgrade first"}}, nil
 		}
 		return &weirv1.CheckResponse{Allowed: true, Wait: 0.001, Permit: []byte("p"), Reset_: 2}, nil
 	})
-	h, err := dialPatiently(t, s.addr).WaitAcquire(t.Context(), outgoing(1))
+	h, err := dial(t, s.addr).WaitAcquire(t.Context(), outgoing(1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,14 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func TestMiddlewareLogsWhatIsNotLimited(t *testing.T) {
+	bubble.Run(t, testMiddlewareLogsWhatIsNotLimited)
+}
+
+func testMiddlewareLogsWhatIsNotLimited(t *testing.T) {
 	var lines bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&lines) // the default of slog writes there

@@ -7,14 +7,15 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // An item that no frame has room for is refused by name, and breaks no stream that others
 // use.
-func TestItemLargerThanAFrame(t *testing.T) {
-	t.Parallel()
+func TestItemLargerThanAFrame(t *testing.T) { bubble.Run(t, testItemLargerThanAFrame) }
+
+func testItemLargerThanAFrame(t *testing.T) {
 	members := startMembers(t, 2)
-	members[0].routing.Hop = aWhile // many charges take long under the race detector
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	one := []bucket.Charge{hit(keyAt(1, 1), window(9, 1, bucket.FailLocal))}
 	var many []bucket.Charge

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 type anHourAhead struct{ clock.Clock }
@@ -13,8 +14,9 @@ type anHourAhead struct{ clock.Clock }
 func (c anHourAhead) Now() int64 { return c.Clock.Now() + int64(time.Hour) }
 
 // All nodes find the one whose clock is wrong, also that node itself.
-func TestPingsShowSkew(t *testing.T) {
-	t.Parallel()
+func TestPingsShowSkew(t *testing.T) { bubble.Run(t, testPingsShowSkew) }
+
+func testPingsShowSkew(t *testing.T) {
 	members := append(startMembers(t, 2), startMember(t, "n3", "c1", anHourAhead{clock.NewSystem()}))
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	eventually(t, "all nodes know all skews", func() error {

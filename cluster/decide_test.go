@@ -13,6 +13,8 @@ import (
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -34,8 +36,9 @@ func wantDecided(t testing.TB, b *charge.Batch) {
 }
 
 // Each key has one count, its owner's, whichever node is asked.
-func TestOneCountForEveryKey(t *testing.T) {
-	t.Parallel()
+func TestOneCountForEveryKey(t *testing.T) { bubble.Run(t, testOneCountForEveryKey) }
+
+func testOneCountForEveryKey(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	const keys, limit = 64, 5
@@ -70,8 +73,9 @@ func TestOneCountForEveryKey(t *testing.T) {
 }
 
 // An item is marked as forwarded if another node owns the bucket of any of its charges.
-func TestForwardedItemsAreMarked(t *testing.T) {
-	t.Parallel()
+func TestForwardedItemsAreMarked(t *testing.T) { bubble.Run(t, testForwardedItemsAreMarked) }
+
+func testForwardedItemsAreMarked(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
 	rule := window(10, 1, bucket.FailLocal)
@@ -87,15 +91,16 @@ func TestForwardedItemsAreMarked(t *testing.T) {
 
 // Charges of one request at three owners are taken all or none, whichever refuses, and what
 // a peek says is what a take would meet.
-func TestAllOrNothingAcrossOwners(t *testing.T) {
-	t.Parallel()
+func TestAllOrNothingAcrossOwners(t *testing.T) { bubble.Run(t, testAllOrNothingAcrossOwners) }
+
+func testAllOrNothingAcrossOwners(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	loose, tight := window(10, 1, bucket.FailLocal), window(2, 2, bucket.FailLocal)
 	for refuser := range 3 {
-		for _, asked := range members {
+		for place, asked := range members {
 			base := 3 * (1 + refuser) * 10
-			h := func(owner int) bucket.Hash { return keyAt(base+owner, int(asked.began.UnixNano()%1e6)+1) }
+			h := func(owner int) bucket.Hash { return keyAt(base+owner, place+1) }
 			item := []bucket.Charge{hit(h(0), loose), hit(h(1), loose), hit(h(2), loose)}
 			item[refuser].Rule = tight
 			item[refuser].Hits = 2
@@ -127,8 +132,9 @@ func TestAllOrNothingAcrossOwners(t *testing.T) {
 
 // A shadow charge of another owner denies nothing, and is taken only with the verdict:
 // it is not even touched by requests that are refused.
-func TestShadowAcrossOwners(t *testing.T) {
-	t.Parallel()
+func TestShadowAcrossOwners(t *testing.T) { bubble.Run(t, testShadowAcrossOwners) }
+
+func testShadowAcrossOwners(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	enforce, shadow := window(1, 1, bucket.FailLocal), window(3, 2, bucket.FailLocal)
@@ -170,8 +176,9 @@ func TestShadowAcrossOwners(t *testing.T) {
 }
 
 // A node whose table is old is told by the one it asks where the row is now.
-func TestRedirect(t *testing.T) {
-	t.Parallel()
+func TestRedirect(t *testing.T) { bubble.Run(t, testRedirect) }
+
+func testRedirect(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
@@ -191,8 +198,9 @@ func TestRedirect(t *testing.T) {
 }
 
 // An item is split if the rows of its charges have moved from one node to two.
-func TestRedirectOfScatteredCharges(t *testing.T) {
-	t.Parallel()
+func TestRedirectOfScatteredCharges(t *testing.T) { bubble.Run(t, testRedirectOfScatteredCharges) }
+
+func testRedirectOfScatteredCharges(t *testing.T) {
 	members := startMembersWithoutHandIn(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(p int) int { return p % 3 })
@@ -214,8 +222,9 @@ func TestRedirectOfScatteredCharges(t *testing.T) {
 }
 
 // A receiver whose table is older than the sender's waits for the sender's.
-func TestReceiverIsBehind(t *testing.T) {
-	t.Parallel()
+func TestReceiverIsBehind(t *testing.T) { bubble.Run(t, testReceiverIsBehind) }
+
+func testReceiverIsBehind(t *testing.T) {
 	members := startMembers(t, 2)
 	older, newer := tableOf(1, members, func(int) int { return 0 }), tableOf(2, members, func(int) int { return 1 })
 	routeBy(t, members, older)
@@ -238,8 +247,9 @@ func TestReceiverIsBehind(t *testing.T) {
 
 // While its owner is dead, a key's fail mode decides: it admits the right of each live member once,
 // or all hits, or none.
-func TestFailModes(t *testing.T) {
-	t.Parallel()
+func TestFailModes(t *testing.T) { bubble.Run(t, testFailModes) }
+
+func testFailModes(t *testing.T) {
 	const limit = 7
 	members := startMembers(t, 3)
 	table := tableOf(1, members, func(int) int { return 2 })
@@ -267,7 +277,7 @@ func TestFailModes(t *testing.T) {
 		}
 		return admitted, last
 	}
-	t.Run("local", func(t *testing.T) {
+	bubble.Step(t, "local", func(t *testing.T) {
 		for k := range 6 {
 			key := keyAt(1, k)
 			both := ring.Right(3, 0, key.Hi, limit) + ring.Right(3, 1, key.Hi, limit)
@@ -283,7 +293,7 @@ func TestFailModes(t *testing.T) {
 			}
 		}
 	})
-	t.Run("local, a limit that not all have a right of", func(t *testing.T) {
+	bubble.Step(t, "local, a limit that not all have a right of", func(t *testing.T) {
 		for k := range 6 {
 			key := keyAt(2, k)
 			var total int64
@@ -300,19 +310,19 @@ func TestFailModes(t *testing.T) {
 			}
 		}
 	})
-	t.Run("open", func(t *testing.T) {
+	bubble.Step(t, "open", func(t *testing.T) {
 		got, last := ask(members[0], keyAt(3, 1), window(1, 1, bucket.FailOpen), 5)
 		if got != 5 || last.Degraded != bucket.Open {
 			t.Errorf("%d of 5 admitted, the last says %+v", got, last)
 		}
 	})
-	t.Run("closed", func(t *testing.T) {
+	bubble.Step(t, "closed", func(t *testing.T) {
 		got, last := ask(members[0], keyAt(4, 1), window(1, 1, bucket.FailClosed), 5)
 		if got != 0 || last.Degraded != bucket.Closed || last.RetryAfter <= 0 {
 			t.Errorf("%d of 5 admitted, the last says %+v", got, last)
 		}
 	})
-	t.Run("several limits", func(t *testing.T) {
+	bubble.Step(t, "several limits", func(t *testing.T) {
 		b := decide(members[0], aWhile, false, []bucket.Charge{
 			hit(keyAt(5, 3), window(30, 1, bucket.FailLocal)), hit(keyAt(5, 3), window(30, 2, bucket.FailClosed)),
 		})
@@ -324,7 +334,7 @@ func TestFailModes(t *testing.T) {
 			t.Errorf("%d of the right remain, want 10: a refusal consumes nothing", got)
 		}
 	})
-	t.Run("keys", func(t *testing.T) {
+	bubble.Step(t, "keys", func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), aWhile)
 		defer cancel()
 		if err := members[0].Reset(ctx, []bucket.Charge{hit(keyAt(1, 1), window(1, 1, bucket.FailOpen))}); !errors.Is(err, charge.ErrUnreached) {
@@ -334,8 +344,9 @@ func TestFailModes(t *testing.T) {
 }
 
 // Permits go back and buckets are reset through any node.
-func TestKeysThroughAnyNode(t *testing.T) {
-	t.Parallel()
+func TestKeysThroughAnyNode(t *testing.T) { bubble.Run(t, testKeysThroughAnyNode) }
+
+func testKeysThroughAnyNode(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	permits := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Concurrency, Count: 1, TTL: time.Hour}, Hash: bucket.Hash{Hi: 1}, Version: 1, FailMode: bucket.FailLocal}
@@ -369,7 +380,9 @@ func TestKeysThroughAnyNode(t *testing.T) {
 }
 
 // Nothing is decided before there is a table.
-func TestWithoutTable(t *testing.T) {
+func TestWithoutTable(t *testing.T) { bubble.Run(t, testWithoutTable) }
+
+func testWithoutTable(t *testing.T) {
 	members := startMembers(t, 1)
 	b := decide(members[0], aWhile, false, []bucket.Charge{hit(keyAt(1, 1), window(1, 1, bucket.FailOpen))})
 	if !errors.Is(b.Items[0].Err, charge.ErrStarting) {
@@ -385,8 +398,9 @@ func TestWithoutTable(t *testing.T) {
 
 // A row whose owner was replaced by a node that has no copy of it is cold: what its keys had
 // used is not known, so each counts as half used.
-func TestRowsWithoutACopyAreCold(t *testing.T) {
-	t.Parallel()
+func TestRowsWithoutACopyAreCold(t *testing.T) { bubble.Run(t, testRowsWithoutACopyAreCold) }
+
+func testRowsWithoutACopyAreCold(t *testing.T) {
 	members := startMembersWithoutHandIn(t, 3) // a former owner would take its own copy back
 	item := []bucket.Charge{hit(keyAt(1, 1), window(4, 1, bucket.FailLocal))}
 	for epoch, want := range []int{4, 2, 2} { // the first owner ever has nothing to know
@@ -404,13 +418,13 @@ func TestRowsWithoutACopyAreCold(t *testing.T) {
 }
 
 // Every check ends by its deadline, whatever the owner does.
-func TestDeadlineWithAnOwnerThatHangs(t *testing.T) {
-	t.Parallel()
-	stuck := &testClock{Clock: clock.NewSystem()}
-	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), startMember(t, "n2", "c1", stuck)}
+func TestDeadlineWithAnOwnerThatHangs(t *testing.T) { bubble.Run(t, testDeadlineWithAnOwnerThatHangs) }
+
+func testDeadlineWithAnOwnerThatHangs(t *testing.T) {
+	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	awaitRights(t, members...)
-	defer stuck.hold()()
+	defer members[1].hang()()
 	item := []bucket.Charge{hit(keyAt(1, 1), window(2, 1, bucket.FailLocal))}
 	b := decide(members[0], 400*time.Millisecond, false, item)
 	if b.Items[0].Err != nil || b.Statuses[0].Degraded != bucket.OwnRight {
@@ -438,10 +452,12 @@ func (c slowClock) Now() int64 {
 
 // Another node may have owned the key between two leases, so a decision that spans both is made again.
 func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
-	t.Parallel()
-	stuck := &testClock{Clock: clock.NewSystem()}
-	m := startMember(t, "n2", "c1", stuck)
-	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), m}
+	bubble.Run(t, testLeaseBreaksAndComesBackInADecision)
+}
+
+func testLeaseBreaksAndComesBackInADecision(t *testing.T) {
+	members := startMembers(t, 2)
+	leader, m := members[0], members[1]
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	awaitLease := func(want bool) {
 		eventually(t, "the lease ends or begins", func() error {
@@ -452,13 +468,10 @@ func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
 		})
 	}
 	// The first decision reads the clock once, between its two looks at the lease.
-	m.clock = slowClock{stuck.Clock, sync.OnceFunc(func() {
-		func() {
-			defer stuck.hold()() // the control plane renews nothing meanwhile
-			// A renewal that has just arrived is applied after the hold. It must have ended by then, too.
-			time.Sleep(timings().Lease)
-			awaitLease(false)
-		}()
+	m.clock = slowClock{m.clock, sync.OnceFunc(func() {
+		resume := bubble.Network().Add(memnet.Fault{Port: leader.port(), Drop: true}) // no renewal reaches the leader
+		awaitLease(false)
+		resume()
 		awaitLease(true)
 	})}
 	b := decide(m, patience, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))})

@@ -11,11 +11,13 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Every member either answers or is reported with the reason why it did not.
-func TestGather(t *testing.T) {
-	t.Parallel()
+func TestGather(t *testing.T) { bubble.Run(t, testGather) }
+
+func testGather(t *testing.T) {
 	members := startMembers(t, 4)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	for _, m := range members[:2] {
@@ -49,8 +51,9 @@ func TestGather(t *testing.T) {
 }
 
 // An answer has the same bound at the node that asks and at the others.
-func TestGatherBoundsAnswers(t *testing.T) {
-	t.Parallel()
+func TestGatherBoundsAnswers(t *testing.T) { bubble.Run(t, testGatherBoundsAnswers) }
+
+func testGatherBoundsAnswers(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	for size, want := range map[int]int{4 << 20: 2, 4<<20 + 1: 0} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -18,6 +19,8 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/ring"
@@ -136,7 +139,7 @@ func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int6
 	node, err := New(Config{
 		Self:       ring.Member{ID: id, Boot: 1, PeerAddr: addr, GRPCAddr: addr, HTTPAddr: addr, State: ring.Up},
 		GossipAddr: "127.0.0.1:0", Voters: 1,
-		ForwardTimeout: 2 * time.Second, // on a busy machine owners get little processor time
+		ForwardTimeout: forwardTimeout(),
 		Store:          bucket.NewStore(bucket.Config{Memory: memory, Seed: 1}), OverlayMemory: 8 << 20,
 		Clock: c, Identity: self, Listener: listener, Log: log, Quorum: log, Founder: log, Proposer: log,
 		Policies: func() Policies {
@@ -156,6 +159,14 @@ func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int6
 		t.Fatal(err)
 	}
 	return m
+}
+
+// forwardTimeout is that of production in virtual time. On the real clock, owners may get little processor time.
+func forwardTimeout() time.Duration {
+	if bubble.Network() == nil {
+		return 2 * time.Second
+	}
+	return 250 * time.Millisecond
 }
 
 // testWriter sends log lines to the test's own log, which is shown when it fails.
@@ -279,27 +290,10 @@ func hit(h bucket.Hash, r *bucket.Rule) bucket.Charge {
 	return bucket.Charge{Hash: h, Rule: r, Hits: 1}
 }
 
-// A testClock blocks calls of Now while a test holds it. The node then behaves like a process that
-// hangs: it accepts items and decides none.
-type testClock struct {
-	clock.Clock
-	held atomic.Pointer[chan struct{}]
-}
+// port returns the port at which other members reach this one.
+func (m *member) port() uint16 { return netip.MustParseAddrPort(m.cfg.Self.PeerAddr).Port() }
 
-// Now returns the time. It blocks while the clock is held.
-func (c *testClock) Now() int64 {
-	if held := c.held.Load(); held != nil {
-		<-*held
-	}
-	return c.Clock.Now()
-}
-
-// hold makes Now wait until release is called.
-func (c *testClock) hold() (release func()) {
-	held := make(chan struct{})
-	c.held.Store(&held)
-	return func() {
-		c.held.Store(nil)
-		close(held)
-	}
+// hang holds back all answers of a member until resume is called. It still receives the requests.
+func (m *member) hang() (resume func()) {
+	return bubble.Network().Add(memnet.Fault{Port: m.port(), Direction: memnet.Responses, Drop: true})
 }

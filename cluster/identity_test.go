@@ -6,12 +6,14 @@ import (
 
 	"github.com/weir-io/weir/cluster/gossip"
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/ring"
 )
 
-func TestIsMember(t *testing.T) {
-	t.Parallel()
+func TestIsMember(t *testing.T) { bubble.Run(t, testIsMember) }
+
+func testIsMember(t *testing.T) {
 	m, loopback := startMembers(t, 1)[0], netip.MustParseAddr("127.0.0.1")
 	if new(Node).IsMember(loopback) {
 		t.Error("a node that is not started has a member")

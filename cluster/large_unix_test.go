@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // processorTime returns what this process has used of the processors: other processes do not change
@@ -31,8 +32,11 @@ func processorTime(t *testing.T) time.Duration {
 // allocates nothing and sends no more frames. Page faults add to that time until the heap has
 // grown, so the fastest run of each size counts. The bound of 4 lies far from both 1 and 32.
 func TestLargeBatchesCostWhatTheirItemsCost(t *testing.T) {
+	bubble.Run(t, testLargeBatchesCostWhatTheirItemsCost)
+}
+
+func testLargeBatchesCostWhatTheirItemsCost(t *testing.T) {
 	members := startMembers(t, 2)
-	members[0].routing.Hop = aWhile // many charges take long under the race detector
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
 	rule, shut := window(1e9, 1, bucket.FailLocal), window(0, 2, bucket.FailLocal)
 	batch := func(items int) *charge.Batch {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -28,8 +29,9 @@ func (c waitContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-func TestDrainOfASilentMember(t *testing.T) {
-	t.Parallel()
+func TestDrainOfASilentMember(t *testing.T) { bubble.Run(t, testDrainOfASilentMember) }
+
+func testDrainOfASilentMember(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	next := tableOf(2, members, func(int) int { return 0 })
@@ -46,8 +48,9 @@ func TestDrainOfASilentMember(t *testing.T) {
 }
 
 // A node whose drain runs out of time says how many rows are left.
-func TestLeaveSaysWhatIsLeft(t *testing.T) {
-	t.Parallel()
+func TestLeaveSaysWhatIsLeft(t *testing.T) { bubble.Run(t, testLeaveSaysWhatIsLeft) }
+
+func testLeaveSaysWhatIsLeft(t *testing.T) {
 	members := startMembers(t, 2)
 	table := tableOf(1, members, func(p int) int { return min(p/7, 1) })
 	table.Members[0].State = ring.Leaving
@@ -59,8 +62,9 @@ func TestLeaveSaysWhatIsLeft(t *testing.T) {
 	}
 }
 
-func TestDrainedLeaderHandsItsLeadOn(t *testing.T) {
-	t.Parallel()
+func TestDrainedLeaderHandsItsLeadOn(t *testing.T) { bubble.Run(t, testDrainedLeaderHandsItsLeadOn) }
+
+func testDrainedLeaderHandsItsLeadOn(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

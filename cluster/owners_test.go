@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -59,9 +60,8 @@ policies:
 // Sets, reports, refunds and reservations mean the same whichever node is asked and
 // whichever nodes own the buckets.
 func TestRequestsAcrossOwners(t *testing.T) {
-	t.Parallel()
 	for _, algorithm := range []string{"fixed_window", "sliding_window", "sliding_log", "token_bucket", "leaky_bucket"} {
-		t.Run(algorithm, func(t *testing.T) {
+		bubble.Subtest(t, algorithm, func(t *testing.T) {
 			requestsAcrossOwners(t, strings.Replace(hundredADay, "fixed_window", algorithm, 1))
 		})
 	}

@@ -10,12 +10,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // A node that has other policies than most at the same version is not ready, and says so. A node
 // that is a version behind is no concern.
-func TestPoliciesThatDiffer(t *testing.T) {
-	t.Parallel()
+func TestPoliciesThatDiffer(t *testing.T) { bubble.Run(t, testPoliciesThatDiffer) }
+
+func testPoliciesThatDiffer(t *testing.T) {
 	members := startMembers(t, 3)
 	set := func(i int, version bucket.PolicyVersion, hash string) {
 		members[i].policies.Store(&Policies{Version: version, Hash: hash})
@@ -62,7 +64,10 @@ func TestPoliciesThatDiffer(t *testing.T) {
 }
 
 func TestMembersTellKindsAndQuarantine(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testMembersTellKindsAndQuarantine)
+}
+
+func testMembersTellKindsAndQuarantine(t *testing.T) {
 	members := startMembers(t, 2)
 	held := []string{"shop@4", "web@5"}
 	members[1].policies.Store(&Policies{Kinds: 6, Quarantined: held})

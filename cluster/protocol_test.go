@@ -7,12 +7,14 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )
 
 // A version of the protocol counts once every member is known to speak it.
-func TestProtocolOfAllMembers(t *testing.T) {
-	t.Parallel()
+func TestProtocolOfAllMembers(t *testing.T) { bubble.Run(t, testProtocolOfAllMembers) }
+
+func testProtocolOfAllMembers(t *testing.T) {
 	c := clock.NewSystem()
 	speaking := func(id string, newest uint32) *member {
 		return startMemberAs(t, &peer.Identity{

@@ -7,13 +7,15 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )
 
 // A table that does not come is waited for once, not once for every item: those behind
 // still have time to be decided.
-func TestLateTableIsWaitedForOnce(t *testing.T) {
-	t.Parallel()
+func TestLateTableIsWaitedForOnce(t *testing.T) { bubble.Run(t, testLateTableIsWaitedForOnce) }
+
+func testLateTableIsWaitedForOnce(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(p int) int { return 2 * (p % 2) }) // even rows go to n1, which asks
@@ -38,8 +40,9 @@ func TestLateTableIsWaitedForOnce(t *testing.T) {
 
 // Charges of one item whose partitions went to different nodes, one of them to none: that one is
 // not decided.
-func TestRedirectToRowWithoutOwner(t *testing.T) {
-	t.Parallel()
+func TestRedirectToRowWithoutOwner(t *testing.T) { bubble.Run(t, testRedirectToRowWithoutOwner) }
+
+func testRedirectToRowWithoutOwner(t *testing.T) {
 	members := startMembersWithoutHandIn(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	newer := tableOf(2, members, func(int) int { return 2 })
@@ -61,8 +64,9 @@ func TestRedirectToRowWithoutOwner(t *testing.T) {
 
 // An owner that lost its row and has it again, by a table that it has not applied yet, is
 // asked once more by that table.
-func TestRedirectToTheOneThatWasAsked(t *testing.T) {
-	t.Parallel()
+func TestRedirectToTheOneThatWasAsked(t *testing.T) { bubble.Run(t, testRedirectToTheOneThatWasAsked) }
+
+func testRedirectToTheOneThatWasAsked(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	old := members[0].view.Load()
@@ -86,8 +90,9 @@ func TestRedirectToTheOneThatWasAsked(t *testing.T) {
 
 // Permits that a node gave on its own right go back to it, whether or not their owner
 // answers.
-func TestReleaseOfOwnRight(t *testing.T) {
-	t.Parallel()
+func TestReleaseOfOwnRight(t *testing.T) { bubble.Run(t, testReleaseOfOwnRight) }
+
+func testReleaseOfOwnRight(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	permits := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Concurrency, Count: 2, TTL: time.Hour}, Hash: bucket.Hash{Hi: 1}, Version: 1, FailMode: bucket.FailLocal}
@@ -106,8 +111,9 @@ func TestReleaseOfOwnRight(t *testing.T) {
 
 // A hit that was taken on another member's right is given back if the owner of the item's
 // other charge refuses.
-func TestRefundOnAnotherMembersRight(t *testing.T) {
-	t.Parallel()
+func TestRefundOnAnotherMembersRight(t *testing.T) { bubble.Run(t, testRefundOnAnotherMembersRight) }
+
+func testRefundOnAnotherMembersRight(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return 2 - p%2 })) // even rows n3, odd rows n2
 	awaitRights(t, members...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/ring"
 )
@@ -65,8 +66,9 @@ func awaitLoans(t *testing.T, m *member, c bucket.Charge, remaining int64) {
 
 // The replica of a dead owner admits the living members' part of what was left, and counts that as the
 // next owner.
-func TestReplicaActsForADeadOwner(t *testing.T) {
-	t.Parallel()
+func TestReplicaActsForADeadOwner(t *testing.T) { bubble.Run(t, testReplicaActsForADeadOwner) }
+
+func testReplicaActsForADeadOwner(t *testing.T) {
 	members := startMembers(t, 3)
 	c, living := replicatedKey(t, members), members[:2]
 	admit(t, members, c, 12, 0)
@@ -87,7 +89,10 @@ func TestReplicaActsForADeadOwner(t *testing.T) {
 // A replica takes a key that it had no memory for as fresh. It admits the rights of the living members on
 // top of what the owner admitted, and no more.
 func TestReplicaWithoutMemoryAdmitsWholeRights(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testReplicaWithoutMemoryAdmitsWholeRights)
+}
+
+func testReplicaWithoutMemoryAdmitsWholeRights(t *testing.T) {
 	members := startMembers(t, 1)
 	shared := members[0].cfg.Clock
 	members = append(members, startMemberWith(t, "n2", "c1", shared, 0), startMember(t, "n3", "c1", shared))
@@ -106,8 +111,9 @@ func TestReplicaWithoutMemoryAdmitsWholeRights(t *testing.T) {
 }
 
 // Hits that a node admitted on its own right travel to the next owner.
-func TestOwnRightIsHealed(t *testing.T) {
-	t.Parallel()
+func TestOwnRightIsHealed(t *testing.T) { bubble.Run(t, testOwnRightIsHealed) }
+
+func testOwnRightIsHealed(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))
 	awaitRights(t, members...)
@@ -122,7 +128,10 @@ func TestOwnRightIsHealed(t *testing.T) {
 
 // Hits that another node asked for wait for their cancel, but not until their node has stopped.
 func TestHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testHitsOnRightsAreDeliveredBeforeClose)
+}
+
+func testHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	awaitRights(t, members...)
@@ -137,20 +146,17 @@ func TestHitsOnRightsAreDeliveredBeforeClose(t *testing.T) {
 	if _, outcomes, allowed := s.next(); allowed != 1 {
 		t.Fatalf("outcomes %v, want the hit admitted on rights", outcomes)
 	}
-	stalled := poll.Stalls(t)
 	members[1].stopped = true
 	if err := errors.Join(members[1].Close(t.Context()), members[1].listener.Close()); err != nil {
 		t.Fatal(err)
-	}
-	if stalled() >= poll.Unanswered {
-		t.Skip("the process stood still, and a node waits only a second for its last delivery")
 	}
 	awaitRemaining(t, members[0], c, 9)
 }
 
 // A member passes an item on to the owner, and the cancel of it too.
-func TestPassOnAndCancel(t *testing.T) {
-	t.Parallel()
+func TestPassOnAndCancel(t *testing.T) { bubble.Run(t, testPassOnAndCancel) }
+
+func testPassOnAndCancel(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	s, c := connectSender(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
@@ -174,8 +180,9 @@ type clockFunc func() int64
 func (f clockFunc) Now() int64 { return f() }
 
 // A local check does not count as the owner's if the lease ends while it is decided.
-func TestLeaseIsReadAgain(t *testing.T) {
-	t.Parallel()
+func TestLeaseIsReadAgain(t *testing.T) { bubble.Run(t, testLeaseIsReadAgain) }
+
+func testLeaseIsReadAgain(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	owner := members[1]
@@ -190,7 +197,10 @@ func TestLeaseIsReadAgain(t *testing.T) {
 }
 
 func TestCancelsWithoutEffectAreCounted(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testCancelsWithoutEffectAreCounted)
+}
+
+func testCancelsWithoutEffectAreCounted(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	s, c := connectSender(t, members[0]), hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))

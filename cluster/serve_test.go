@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -109,8 +109,9 @@ func (s *frameSender) header(number wire.Number) wire.Header {
 
 // A frame that comes twice, on the same stream or another, is decided once and answered
 // twice.
-func TestFramesAreDecidedOnce(t *testing.T) {
-	t.Parallel()
+func TestFramesAreDecidedOnce(t *testing.T) { bubble.Run(t, testFramesAreDecidedOnce) }
+
+func testFramesAreDecidedOnce(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	s := connectSender(t, members[0])
@@ -148,8 +149,9 @@ func remaining(m *member, c bucket.Charge) int64 {
 }
 
 // An item that was long on its way was decided elsewhere by now: it is dropped.
-func TestLateItemsAreDropped(t *testing.T) {
-	t.Parallel()
+func TestLateItemsAreDropped(t *testing.T) { bubble.Run(t, testLateItemsAreDropped) }
+
+func testLateItemsAreDropped(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	s := connectSender(t, members[0])
@@ -166,8 +168,9 @@ func TestLateItemsAreDropped(t *testing.T) {
 }
 
 // An item that must wait does not hold back its neighbours.
-func TestAnswersComeInParts(t *testing.T) {
-	t.Parallel()
+func TestAnswersComeInParts(t *testing.T) { bubble.Run(t, testAnswersComeInParts) }
+
+func testAnswersComeInParts(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 2 }))
 	s := connectSender(t, members[0])
@@ -183,19 +186,15 @@ func TestAnswersComeInParts(t *testing.T) {
 		h.Epoch = by
 		s.send(h, charges...)
 	}
-	// An item waits for route.CatchUpTime. A busy machine can take longer to apply the table.
-	eventually(t, "the table comes while the item waits", func() error {
-		apply(func(p int) int { return p % 2 })
-		send(epoch+1, hit(keyAt(0, 1), rule), hit(keyAt(1, 1), rule))
-		if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[0] != wire.Decided {
-			t.Fatalf("the first part: %v, want item 0 decided", outcomes)
-		}
-		apply(func(int) int { return 0 })
-		if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[1] != wire.Decided {
-			return fmt.Errorf("the second part: %v, want item 1 decided", outcomes)
-		}
-		return nil
-	})
+	apply(func(p int) int { return p % 2 })
+	send(epoch+1, hit(keyAt(0, 1), rule), hit(keyAt(1, 1), rule))
+	if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[0] != wire.Decided {
+		t.Fatalf("the first part: %v, want item 0 decided", outcomes)
+	}
+	apply(func(int) int { return 0 })
+	if _, outcomes, _ := s.next(); len(outcomes) != 1 || outcomes[1] != wire.Decided {
+		t.Fatalf("the second part: %v, want item 1 decided", outcomes)
+	}
 	send(epoch+1, hit(keyAt(0, 1), rule))
 	if _, outcomes, _ := s.next(); outcomes[0] != wire.Decided {
 		t.Errorf("an owner that is behind decides: %v", outcomes)
@@ -209,8 +208,9 @@ func TestAnswersComeInParts(t *testing.T) {
 
 // A frame of which every item waits makes way for the next one at once; an item whose own
 // time is over when the table comes is not decided any more.
-func TestFrameOfItemsThatWait(t *testing.T) {
-	t.Parallel()
+func TestFrameOfItemsThatWait(t *testing.T) { bubble.Run(t, testFrameOfItemsThatWait) }
+
+func testFrameOfItemsThatWait(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return int(ring.None) }))
 	s := connectSender(t, members[0])
@@ -240,7 +240,9 @@ func TestFrameOfItemsThatWait(t *testing.T) {
 
 // Frames that cannot be read, and streams of a process that has a successor, end the stream and
 // change nothing.
-func TestBrokenStreams(t *testing.T) {
+func TestBrokenStreams(t *testing.T) { bubble.Run(t, testBrokenStreams) }
+
+func testBrokenStreams(t *testing.T) {
 	members := startMembers(t, 1)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
@@ -250,19 +252,19 @@ func TestBrokenStreams(t *testing.T) {
 			t.Errorf("an answer of %d bytes, want the end of the stream", len(m))
 		}
 	}
-	t.Run("not a frame", func(t *testing.T) {
+	bubble.Step(t, "not a frame", func(t *testing.T) {
 		s := connectSender(t, members[0])
 		if err := s.stream.Send([]byte{0xff, 0xff}); err != nil {
 			t.Fatal(err)
 		}
 		wantEnd(s)
 	})
-	t.Run("too large", func(t *testing.T) {
+	bubble.Step(t, "too large", func(t *testing.T) {
 		s := connectSender(t, members[0])
 		_ = s.stream.Send(make([]byte, wire.MaxBytes+1)) // it may end before all is written
 		wantEnd(s)
 	})
-	t.Run("an older process", func(t *testing.T) {
+	bubble.Step(t, "an older process", func(t *testing.T) {
 		newer := newFrameSender(t, members[0], 2)
 		newer.reopen()
 		newer.send(newer.header(1), hit(keyAt(1, 2), one.Rule))
@@ -280,8 +282,9 @@ func TestBrokenStreams(t *testing.T) {
 }
 
 // A node refuses another one of its own id, and one whose id a live process has.
-func TestNodesAreRefused(t *testing.T) {
-	t.Parallel()
+func TestNodesAreRefused(t *testing.T) { bubble.Run(t, testNodesAreRefused) }
+
+func testNodesAreRefused(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
 	n := members[0]
@@ -310,8 +313,9 @@ func TestNodesAreRefused(t *testing.T) {
 }
 
 // A message that reads as no protobuf is the sender's mistake, not the receiver's.
-func TestMalformedCall(t *testing.T) {
-	t.Parallel()
+func TestMalformedCall(t *testing.T) { bubble.Run(t, testMalformedCall) }
+
+func testMalformedCall(t *testing.T) {
 	m := startMembers(t, 1)[0]
 	s := newFrameSender(t, m, 1)
 	conn, err := s.self.Dial(m.cfg.Identity.Process, m.cfg.Self.PeerAddr)

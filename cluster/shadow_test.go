@@ -6,12 +6,14 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/exchange"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )
 
 // A shadow that cannot be decided is reported as such, and changes no verdict.
-func TestShadowThatFailsDeniesNothing(t *testing.T) {
-	t.Parallel()
+func TestShadowThatFailsDeniesNothing(t *testing.T) { bubble.Run(t, testShadowThatFailsDeniesNothing) }
+
+func testShadowThatFailsDeniesNothing(t *testing.T) {
 	members := startMembers(t, 2)
 	withFullQueue(t, members, func(p int) int { return p % 3 })
 	enforce, shadow := hit(keyAt(1, 1), window(9, 1, bucket.FailLocal)), hit(keyAt(2, 1), window(9, 2, bucket.FailLocal))
@@ -29,7 +31,10 @@ func TestShadowThatFailsDeniesNothing(t *testing.T) {
 
 // A member that has a right for the enforcing charge decides, even if it has none for the shadow charge.
 func TestShadowWithoutRightDeniesNothing(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testShadowWithoutRightDeniesNothing)
+}
+
+func testShadowWithoutRightDeniesNothing(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))
 	awaitRights(t, members...)
@@ -54,7 +59,10 @@ func TestShadowWithoutRightDeniesNothing(t *testing.T) {
 // An open circuit breaker lets one item through as a trial. The search for a member with
 // a right does not use that trial up: the item that is sent does.
 func TestRightOfAMemberWhoseBreakerIsOpen(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRightOfAMemberWhoseBreakerIsOpen)
+}
+
+func testRightOfAMemberWhoseBreakerIsOpen(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 2 }))
 	awaitRights(t, members...)

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -86,7 +87,10 @@ func withFullQueue(t *testing.T, members []*member, owner func(p int) int) {
 
 // The asked node is not overloaded itself. It learns from the owner's pings why no answer comes.
 func TestOverloadedOwnerDeniesNoStrictKey(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOverloadedOwnerDeniesNoStrictKey)
+}
+
+func testOverloadedOwnerDeniesNoStrictKey(t *testing.T) {
 	for _, overloaded := range []bool{false, true} {
 		members := startMembers(t, 1)
 		table := tableOf(1, members, func(int) int { return 1 })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -52,7 +53,9 @@ func wantWhole(t *testing.T, b *charge.Batch) {
 
 // While tables and peers change faster than the nodes can follow, every item gets a whole answer,
 // and no state is left over at the end.
-func TestRapidTableChanges(t *testing.T) {
+func TestRapidTableChanges(t *testing.T) { bubble.Run(t, testRapidTableChanges) }
+
+func testRapidTableChanges(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	end := time.Now().Add(2 * time.Second)

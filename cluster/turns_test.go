@@ -11,17 +11,18 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )
 
 // The log goes on with its tables while and after the node closes, and checks may still be
 // under way.
-func TestTableAppliedAfterClose(t *testing.T) {
-	t.Parallel()
+func TestTableAppliedAfterClose(t *testing.T) { bubble.Run(t, testTableAppliedAfterClose) }
+
+func testTableAppliedAfterClose(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	awaitRights(t, members...)
@@ -76,7 +77,9 @@ func TestRowsCountFromTheStart(t *testing.T) {
 
 // While the queue to one owner is full, items of other owners are decided exactly, and their
 // circuit breakers stay closed.
-func TestFullQueueDelaysNoOtherOwner(t *testing.T) {
+func TestFullQueueDelaysNoOtherOwner(t *testing.T) { bubble.Run(t, testFullQueueDelaysNoOtherOwner) }
+
+func testFullQueueDelaysNoOtherOwner(t *testing.T) {
 	members := startMembers(t, 2)
 	withFullQueue(t, members, func(p int) int { return 1 + p%2 })
 	rule := window(100, 1, bucket.FailLocal)
@@ -92,15 +95,15 @@ func TestFullQueueDelaysNoOtherOwner(t *testing.T) {
 }
 
 // A refusal is answered in time, although an owner that took does not say that it gave back.
-func TestRefundIsNotWaitedForToTheEnd(t *testing.T) {
-	t.Parallel()
-	stuck := &testClock{Clock: clock.NewSystem()}
-	members := []*member{startMember(t, "n1", "c1", clock.NewSystem()), startMember(t, "n2", "c1", stuck), startMember(t, "n3", "c1", clock.NewSystem())}
+func TestRefundIsNotWaitedForToTheEnd(t *testing.T) { bubble.Run(t, testRefundIsNotWaitedForToTheEnd) }
+
+func testRefundIsNotWaitedForToTheEnd(t *testing.T) {
+	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
 	took := []bucket.Charge{hit(keyAt(1, 1), window(9, 1, bucket.FailLocal))}
 	statuses := make([]bucket.Status, 1)
 	members[1].stores.Own.Take(members[1].clock.Now(), took, statuses)
-	defer stuck.hold()()
+	defer members[1].hang()()
 	ctx, cancel := context.WithTimeout(t.Context(), aWhile/2)
 	defer cancel()
 	n := members[0].Node

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -24,8 +25,9 @@ policies:
 `
 
 // Reports to one node scale the buckets of all owners, whichever node is asked.
-func TestAdaptiveLimitOnThreeNodes(t *testing.T) {
-	t.Parallel()
+func TestAdaptiveLimitOnThreeNodes(t *testing.T) { bubble.Run(t, testAdaptiveLimitOnThreeNodes) }
+
+func testAdaptiveLimitOnThreeNodes(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], adaptive)
 	nodetest.Eventually(t, "all keys have 70% of the limit", func() error {

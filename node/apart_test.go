@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -118,11 +119,10 @@ func lastEntry(t *testing.T, c *nodetest.Cluster) float64 {
 // A node goes on serving its cluster if all its seeds are foreign, and says so in /readyz. Other members
 // find it at its old address.
 func TestAllSeedsAreForeign(t *testing.T) {
-	t.Parallel()
-	t.Run("only voter", func(t *testing.T) {
+	bubble.Subtest(t, "only voter", func(t *testing.T) {
 		wantCold(t, &nodetest.Node{Node: allSeedsAreForeign(t, 1)}, 1024) // it owns all partitions, and has no snapshot
 	})
-	t.Run("one of three", func(t *testing.T) { allSeedsAreForeign(t, 3) })
+	bubble.Subtest(t, "one of three", func(t *testing.T) { allSeedsAreForeign(t, 3) })
 }
 
 func allSeedsAreForeign(t *testing.T, size int) *node.Node {
@@ -154,7 +154,10 @@ func allSeedsAreForeign(t *testing.T, size int) *node.Node {
 // The data directory of a cluster's only voter is started at another address, among the nodes of another cluster.
 // The node leads, and yet serves nothing, at a second start too.
 func TestDirectoryOfAnOnlyVoterIsRefused(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDirectoryOfAnOnlyVoterIsRefused)
+}
+
+func testDirectoryOfAnOnlyVoterIsRefused(t *testing.T) {
 	own, other := nodetest.Start(t, 1), nodetest.Start(t, 1)
 	own.Apply(own.Nodes[0], hundredADay)
 	own.Kill(own.Nodes[0])
@@ -214,8 +217,9 @@ func savedCluster(t *testing.T, c *nodetest.Cluster) string {
 
 // A node with an emptied directory has seeds of two clusters. Both leaders have a voter of its id, and neither
 // may write to its log.
-func TestFreshNodeBetweenTwoClusters(t *testing.T) {
-	t.Parallel()
+func TestFreshNodeBetweenTwoClusters(t *testing.T) { bubble.Run(t, testFreshNodeBetweenTwoClusters) }
+
+func testFreshNodeBetweenTwoClusters(t *testing.T) {
 	a, b := nodetest.Start(t, 3, keepPeerAddr(t)), nodetest.Start(t, 3)
 	a.Kill(a.Nodes[1])
 	b.Kill(b.Nodes[1])
@@ -229,7 +233,10 @@ func TestFreshNodeBetweenTwoClusters(t *testing.T) {
 // A fresh node gets the addresses of a dead node of another cluster, which dials them while the cluster of the
 // node's seeds has no leader. The node waits for the cluster of its seeds.
 func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testFreshNodeAtAnAddressOfAnotherCluster)
+}
+
+func testFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
 	own, other := nodetest.Start(t, 3), nodetest.Start(t, 3, keepPeerAddr(t))
 	ownID, otherID := savedCluster(t, own), savedCluster(t, other)
 	own.Kill(own.Nodes[1])
@@ -245,8 +252,9 @@ func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
 }
 
 // A node with an emptied directory whose seeds are down joins the cluster that dials its address.
-func TestFreshNodeWhoseSeedsAreDown(t *testing.T) {
-	t.Parallel()
+func TestFreshNodeWhoseSeedsAreDown(t *testing.T) { bubble.Run(t, testFreshNodeWhoseSeedsAreDown) }
+
+func testFreshNodeWhoseSeedsAreDown(t *testing.T) {
 	c := nodetest.Start(t, 3, keepPeerAddr(t))
 	gone := c.Join("n4")
 	c.Kill(gone)

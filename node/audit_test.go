@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -51,7 +52,10 @@ func auditFilesOf(n *nodetest.Node) (paths []string, text []byte) {
 }
 
 func TestAllNodesHaveOneChainAfterTheLeaderIsKilled(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAllNodesHaveOneChainAfterTheLeaderIsKilled)
+}
+
+func testAllNodesHaveOneChainAfterTheLeaderIsKilled(t *testing.T) {
 	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.SeedDocument = auditedShop })
 	members, err := c.Nodes[0].Admin.ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 	if err != nil {
@@ -122,7 +126,10 @@ func TestAllNodesHaveOneChainAfterTheLeaderIsKilled(t *testing.T) {
 }
 
 func TestChangesAreRefusedWhileTheAuditLogCannotBeWritten(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testChangesAreRefusedWhileTheAuditLogCannotBeWritten)
+}
+
+func testChangesAreRefusedWhileTheAuditLogCannotBeWritten(t *testing.T) {
 	blocker := written(t, "a file where the folder is to be")
 	path := filepath.Join(blocker, "audit.jsonl")
 	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.SeedDocument, cfg.AuditFile = auditedShop, path }).Nodes[0]
@@ -157,7 +164,10 @@ func TestChangesAreRefusedWhileTheAuditLogCannotBeWritten(t *testing.T) {
 }
 
 func TestWithoutALeaderOnlyAResetWithoutANameGoesOn(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testWithoutALeaderOnlyAResetWithoutANameGoesOn)
+}
+
+func testWithoutALeaderOnlyAResetWithoutANameGoesOn(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	identity := &peer.Identity{Process: event.Process{ID: "n1", Boot: 1}, ClusterID: func() string { return "" }, Logger: cfg.Logger}
 	peers, err := peer.Listen("127.0.0.1:0", identity)

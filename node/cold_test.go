@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -11,8 +12,9 @@ import (
 )
 
 // Counts that are lost are supposed as each policy says, until their domain is declared warm.
-func TestColdUntilWarm(t *testing.T) {
-	t.Parallel()
+func TestColdUntilWarm(t *testing.T) { bubble.Run(t, testColdUntilWarm) }
+
+func testColdUntilWarm(t *testing.T) {
 	policy := func(name, count, more string) string {
 		return fmt.Sprintf("  - {name: %[1]s, match: {p: %[1]s}, key: [k], limits: [{algorithm: fixed_window, rate: %s/366d}]%s}\n", name, count, more)
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/cases"
@@ -23,8 +24,9 @@ import (
 // Three nodes treat the requests of package policy/cases as its table wants, with clients known by
 // their records: each is explained at the time of its row, and a check now is counted by the
 // policies that the explanation names.
-func TestCompanyOnThreeNodes(t *testing.T) {
-	t.Parallel()
+func TestCompanyOnThreeNodes(t *testing.T) { bubble.Run(t, testCompanyOnThreeNodes) }
+
+func testCompanyOnThreeNodes(t *testing.T) {
 	const dir = "../policy/cases/testdata/"
 	read := func(name string) string {
 		text, err := os.ReadFile(dir + name)

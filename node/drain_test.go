@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -59,8 +60,9 @@ func partitionsOn(t *testing.T, via *nodetest.Node, id string) (owned, shadowed 
 
 // An operator drains every node of three in turn, the leader too, takes one drain back, and
 // removes a node that died. Counts stay, and what cannot be done is said.
-func TestDrainAndRemove(t *testing.T) {
-	t.Parallel()
+func TestDrainAndRemove(t *testing.T) { bubble.Run(t, testDrainAndRemove) }
+
+func testDrainAndRemove(t *testing.T) {
 	var log lines
 	c := nodetest.Start(t, 3, func(cfg *node.Config) {
 		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(&log, t.Output()), nil))
@@ -118,15 +120,16 @@ func TestDrainAndRemove(t *testing.T) {
 	keys.expect("at the end", 10)
 
 	c.Kill(c.Nodes[1])
-	done := poll.Promised(t, 2*time.Second)
+	done := bubble.Within(t, 2*time.Second)
 	err = drain(t, c.Nodes[0], "n1", false)
-	done("refused")
+	done("the refusal")
 	refuses(t, "drain without a quorum", err, codes.Unavailable, "n2")
 }
 
 // The only node that can take partitions dies during a drain. The drained node gets all of them back.
-func TestTargetOfADrainDies(t *testing.T) {
-	t.Parallel()
+func TestTargetOfADrainDies(t *testing.T) { bubble.Run(t, testTargetOfADrainDies) }
+
+func testTargetOfADrainDies(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	n1 := c.Nodes[0] // the voter
 	c.Apply(n1, tenADay)
@@ -144,7 +147,7 @@ func TestTargetOfADrainDies(t *testing.T) {
 	}))
 	c.Kill(c.Nodes[1])
 	if owned, _ := partitionsOn(t, n1, "n1"); owned <= rows.MaxHandOver {
-		t.Skip("this goroutine was held up until the drain had ended")
+		t.Fatal("the drain had ended before its target died")
 	}
 	settled(t, c)
 	keys.ask(c.Running(), 9)

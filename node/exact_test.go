@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/chaos/oracle"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -93,22 +93,10 @@ func (w *witness) answered(ctx context.Context, l *load, via weirv1.LimiterClien
 // The nodes admit exactly as many hits as an exact limiter, and every answer is an
 // owner's.
 func TestThreeNodesAreExact(t *testing.T) {
-	t.Parallel()
-	// Nodes whose process stands still give up on each other and decide by their shares. Such a run says nothing about
-	// a healthy cluster, so a new cluster repeats it. The last run is judged in any case.
-	const runs = 3
-	for run, judged := 1, false; !judged; run++ {
-		judged = true
-		t.Run(strconv.Itoa(run), func(t *testing.T) {
-			l, w := askThreeNodes(t)
-			stalled := l.degraded.Load() > 0 && l.stalls() > poll.Unanswered
-			if stalled && run < runs {
-				judged = false
-				t.Skipf("the process stood still for %v, and %d answers were degraded", l.stalls(), l.degraded.Load())
-			}
-			w.wantExact(t, l)
-		})
-	}
+	bubble.Run(t, func(t *testing.T) {
+		l, w := askThreeNodes(t)
+		w.wantExact(t, l)
+	})
 }
 
 // askThreeNodes starts a cluster, puts the load on it, and returns what the clients saw.
@@ -121,16 +109,7 @@ func askThreeNodes(t *testing.T) (*load, *witness) {
 	for _, n := range c.Nodes {
 		limiters = append(limiters, n.Limiter)
 	}
-	// The day must not end meanwhile: a window of a day would begin anew.
 	w := &witness{both: map[string]map[bool]int{}, asked: map[string]int{}}
-	if end := time.Now().UTC().Truncate(24 * time.Hour).Add(24 * time.Hour); time.Until(end) < poll.Patience {
-		nodetest.EventuallyWithin(t, 2*poll.Patience, "the next day begins", func() error {
-			if time.Now().Before(end) {
-				return context.DeadlineExceeded
-			}
-			return nil
-		})
-	}
 	l := startLoad(t, clients, loadClient{
 		limiters: func() []weirv1.LimiterClient { return limiters },
 		pace:     2 * pace,
@@ -229,8 +208,9 @@ func (w *witness) bothLimits(t *testing.T) {
 }
 
 // Each of five nodes gets 50 requests for one key at once, and together they admit its limit.
-func TestFiveNodesAdmitOneLimit(t *testing.T) {
-	t.Parallel()
+func TestFiveNodesAdmitOneLimit(t *testing.T) { bubble.Run(t, testFiveNodesAdmitOneLimit) }
+
+func testFiveNodesAdmitOneLimit(t *testing.T) {
 	c := nodetest.Start(t, 5)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies: [{name: all, key: [], limits: [{algorithm: sliding_log, rate: 100/h}]}]")
 	settled(t, c)

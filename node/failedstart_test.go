@@ -2,20 +2,24 @@ package node_test
 
 import (
 	"context"
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 // Whichever step of the start fails, the same ports and the same data directory work for the next start.
 func TestFailedStartReleasesEverything(t *testing.T) {
-	t.Parallel()
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	bubble.Run(t, testFailedStartReleasesEverything)
+}
+
+func testFailedStartReleasesEverything(t *testing.T) {
+	taken, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,17 +4,18 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestFeedsFillListsAfterTheSeed(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func TestFeedsFillListsAfterTheSeed(t *testing.T) { bubble.Run(t, testFeedsFillListsAfterTheSeed) }
+
+func testFeedsFillListsAfterTheSeed(t *testing.T) {
+	server := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "192.0.2.0/24 ; SBL1\n")
 	}))
 	defer server.Close()

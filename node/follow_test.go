@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -75,7 +76,10 @@ func refusesByHand(t *testing.T, n *nodetest.Node) {
 }
 
 func TestPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testPoliciesFollowFilesAtNodesThatDoNotLead)
+}
+
+func testPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
 	dir := t.TempDir()
 	writeShop(t, dir, daily("shop", 10))
 	c := nodetest.Start(t, 1) // it leads, and has no files
@@ -126,7 +130,10 @@ func TestPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
 }
 
 func TestANodeThatFollowsIsNotReadyWithoutPolicies(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testANodeThatFollowsIsNotReadyWithoutPolicies)
+}
+
+func testANodeThatFollowsIsNotReadyWithoutPolicies(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.PoliciesFollow = true
 	refused(t, cfg, "--policies-follow: there are no files")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -48,11 +49,11 @@ func frontEnds(t *testing.T, c *nodetest.Cluster) []frontEnd {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = sdk.Close() })
-	redisClient := redis.NewClient(&redis.Options{Addr: c.Nodes[2].Addresses().RESP})
+	redisClient := redis.NewClient(&redis.Options{Addr: c.Nodes[2].Addresses().RESP, Dialer: netstack.Dialer()})
 	t.Cleanup(func() { _ = redisClient.Close() })
 	envoy := rlsv3.NewRateLimitServiceClient(c.Nodes[1].Conn)
 
-	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	service := bubble.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(service.Close)
 	upstream, err := url.Parse(service.URL)
 	if err != nil {
@@ -62,7 +63,7 @@ func frontEnds(t *testing.T, c *nodetest.Cluster) []frontEnd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := httptest.NewServer(p)
+	before := bubble.NewServer(p)
 	t.Cleanup(before.Close)
 
 	return []frontEnd{
@@ -111,7 +112,9 @@ func frontEnds(t *testing.T, c *nodetest.Cluster) []frontEnd {
 
 // A key that is used up through one front end is denied through every other, and all of them at
 // once admit exactly the limit.
-func TestOneCountBehindAllFrontEnds(t *testing.T) {
+func TestOneCountBehindAllFrontEnds(t *testing.T) { bubble.Run(t, testOneCountBehindAllFrontEnds) }
+
+func testOneCountBehindAllFrontEnds(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies:\n  - {name: user, key: [user], limits: [{algorithm: fixed_window, rate: 40/366d}]}\n")
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
@@ -155,8 +158,9 @@ func TestOneCountBehindAllFrontEnds(t *testing.T) {
 }
 
 // Buckets of inline limits move with their debt and their refunds when their owner leaves.
-func TestInlineBucketsMove(t *testing.T) {
-	t.Parallel()
+func TestInlineBucketsMove(t *testing.T) { bubble.Run(t, testInlineBucketsMove) }
+
+func testInlineBucketsMove(t *testing.T) {
 	const keys, day = 40, 24 * 60 * 60
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], tenADay)

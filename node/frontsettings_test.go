@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -15,6 +14,8 @@ import (
 
 	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -27,8 +28,9 @@ policies:
 `
 
 // The settings of a node reach its front ends. Each has one value at one node and another at the other.
-func TestFrontEndSettings(t *testing.T) {
-	t.Parallel()
+func TestFrontEndSettings(t *testing.T) { bubble.Run(t, testFrontEndSettings) }
+
+func testFrontEndSettings(t *testing.T) {
 	start := func(change func(*node.Config)) *nodetest.Node {
 		c := nodetest.Start(t, 1, change)
 		c.Apply(c.Nodes[0], frontPolicies)
@@ -39,7 +41,7 @@ func TestFrontEndSettings(t *testing.T) {
 		cfg.EnvoyHeaders, cfg.EnvoyCountRefused, cfg.InlineLimits = envoy.None, true, false
 		cfg.TrustedProxies = httpattr.Proxies{netip.MustParsePrefix("10.0.0.0/8")}
 	})
-	t.Run("Envoy", func(t *testing.T) {
+	bubble.Step(t, "Envoy", func(t *testing.T) {
 		call := &rlsv3.RateLimitRequest{Domain: "shop", Descriptors: []*ratelimitv3.RateLimitDescriptor{
 			{Entries: []*ratelimitv3.RateLimitDescriptor_Entry{{Key: "client_ip", Value: "192.0.2.1"}}},
 			{Entries: []*ratelimitv3.RateLimitDescriptor_Entry{{Key: "banned", Value: "yes"}}},
@@ -67,7 +69,7 @@ func TestFrontEndSettings(t *testing.T) {
 			t.Errorf("an override: %v, want an error that names inline_limits", err)
 		}
 	})
-	t.Run("RESP", func(t *testing.T) {
+	bubble.Step(t, "RESP", func(t *testing.T) {
 		const throttle = "CL.THROTTLE k 0 1 86400\r\n"
 		if got := firstLine(t, strict.Addresses().RESP, throttle); !strings.Contains(got, "inline_limits") {
 			t.Errorf("got %q, want an error that names inline_limits", got)
@@ -82,7 +84,7 @@ func TestFrontEndSettings(t *testing.T) {
 			}
 		}
 	})
-	t.Run("decide", func(t *testing.T) {
+	bubble.Step(t, "decide", func(t *testing.T) {
 		for i, c := range []struct{ method, fields, usual, strict string }{
 			{"POST", "Content-Length: 1\r\nContent-Length: 2\r\n", "400", "400"}, // takes no hit
 			{"HEAD", "", "200", "200"},
@@ -102,7 +104,7 @@ func TestFrontEndSettings(t *testing.T) {
 // firstLine sends a request as it is and returns the first line of the answer.
 func firstLine(t *testing.T, addr, request string) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := netstack.Dial(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

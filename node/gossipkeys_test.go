@@ -19,7 +19,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/keyring"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -46,8 +46,9 @@ func (g *gossipTrouble) Write(line []byte) (int, error) {
 }
 
 // n1 and n2 share a file of keys, and n3 has its own.
-func TestGossipKeysRotateUnderLoad(t *testing.T) {
-	t.Parallel()
+func TestGossipKeysRotateUnderLoad(t *testing.T) { bubble.Run(t, testGossipKeysRotateUnderLoad) }
+
+func testGossipKeysRotateUnderLoad(t *testing.T) {
 	dir, first, valid := t.TempDir(), keyring.New(), certs.ValidFor(time.Now(), time.Hour)
 	shared, own := writeGossipKeys(t, filepath.Join(dir, "shared"), first), writeGossipKeys(t, filepath.Join(dir, "own"), first)
 	ca, err := certs.NewAuthority(dir, valid)
@@ -107,7 +108,7 @@ func TestGossipKeysRotateUnderLoad(t *testing.T) {
 		t.Errorf("%d checks failed, the first with %v", failed, err)
 	}
 	l.WantUndegraded(t)
-	if lines := trouble.lines.Load(); lines > 0 && l.stalls() <= poll.Unanswered {
+	if lines := trouble.lines.Load(); lines > 0 {
 		t.Errorf("gossip suspected or refused a member %d times", lines)
 	}
 
@@ -130,7 +131,10 @@ func TestGossipKeysRotateUnderLoad(t *testing.T) {
 }
 
 func TestGossipKeysAreNotRotatedInTheClear(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testGossipKeysAreNotRotatedInTheClear)
+}
+
+func testGossipKeysAreNotRotatedInTheClear(t *testing.T) {
 	key := keyring.New()
 	path := writeGossipKeys(t, filepath.Join(t.TempDir(), "gossip.keys"), key)
 	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.GossipKeys = path })
@@ -144,7 +148,10 @@ func TestGossipKeysAreNotRotatedInTheClear(t *testing.T) {
 }
 
 func TestUnusableGossipKeysStopTheStart(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testUnusableGossipKeysStopTheStart)
+}
+
+func testUnusableGossipKeysStopTheStart(t *testing.T) {
 	good := writeGossipKeys(t, filepath.Join(t.TempDir(), "keys"), keyring.New())
 	for want, files := range map[string]struct{ gossip, data string }{
 		"no such file":    {gossip: good + ".missing"},

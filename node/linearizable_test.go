@@ -9,6 +9,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -29,8 +30,9 @@ func counter(limit uint64) porcupine.Model {
 }
 
 // Concurrent checks of one key at three nodes get the answers of one counter.
-func TestOneKeyIsLinearizable(t *testing.T) {
-	t.Parallel()
+func TestOneKeyIsLinearizable(t *testing.T) { bubble.Run(t, testOneKeyIsLinearizable) }
+
+func testOneKeyIsLinearizable(t *testing.T) {
 	const clients, each, limit = 6, 33, 300
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], fmt.Sprintf("domain: shop\npolicies:\n  - {name: p, key: [client], limits: [{algorithm: sliding_log, rate: %d/day}]}\n", limit))

@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// pace of each client of a load that must not be degraded. It leaves processor time free: on an overloaded
-// machine the nodes would rightly give degraded answers.
-const pace = suite.Slowdown * 20 * time.Millisecond
+// pace is the time between two checks of a load's client.
+const pace = 20 * time.Millisecond
 
 // A loadClient sends checks one after the other to one node of its choice at a time.
 type loadClient struct {
@@ -35,16 +33,15 @@ type load struct {
 	mu       sync.Mutex
 	failures []error // guarded by mu
 
-	start  time.Time
-	stalls func() time.Duration
-	stop   context.CancelFunc
-	wg     sync.WaitGroup
+	start time.Time
+	stop  context.CancelFunc
+	wg    sync.WaitGroup
 }
 
 // startLoad runs n clients until Stop.
 func startLoad(t *testing.T, n int, client loadClient) *load {
 	ctx, stop := context.WithCancel(context.Background())
-	l := &load{start: time.Now(), stalls: poll.Stalls(t), stop: stop}
+	l := &load{start: time.Now(), stop: stop}
 	for i := range n {
 		r := rand.New(rand.NewPCG(1, uint64(i)))
 		l.wg.Go(func() { l.run(ctx, client, r) })
@@ -122,21 +119,11 @@ func (l *load) Failures() (int, error) {
 	return len(l.failures), l.failures[0]
 }
 
-// WantUndegraded reports degraded answers, unless the process stood still: owners that get no
-// processor time do not answer.
+// WantUndegraded reports degraded answers.
 func (l *load) WantUndegraded(t *testing.T) {
 	t.Helper()
-	wantUndegraded(t, l.degraded.Load(), l.checks.Load(), l.stalls())
-}
-
-func wantUndegraded(t *testing.T, degraded, of int64, stall time.Duration) {
-	t.Helper()
-	switch {
-	case degraded == 0:
-	case stall > poll.Unanswered:
-		t.Logf("%d of %d answers were degraded, but the process stood still for %v", degraded, of, stall)
-	default:
-		t.Errorf("%d of %d answers were degraded", degraded, of)
+	if degraded := l.degraded.Load(); degraded > 0 {
+		t.Errorf("%d of %d answers were degraded", degraded, l.checks.Load())
 	}
 }
 

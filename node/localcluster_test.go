@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -21,6 +22,10 @@ import (
 // A cluster in a temporary folder answers as one, and Close leaves neither goroutines nor
 // files.
 func TestLocalClusterCloseLeavesNothing(t *testing.T) {
+	bubble.Run(t, testLocalClusterCloseLeavesNothing)
+}
+
+func testLocalClusterCloseLeavesNothing(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	c, err := local.Start(t.Context(), local.Config{Nodes: 2})
 	if err != nil {
@@ -46,8 +51,9 @@ func TestLocalClusterCloseLeavesNothing(t *testing.T) {
 }
 
 // The waits of a cluster need no credential, and leave the first admin to its user.
-func TestLocalClusterStartWithAuthOn(t *testing.T) {
-	t.Parallel()
+func TestLocalClusterStartWithAuthOn(t *testing.T) { bubble.Run(t, testLocalClusterStartWithAuthOn) }
+
+func testLocalClusterStartWithAuthOn(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	c, err := local.Start(ctx, local.Config{Dir: t.TempDir(), Change: func(cfg *node.Config) { cfg.Auth = "on" }})
@@ -69,6 +75,10 @@ func TestLocalClusterStartWithAuthOn(t *testing.T) {
 }
 
 func TestLocalClusterFailedStartLeavesNothing(t *testing.T) {
+	bubble.Run(t, testLocalClusterFailedStartLeavesNothing)
+}
+
+func testLocalClusterFailedStartLeavesNothing(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	started := 0
 	_, err := local.Start(t.Context(), local.Config{Nodes: 3, Change: func(cfg *node.Config) {

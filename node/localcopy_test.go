@@ -3,14 +3,16 @@ package node_test
 import (
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // The first answers after the restart of a cluster's only node are exact, also for strict keys that are new.
-func TestRestartKeepsCounts(t *testing.T) {
-	t.Parallel()
+func TestRestartKeepsCounts(t *testing.T) { bubble.Run(t, testRestartKeepsCounts) }
+
+func testRestartKeepsCounts(t *testing.T) {
 	const document = `domain: shop
 policies: [{name: a, key: [client], partition_mode: strict, limits: [{algorithm: fixed_window, rate: 1000/366d}]}]`
 	for _, off := range []bool{false, true} {

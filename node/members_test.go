@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -23,8 +22,9 @@ import (
 
 // A fourth node joins and one leaves while clients are at work: every call is
 // answered by an owner, and all nodes soon route by the same table.
-func TestJoinAndLeaveUnderLoad(t *testing.T) {
-	t.Parallel()
+func TestJoinAndLeaveUnderLoad(t *testing.T) { bubble.Run(t, testJoinAndLeaveUnderLoad) }
+
+func testJoinAndLeaveUnderLoad(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], threeADay)
 
@@ -95,8 +95,9 @@ func ownedBy(t *testing.T, n *nodetest.Node) map[string]int {
 }
 
 // The table is the leader's: every node routes by the same rows at the same epoch.
-func TestOneTableForAll(t *testing.T) {
-	t.Parallel()
+func TestOneTableForAll(t *testing.T) { bubble.Run(t, testOneTableForAll) }
+
+func testOneTableForAll(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	settled(t, c)
 	c.Agree(poll.Patience)
@@ -122,8 +123,9 @@ func TestOneTableForAll(t *testing.T) {
 
 // An owner dies: every call is still answered, by fail_mode until the table moves its
 // rows, and then by their new owners.
-func TestOwnerKilled(t *testing.T) {
-	t.Parallel()
+func TestOwnerKilled(t *testing.T) { bubble.Run(t, testOwnerKilled) }
+
+func testOwnerKilled(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], threeADay)
 	client := loadClient{
@@ -159,8 +161,9 @@ func TestOwnerKilled(t *testing.T) {
 
 // The last node that is up has no peer to hand its rows to: it stops at once, and finds its rows
 // again when it comes back.
-func TestTheLastOneLeaves(t *testing.T) {
-	t.Parallel()
+func TestTheLastOneLeaves(t *testing.T) { bubble.Run(t, testTheLastOneLeaves) }
+
+func testTheLastOneLeaves(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	first := c.Nodes[0]
 	second := c.Join("n2")
@@ -183,8 +186,9 @@ func TestTheLastOneLeaves(t *testing.T) {
 
 // A whole cluster that is stopped at once stops soon: the last ones have no quorum to
 // leave the table by, and no peer to hand their rows to.
-func TestAllLeaveAtOnce(t *testing.T) {
-	t.Parallel()
+func TestAllLeaveAtOnce(t *testing.T) { bubble.Run(t, testAllLeaveAtOnce) }
+
+func testAllLeaveAtOnce(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -204,27 +208,19 @@ func TestAllLeaveAtOnce(t *testing.T) {
 
 // Without a quorum policies and table stand still: a change fails soon and says who is
 // missing, and checks are answered as before.
-func TestWithoutAQuorum(t *testing.T) {
-	t.Parallel()
+func TestWithoutAQuorum(t *testing.T) { bubble.Run(t, testWithoutAQuorum) }
+
+func testWithoutAQuorum(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], threeADay)
 	left := c.Nodes[0]
 	c.Kill(c.Nodes[1])
 	c.Kill(c.Nodes[2])
-	nodetest.Eventually(t, "the one that is left leads no more", func() error {
-		began := time.Now()
-		_, err := left.Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: threeADay}}})
-		took := time.Since(began)
-		switch {
-		case status.Code(err) != codes.Unavailable:
-			return fmt.Errorf("a change without a quorum: %w", err)
-		case !strings.Contains(err.Error(), "n2") || !strings.Contains(err.Error(), "n3"):
-			return fmt.Errorf("it does not name the missing: %w", err)
-		case took > 3*time.Second:
-			return fmt.Errorf("it took %v", took)
-		}
-		return nil
-	})
+	done := bubble.Within(t, 3*time.Second)
+	_, err := left.Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: threeADay}}})
+	done("the refusal")
+	refuses(t, "a change without a quorum", err, codes.Unavailable, "n2")
+	refuses(t, "a change without a quorum", err, codes.Unavailable, "n3")
 	for i := range 50 {
 		r := check(t, left, "shop", "client", strconv.Itoa(i))
 		if r.GetPolicy() != "per-client" {
@@ -235,18 +231,18 @@ func TestWithoutAQuorum(t *testing.T) {
 
 // Clients that ask the very node that leaves are answered by it until the end and then by
 // the others: they see no error and no degraded answer.
-func TestClientsOfALeavingNode(t *testing.T) {
-	t.Parallel()
+func TestClientsOfALeavingNode(t *testing.T) { bubble.Run(t, testClientsOfALeavingNode) }
+
+func testClientsOfALeavingNode(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], threeADay)
 	leaving := c.Nodes[0]
 	addrs := []string{leaving.Addresses().GRPC, c.Nodes[1].Addresses().GRPC, c.Nodes[2].Addresses().GRPC}
 	stop := make(chan struct{})
 	var asked, degraded atomic.Int64
-	stalls := poll.Stalls(t)
 	var wg sync.WaitGroup
 	for i := range 16 {
-		weir, err := client.New(addrs, client.WithTimeout(5*time.Second))
+		weir, err := client.New(addrs)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -286,12 +282,15 @@ func TestClientsOfALeavingNode(t *testing.T) {
 	waitFor(300)
 	close(stop)
 	wg.Wait()
-	wantUndegraded(t, degraded.Load(), asked.Load(), stalls())
+	if degraded.Load() > 0 {
+		t.Errorf("%d of %d answers were degraded", degraded.Load(), asked.Load())
+	}
 }
 
 // Two nodes have one voter. If that dies, the other goes on with its half of each limit, and says so.
-func TestOneOfTwoDies(t *testing.T) {
-	t.Parallel()
+func TestOneOfTwoDies(t *testing.T) { bubble.Run(t, testOneOfTwoDies) }
+
+func testOneOfTwoDies(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies:\n  - {name: p, key: [client], limits: [{algorithm: sliding_log, rate: 10/day}]}\n")
 	left := c.Nodes[1]
@@ -327,8 +326,9 @@ func TestOneOfTwoDies(t *testing.T) {
 
 // A node that comes back to a cluster without a quorum answers by its right, and says that
 // it is not ready.
-func TestBackWithoutAQuorum(t *testing.T) {
-	t.Parallel()
+func TestBackWithoutAQuorum(t *testing.T) { bubble.Run(t, testBackWithoutAQuorum) }
+
+func testBackWithoutAQuorum(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], threeADay)
 	for _, n := range c.Nodes {

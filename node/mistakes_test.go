@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
@@ -106,11 +107,12 @@ var allMistakes = []mistake{
 // Two clusters whose nodes have the same ids live on one network, and an operator starts nodes with
 // the wrong directory, id, seed or address. No policy, row, vote or count crosses, and each mistake that
 // is one is told in one line. `make mistakes` makes 20.
-func TestMistakes(t *testing.T) {
+func TestMistakes(t *testing.T) { bubble.Run(t, testMistakes) }
+
+func testMistakes(t *testing.T) {
 	if *mistakes == 0 {
 		t.Skip("run `make mistakes`")
 	}
-	t.Parallel()
 	clusters := [2]*nodetest.Cluster{nodetest.Start(t, 3), nodetest.Start(t, 3)}
 	names := [2]string{"a", "b"}
 	var ids [2]string

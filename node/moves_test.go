@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -139,8 +140,9 @@ func caughtUp(t *testing.T, nodes []*nodetest.Node, gauge string) {
 
 // Half of each limit is used; then every node is restarted, one after the other. Exactly
 // the other half is left, whatever the algorithm.
-func TestRollingRestartKeepsCounts(t *testing.T) {
-	t.Parallel()
+func TestRollingRestartKeepsCounts(t *testing.T) { bubble.Run(t, testRollingRestartKeepsCounts) }
+
+func testRollingRestartKeepsCounts(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], tenADay)
 	settled(t, c)
@@ -160,8 +162,9 @@ func TestRollingRestartKeepsCounts(t *testing.T) {
 
 // A cluster grows from one node to three and shrinks to one again: no key has more or less
 // of its limit than before.
-func TestGrowAndShrinkKeepCounts(t *testing.T) {
-	t.Parallel()
+func TestGrowAndShrinkKeepCounts(t *testing.T) { bubble.Run(t, testGrowAndShrinkKeepCounts) }
+
+func testGrowAndShrinkKeepCounts(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], tenADay)
 	keys := &counted{t: t, clients: 20, admitted: map[string]int{}}
@@ -182,9 +185,8 @@ func TestGrowAndShrinkKeepCounts(t *testing.T) {
 
 // Every node is replaced by one of another name, as a deployment does it. Votes go along with the counts.
 func TestReplacedNodesKeepTheQuorum(t *testing.T) {
-	t.Parallel()
 	for _, size := range []int{1, 3} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
+		bubble.Subtest(t, fmt.Sprint(size), func(t *testing.T) {
 			c := nodetest.Start(t, size)
 			c.Apply(c.Nodes[0], tenADay)
 			for _, old := range c.Nodes[:size] {
@@ -202,8 +204,9 @@ func TestReplacedNodesKeepTheQuorum(t *testing.T) {
 }
 
 // All three voters stop at once, and leave partitions and quorum to the fourth node.
-func TestAllVotersStopTogether(t *testing.T) {
-	t.Parallel()
+func TestAllVotersStopTogether(t *testing.T) { bubble.Run(t, testAllVotersStopTogether) }
+
+func testAllVotersStopTogether(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], tenADay)
 	last := c.Join("n4")
@@ -226,8 +229,9 @@ func TestAllVotersStopTogether(t *testing.T) {
 }
 
 // A node is killed: once its rows have new owners, these know what it had admitted.
-func TestKillKeepsCounts(t *testing.T) {
-	t.Parallel()
+func TestKillKeepsCounts(t *testing.T) { bubble.Run(t, testKillKeepsCounts) }
+
+func testKillKeepsCounts(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Apply(c.Nodes[0], tenADay)
 	settled(t, c)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -68,7 +69,7 @@ func TestSettingsThatCannotWork(t *testing.T) {
 		{"policies that are wrong", func(c *node.Config) { c.Policies = written(t, strings.Replace(threeADay, "key:", "keys:", 1)) }, "did you mean \"key\"?"},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
+		bubble.Subtest(t, tt.name, func(t *testing.T) {
 			cfg := nodetest.Config(t, "n1")
 			tt.set(&cfg)
 			n, err := node.Start(t.Context(), cfg)
@@ -83,8 +84,10 @@ func TestSettingsThatCannotWork(t *testing.T) {
 	}
 }
 
-func TestPortInUse(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+func TestPortInUse(t *testing.T) { bubble.Run(t, testPortInUse) }
+
+func testPortInUse(t *testing.T) {
+	taken, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,8 +117,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestDataDirIsRefused(t *testing.T) {
-	t.Parallel()
-	t.Run("of another node", func(t *testing.T) {
+	bubble.Subtest(t, "of another node", func(t *testing.T) {
 		cfg := nodetest.Config(t, "n1")
 		n, err := node.Start(t.Context(), cfg)
 		if err != nil {
@@ -126,7 +128,7 @@ func TestDataDirIsRefused(t *testing.T) {
 		cfg.NodeID = "n2"
 		refused(t, cfg, "n1")
 	})
-	t.Run("that is a file", func(t *testing.T) {
+	bubble.Subtest(t, "that is a file", func(t *testing.T) {
 		cfg := nodetest.Config(t, "n1")
 		cfg.DataDir = filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(cfg.DataDir, nil, 0o600); err != nil {
@@ -134,7 +136,7 @@ func TestDataDirIsRefused(t *testing.T) {
 		}
 		refused(t, cfg, cfg.DataDir)
 	})
-	t.Run("of a running node", func(t *testing.T) {
+	bubble.Subtest(t, "of a running node", func(t *testing.T) {
 		cfg := nodetest.Config(t, "n1")
 		n, err := node.Start(t.Context(), cfg)
 		if err != nil {
@@ -158,8 +160,9 @@ func refused(t *testing.T, cfg node.Config, want string) {
 }
 
 // A node whose seeds never answer lives, says what is missing and stops when told.
-func TestSeedsThatNeverAnswer(t *testing.T) {
-	t.Parallel()
+func TestSeedsThatNeverAnswer(t *testing.T) { bubble.Run(t, testSeedsThatNeverAnswer) }
+
+func testSeedsThatNeverAnswer(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.Join = []string{"127.0.0.1:1"}
 	n, err := node.Start(t.Context(), cfg)
@@ -197,8 +200,9 @@ func get(t *testing.T, addr, path string) int {
 	return resp.StatusCode
 }
 
-func TestOneNodeIsACluster(t *testing.T) {
-	t.Parallel()
+func TestOneNodeIsACluster(t *testing.T) { bubble.Run(t, testOneNodeIsACluster) }
+
+func testOneNodeIsACluster(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	n := c.Nodes[0]
 	if r := check(t, n, "shop", "client", "a"); !r.GetAllowed() || r.GetReason() != weirv1.Reason_REASON_NO_POLICY {
@@ -217,7 +221,10 @@ func TestOneNodeIsACluster(t *testing.T) {
 }
 
 func TestRestartKeepsPoliciesAndIdentity(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRestartKeepsPoliciesAndIdentity)
+}
+
+func testRestartKeepsPoliciesAndIdentity(t *testing.T) {
 	var log lines
 	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Logger, cfg.NoLocalCopy = slog.New(slog.NewTextHandler(&log, nil)), true })
 	c.Apply(c.Nodes[0], threeADay)
@@ -257,22 +264,22 @@ func written(t *testing.T, text string) string {
 
 // A new cluster does not know at once that all its members can read such a seed.
 func TestSeedThatOldNodesCannotRead(t *testing.T) {
-	t.Parallel()
 	const rest = ", group: g, key: [], limits: unlimited}"
 	for name, policies := range map[string]string{
 		"words":  "{name: a, key: [], limits: Unlimited, cold_start: fresh}",
 		"global": "{name: a, global: true, key: [], limits: [{algorithm: token_bucket, rate: 5/minute}]}",
 		"ties":   `{name: a, match: {referer: "https://*.a.test/*"}` + rest + `, {name: b, match: {referer: "https://*.b.test/*"}` + rest,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			wantSeeded(t, "domain: d\npolicies: ["+policies+"]\n", 1)
 		})
 	}
 }
 
 // One file may hold several documents, for a seed as for weir policy apply.
-func TestSeedOfSeveralDocuments(t *testing.T) {
+func TestSeedOfSeveralDocuments(t *testing.T) { bubble.Run(t, testSeedOfSeveralDocuments) }
+
+func testSeedOfSeveralDocuments(t *testing.T) {
 	wantSeeded(t, threeADay+"---\n"+strings.Replace(threeADay, "shop", "other", 1), 2)
 }
 
@@ -294,8 +301,9 @@ func wantSeeded(t *testing.T, seed string, documents int) {
 	}
 }
 
-func TestSeedOnlyAnEmptyCluster(t *testing.T) {
-	t.Parallel()
+func TestSeedOnlyAnEmptyCluster(t *testing.T) { bubble.Run(t, testSeedOnlyAnEmptyCluster) }
+
+func testSeedOnlyAnEmptyCluster(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.SeedDocument = threeADay
 	n, err := node.Start(t.Context(), cfg)
@@ -337,7 +345,9 @@ func TestSeedOnlyAnEmptyCluster(t *testing.T) {
 
 // A node that must compile its policies anew is not ready before they are in force:
 // until then it would allow what they limit.
-func TestReadyWithPoliciesOnly(t *testing.T) {
+func TestReadyWithPoliciesOnly(t *testing.T) { bubble.Run(t, testReadyWithPoliciesOnly) }
+
+func testReadyWithPoliciesOnly(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	var text strings.Builder
 	text.WriteString(threeADay)
@@ -358,7 +368,9 @@ func TestReadyWithPoliciesOnly(t *testing.T) {
 // A node that is ready decides by its policies: before that, a check would find none and be
 // allowed. A single node waits for no peer: it starts and restarts in less time
 // than an election takes at least.
-func TestReadyMeansInForce(t *testing.T) {
+func TestReadyMeansInForce(t *testing.T) { bubble.Run(t, testReadyMeansInForce) }
+
+func testReadyMeansInForce(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.Policies = written(t, threeADay)
 	const election = 500 * time.Millisecond // the shortest that raft waits for a leader

@@ -7,14 +7,16 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 // Plans warn of settings that nodes lack, and a bypass shows in explanations and in the history.
-func TestOperatorIsTold(t *testing.T) {
-	t.Parallel()
+func TestOperatorIsTold(t *testing.T) { bubble.Run(t, testOperatorIsTold) }
+
+func testOperatorIsTold(t *testing.T) {
 	c := nodetest.Start(t, 2, func(cfg *node.Config) { cfg.NoLocalCopy = true })
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	api := &apitest.Node{URL: "http://" + c.Nodes[0].Addresses().HTTP}

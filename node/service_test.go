@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/frontend/settle"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -31,8 +32,9 @@ func askSettled(t *testing.T, n *nodetest.Node) error {
 	return err
 }
 
-func TestInServiceOnceSettled(t *testing.T) {
-	t.Parallel()
+func TestInServiceOnceSettled(t *testing.T) { bubble.Run(t, testInServiceOnceSettled) }
+
+func testInServiceOnceSettled(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	c.Leave(c.Nodes[2])
 	back := c.Restart(c.Nodes[2])

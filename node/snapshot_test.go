@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/node"
@@ -51,8 +52,9 @@ func wantCold(t *testing.T, n *nodetest.Node, want float64) {
 
 // All nodes are killed at once and started again: keys have what they had left. Then the
 // machines are lost as well, and a new one begins with the snapshot alone.
-func TestSnapshotOutlivesTheCluster(t *testing.T) {
-	t.Parallel()
+func TestSnapshotOutlivesTheCluster(t *testing.T) { bubble.Run(t, testSnapshotOutlivesTheCluster) }
+
+func testSnapshotOutlivesTheCluster(t *testing.T) {
 	place, clients := volume.InMemory(t), 10
 	c, err := local.Start(t.Context(), local.Config{Nodes: 3, Dir: volume.InMemory(t), Change: func(cfg *node.Config) {
 		cfg.Snapshot, cfg.BucketMemory, cfg.ForwardTimeout = "file:"+place, 64<<20, 2*time.Second

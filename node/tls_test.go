@@ -25,9 +25,10 @@ import (
 	"github.com/weir-io/weir/cluster/note"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
-	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -71,8 +72,9 @@ func startChanged(t *testing.T, id string, changes ...func(*node.Config)) *node.
 	return n
 }
 
-func TestSettingsOfTLS(t *testing.T) {
-	t.Parallel()
+func TestSettingsOfTLS(t *testing.T) { bubble.Run(t, testSettingsOfTLS) }
+
+func testSettingsOfTLS(t *testing.T) {
 	ca := certstest.New(t)
 	for want, change := range map[string]func(*node.Config){
 		"--tls-key: it is missing":                              func(c *node.Config) { c.TLSKey = "" },
@@ -103,9 +105,9 @@ func TestSettingsOfTLS(t *testing.T) {
 func greetAs(addr, id string, cfg *tls.Config) (err error) {
 	var c net.Conn
 	if cfg == nil {
-		c, err = net.Dial("tcp", addr)
+		c, err = netstack.Dial(context.Background(), "tcp", addr)
 	} else {
-		c, err = tls.Dial("tcp", addr, cfg)
+		c, err = bubble.DialTLS(context.Background(), addr, cfg)
 	}
 	if err != nil {
 		return err
@@ -131,8 +133,9 @@ func greetAs(addr, id string, cfg *tls.Config) (err error) {
 	return fmt.Errorf("refused: %s", out.GetRefused())
 }
 
-func TestThePeerPortKnowsItsCallers(t *testing.T) {
-	t.Parallel()
+func TestThePeerPortKnowsItsCallers(t *testing.T) { bubble.Run(t, testThePeerPortKnowsItsCallers) }
+
+func testThePeerPortKnowsItsCallers(t *testing.T) {
 	ca, other, log := certstest.New(t), certstest.New(t), new(lines)
 	n := nodetest.Start(t, 1, certifiedBy(ca), loggingTo(log)).Nodes[0]
 	addr, id := n.Addresses().Peer, n.Config.NodeID
@@ -234,8 +237,9 @@ func gathered(t *testing.T, n *nodetest.Node, name string) string {
 	return ""
 }
 
-func TestGossipAloneFoundsNoCluster(t *testing.T) {
-	t.Parallel()
+func TestGossipAloneFoundsNoCluster(t *testing.T) { bubble.Run(t, testGossipAloneFoundsNoCluster) }
+
+func testGossipAloneFoundsNoCluster(t *testing.T) {
 	ca := certstest.New(t)
 	seeds := filepath.Join(t.TempDir(), "seeds")
 	joining := func(seed string) func(*node.Config) {
@@ -275,8 +279,9 @@ func overwrite(t *testing.T, path string, from ...string) {
 }
 
 // The connections between the nodes still carry the old certificates when the old authority is taken out.
-func TestTheAuthorityRotatesUnderLoad(t *testing.T) {
-	t.Parallel()
+func TestTheAuthorityRotatesUnderLoad(t *testing.T) { bubble.Run(t, testTheAuthorityRotatesUnderLoad) }
+
+func testTheAuthorityRotatesUnderLoad(t *testing.T) {
 	old, next, log := certstest.New(t), certstest.New(t), new(lines)
 	bundle := filepath.Join(t.TempDir(), "ca.crt")
 	overwrite(t, bundle, old.Files.Cert)
@@ -295,7 +300,7 @@ func TestTheAuthorityRotatesUnderLoad(t *testing.T) {
 	})
 	l.WaitChecks(t, 100)
 
-	done := poll.Promised(t, 2*time.Second)
+	done := bubble.Within(t, 2*time.Second)
 	overwrite(t, bundle, old.Files.Cert, next.Files.Cert)
 	awaitLogged(t, log, "use=ca", 3)
 	done("a new authority to be read")

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -20,6 +19,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -42,7 +43,7 @@ type collector struct {
 
 func newCollector(t *testing.T) *collector {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +164,10 @@ func tracedCalls(t *testing.T, n *nodetest.Node) map[string]tracedCall {
 
 // All callers ask at once, so their checks share frames, among others that are not traced.
 func TestForwardedCheckIsOneTraceThroughTwoNodes(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testForwardedCheckIsOneTraceThroughTwoNodes)
+}
+
+func testForwardedCheckIsOneTraceThroughTwoNodes(t *testing.T) {
 	spans := newCollector(t)
 	c := nodetest.Start(t, 2, patientHops, func(cfg *node.Config) { cfg.OTLPEndpoint = spans.addr })
 	asked, owner := c.Nodes[0], c.Nodes[1]
@@ -213,6 +217,10 @@ func patientHops(cfg *node.Config) {
 
 // The variable of the SDK does not turn tracing on, and neither does the trace of a peer.
 func TestNodeWithoutEndpointSendsNoSpans(t *testing.T) {
+	bubble.Run(t, testNodeWithoutEndpointSendsNoSpans)
+}
+
+func testNodeWithoutEndpointSendsNoSpans(t *testing.T) {
 	spans := newCollector(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+spans.addr)
 	started := 0
@@ -246,8 +254,9 @@ func TestNodeWithoutEndpointSendsNoSpans(t *testing.T) {
 	}
 }
 
-func TestProfilesAreOnDebugAddrAlone(t *testing.T) {
-	t.Parallel()
+func TestProfilesAreOnDebugAddrAlone(t *testing.T) { bubble.Run(t, testProfilesAreOnDebugAddrAlone) }
+
+func testProfilesAreOnDebugAddrAlone(t *testing.T) {
 	at := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.DebugAddr = "127.0.0.1:0" }).Nodes[0].Addresses()
 	for _, row := range []struct {
 		addr, host, path string
@@ -284,6 +293,10 @@ func TestProfilesAreOnDebugAddrAlone(t *testing.T) {
 }
 
 func TestSettingsOfTracingThatAreRefused(t *testing.T) {
+	bubble.Run(t, testSettingsOfTracingThatAreRefused)
+}
+
+func testSettingsOfTracingThatAreRefused(t *testing.T) {
 	for want, change := range map[string]func(*node.Config){
 		`--debug-addr: ":6060" is beyond loopback`: func(c *node.Config) { c.DebugAddr = ":6060" },
 		`--debug-addr: "6060" is not host:port`:    func(c *node.Config) { c.DebugAddr = "6060" },

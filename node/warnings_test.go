@@ -6,12 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 func TestPoliciesWithoutEffectAreLogged(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testPoliciesWithoutEffectAreLogged)
+}
+
+func testPoliciesWithoutEffectAreLogged(t *testing.T) {
 	var log lines
 	cfg := nodetest.Config(t, "n1")
 	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))

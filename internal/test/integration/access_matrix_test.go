@@ -31,6 +31,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -103,6 +104,10 @@ type probe func(c *caller) (outcome, answer string)
 
 // It runs alone, because its many calls at once can cost the nodes of other tests their leases.
 func TestEveryCallAgainstEveryCredential(t *testing.T) {
+	bubble.Run(t, testEveryCallAgainstEveryCredential)
+}
+
+func testEveryCallAgainstEveryCredential(t *testing.T) {
 	s := startSecured(t)
 	expired, revoked := s.key("expired", "admin", "*", time.Second), s.key("revoked", "admin", "*", 0)
 	must(s.admin.RevokeKey(s.admin.ctx, &weirv1.RevokeKeyRequest{Id: revoked.GetId()}))
@@ -166,8 +171,9 @@ func TestEveryCallAgainstEveryCredential(t *testing.T) {
 	try(bad...)
 }
 
-func TestMetricsOpenOpensNothingElse(t *testing.T) {
-	t.Parallel()
+func TestMetricsOpenOpensNothingElse(t *testing.T) { bubble.Run(t, testMetricsOpenOpensNothingElse) }
+
+func testMetricsOpenOpensNothingElse(t *testing.T) {
 	nobody := startSecured(t, func(c *node.Config) { c.MetricsOpen = true }).as("")
 	if code, _ := nobody.http("GET /v1/members", ""); code != http.StatusUnauthorized {
 		t.Errorf("/v1/members: status %d, want 401", code)

@@ -17,7 +17,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -110,10 +112,10 @@ func (s *secured) as(key string, own ...tls.Certificate) *caller {
 	if c.tls.Certificates = own; key != "" {
 		c.ctx = metadata.AppendToOutgoingContext(c.ctx, "authorization", "Bearer "+key)
 	}
-	c.conn = must(grpc.NewClient(s.Addresses().GRPC, grpc.WithTransportCredentials(credentials.NewTLS(c.tls))))
+	c.conn = must(netstack.NewGRPCClient(s.Addresses().GRPC, grpc.WithTransportCredentials(credentials.NewTLS(c.tls))))
 	c.LimiterClient, c.AdminClient = weirv1.NewLimiterClient(c.conn), weirv1.NewAdminClient(c.conn)
 	c.AuthClient = weirv1.NewAuthClient(c.conn)
-	c.web = &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls}}
+	c.web = &http.Client{Transport: &http.Transport{DialContext: netstack.Dialer(), TLSClientConfig: c.tls}}
 	s.t.Cleanup(func() { _ = c.conn.Close(); c.web.CloseIdleConnections() })
 	return c
 }
@@ -143,7 +145,7 @@ type redis struct {
 }
 
 func (c *caller) redis() *redis {
-	conn := must(tls.Dial("tcp", c.node.Addresses().RESP, c.tls))
+	conn := must(bubble.DialTLS(c.ctx, c.node.Addresses().RESP, c.tls))
 	c.node.t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	return &redis{conn, bufio.NewReader(conn)}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/file/pemfile"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -32,7 +33,10 @@ func privateProvider(t *testing.T) (*oidctest.Provider, func(*node.Config)) {
 }
 
 func TestARoleHoldsOnlyInTheDomainsOfItsRow(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testARoleHoldsOnlyInTheDomainsOfItsRow)
+}
+
+func testARoleHoldsOnlyInTheDomainsOfItsRow(t *testing.T) {
 	p, settings := privateProvider(t)
 	s := startSecured(t, settings)
 	c := s.as(p.Token(p.User))
@@ -57,8 +61,9 @@ func TestARoleHoldsOnlyInTheDomainsOfItsRow(t *testing.T) {
 	s.as(p.Token(oidctest.Claims{"roles": "admin"})).gets("GET /v1/policies", "", 403, "claim groups is missing")
 }
 
-func TestALoginThroughTheProvider(t *testing.T) {
-	t.Parallel()
+func TestALoginThroughTheProvider(t *testing.T) { bubble.Run(t, testALoginThroughTheProvider) }
+
+func testALoginThroughTheProvider(t *testing.T) {
 	p, settings := privateProvider(t)
 	g := &guarded{t: t, Cluster: nodetest.Start(t, 1, settings)}
 	origin := "http://" + g.Nodes[0].Addresses().HTTP

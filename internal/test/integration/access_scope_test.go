@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -37,12 +38,13 @@ func (s *secured) used(domain, policy, client string) int64 {
 	return int64(bucket.GetLimit() - bucket.GetRemaining())
 }
 
-func TestScopeOfChecks(t *testing.T) {
-	t.Parallel()
+func TestScopeOfChecks(t *testing.T) { bubble.Run(t, testScopeOfChecks) }
+
+func testScopeOfChecks(t *testing.T) {
 	s := startSecured(t)
 	blog, both := s.with("limiter", "blog"), s.with("limiter", "blog,shop")
 
-	t.Run("a batch is refused item by item, in the same words", func(t *testing.T) {
+	bubble.Step(t, "a batch is refused item by item, in the same words", func(t *testing.T) {
 		in := &weirv1.CheckBatchRequest{}
 		for _, domain := range []string{"shop", "blog", "none", "", "*", "no name"} {
 			in.Requests = append(in.Requests, &weirv1.CheckRequest{Domain: domain, Attributes: attributes("client", "batch")})
@@ -58,7 +60,7 @@ func TestScopeOfChecks(t *testing.T) {
 			t.Errorf("%d hits in blog and %d in shop, want 2 and 0", own, foreign)
 		}
 	})
-	t.Run("a key of one domain may leave it out", func(t *testing.T) {
+	bubble.Step(t, "a key of one domain may leave it out", func(t *testing.T) {
 		blog.http("POST /v1/check", `{"attributes":{"client":"short"}}`)
 		blog.http("GET /v1/decide?attr.client=short", "")
 		blog.http("POST /json", `{"descriptors":[{"entries":[{"key":"client","value":"short"}]}]}`)
@@ -73,7 +75,7 @@ func TestScopeOfChecks(t *testing.T) {
 			t.Errorf("a key of two domains leaves it out: %v, want InvalidArgument", err)
 		}
 	})
-	t.Run("permits and reservations are of their domain", func(t *testing.T) {
+	bubble.Step(t, "permits and reservations are of their domain", func(t *testing.T) {
 		v := must(both.Check(both.ctx, &weirv1.CheckRequest{Domain: "shop", Hits: 5, Reserve: true, Attributes: attributes("client", "r", "job", "j")}))
 		unsigned := append([]byte{1}, permitOf(v)[1:41]...)
 		if _, err := blog.Release(blog.ctx, &weirv1.ReleaseRequest{Permits: [][]byte{unsigned}}); status.Code(err) != codes.PermissionDenied {
@@ -85,7 +87,7 @@ func TestScopeOfChecks(t *testing.T) {
 			t.Errorf("%d permits released and %d hits used, want 5 and 2", released, used)
 		}
 	})
-	t.Run("each command of a pipeline has the key before it", func(t *testing.T) {
+	bubble.Step(t, "each command of a pipeline has the key before it", func(t *testing.T) {
 		const check = "WEIR.CHECK shop 1 client pipe"
 		got := blog.redis().do(check, "HELLO 3 AUTH default "+both.key+" SETNAME x", check, "AUTH wrong", check, "AUTH u "+blog.key, check,
 			"MULTI", check, "EXEC")
@@ -98,7 +100,7 @@ func TestScopeOfChecks(t *testing.T) {
 			t.Errorf("%d hits, want 2", got)
 		}
 	})
-	t.Run("a proxy has a field of its own for its key", func(t *testing.T) {
+	bubble.Step(t, "a proxy has a field of its own for its key", func(t *testing.T) {
 		const question = "GET /v1/decide?domain=blog&header.client=Authorization"
 		code, answer := s.as("").http(question, "", "Authorization", "ann", "Weir-Authorization", "bearer "+blog.key)
 		if used := s.used("blog", "pace", "ann"); code != http.StatusOK || used != 1 {
@@ -107,8 +109,9 @@ func TestScopeOfChecks(t *testing.T) {
 	})
 }
 
-func TestScopeOfAdministration(t *testing.T) {
-	t.Parallel()
+func TestScopeOfAdministration(t *testing.T) { bubble.Run(t, testScopeOfAdministration) }
+
+func testScopeOfAdministration(t *testing.T) {
 	s := startSecured(t)
 	a, blog, two := s.admin, s.with("operator", "blog"), s.with("operator", "blog,news")
 	const global = "domain: '*'\npolicies: [{name: everywhere, key: [client], limits: [{algorithm: fixed_window, rate: 50/30d}]}]"
@@ -189,7 +192,10 @@ func TestScopeOfAdministration(t *testing.T) {
 }
 
 func TestOpenStreamsFollowTheirPrincipal(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOpenStreamsFollowTheirPrincipal)
+}
+
+func testOpenStreamsFollowTheirPrincipal(t *testing.T) {
 	s := startSecured(t)
 	key := s.key("app", "limiter,operator", "shop", 0)
 	a, app := s.admin, s.as(key.GetKey())

@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -24,7 +25,10 @@ import (
 
 // TestAnInsecureClusterIsMadeSecure follows docs/security.md, and then searches all that the nodes wrote for secrets.
 func TestAnInsecureClusterIsMadeSecure(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAnInsecureClusterIsMadeSecure)
+}
+
+func testAnInsecureClusterIsMadeSecure(t *testing.T) {
 	const clients, marker = 200, "a-policy-that-is-sealed"
 	files, written := t.TempDir(), t.TempDir()
 	log := must(os.Create(filepath.Join(written, "log")))

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -32,7 +33,10 @@ func (s *secured) applyDocument(text string) {
 }
 
 func TestATeamNeitherReadsNorChangesTheGlobalDomain(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testATeamNeitherReadsNorChangesTheGlobalDomain)
+}
+
+func testATeamNeitherReadsNorChangesTheGlobalDomain(t *testing.T) {
 	s := startSecured(t)
 	blog := s.with("operator,limiter", "blog")
 	const list, allowList = `{"attribute":"user","entries":[{"value":"a"}]}`, `{"attribute":"user","action":"allow","entries":[{"value":"b"}]}`
@@ -77,8 +81,9 @@ policies:
 	}
 }
 
-func TestLogsNameDomainsAndNoSecrets(t *testing.T) {
-	t.Parallel()
+func TestLogsNameDomainsAndNoSecrets(t *testing.T) { bubble.Run(t, testLogsNameDomainsAndNoSecrets) }
+
+func testLogsNameDomainsAndNoSecrets(t *testing.T) {
 	s := startSecured(t)
 	s.applyDocument(document("shop") + "clients: {attribute: api_key}")
 	team := s.with("operator", "blog,shop")

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -18,8 +19,9 @@ func (s *secured) overLimit(domain, user string) {
 	must(s.admin.Check(s.admin.ctx, &weirv1.CheckRequest{Domain: domain, Hits: 10, Attributes: attributes("user", user)}))
 }
 
-func TestScopeOfWatching(t *testing.T) {
-	t.Parallel()
+func TestScopeOfWatching(t *testing.T) { bubble.Run(t, testScopeOfWatching) }
+
+func testScopeOfWatching(t *testing.T) {
 	s := startSecured(t)
 	s.overLimit("shop", "of-shop")
 	s.overLimit("blog", "of-blog")
@@ -35,7 +37,10 @@ func TestScopeOfWatching(t *testing.T) {
 }
 
 func TestStreamsOfViolationsEndWithTheirKey(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testStreamsOfViolationsEndWithTheirKey)
+}
+
+func testStreamsOfViolationsEndWithTheirKey(t *testing.T) {
 	s := startSecured(t)
 	key := s.key("analyst", "reader", "blog", 0)
 	c := s.as(key.GetKey())

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -45,6 +46,10 @@ func askEveryAlgorithm(ctx context.Context, n *nodetest.Node) {
 
 // It changes accuracy.Round, so it runs alone.
 func TestDecisionsStayExactThroughJoinsAndADrain(t *testing.T) {
+	bubble.Run(t, testDecisionsStayExactThroughJoinsAndADrain)
+}
+
+func testDecisionsStayExactThroughJoinsAndADrain(t *testing.T) {
 	usual := accuracy.Round
 	accuracy.Round = 50 * time.Millisecond
 	t.Cleanup(func() { accuracy.Round = usual })

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -73,9 +73,8 @@ func writeReceivers(t *testing.T, text string) string {
 }
 
 func startAlertSite(t *testing.T, nodes int, watch bool) *alertSite {
-	t.Parallel()
 	s := &alertSite{t: t, Clock: clock.NewSystem()}
-	hook := httptest.NewServer(s)
+	hook := bubble.NewServer(s)
 	t.Cleanup(hook.Close)
 	path := writeReceivers(t, "receivers: [{type: webhook, url: '"+hook.URL+"', secret: 0123456789abcdef, min_severity: warning}]")
 	s.Cluster = nodetest.Start(t, nodes, func(c *node.Config) { c.Clock, c.Notify, c.Watch = s, path, watch })
@@ -149,9 +148,8 @@ func (s *alertSite) shows(n *nodetest.Node, path string, want ...string) error {
 }
 
 func TestAlertsOfRealNodes(t *testing.T) {
-	t.Parallel()
-	t.Run("a killed node is told once, and resolved", killANode)
-	t.Run("a join and a drain raise nothing above info", joinAndDrain)
+	bubble.Subtest(t, "a killed node is told once, and resolved", killANode)
+	bubble.Subtest(t, "a join and a drain raise nothing above info", joinAndDrain)
 }
 
 func killANode(t *testing.T) {
@@ -180,8 +178,7 @@ func killANode(t *testing.T) {
 	}
 	s.page(leader, "/v1/alerts", `{"name":"WeirNodeDown","severity":"critical","state":"firing","labels":{"instance":"`+victim.ID())
 	s.page(leader, "/ui/alerts", `data-test="alert-row"`, summary, "runbooks.md#weirnodedown", `data-test="receiver-row"`, "</html>")
-	// A busy machine can cause an election, during which the overview says only that there is no leader.
-	nodetest.Eventually(t, "the overview names the node", func() error { return s.shows(leader, "/ui/", `data-test="alert"`, summary) })
+	s.page(leader, "/ui/", `data-test="alert"`, summary)
 
 	s.Kill(leader)
 	next, _ := s.roles()
@@ -223,7 +220,10 @@ func joinAndDrain(t *testing.T) {
 }
 
 func TestABadFileOfReceiversRefusesTheStart(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testABadFileOfReceiversRefusesTheStart)
+}
+
+func testABadFileOfReceiversRefusesTheStart(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.Notify = writeReceivers(t, "receivers:\n  - {type: pigeon}")
 	n, err := node.Start(t.Context(), cfg)
@@ -235,7 +235,9 @@ func TestABadFileOfReceiversRefusesTheStart(t *testing.T) {
 	}
 }
 
-func TestTheDashboardSilencesAnAlert(t *testing.T) {
+func TestTheDashboardSilencesAnAlert(t *testing.T) { bubble.Run(t, testTheDashboardSilencesAnAlert) }
+
+func testTheDashboardSilencesAnAlert(t *testing.T) {
 	g := startGuarded(t, 1)
 	admin, reader := g.logIn(g.key), g.logIn(g.newKey("rita", "reader", "*").GetKey())
 	const call, form = "POST /ui/alerts/silence", "alert=WeirNodeDown&labels=instance%3Dn2&reason=%3Cb%3E"

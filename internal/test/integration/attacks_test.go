@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/incidentstest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -112,7 +113,10 @@ func await(t *testing.T, stream weirv1.Security_StreamIncidentsClient, states st
 }
 
 func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAttackIsFoundAnsweredAndLetGo)
+}
+
+func testAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2))}
 	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
 	s.Apply(s.Running()[0], "{domain: shop, respond: apply, policies: [{name: pace, key: [client_ip], limits: [{algorithm: fixed_window, rate: 10000/1m}]}]}")
@@ -163,8 +167,9 @@ func TestAttackIsFoundAnsweredAndLetGo(t *testing.T) {
 
 var detectRestarts = flag.Int("detect-restarts", 0, "how many nodes TestDetectionOutlastsRestarts first restarts in turn")
 
-func TestDetectionOutlastsRestarts(t *testing.T) {
-	t.Parallel()
+func TestDetectionOutlastsRestarts(t *testing.T) { bubble.Run(t, testDetectionOutlastsRestarts) }
+
+func testDetectionOutlastsRestarts(t *testing.T) {
 	s := &attackedSite{t: t, clock: incidentstest.NewClock(), random: rand.New(rand.NewPCG(1, 2)), customer: 30}
 	s.Cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s.clock })
 	const shop = "domain: shop\nrespond: apply\npolicies: [{name: all, key: [], limits: unlimited}]\n"

@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -36,7 +38,6 @@ type bank struct {
 }
 
 func newBank(t *testing.T, nodes int, document string, changes ...func(*node.Config)) bank {
-	t.Parallel()
 	b := bank{t, nodetest.Start(t, nodes, changes...)}
 	b.Apply(b.Nodes[0], document)
 	return b
@@ -111,7 +112,7 @@ func numbered(n int) (clients []string) {
 
 func TestARestartChangesNoBalance(t *testing.T) {
 	for _, setting := range []string{"cold_start: empty", "cold_start: half", "partition_mode: strict"} {
-		t.Run(setting, func(t *testing.T) {
+		bubble.Subtest(t, setting, func(t *testing.T) {
 			b := newBank(t, 1, walletsWith("meter: true", setting))
 			b.grant("a", 1000, "old")
 			b.spend("old", 900)
@@ -124,7 +125,9 @@ func TestARestartChangesNoBalance(t *testing.T) {
 	}
 }
 
-func TestALossOfCountsKeepsBalances(t *testing.T) {
+func TestALossOfCountsKeepsBalances(t *testing.T) { bubble.Run(t, testALossOfCountsKeepsBalances) }
+
+func testALossOfCountsKeepsBalances(t *testing.T) {
 	b := newBank(t, 1, walletsWith("meter: true", "cold_start: empty"), func(c *node.Config) { c.NoLocalCopy = true })
 	b.grant("a", 1000, "busy", "idle")
 	b.spend("busy", 900)
@@ -148,6 +151,10 @@ func TestALossOfCountsKeepsBalances(t *testing.T) {
 }
 
 func TestANodeThatIsAloneAdmitsAShareOfWhatIsLeft(t *testing.T) {
+	bubble.Run(t, testANodeThatIsAloneAdmitsAShareOfWhatIsLeft)
+}
+
+func testANodeThatIsAloneAdmitsAShareOfWhatIsLeft(t *testing.T) {
 	b, clients := newBank(t, 3, wallets), numbered(30)
 	b.grant("a", 1000, clients...)
 	for _, c := range clients {
@@ -164,6 +171,10 @@ func TestANodeThatIsAloneAdmitsAShareOfWhatIsLeft(t *testing.T) {
 }
 
 func TestAnEditThatChangesBalancesMustBeForced(t *testing.T) {
+	bubble.Run(t, testAnEditThatChangesBalancesMustBeForced)
+}
+
+func testAnEditThatChangesBalancesMustBeForced(t *testing.T) {
 	b := newBank(t, 1, wallets)
 	b.grant("a", 1000, "acme")
 	b.spend("acme", 900)
@@ -200,6 +211,10 @@ func TestAnEditThatChangesBalancesMustBeForced(t *testing.T) {
 }
 
 func TestAQuotaThatBecomesPrepaidBeginsUnspent(t *testing.T) {
+	bubble.Run(t, testAQuotaThatBecomesPrepaidBeginsUnspent)
+}
+
+func testAQuotaThatBecomesPrepaidBeginsUnspent(t *testing.T) {
 	b := newBank(t, 1, walletsWith("prepaid", "1000/month"))
 	b.spend("acme", 900)
 	b.Apply(b.Nodes[0], wallets)
@@ -211,7 +226,9 @@ func TestAQuotaThatBecomesPrepaidBeginsUnspent(t *testing.T) {
 	}
 }
 
-func TestAResetLeavesABalanceAlone(t *testing.T) {
+func TestAResetLeavesABalanceAlone(t *testing.T) { bubble.Run(t, testAResetLeavesABalanceAlone) }
+
+func testAResetLeavesABalanceAlone(t *testing.T) {
 	b := newBank(t, 1, walletsWith("}]", "}, {name: pace, algorithm: fixed_window, rate: 900/year}]"))
 	b.grant("a", 1000, "acme")
 	b.spend("acme", 900)
@@ -222,7 +239,9 @@ func TestAResetLeavesABalanceAlone(t *testing.T) {
 	b.hasLeft("after a reset", "acme", 100)
 }
 
-func TestFollowedFilesChangeNoBalance(t *testing.T) {
+func TestFollowedFilesChangeNoBalance(t *testing.T) { bubble.Run(t, testFollowedFilesChangeNoBalance) }
+
+func testFollowedFilesChangeNoBalance(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pay.yaml")
 	write := func(document string) {
 		if err := os.WriteFile(file, []byte(document), 0o600); err != nil {
@@ -230,7 +249,6 @@ func TestFollowedFilesChangeNoBalance(t *testing.T) {
 		}
 	}
 	write(wallets)
-	t.Parallel()
 	b := bank{t, nodetest.Start(t, 1, func(c *node.Config) { c.Policies, c.PoliciesFollow = file, true })}
 	site := policySite{T: t, cluster: b.Cluster}
 	awaitInvalid := func(value string) {
@@ -254,7 +272,10 @@ func TestFollowedFilesChangeNoBalance(t *testing.T) {
 }
 
 func TestRemovingARegionThatHasSpentMustBeForced(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRemovingARegionThatHasSpentMustBeForced)
+}
+
+func testRemovingARegionThatHasSpentMustBeForced(t *testing.T) {
 	eu, us := startRegion(t, "eu", 1), startRegion(t, "us", 1)
 	joinRegions(t, eu, us)
 	here, there := bank{t, eu.Cluster}, bank{t, us.Cluster}
@@ -279,6 +300,10 @@ func TestRemovingARegionThatHasSpentMustBeForced(t *testing.T) {
 }
 
 func TestGrantsOfABalanceMayExceedTheHighestRate(t *testing.T) {
+	bubble.Run(t, testGrantsOfABalanceMayExceedTheHighestRate)
+}
+
+func testGrantsOfABalanceMayExceedTheHighestRate(t *testing.T) {
 	b := newBank(t, 2, wallets)
 	b.Agree(poll.Patience)
 	clients := numbered(4)
@@ -291,8 +316,13 @@ func TestGrantsOfABalanceMayExceedTheHighestRate(t *testing.T) {
 }
 
 func TestACancelActsOnAReservationOfAFailover(t *testing.T) {
+	bubble.Run(t, testACancelActsOnAReservationOfAFailover)
+}
+
+func testACancelActsOnAReservationOfAFailover(t *testing.T) {
 	b, clients := newBank(t, 3, wallets), numbered(30)
 	b.grant("a", 10_000, clients...)
+	time.Sleep(5 * time.Second) // new nodes do not have their shares of the limits at once
 	b.Kill(b.Nodes[2])
 	degraded, reservations := 0, map[string][]byte{}
 	reserve := func(in *weirv1.CheckRequest) { in.Hits, in.Reserve, in.ReservationId = 1000, true, "r" }
@@ -304,7 +334,7 @@ func TestACancelActsOnAReservationOfAFailover(t *testing.T) {
 		}
 	}
 	if degraded == 0 {
-		t.Skip("the replicas had taken over before the first reservation")
+		t.Fatal("no reservation was made without its owner")
 	}
 	b.Restart(b.Nodes[2])
 	b.WaitReady()

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func TestAnExportFailsIfItsBillsHaveExpired(t *testing.T) {
@@ -16,7 +18,7 @@ func TestAnExportFailsIfItsBillsHaveExpired(t *testing.T) {
 		"another one keeps longer": walletKeepsLonger,
 		"removed policy":           "domain: api\npolicies: []",
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s := newSeller(t, "2031-01-02")
 			s.has("sk-1", 10, 90, 100, "02-01 00:00")
 			s.cluster.Apply(s.cluster.Nodes[0], edited)
@@ -32,7 +34,7 @@ func TestAnExportFailsIfItsBillsHaveExpired(t *testing.T) {
 			}
 		})
 	}
-	t.Run("prolonged period", func(t *testing.T) {
+	bubble.Subtest(t, "prolonged period", func(t *testing.T) {
 		s := newSeller(t, "2031-01-02")
 		s.set("sk-1", `{"month":{"day":1}}`)
 		s.has("sk-1", 10, 90, 100, "02-01 00:00")

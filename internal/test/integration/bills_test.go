@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -39,6 +40,10 @@ func (s *seller) restartAll() {
 }
 
 func TestACustomerWhoLeavesIsBilledOnce(t *testing.T) {
+	bubble.Run(t, testACustomerWhoLeavesIsBilledOnce)
+}
+
+func testACustomerWhoLeavesIsBilledOnce(t *testing.T) {
 	s := newSeller(t, "2031-02-18")
 	s.set("sk-1", `{"tier":"pro","month":{"day":17},"labels":{"stripe":"cus_1"}}`, `"period":"2031-02-17..2031-03-16"`)
 	s.has("sk-1", 100, 900, 1000, "03-17 00:00")
@@ -64,6 +69,10 @@ func TestACustomerWhoLeavesIsBilledOnce(t *testing.T) {
 }
 
 func TestAZoneThatChangesOnTheDayOfRenewal(t *testing.T) {
+	bubble.Run(t, testAZoneThatChangesOnTheDayOfRenewal)
+}
+
+func testAZoneThatChangesOnTheDayOfRenewal(t *testing.T) {
 	s := newSeller(t, "2031-02-18")
 	s.set("sk-1", `{"month":{"day":15}}`)
 	s.has("sk-1", 15, 85, 100, "03-15 00:00")
@@ -75,6 +84,10 @@ func TestAZoneThatChangesOnTheDayOfRenewal(t *testing.T) {
 }
 
 func TestBillAndQuotaAgreeAfterAMoveWest(t *testing.T) {
+	bubble.Run(t, testBillAndQuotaAgreeAfterAMoveWest)
+}
+
+func testBillAndQuotaAgreeAfterAMoveWest(t *testing.T) {
 	s := newSeller(t, "2031-02-12")
 	s.set("sk-1", `{"start":"2031-02-12T11:59:00Z"}`)
 	s.skipTo("2031-02-13 04:40:00")
@@ -89,7 +102,9 @@ func TestBillAndQuotaAgreeAfterAMoveWest(t *testing.T) {
 	s.bills("", "#,plan,budget,2031-02-12,2031-02-12,15,hits,0,0,")
 }
 
-func TestAStartLeavesEarlierUseBehind(t *testing.T) {
+func TestAStartLeavesEarlierUseBehind(t *testing.T) { bubble.Run(t, testAStartLeavesEarlierUseBehind) }
+
+func testAStartLeavesEarlierUseBehind(t *testing.T) {
 	s := newSeller(t, "2031-01-20")
 	s.has("sk-1", 100, 0, 100, "02-01 00:00")
 	const signUp = `{"tier":"pro","labels":{"stripe":"cus_1"},"start":"2031-01-20T11:59:00Z"}`
@@ -110,6 +125,10 @@ func TestAStartLeavesEarlierUseBehind(t *testing.T) {
 }
 
 func TestASignUpThatIsRepeatedUndoesNothing(t *testing.T) {
+	bubble.Run(t, testASignUpThatIsRepeatedUndoesNothing)
+}
+
+func testASignUpThatIsRepeatedUndoesNothing(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	const signUp = `{"tier":"pro","start":"2031-01-10T11:59:00Z"}`
 	s.set("sk-1", signUp)
@@ -133,6 +152,10 @@ func TestASignUpThatIsRepeatedUndoesNothing(t *testing.T) {
 }
 
 func TestAFirstDayKeepsTheUseSinceThen(t *testing.T) {
+	bubble.Run(t, testAFirstDayKeepsTheUseSinceThen)
+}
+
+func testAFirstDayKeepsTheUseSinceThen(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.has("sk-1", 30, 70, 100, "")
 	s.has("sk-2", 1, 99, 100, "")
@@ -152,6 +175,10 @@ func TestAFirstDayKeepsTheUseSinceThen(t *testing.T) {
 }
 
 func TestALateSettlementIsAnAdjustment(t *testing.T) {
+	bubble.Run(t, testALateSettlementIsAnAdjustment)
+}
+
+func testALateSettlementIsAnAdjustment(t *testing.T) {
 	s := newSeller(t, "2031-01-31 23:58:00")
 	reserve := apitest.Request("api", "api_key", "sk-1")
 	reserve.Reserve, reserve.Hits = true, 40
@@ -181,7 +208,9 @@ func TestALateSettlementIsAnAdjustment(t *testing.T) {
 	s.visit("/v1/ledger?domain=api&format=csv&period=2031-01", "", http.StatusOK, ",6,hits,")
 }
 
-func TestALateReportIsAnAdjustment(t *testing.T) {
+func TestALateReportIsAnAdjustment(t *testing.T) { bubble.Run(t, testALateReportIsAnAdjustment) }
+
+func testALateReportIsAnAdjustment(t *testing.T) {
 	s := newSeller(t, "2031-02-01 00:03:00")
 	report := func(id string, hits uint32) {
 		r := apitest.Request("api", "api_key", "sk-1")
@@ -200,6 +229,10 @@ func TestALateReportIsAnAdjustment(t *testing.T) {
 }
 
 func TestAnEditOfTheAnchorLeavesClosedPeriodsAlone(t *testing.T) {
+	bubble.Run(t, testAnEditOfTheAnchorLeavesClosedPeriodsAlone)
+}
+
+func testAnEditOfTheAnchorLeavesClosedPeriodsAlone(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	anchored := func(day int) string {
 		return strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", fmt.Sprintf("/month, anchor: {day: %d}}", day))
@@ -225,7 +258,7 @@ func TestARolloutMovesTheMonthAtItsPromotion(t *testing.T) {
 		"zone":          {"true", "anchor: {day: 20}, zone: Asia/Tokyo", "02-19 15:00"},
 		"zone of meter": {"{zone: Europe/Berlin}", "anchor: {day: 20}", "02-20 00:00"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s := newSeller(t, "2031-01-10")
 			admin, current := s.cluster.Nodes[0].Admin, strings.ReplaceAll(fmt.Sprintf(plans, 1000), "true", tt.meter)
 			s.cluster.Apply(s.cluster.Nodes[0], current)
@@ -265,6 +298,10 @@ func TestARolloutMovesTheMonthAtItsPromotion(t *testing.T) {
 }
 
 func TestAnIdleKeyKeepsItsCountInAPeriodThatAnEditProlongs(t *testing.T) {
+	bubble.Run(t, testAnIdleKeyKeepsItsCountInAPeriodThatAnEditProlongs)
+}
+
+func testAnIdleKeyKeepsItsCountInAPeriodThatAnEditProlongs(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.has("sk-1", 60, 40, 100, "02-01 00:00")
 	s.has("sk-2", 60, 40, 100, "02-01 00:00")
@@ -285,7 +322,7 @@ func TestAGrantEndsWithThePeriodThatAnEditMoves(t *testing.T) {
 		month := fmt.Sprintf("/month, anchor: {day: %d}}", day)
 		s.cluster.Apply(s.cluster.Nodes[0], strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", month))
 	}
-	t.Run("prolonged", func(t *testing.T) {
+	bubble.Subtest(t, "prolonged", func(t *testing.T) {
 		s := newSeller(t, "2031-01-02")
 		s.set("sk-1", grant)
 		s.set("sk-2", grant)
@@ -301,7 +338,7 @@ func TestAGrantEndsWithThePeriodThatAnEditMoves(t *testing.T) {
 		s.has("sk-1", 1, 99, 100, "03-20 00:00")
 		s.has("sk-2", 1, 99, 100, "03-20 00:00")
 	})
-	t.Run("shortened", func(t *testing.T) {
+	bubble.Subtest(t, "shortened", func(t *testing.T) {
 		s := newSeller(t, "2031-01-02")
 		s.set("sk-1", grant)
 		s.set("sk-2", grant)
@@ -318,6 +355,10 @@ func TestAGrantEndsWithThePeriodThatAnEditMoves(t *testing.T) {
 }
 
 func TestAGrantOfAnUnmeteredQuotaEndsWithThePeriodThatAnEditMoves(t *testing.T) {
+	bubble.Run(t, testAGrantOfAnUnmeteredQuotaEndsWithThePeriodThatAnEditMoves)
+}
+
+func testAGrantOfAnUnmeteredQuotaEndsWithThePeriodThatAnEditMoves(t *testing.T) {
 	s := newSeller(t, "2031-01-02")
 	unmetered := strings.ReplaceAll(fmt.Sprintf(plans, 1000), "meter: true", "meter: false")
 	anchor := func(day int) {
@@ -342,6 +383,10 @@ func TestAGrantOfAnUnmeteredQuotaEndsWithThePeriodThatAnEditMoves(t *testing.T) 
 }
 
 func TestBillsKeepAnEditedMonthAfterTheMeterIsRemoved(t *testing.T) {
+	bubble.Run(t, testBillsKeepAnEditedMonthAfterTheMeterIsRemoved)
+}
+
+func testBillsKeepAnEditedMonthAfterTheMeterIsRemoved(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	anchored := strings.ReplaceAll(fmt.Sprintf(plans, 1000), "/month}", "/month, anchor: {day: 20}}")
 	s.cluster.Apply(s.cluster.Nodes[0], anchored)
@@ -354,6 +399,10 @@ func TestBillsKeepAnEditedMonthAfterTheMeterIsRemoved(t *testing.T) {
 
 // A first record lets its period claim days before the client came. Those must not make it seem longer than the ledger.
 func TestAFirstPeriodThatIsProlongedDoesNotExpire(t *testing.T) {
+	bubble.Run(t, testAFirstPeriodThatIsProlongedDoesNotExpire)
+}
+
+func testAFirstPeriodThatIsProlongedDoesNotExpire(t *testing.T) {
 	s := newSeller(t, "2031-01-02")
 	s.set("sk-1", `{"month":{"day":6}}`, `"period":"2030-12-06..2031-01-05"`)
 	s.has("sk-1", 10, 90, 100, "01-06 00:00")
@@ -365,6 +414,10 @@ func TestAFirstPeriodThatIsProlongedDoesNotExpire(t *testing.T) {
 }
 
 func TestALateReportFromBeforeAStartIsNoUseOfTheSubscription(t *testing.T) {
+	bubble.Run(t, testALateReportFromBeforeAStartIsNoUseOfTheSubscription)
+}
+
+func testALateReportFromBeforeAStartIsNoUseOfTheSubscription(t *testing.T) {
 	s := newSeller(t, "2031-01-20")
 	s.set("sk-1", `{"tier":"pro","start":"2031-01-20T11:59:00Z"}`)
 	s.has("sk-1", 7, 993, 1000, "02-20 00:00")
@@ -376,7 +429,9 @@ func TestALateReportFromBeforeAStartIsNoUseOfTheSubscription(t *testing.T) {
 	}
 }
 
-func TestATierThatEnds(t *testing.T) {
+func TestATierThatEnds(t *testing.T) { bubble.Run(t, testATierThatEnds) }
+
+func testATierThatEnds(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"pro","tier_until":"2031-01-24 00:00:00Z"}`)
 	s.has("sk-1", 50, 950, 1000, "")
@@ -402,7 +457,9 @@ func TestATierThatEnds(t *testing.T) {
 	s.send(http.MethodPatch, "sk-1", `{"next_tier":"free"}`, http.StatusBadRequest, "tier_until: missing")
 }
 
-func TestARemovedClientShowsItsDebt(t *testing.T) {
+func TestARemovedClientShowsItsDebt(t *testing.T) { bubble.Run(t, testARemovedClientShowsItsDebt) }
+
+func testARemovedClientShowsItsDebt(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"prepaid","grants":{"pi_1":{"limit":"wallet/credit","amount":1000}}}`)
 	s.has("sk-1", 330, 670, 1000, "")
@@ -413,7 +470,9 @@ func TestARemovedClientShowsItsDebt(t *testing.T) {
 	}))
 }
 
-func TestABalanceOutlivesTheRecord(t *testing.T) {
+func TestABalanceOutlivesTheRecord(t *testing.T) { bubble.Run(t, testABalanceOutlivesTheRecord) }
+
+func testABalanceOutlivesTheRecord(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	credit := func(id string, amount int) string {
 		return fmt.Sprintf(`{"grants":{%q:{"limit":"wallet/credit","amount":%d}}}`, id, amount)
@@ -453,7 +512,9 @@ func TestABalanceOutlivesTheRecord(t *testing.T) {
 	s.set("sk-1", `{"grants":{"pi_4":{"limit":"plan/budget","amount":5}}}`, "do not meet plan/budget")
 }
 
-func TestConditionalChangesOfRecords(t *testing.T) {
+func TestConditionalChangesOfRecords(t *testing.T) { bubble.Run(t, testConditionalChangesOfRecords) }
+
+func testConditionalChangesOfRecords(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	send := func(method, path, header, value string, want int) (etag string) {
 		t.Helper()
@@ -488,6 +549,10 @@ func TestConditionalChangesOfRecords(t *testing.T) {
 
 // One key of an account has a long period open. Its last closed one is then two months old, and the other key's too.
 func TestAnOldRowKeepsEveryKeyOfItsAccount(t *testing.T) {
+	bubble.Run(t, testAnOldRowKeepsEveryKeyOfItsAccount)
+}
+
+func testAnOldRowKeepsEveryKeyOfItsAccount(t *testing.T) {
 	s := newSeller(t, "2031-01-02")
 	for _, key := range []string{"sk-1", "sk-2"} {
 		s.set(key, `{"month":{"day":1},"labels":{"stripe":"cus_1"}}`)

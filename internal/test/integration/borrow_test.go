@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -55,8 +56,9 @@ func floodTenant(t *testing.T, c weirv1.LimiterClient, tenant string, n int) (al
 
 // Nothing refills during this test, so its counts are exact. Tenants and the cap have the same owner or different ones,
 // and each is asked at every node.
-func TestBorrowingAmongThreeNodes(t *testing.T) {
-	t.Parallel()
+func TestBorrowingAmongThreeNodes(t *testing.T) { bubble.Run(t, testBorrowingAmongThreeNodes) }
+
+func testBorrowingAmongThreeNodes(t *testing.T) {
 	clients := fairShare(t, "20/s", "20/366d", "250/s", "250/366d")
 	allowed, borrowed := 0, 0
 	for i := range 150 {
@@ -88,7 +90,7 @@ func TestFairShareOfACap(t *testing.T) {
 	}
 	const rate, burst, guarantee = 250, 250, 20
 	for _, quiet := range []int{10, 0} {
-		t.Run(fmt.Sprint(quiet, " quiet tenants"), func(t *testing.T) {
+		bubble.Subtest(t, fmt.Sprint(quiet, " quiet tenants"), func(t *testing.T) {
 			clients := fairShare(t)
 			var mu sync.Mutex
 			var admitted [][2]time.Duration // when each allowed request was sent and answered

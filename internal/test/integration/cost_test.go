@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/adapt"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -23,7 +24,9 @@ policies:
 `
 }
 
-func TestDomainsAddUpToTheProcess(t *testing.T) {
+func TestDomainsAddUpToTheProcess(t *testing.T) { bubble.Run(t, testDomainsAddUpToTheProcess) }
+
+func testDomainsAddUpToTheProcess(t *testing.T) {
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.Prices = []string{"cpu_hour=3600"} })
 	n := c.Nodes[0]
 	c.Apply(n, costDocument("shop"))

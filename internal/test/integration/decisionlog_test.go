@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -25,7 +26,10 @@ policies:
 `
 
 func TestADecisionLogThatCannotBeOpenedStopsTheStart(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testADecisionLogThatCannotBeOpenedStopsTheStart)
+}
+
+func testADecisionLogThatCannotBeOpenedStopsTheStart(t *testing.T) {
 	dir := t.TempDir()
 	for _, path := range []string{filepath.Join(dir, "no", "such.jsonl"), dir, filepath.Join(dir, "audit.jsonl")} {
 		cfg := nodetest.Config(t, "a")
@@ -41,7 +45,10 @@ func TestADecisionLogThatCannotBeOpenedStopsTheStart(t *testing.T) {
 }
 
 func TestANodeLogsDenialsAndEventsOnce(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testANodeLogsDenialsAndEventsOnce)
+}
+
+func testANodeLogsDenialsAndEventsOnce(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "decisions.jsonl")
 	nodeLog, err := os.Create(filepath.Join(dir, "node.log"))

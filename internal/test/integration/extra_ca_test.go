@@ -3,7 +3,6 @@ package integration
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -23,12 +23,16 @@ func settingFile(t *testing.T, text string) string {
 }
 
 func TestFeedsAndReceiversTrustExtraCA(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testFeedsAndReceiversTrustExtraCA)
+}
+
+func testFeedsAndReceiversTrustExtraCA(t *testing.T) {
 	var called sync.Map
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := bubble.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		called.Store(r.URL.Path, true)
 		_, _ = fmt.Fprintln(w, "192.0.2.0/24")
 	}))
+	server.StartTLS()
 	t.Cleanup(server.Close)
 	startSecured(t, func(c *node.Config) {
 		c.ExtraCA = settingFile(t, string(pemfile.Encode(server.Certificate())))

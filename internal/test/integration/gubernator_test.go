@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -56,8 +57,9 @@ func ask(t *testing.T, url string, requests ...string) []response {
 	return all.Responses
 }
 
-func TestAnswers(t *testing.T) {
-	t.Parallel()
+func TestAnswers(t *testing.T) { bubble.Run(t, testAnswers) }
+
+func testAnswers(t *testing.T) {
 	const under, over = "UNDER_LIMIT", "OVER_LIMIT"
 	type step struct {
 		wait      time.Duration // before the request
@@ -107,8 +109,9 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-func TestAnyNamesAndKeysCountApart(t *testing.T) {
-	t.Parallel()
+func TestAnyNamesAndKeysCountApart(t *testing.T) { bubble.Run(t, testAnyNamesAndKeysCountApart) }
+
+func testAnyNamesAndKeysCountApart(t *testing.T) {
 	long := strings.Repeat("x", 3000)
 	var requests []string
 	for _, name := range []string{"a", "a:leaky", "a b", "a_b", "größe", long + "1", long + "2", long[:58], long[:64]} {
@@ -130,7 +133,10 @@ func TestAnyNamesAndKeysCountApart(t *testing.T) {
 }
 
 func TestABadRequestLeavesItsNeighboursAlone(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testABadRequestLeavesItsNeighboursAlone)
+}
+
+func testABadRequestLeavesItsNeighboursAlone(t *testing.T) {
 	n := apitest.Open(t)
 	const named = `"name":"n","unique_key":"k",`
 	for request, want := range map[string]string{
@@ -150,8 +156,9 @@ func TestABadRequestLeavesItsNeighboursAlone(t *testing.T) {
 	}
 }
 
-func TestBadCalls(t *testing.T) {
-	t.Parallel()
+func TestBadCalls(t *testing.T) { bubble.Run(t, testBadCalls) }
+
+func testBadCalls(t *testing.T) {
 	n := apitest.Open(t)
 	for body, want := range map[string]string{
 		`{"requests":[{}` + strings.Repeat(",{}", 1000) + `]}`:    `400 {"code":11,`,
@@ -175,8 +182,9 @@ func TestBadCalls(t *testing.T) {
 	}
 }
 
-func TestANodeThatIsNotReady(t *testing.T) {
-	t.Parallel()
+func TestANodeThatIsNotReady(t *testing.T) { bubble.Run(t, testANodeThatIsNotReady) }
+
+func testANodeThatIsNotReady(t *testing.T) {
 	n := apitest.Open(t)
 	n.Missing.Store(new(errors.New("no quorum")))
 	for route, want := range map[string]int{"GET /v1/HealthCheck": 503, "GET /v1/LiveCheck": 200, "POST /v1/GetRateLimits": 503} {
@@ -188,7 +196,10 @@ func TestANodeThatIsNotReady(t *testing.T) {
 }
 
 func TestWithoutInlineLimitsTheCallFails(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testWithoutInlineLimitsTheCallFails)
+}
+
+func testWithoutInlineLimitsTheCallFails(t *testing.T) {
 	n := nodetest.Start(t, 1, func(c *node.Config) { c.InlineLimits = false }).Nodes[0]
 	code, text := call(t, http.MethodPost, "http://"+n.Addresses().HTTP+"/v1/GetRateLimits", `{"requests":[{"name":"n","unique_key":"k"}]}`)
 	if code != http.StatusBadRequest || !strings.Contains(text, "inline_limits") {
@@ -198,7 +209,10 @@ func TestWithoutInlineLimitsTheCallFails(t *testing.T) {
 
 // The owner gets the requests of a call in their order, with all that their limits say.
 func TestForwardedRequestsKeepTheirOrder(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testForwardedRequestsKeepTheirOrder)
+}
+
+func testForwardedRequestsKeepTheirOrder(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	steps := []struct {
 		fields    string

@@ -4,13 +4,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 // The tests of package node halve the leases. With those of production, the leader waits 5 s from a node's last
 // renewal before it moves that node's partitions.
 func TestPartitionsOfAKilledNodeMoveAfterItsLease(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testPartitionsOfAKilledNodeMoveAfterItsLease)
+}
+
+func testPartitionsOfAKilledNodeMoveAfterItsLease(t *testing.T) {
 	began := time.Now() // before any renewal, so that a slow machine can only lengthen the time
 	c := nodetest.Start(t, 3)
 	c.Kill(c.Nodes[2])

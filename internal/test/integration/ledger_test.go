@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -30,8 +31,9 @@ policies:
     limits: [{name: tokens, algorithm: token_bucket, rate: 1000/366d}]
 `
 
-func TestSettlementsAndTheLedger(t *testing.T) {
-	t.Parallel()
+func TestSettlementsAndTheLedger(t *testing.T) { bubble.Run(t, testSettlementsAndTheLedger) }
+
+func testSettlementsAndTheLedger(t *testing.T) {
 	c, ctx := nodetest.Start(t, 2, func(c *node.Config) { c.Watch = false }), t.Context()
 	c.Apply(c.Nodes[0], meteredShop)
 	site, watch := policySite{T: t, cluster: c}, weirv1.NewWatchClient(c.Nodes[1].Conn)
@@ -96,8 +98,9 @@ policies:
   - {name: seats, group: seats, key: [user], meter: true, limits: [{algorithm: fixed_window, rate: 100/366d}]}
 `
 
-func TestFindingAndPurgingCustomers(t *testing.T) {
-	t.Parallel()
+func TestFindingAndPurgingCustomers(t *testing.T) { bubble.Run(t, testFindingAndPurgingCustomers) }
+
+func testFindingAndPurgingCustomers(t *testing.T) {
 	c, ctx := nodetest.Start(t, 2), t.Context()
 	site, watch := policySite{T: t, cluster: c}, weirv1.NewWatchClient(c.Nodes[1].Conn)
 	for _, unit := range []string{"tokens", "cents"} {
@@ -165,8 +168,9 @@ policies:
       - {algorithm: token_bucket, rate: 1000/366d, block: 1h, cost: {weights: {in: 0.1, out: 10}, unit: cents, required: true}}
 `
 
-func TestWeightsAndPriority(t *testing.T) {
-	t.Parallel()
+func TestWeightsAndPriority(t *testing.T) { bubble.Run(t, testWeightsAndPriority) }
+
+func testWeightsAndPriority(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	c.Apply(c.Nodes[0], pricedShop)
 	for round, n := range c.Nodes { // one of them forwards
@@ -208,7 +212,9 @@ func TestWeightsAndPriority(t *testing.T) {
 	}
 }
 
-func TestWatchingSeesAsync(t *testing.T) {
+func TestWatchingSeesAsync(t *testing.T) { bubble.Run(t, testWatchingSeesAsync) }
+
+func testWatchingSeesAsync(t *testing.T) {
 	s := startPolicySite(t, fmt.Sprintf(yearlyQuota, "local", 10))
 	c, err := client.New([]string{s.cluster.Nodes[0].Addresses().GRPC}, client.WithTimeout(time.Minute))
 	if err != nil {
@@ -235,7 +241,6 @@ func TestWatchingSeesAsync(t *testing.T) {
 
 // A node may have admitted hits for any key, so the rows of the other owners are marked too.
 func TestHitsThatANodeMayHaveTakenAlongMarkAllRows(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		nodes int
 		after func(*testing.T, *nodetest.Cluster, *nodetest.Node) *nodetest.Node // returns a node that runs
@@ -263,8 +268,7 @@ func TestHitsThatANodeMayHaveTakenAlongMarkAllRows(t *testing.T) {
 			return c.Restart(survivor)
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			c := nodetest.Start(t, tt.nodes, func(c *node.Config) { c.Watch, c.NoLocalCopy = false, name == "it is back" })
 			c.Apply(c.Nodes[0], meteredShop)
 			allowedOf(t, c.Nodes[0].Limiter, 50, func(i int) *weirv1.CheckRequest { return apitest.Request("shop", "api_key", fmt.Sprint(i)) })

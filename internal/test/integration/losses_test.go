@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -26,7 +27,6 @@ policies:
 
 // startMetered starts nodes with meteredClients, at noon of 10 March 2027.
 func startMetered(t *testing.T, nodes int, change func(*node.Config)) *seller {
-	t.Parallel()
 	s := &seller{policySite: policySite{T: t}}
 	s.skipTo("2027-03-10")
 	s.cluster = nodetest.Start(t, nodes, func(c *node.Config) { c.Clock = s }, change)
@@ -58,7 +58,9 @@ func (s *seller) ledgerRows(period, by string) (rows []*weirv1.LedgerRow, _ erro
 func safeMarkerOf(n *nodetest.Node) string { return filepath.Join(n.Config.DataDir, "state", "safe") }
 
 // A node's machine crashes and is back two days later. Its loss ends at the crash, and the doctor names it until it is accepted.
-func TestALossEndsAtTheCrash(t *testing.T) {
+func TestALossEndsAtTheCrash(t *testing.T) { bubble.Run(t, testALossEndsAtTheCrash) }
+
+func testALossEndsAtTheCrash(t *testing.T) {
 	s := startMetered(t, 3, func(*node.Config) {})
 	first, killed := s.cluster.Nodes[0], s.cluster.Nodes[2]
 	s.useAll("c", 30, 1)
@@ -124,6 +126,10 @@ func TestALossEndsAtTheCrash(t *testing.T) {
 }
 
 func TestACrashOfASafeNodeMarksOnlyItsOwnRows(t *testing.T) {
+	bubble.Run(t, testACrashOfASafeNodeMarksOnlyItsOwnRows)
+}
+
+func testACrashOfASafeNodeMarksOnlyItsOwnRows(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has a boot id")
 	}
@@ -156,6 +162,10 @@ func TestACrashOfASafeNodeMarksOnlyItsOwnRows(t *testing.T) {
 
 // The local copies of an orderly stop say that they lack nothing, and must not pass for those of the next processes.
 func TestACrashOfAllNodesIsMarkedBeforeTheirFirstCopies(t *testing.T) {
+	bubble.Run(t, testACrashOfAllNodesIsMarkedBeforeTheirFirstCopies)
+}
+
+func testACrashOfAllNodesIsMarkedBeforeTheirFirstCopies(t *testing.T) {
 	s := startMetered(t, 2, func(c *node.Config) { c.SnapshotInterval = time.Minute })
 	startAll := func() {
 		for _, n := range slices.Clone(s.cluster.Nodes) {
@@ -189,6 +199,10 @@ func TestACrashOfAllNodesIsMarkedBeforeTheirFirstCopies(t *testing.T) {
 
 // Customers find no memory on one day, and have rows from the next day on. Their totals over both days are marked.
 func TestATotalIsMarkedForADayWithoutMemory(t *testing.T) {
+	bubble.Run(t, testATotalIsMarkedForADayWithoutMemory)
+}
+
+func testATotalIsMarkedForADayWithoutMemory(t *testing.T) {
 	s := startMetered(t, 1, func(c *node.Config) { c.BucketMemory = 4 << 20 })
 	s.useAll("known-", 40, 900)
 	for batch := range 20 {
@@ -229,6 +243,10 @@ func TestATotalIsMarkedForADayWithoutMemory(t *testing.T) {
 }
 
 func TestTheDayOfARenameKeepsItsNameAfterTheNextOne(t *testing.T) {
+	bubble.Run(t, testTheDayOfARenameKeepsItsNameAfterTheNextOne)
+}
+
+func testTheDayOfARenameKeepsItsNameAfterTheNextOne(t *testing.T) {
 	s := startMetered(t, 1, func(*node.Config) {})
 	var want []string
 	for day, name := range []string{"a", "b", "c", "d", "e", "f"} {
@@ -249,7 +267,10 @@ func TestTheDayOfARenameKeepsItsNameAfterTheNextOne(t *testing.T) {
 }
 
 func TestAMeterWithoutADataDirectoryGetsAWarning(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAMeterWithoutADataDirectoryGetsAWarning)
+}
+
+func testAMeterWithoutADataDirectoryGetsAWarning(t *testing.T) {
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.DataDir = "" })
 	for text, want := range map[string]bool{meteredClients: true, strings.Replace(meteredClients, "meter: true, ", "", 1): false} {
 		in := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true}

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/api/resp"
 	"github.com/weir-io/weir/internal/base/fairqueue"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/node"
@@ -29,7 +30,10 @@ func (shopAlone) HasDocument(domain string) bool { return domain == "shop" }
 
 // A queue without processors refuses every call, and names its domain without decoding it.
 func TestEveryFrontEndRefusesUnderOverload(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testEveryFrontEndRefusesUnderOverload)
+}
+
+func testEveryFrontEndRefusesUnderOverload(t *testing.T) {
 	n, ctx := apitest.Open(t, apitest.Shop), t.Context()
 	n.Budget.Queue, n.Budget.Domains = fairqueue.New(fairqueue.Config{Shed: n.Budget.Shed}), shopAlone{}
 	refused := func(what string, said any) {
@@ -140,7 +144,10 @@ func allowedOf(t *testing.T, at weirv1.LimiterClient, n int, request func(i int)
 }
 
 func TestRepeatedDenialsEndWhenThereIsRoom(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRepeatedDenialsEndWhenThereIsRoom)
+}
+
+func testRepeatedDenialsEndWhenThereIsRoom(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	c.Apply(c.Nodes[0], fmt.Sprintf(yearlyQuota, "local", 10))
 	var clients []weirv1.LimiterClient
@@ -179,7 +186,10 @@ func TestRepeatedDenialsEndWhenThereIsRoom(t *testing.T) {
 }
 
 func TestInventedDomainsShareOneAccount(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testInventedDomainsShareOneAccount)
+}
+
+func testInventedDomainsShareOneAccount(t *testing.T) {
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.BucketMemory = 4 << 20 })
 	c.Apply(c.Nodes[0], fmt.Sprintf(yearlyQuota, "closed", 10))
 	conn, addr := nodetest.Dial(t, c.Nodes[0].Addresses().GRPC), c.Nodes[0].Addresses().HTTP
@@ -211,8 +221,9 @@ func TestInventedDomainsShareOneAccount(t *testing.T) {
 	}
 }
 
-func TestLoginFormsReserveNoMemory(t *testing.T) {
-	t.Parallel()
+func TestLoginFormsReserveNoMemory(t *testing.T) { bubble.Run(t, testLoginFormsReserveNoMemory) }
+
+func testLoginFormsReserveNoMemory(t *testing.T) {
 	n := apitest.New(t)
 	reached := make(chan int64)
 	n.HTTP.HandlePages("/ui/", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached <- n.Budget.Used() }))
@@ -229,13 +240,20 @@ func TestLoginFormsReserveNoMemory(t *testing.T) {
 }
 
 func TestTheEditorRefusesALongTextWithoutRepeatingIt(t *testing.T) {
+	bubble.Run(t, testTheEditorRefusesALongTextWithoutRepeatingIt)
+}
+
+func testTheEditorRefusesALongTextWithoutRepeatingIt(t *testing.T) {
 	s := startPolicySite(t, policyShop)
 	s.visit("/ui/policies/shop/~edit", "version=1&text="+strings.Repeat("x", 4_500_000), http.StatusRequestEntityTooLarge, "4 MiB", "!xxxx")
 }
 
 // A slow machine only makes the refusals later, so it cannot fail this test.
 func TestRefusalsOfLargeBatchesAreHeldBack(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRefusalsOfLargeBatchesAreHeldBack)
+}
+
+func testRefusalsOfLargeBatchesAreHeldBack(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	n.Budget.Queue = fairqueue.New(fairqueue.Config{Timeout: time.Minute, Shed: n.Budget.Shed})
 	long := strings.Repeat("a", 900_000)

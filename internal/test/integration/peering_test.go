@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -57,7 +58,10 @@ func tryJoinRegions(t *testing.T, inviter, joiner *testRegion, discard bool) err
 }
 
 func TestAJoinDiscardsOnlyGlobalCountsAndOnlyIfAsked(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAJoinDiscardsOnlyGlobalCountsAndOnlyIfAsked)
+}
+
+func testAJoinDiscardsOnlyGlobalCountsAndOnlyIfAsked(t *testing.T) {
 	eu, us := startRegion(t, "eu", 1, func(c *node.Config) { c.RegionAddr = "127.0.0.1:0" }), startRegion(t, "us", 2)
 	us.Apply(us.Nodes[0], `domain: shop
 policies:

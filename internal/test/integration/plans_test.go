@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -49,7 +50,6 @@ type seller struct {
 func (s *seller) Now() int64 { return time.Now().UnixNano() + s.ahead.Load() }
 
 func newSeller(t *testing.T, date string) *seller {
-	t.Parallel()
 	s := &seller{policySite: policySite{T: t}}
 	s.skipTo(date)
 	s.cluster = nodetest.Start(t, 2, func(c *node.Config) { c.Clock = s })
@@ -135,7 +135,9 @@ func (s *seller) bills(query string, want ...string) {
 	}
 }
 
-func TestFieldsOfARecord(t *testing.T) {
+func TestFieldsOfARecord(t *testing.T) { bubble.Run(t, testFieldsOfARecord) }
+
+func testFieldsOfARecord(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"Pro","labels":{"account":"acme"},"note":"n"}`, `"created":true`, `names the tier \"Pro\"`, "prepaid, pro")
 	s.set("sk-1", `{"tier":"pro","limits":{"pro":{"budget":{"rate":"500/month"}}}}`, "!created", "!warnings", "~ tier: Pro")
@@ -174,7 +176,9 @@ func TestFieldsOfARecord(t *testing.T) {
 	}
 }
 
-func TestTheHashNamesAClient(t *testing.T) {
+func TestTheHashNamesAClient(t *testing.T) { bubble.Run(t, testTheHashNamesAClient) }
+
+func testTheHashNamesAClient(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	hashOf := func(id string) string {
 		s.ask(0, id, 1)
@@ -194,7 +198,9 @@ func TestTheHashNamesAClient(t *testing.T) {
 	s.visit("/v1/clients/api", "", http.StatusOK, `"clients":[]`)
 }
 
-func TestAMonthOfTheCustomersOwn(t *testing.T) {
+func TestAMonthOfTheCustomersOwn(t *testing.T) { bubble.Run(t, testAMonthOfTheCustomersOwn) }
+
+func testAMonthOfTheCustomersOwn(t *testing.T) {
 	s := newSeller(t, "2031-01-31")
 	s.set("sk-1", `{"month":{"day":31,"zone":"Asia/Tokyo"},"labels":{"account":"a"}}`)
 	s.has("sk-1", 10, 90, 100, "02-27 15:00")
@@ -224,6 +230,10 @@ func TestAMonthOfTheCustomersOwn(t *testing.T) {
 }
 
 func TestABypassedWalletIsBilledUnderNoOtherPlan(t *testing.T) {
+	bubble.Run(t, testABypassedWalletIsBilledUnderNoOtherPlan)
+}
+
+func testABypassedWalletIsBilledUnderNoOtherPlan(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"prepaid","grants":{"a":{"limit":"wallet/credit","amount":500}}}`)
 	s.visit("/v1/emergencies", `{"name":"outage","bypass":["api/wallet"],"for":"10m","change_reason":"test"}`, http.StatusOK)
@@ -236,7 +246,9 @@ func TestABypassedWalletIsBilledUnderNoOtherPlan(t *testing.T) {
 	s.visit("/v1/explain", `{"domain":"api","attributes":{"api_key":"sk-1"}}`, http.StatusOK, "meters the request instead")
 }
 
-func TestAnUpgradeKeepsTheCount(t *testing.T) {
+func TestAnUpgradeKeepsTheCount(t *testing.T) { bubble.Run(t, testAnUpgradeKeepsTheCount) }
+
+func testAnUpgradeKeepsTheCount(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.has("sk-1", 90, 10, 100, "")
 	s.cluster.Apply(s.cluster.Nodes[0], fmt.Sprintf(plans, 2000)) // only one of the two plans is newer now
@@ -258,6 +270,10 @@ func TestAnUpgradeKeepsTheCount(t *testing.T) {
 
 // A bucket that took the numbers of a smaller plan would forget what exceeds that plan's burst.
 func TestInspectingAnotherPlanChangesNoCount(t *testing.T) {
+	bubble.Run(t, testInspectingAnotherPlanChangesNoCount)
+}
+
+func testInspectingAnotherPlanChangesNoCount(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.cluster.Apply(s.cluster.Nodes[0], strings.NewReplacer("fixed_window, rate: 100/month", "token_bucket, rate: 100/366d",
 		"fixed_window, rate: %d/month", "token_bucket, rate: 1000/366d").Replace(plans))
@@ -269,6 +285,10 @@ func TestInspectingAnotherPlanChangesNoCount(t *testing.T) {
 
 // The token of a reservation has the limit of its time, which must not undo a later change of the record.
 func TestASettlementAfterAChangeOfTerms(t *testing.T) {
+	bubble.Run(t, testASettlementAfterAChangeOfTerms)
+}
+
+func testASettlementAfterAChangeOfTerms(t *testing.T) {
 	s := newSeller(t, "2031-01-20")
 	reserve := apitest.Request("api", "api_key", "sk-1")
 	reserve.Reserve, reserve.Hits = true, 40
@@ -295,7 +315,9 @@ func TestASettlementAfterAChangeOfTerms(t *testing.T) {
 	s.has("sk-1", 0, 790, 1000, "02-15 00:00")
 }
 
-func TestAPrepaidBalance(t *testing.T) {
+func TestAPrepaidBalance(t *testing.T) { bubble.Run(t, testAPrepaidBalance) }
+
+func testAPrepaidBalance(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	c, err := client.New([]string{s.cluster.Nodes[1].Addresses().GRPC})
 	if err != nil {
@@ -345,8 +367,9 @@ func TestAPrepaidBalance(t *testing.T) {
 	s.has("sk-1", 0, 25, 100, "")
 }
 
-func TestWhoSeesSecretIDs(t *testing.T) {
-	t.Parallel()
+func TestWhoSeesSecretIDs(t *testing.T) { bubble.Run(t, testWhoSeesSecretIDs) }
+
+func testWhoSeesSecretIDs(t *testing.T) {
 	s := startSecured(t)
 	admin, operator, reader := s.with("admin", "*"), s.with("operator", "api"), s.with("reader", "api")
 	for _, step := range [][2]string{

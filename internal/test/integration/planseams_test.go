@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // A key takes an edit of its policy over at its next request, and must not take a later change of its record for a part of it.
 func TestAnEditOfUsageLeavesLaterTermsAlone(t *testing.T) {
 	for usage, left := range map[string]uint64{"proportional": 1300, "as_is": 800, "reset": 2300} {
-		t.Run(usage, func(t *testing.T) {
+		bubble.Subtest(t, usage, func(t *testing.T) {
 			s := newSeller(t, "2031-01-10")
 			s.set("sk-1", `{"tier":"pro"}`)
 			s.has("sk-1", 500, 500, 1000, "")
@@ -33,7 +35,7 @@ func TestAnEditOfUsageSwallowsNoGrant(t *testing.T) {
   limits: [{name: budget, algorithm: fixed_window, rate: %d/month}]}]}`
 	const check = `{"domain":"api","attributes":{"api_key":"sk-1","model":"m"},%s}`
 	for _, usage := range []string{"proportional", "as_is"} {
-		t.Run(usage, func(t *testing.T) {
+		bubble.Subtest(t, usage, func(t *testing.T) {
 			s := newSeller(t, "2031-01-10")
 			s.cluster.Apply(s.cluster.Nodes[0], fmt.Sprintf(perModel, 1000))
 			s.agree()
@@ -46,7 +48,9 @@ func TestAnEditOfUsageSwallowsNoGrant(t *testing.T) {
 	}
 }
 
-func TestAnOlderRecordDropsNoGrant(t *testing.T) {
+func TestAnOlderRecordDropsNoGrant(t *testing.T) { bubble.Run(t, testAnOlderRecordDropsNoGrant) }
+
+func testAnOlderRecordDropsNoGrant(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"prepaid","grants":{"a":{"limit":"wallet/credit","amount":50}}}`)
 	older := s.send(http.MethodGet, "sk-1", "", http.StatusOK)
@@ -62,7 +66,9 @@ func TestAnOlderRecordDropsNoGrant(t *testing.T) {
 	s.has("sk-1", 0, 70, 70, "")
 }
 
-func TestTermsKeepThePeriodOfAQuota(t *testing.T) {
+func TestTermsKeepThePeriodOfAQuota(t *testing.T) { bubble.Run(t, testTermsKeepThePeriodOfAQuota) }
+
+func testTermsKeepThePeriodOfAQuota(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	override := func(rate string) string {
 		return fmt.Sprintf(`{"overrides":{"pro":{"budget":{"rate":%q,"until":"2031-01-12T00:00:00Z"}}}}`, rate)
@@ -75,6 +81,10 @@ func TestTermsKeepThePeriodOfAQuota(t *testing.T) {
 }
 
 func TestOnlyAForcedResetRefillsABalance(t *testing.T) {
+	bubble.Run(t, testOnlyAForcedResetRefillsABalance)
+}
+
+func testOnlyAForcedResetRefillsABalance(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"prepaid","grants":{"a":{"limit":"wallet/credit","amount":50}}}`)
 	s.has("sk-1", 40, 10, 50, "")
@@ -86,7 +96,9 @@ func TestOnlyAForcedResetRefillsABalance(t *testing.T) {
 	s.has("sk-1", 0, 50, 50, "")
 }
 
-func TestAnObjectRemovesNoText(t *testing.T) {
+func TestAnObjectRemovesNoText(t *testing.T) { bubble.Run(t, testAnObjectRemovesNoText) }
+
+func testAnObjectRemovesNoText(t *testing.T) {
 	s := newSeller(t, "2031-01-10")
 	s.set("sk-1", `{"tier":"pro","access":"block"}`)
 	s.send(http.MethodPatch, "sk-1", `{"access":{}}`, http.StatusBadRequest, "access")

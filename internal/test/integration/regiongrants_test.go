@@ -3,6 +3,7 @@ package integration
 import (
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -13,7 +14,10 @@ policies:
 `
 
 func TestRegionsTellOfAGrantThatOneLacks(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRegionsTellOfAGrantThatOneLacks)
+}
+
+func testRegionsTellOfAGrantThatOneLacks(t *testing.T) {
 	eu, us := startRegion(t, "eu", 1), startRegion(t, "us", 1)
 	eu.Apply(eu.Nodes[0], globalWallet)
 	joinRegions(t, eu, us)

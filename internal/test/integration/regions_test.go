@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -70,8 +71,9 @@ func (r *testRegion) leaves(t *testing.T, want uint64, users ...string) {
 	}
 }
 
-func TestRegionsCountTogether(t *testing.T) {
-	t.Parallel()
+func TestRegionsCountTogether(t *testing.T) { bubble.Run(t, testRegionsCountTogether) }
+
+func testRegionsCountTogether(t *testing.T) {
 	const ann = `{"domain":"shop","attributes":{"user":"a"}`
 	eu, us, users := startRegion(t, "eu", 1), startRegion(t, "us", 2), strings.Split("abcdefghijkl", "")
 	spend := func(r *testRegion) {

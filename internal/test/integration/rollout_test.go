@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -101,8 +102,9 @@ func (f fleet) nowDenied(n *nodetest.Node) (count uint64) {
 	return count
 }
 
-func TestRolloutOnThreeNodes(t *testing.T) {
-	t.Parallel()
+func TestRolloutOnThreeNodes(t *testing.T) { bubble.Run(t, testRolloutOnThreeNodes) }
+
+func testRolloutOnThreeNodes(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	c.Apply(c.Nodes[0], quota(1e9))

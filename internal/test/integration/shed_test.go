@@ -3,18 +3,21 @@ package integration
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 // It runs before the parallel tests, because net/http lingers for half a second on each connection with an unread body.
-func TestANodeCountsWhatItRefuses(t *testing.T) {
+func TestANodeCountsWhatItRefuses(t *testing.T) { bubble.Run(t, testANodeCountsWhatItRefuses) }
+
+func testANodeCountsWhatItRefuses(t *testing.T) {
 	n := nodetest.Start(t, 1, func(c *node.Config) { c.BucketMemory, c.RequestMemory = 2<<20, 64<<20 }).Nodes[0]
 	addr := n.Addresses().HTTP
 	shows := func(lines ...string) {
@@ -24,7 +27,7 @@ func TestANodeCountsWhatItRefuses(t *testing.T) {
 	// open sends the head of a request on each of some connections, which stay open.
 	open := func(connections int, head string) {
 		for range connections {
-			c, err := net.Dial("tcp", addr)
+			c, err := netstack.Dial(t.Context(), "tcp", addr)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -4,12 +4,16 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestRealNodesAnswerForAllAndKeepTheirHours(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRealNodesAnswerForAllAndKeepTheirHours)
+}
+
+func testRealNodesAnswerForAllAndKeepTheirHours(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
 	c.Apply(a, "domain: shop\npolicies:\n  - {name: all, key: [], limits: [{name: l, algorithm: token_bucket, rate: 3/d}]}\n")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -20,7 +21,9 @@ func listedNames(page string) (names []string) {
 }
 
 // The small plan's customer has used less than any of the large plan, but the largest share.
-func TestTheListOfCustomers(t *testing.T) {
+func TestTheListOfCustomers(t *testing.T) { bubble.Run(t, testTheListOfCustomers) }
+
+func testTheListOfCustomers(t *testing.T) {
 	clock := newSeller(t, "2027-01-20")
 	clock.cluster.Apply(clock.cluster.Nodes[0], namedPlans)
 	s := keysSite{t, clock.cluster.Nodes[0]}
@@ -81,7 +84,9 @@ func TestTheListOfCustomers(t *testing.T) {
 	begins(s.page(list+"&by=left", nil, http.StatusOK, "in debt"), "Wallet")
 }
 
-func TestSupportStaffRunASubscription(t *testing.T) {
+func TestSupportStaffRunASubscription(t *testing.T) { bubble.Run(t, testSupportStaffRunASubscription) }
+
+func testSupportStaffRunASubscription(t *testing.T) {
 	clock := newSeller(t, "2027-01-20")
 	clock.cluster.Apply(clock.cluster.Nodes[0], namedPlans)
 	s := keysSite{t, clock.cluster.Nodes[0]}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -22,8 +23,9 @@ policies:
 `
 
 // The form that release v0.4.0 had on a key's page still changes the limits of the key's client, and nothing else.
-func TestOverrideOfAKey(t *testing.T) {
-	t.Parallel()
+func TestOverrideOfAKey(t *testing.T) { bubble.Run(t, testOverrideOfAKey) }
+
+func testOverrideOfAKey(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], strings.ReplaceAll(customersShop, "api_key", "client"))
 	s := keysSite{t, c.Nodes[0]}
@@ -41,8 +43,9 @@ func TestOverrideOfAKey(t *testing.T) {
 	s.page("/ui/keys/one/override?domain=shop&policy=pair&key.user=a&key.method=GET", url.Values{"why": {"a deal"}}, http.StatusConflict)
 }
 
-func TestCustomers(t *testing.T) {
-	t.Parallel()
+func TestCustomers(t *testing.T) { bubble.Run(t, testCustomers) }
+
+func testCustomers(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	c.Apply(c.Nodes[0], customersShop)
 	s := keysSite{t, c.Nodes[0]}
@@ -141,7 +144,9 @@ func namedClients() *weirv1.ChangeRecordsRequest {
 	return in
 }
 
-func TestACustomersPlanInTheDashboard(t *testing.T) {
+func TestACustomersPlanInTheDashboard(t *testing.T) { bubble.Run(t, testACustomersPlanInTheDashboard) }
+
+func testACustomersPlanInTheDashboard(t *testing.T) {
 	clock := newSeller(t, "2027-01-20") // a Wednesday
 	clock.cluster.Apply(clock.cluster.Nodes[0], namedPlans)
 	s := keysSite{t, clock.cluster.Nodes[0]}
@@ -207,7 +212,10 @@ func TestACustomersPlanInTheDashboard(t *testing.T) {
 
 // A bucket adopts the numbers that it is inspected with, and a smaller token bucket forgets what is beyond its burst.
 func TestLookingAtAFormerPlanChangesNoCount(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testLookingAtAFormerPlanChangesNoCount)
+}
+
+func testLookingAtAFormerPlanChangesNoCount(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], `domain: shop
 policies:
@@ -234,7 +242,9 @@ policies:
 	s.next(keysLimited, "client=acme")
 }
 
-func TestAReaderSeesNamesAndNoSecrets(t *testing.T) {
+func TestAReaderSeesNamesAndNoSecrets(t *testing.T) { bubble.Run(t, testAReaderSeesNamesAndNoSecrets) }
+
+func testAReaderSeesNamesAndNoSecrets(t *testing.T) {
 	g := startGuarded(t, 1)
 	n := g.Nodes[0]
 	if _, err := g.Cluster.Cluster.Apply(g.admin, n, namedPlans); err != nil {
@@ -282,8 +292,9 @@ func TestAReaderSeesNamesAndNoSecrets(t *testing.T) {
 	}
 }
 
-func TestExportsSayWhatTheyLack(t *testing.T) {
-	t.Parallel()
+func TestExportsSayWhatTheyLack(t *testing.T) { bubble.Run(t, testExportsSayWhatTheyLack) }
+
+func testExportsSayWhatTheyLack(t *testing.T) {
 	s := keysStart(t, 1)
 	s.check("user=ann")
 	s.check("user=bob")

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -143,7 +144,10 @@ func keysBlock(attribute string) url.Values {
 }
 
 func TestResetAndBlockChangeTheNextCheck(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testResetAndBlockChangeTheNextCheck)
+}
+
+func testResetAndBlockChangeTheNextCheck(t *testing.T) {
 	site := keysStart(t, 2)
 	for _, c := range []struct {
 		name, policy string
@@ -165,7 +169,7 @@ func TestResetAndBlockChangeTheNextCheck(t *testing.T) {
 		{"all domains", "device", []string{"device=d1"}, "device", ""},
 		{"each domain", "zone", []string{"zone=eu"}, "zone", ""},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		bubble.Step(t, c.name, func(t *testing.T) {
 			s := keysSite{t, site.node}
 			page := s.denied(c.policy, c.attributes...)
 			if strings.Contains(page, "<script>") || strings.Contains(page, "\x1b") || !strings.Contains(page, "1 of 1") {
@@ -190,11 +194,14 @@ func TestResetAndBlockChangeTheNextCheck(t *testing.T) {
 	}
 }
 
-func TestKeyPages(t *testing.T) {
-	t.Parallel()
+func TestKeyPages(t *testing.T) { bubble.Run(t, testKeyPages) }
+
+func testKeyPages(t *testing.T) {
 	site := keysStart(t, 1)
 	const one = "/ui/keys/one?domain=shop&policy="
-	run := func(name string, f func(keysSite)) { t.Run(name, func(t *testing.T) { f(keysSite{t, site.node}) }) }
+	run := func(name string, f func(keysSite)) {
+		bubble.Step(t, name, func(t *testing.T) { f(keysSite{t, site.node}) })
+	}
 	run("empty", func(s keysSite) {
 		s.page("/ui/keys", nil, http.StatusOK, "No key was checked")
 		s.page("/ui/violations", nil, http.StatusOK, "No key has been denied")
@@ -294,7 +301,9 @@ func TestKeyPages(t *testing.T) {
 	})
 }
 
-func TestKeysWithinTheCallersRights(t *testing.T) {
+func TestKeysWithinTheCallersRights(t *testing.T) { bubble.Run(t, testKeysWithinTheCallersRights) }
+
+func testKeysWithinTheCallersRights(t *testing.T) {
 	g := startGuarded(t, 1)
 	apply := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: keysPolicies}, {Text: keysGlobal}}, ChangeReason: "test"}
 	if _, err := weirv1.NewAdminClient(g.Nodes[0].Conn).ApplyPolicies(g.admin, apply); err != nil {
@@ -328,13 +337,12 @@ func TestKeysWithinTheCallersRights(t *testing.T) {
 }
 
 func TestResetDuringARollout(t *testing.T) {
-	t.Parallel()
 	for name, candidate := range map[string]string{
 		"other algorithm": "{name: user, key: [user], limits: [{name: quota, algorithm: sliding_log, rate: 1/h}]}",
 		"other key":       "{name: user, key: [{user: lower}], limits: [{name: pace, algorithm: token_bucket, rate: 2/h, burst: 1}]}",
 		"other name":      "{name: new, key: [user], limits: [{name: pace, algorithm: token_bucket, rate: 2/h, burst: 1}]}",
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Subtest(t, name, func(t *testing.T) {
 			s := keysStart(t, 1)
 			_, err := weirv1.NewAdminClient(s.node.Conn).StartRollout(s.Context(), &weirv1.StartRolloutRequest{
 				Documents: []*weirv1.Document{{Text: "domain: shop\npolicies: [" + candidate + "]"}}, Stages: []string{"100"}, ChangeReason: "test",

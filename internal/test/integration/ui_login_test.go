@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -34,7 +35,6 @@ type guarded struct {
 const guardedVersion = "v0.0.0-guarded"
 
 func startGuarded(t *testing.T, nodes int) *guarded {
-	t.Parallel()
 	g := &guarded{t: t, Cluster: nodetest.Start(t, nodes, func(c *node.Config) {
 		c.Auth, c.Version, c.HTTPHosts = "on", guardedVersion, []string{"weir.example.com"}
 	})}
@@ -130,7 +130,9 @@ func (g *guarded) failures() (sum float64) {
 	return sum
 }
 
-func TestALoginFromItsFormToItsEnd(t *testing.T) {
+func TestALoginFromItsFormToItsEnd(t *testing.T) { bubble.Run(t, testALoginFromItsFormToItsEnd) }
+
+func testALoginFromItsFormToItsEnd(t *testing.T) {
 	g := startGuarded(t, 1)
 	reader, before := g.newKey("rita", "reader", "*"), g.failures()
 	const stream = "text/event-stream"
@@ -175,7 +177,9 @@ func TestALoginFromItsFormToItsEnd(t *testing.T) {
 }
 
 // TestEveryPageIsGuarded asks for each page of the dashboard as each kind of caller.
-func TestEveryPageIsGuarded(t *testing.T) {
+func TestEveryPageIsGuarded(t *testing.T) { bubble.Run(t, testEveryPageIsGuarded) }
+
+func testEveryPageIsGuarded(t *testing.T) {
 	g := startGuarded(t, 1)
 	const hidden = "of-another-domain"
 	const document = "{domain: shop, policies: [{name: " + hidden + ", key: [user], limits: [{name: l, algorithm: token_bucket, rate: 1/h}]}]}"
@@ -241,6 +245,10 @@ func TestEveryPageIsGuarded(t *testing.T) {
 }
 
 func TestTheClusterPageShowsAndDrainsMembers(t *testing.T) {
+	bubble.Run(t, testTheClusterPageShowsAndDrainsMembers)
+}
+
+func testTheClusterPageShowsAndDrainsMembers(t *testing.T) {
 	g := startGuarded(t, 2)
 	cookie, id := g.logIn(g.key), g.Nodes[1].ID()
 	nodetest.Eventually(t, "the other node takes the cookie, and has the memory of both", func() error {
@@ -269,10 +277,14 @@ func TestTheClusterPageShowsAndDrainsMembers(t *testing.T) {
 }
 
 func TestKeysAreMadeOnceAndAuditedNewestFirst(t *testing.T) {
+	bubble.Run(t, testKeysAreMadeOnceAndAuditedNewestFirst)
+}
+
+func testKeysAreMadeOnceAndAuditedNewestFirst(t *testing.T) {
 	g := startGuarded(t, 1)
 	cookie := g.logIn(g.key)
 	g.ask("POST /ui/access", "name=olga&role=operator&domains=shop&days=x", "Cookie", cookie).is(http.StatusBadRequest, `value="olga"`, `"operator" checked`)
-	made := g.ask("POST /ui/access", "name=olga&role=operator&domains=shop,+blog&days=30", "Cookie", cookie).is(http.StatusOK, "ends in 29 days")
+	made := g.ask("POST /ui/access", "name=olga&role=operator&domains=shop,+blog&days=30", "Cookie", cookie).is(http.StatusOK, "ends in 30 days")
 	key := regexp.MustCompile(`weir_\w{12}_[\w-]+`).FindString(made.text)
 	g.logIn(key)
 	if a := g.ask("GET /ui/access", "", "Cookie", cookie).is(http.StatusOK, "olga"); strings.Contains(a.text, key) {
@@ -301,7 +313,9 @@ func TestKeysAreMadeOnceAndAuditedNewestFirst(t *testing.T) {
 	g.ask("GET /ui/audit?cursor=x", "", "Cookie", cookie).is(http.StatusBadRequest)
 }
 
-func TestBrowsersFindTheDashboard(t *testing.T) {
+func TestBrowsersFindTheDashboard(t *testing.T) { bubble.Run(t, testBrowsersFindTheDashboard) }
+
+func testBrowsersFindTheDashboard(t *testing.T) {
 	g := startGuarded(t, 1)
 	g.ask("GET /", "", "Accept", "text/html,*/*;q=0.8").is(http.StatusSeeOther, "/ui/\n")
 	g.ask("GET /ui", "").is(http.StatusTemporaryRedirect, "/ui/\n")

@@ -10,12 +10,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 func TestAClientCertificateNeedsNoLogin(t *testing.T) {
+	bubble.Run(t, testAClientCertificateNeedsNoLogin)
+}
+
+func testAClientCertificateNeedsNoLogin(t *testing.T) {
 	g := startGuarded(t, 1)
 	g.newKey("carla", "reader", "*")
 	valid := certs.ValidFor(time.Now(), time.Hour)
@@ -35,6 +41,7 @@ func TestAClientCertificateNeedsNoLogin(t *testing.T) {
 	address := g.StartAgain(old).Dashboard()
 	for want, shown := range map[string][]tls.Certificate{"<b>carla</b>": {pair}, `data-test="login-key"`: nil} {
 		browser := &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
+			DialContext:       netstack.Dialer(),
 			DisableKeepAlives: true,
 			TLSClientConfig:   &tls.Config{RootCAs: certs.Pool(ca.Certificate), Certificates: shown, MinVersion: tls.VersionTLS12},
 		}}
@@ -54,6 +61,13 @@ func TestAClientCertificateNeedsNoLogin(t *testing.T) {
 
 func TestAUnixSocketHasNoDashboardAddress(t *testing.T) {
 	t.Parallel()
+	socket := "unix:" + filepath.Join(t.TempDir(), "s")
+	if got := nodetest.Start(t, 1, func(c *node.Config) { c.HTTPAddr = socket }).Nodes[0].Dashboard(); got != "" {
+		t.Errorf("the address is %s", got)
+	}
+}
+
+func testAUnixSocketHasNoDashboardAddress(t *testing.T) {
 	socket := "unix:" + filepath.Join(t.TempDir(), "s")
 	if got := nodetest.Start(t, 1, func(c *node.Config) { c.HTTPAddr = socket }).Nodes[0].Dashboard(); got != "" {
 		t.Errorf("the address is %s", got)

@@ -5,12 +5,16 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 func TestWithWatchingOffNoPageSaysThatNothingHappened(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testWithWatchingOffNoPageSaysThatNothingHappened)
+}
+
+func testWithWatchingOffNoPageSaysThatNothingHappened(t *testing.T) {
 	g := &guarded{t: t, Cluster: nodetest.Start(t, 1, func(c *node.Config) { c.Watch = false })}
 	g.Apply(g.Nodes[0], "{domain: shop, policies: [{name: pace, key: [user], limits: [{algorithm: token_bucket, rate: 5/m}]}]}")
 	claim := regexp.MustCompile(`No (key|check|policy|denial) [^<]*|</b> a second|Checks an hour`)

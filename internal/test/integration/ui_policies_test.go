@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -42,7 +43,6 @@ type policySite struct {
 }
 
 func startPolicySite(t *testing.T, documents ...string) policySite {
-	t.Parallel()
 	c := nodetest.Start(t, 1)
 	s := policySite{t, c, weirv1.NewAdminClient(nodetest.Dial(t, c.Nodes[0].Addresses().GRPC))}
 	for _, text := range documents {
@@ -100,7 +100,9 @@ func policyForm(page string, set url.Values) string {
 	return form.Encode()
 }
 
-func TestPolicyPagesShow(t *testing.T) {
+func TestPolicyPagesShow(t *testing.T) { bubble.Run(t, testPolicyPagesShow) }
+
+func testPolicyPagesShow(t *testing.T) {
 	s := startPolicySite(t, policyShop, "domain: .\npolicies: [{name: history, key: [], limits: [{algorithm: token_bucket, rate: 5/s, burst: 9}]}]\n",
 		"domain: '*'\npolicies: [{name: all, key: [client_ip], limits: [{algorithm: fixed_window, rate: 9/month}]}]\n")
 	for _, user := range []string{"<script>", "<script>", "<script>", "<script>", `a\n\u001b`} {
@@ -138,7 +140,9 @@ func TestPolicyPagesShow(t *testing.T) {
 	}
 }
 
-func TestPolicyEditAndRollback(t *testing.T) {
+func TestPolicyEditAndRollback(t *testing.T) { bubble.Run(t, testPolicyEditAndRollback) }
+
+func testPolicyEditAndRollback(t *testing.T) {
 	s := startPolicySite(t, policyShop)
 	const edit = "/ui/policies/shop/~edit"
 	opened := s.visit(edit, "", 200)
@@ -176,6 +180,10 @@ func TestPolicyEditAndRollback(t *testing.T) {
 
 // The editor must offer the stored text, and neither that of an emergency nor the candidate of a rollout.
 func TestPolicyPagesInEmergencyAndRollout(t *testing.T) {
+	bubble.Run(t, testPolicyPagesInEmergencyAndRollout)
+}
+
+func testPolicyPagesInEmergencyAndRollout(t *testing.T) {
 	s := startPolicySite(t, policyShop)
 	_, err := s.admin.StartEmergency(s.Context(), &weirv1.StartEmergencyRequest{
 		Name: "flood", ForNanos: int64(time.Hour), ChangeReason: "bots",
@@ -202,7 +210,9 @@ func TestPolicyPagesInEmergencyAndRollout(t *testing.T) {
 	s.visit("/ui/policies/shop/~edit", "", 200, "!# emergency", "!fresh")
 }
 
-func TestPolicyPagesStayLight(t *testing.T) {
+func TestPolicyPagesStayLight(t *testing.T) { bubble.Run(t, testPolicyPagesStayLight) }
+
+func testPolicyPagesStayLight(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("domain: big\npolicies:\n")
 	for i := range *manyPolicies {
@@ -218,7 +228,9 @@ func TestPolicyPagesStayLight(t *testing.T) {
 	}
 }
 
-func TestPolicyChangesFollowTheCaller(t *testing.T) {
+func TestPolicyChangesFollowTheCaller(t *testing.T) { bubble.Run(t, testPolicyChangesFollowTheCaller) }
+
+func testPolicyChangesFollowTheCaller(t *testing.T) {
 	g := startGuarded(t, 1)
 	text := strings.Replace(policyShop, "domain: shop", "domain: .", 1)
 	for _, text := range []string{text, text + "# again\n"} {

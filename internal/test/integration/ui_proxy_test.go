@@ -4,9 +4,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func TestTheDashboardBehindAReverseProxy(t *testing.T) {
+	bubble.Run(t, testTheDashboardBehindAReverseProxy)
+}
+
+func testTheDashboardBehindAReverseProxy(t *testing.T) {
 	g := startGuarded(t, 1)
 	const prefix, basic = "X-Forwarded-Prefix", "Basic YW5uOnNlY3JldA=="
 	cookie := g.logIn(g.key)

@@ -4,10 +4,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // The judged checks are those of a few keys of any domain, so their number tells how busy another domain's key is.
-func TestAccuracyNeedsAllDomains(t *testing.T) {
+func TestAccuracyNeedsAllDomains(t *testing.T) { bubble.Run(t, testAccuracyNeedsAllDomains) }
+
+func testAccuracyNeedsAllDomains(t *testing.T) {
 	g := startGuarded(t, 1)
 	for name, domain := range map[string]string{"all": "*", "one": "shop"} {
 		bearer := "Bearer " + g.newKey(name, "reader", domain).GetKey()

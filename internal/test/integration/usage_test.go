@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/accesslog"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/reallog"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -135,20 +136,22 @@ func wantZipf(t *testing.T, c *nodetest.Cluster, checks, some int, share float64
 }
 
 func TestAccuracyBelowTheRate(t *testing.T) {
-	c := startUsageSite(t, 1<<30) // a rate that no test reaches
-	t.Run("zipf", func(t *testing.T) {
+	const rate = 1 << 30 // no test reaches it
+	bubble.Subtest(t, "zipf", func(t *testing.T) {
 		checks := 30_000
 		if *fullSize {
 			checks = 1_000_000
 		}
-		if got := wantZipf(t, c, checks, 20, 0.01); got != 1 {
+		if got := wantZipf(t, startUsageSite(t, rate), checks, 20, 0.01); got != 1 {
 			t.Errorf("looked at %v, want 1", got)
 		}
 	})
-	t.Run("access log", func(t *testing.T) { replayRealLog(t, c) })
+	bubble.Subtest(t, "access log", func(t *testing.T) { replayRealLog(t, startUsageSite(t, rate)) })
 }
 
-func TestAccuracyOfASample(t *testing.T) {
+func TestAccuracyOfASample(t *testing.T) { bubble.Run(t, testAccuracyOfASample) }
+
+func testAccuracyOfASample(t *testing.T) {
 	if !*fullSize {
 		t.Skip("a sample needs millions of checks: run make watch-accuracy")
 	}

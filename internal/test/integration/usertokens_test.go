@@ -7,19 +7,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestDecideByTheClaimOfAToken(t *testing.T) {
-	t.Parallel()
+func TestDecideByTheClaimOfAToken(t *testing.T) { bubble.Run(t, testDecideByTheClaimOfAToken) }
+
+func testDecideByTheClaimOfAToken(t *testing.T) {
 	provider, forger := oidctest.New(t), oidctest.New(t)
 	provider.Start()
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.JWTIssuer, c.JWTAudience = provider.URL, "weir" })
 	c.Apply(c.Nodes[0], "domain: site\npolicies: [{name: user, key: [user], limits: [{algorithm: sliding_log, rate: 9/1h}]}]")
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Transport: &http.Transport{DialContext: netstack.Dialer(), DisableKeepAlives: true}}
 	answers := func(target, token, want string) error {
 		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+c.Nodes[0].Addresses().HTTP+target, nil)
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -54,7 +57,10 @@ func TestDecideByTheClaimOfAToken(t *testing.T) {
 }
 
 func TestDoctorNamesKeysOfTokensThatCannotBeRead(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorNamesKeysOfTokensThatCannotBeRead)
+}
+
+func testDoctorNamesKeysOfTokensThatCannotBeRead(t *testing.T) {
 	provider := oidctest.New(t)
 	provider.Bearer = "which the node lacks"
 	provider.Start()
@@ -70,7 +76,10 @@ func TestDoctorNamesKeysOfTokensThatCannotBeRead(t *testing.T) {
 }
 
 func TestTokensOfUsersAreNoCredentials(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testTokensOfUsersAreNoCredentials)
+}
+
+func testTokensOfUsersAreNoCredentials(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.Auth, cfg.OIDCIssuer, cfg.OIDCAudience = "on", "https://id.example", "shop"
 	cfg.JWTIssuer, cfg.JWTAudience = cfg.OIDCIssuer, cfg.OIDCAudience

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -78,7 +79,9 @@ func liveHeap() int64 {
 }
 
 // It measures the heap, so it runs alone.
-func TestViolationsOfRealNodes(t *testing.T) {
+func TestViolationsOfRealNodes(t *testing.T) { bubble.Run(t, testViolationsOfRealNodes) }
+
+func testViolationsOfRealNodes(t *testing.T) {
 	const memory = 4 << 20
 	c := nodetest.Start(t, 3, func(c *node.Config) { c.Watch, c.KeyNames, c.WatchMemory, c.WatchRate = true, true, memory, 1e9 })
 	a, b := c.Nodes[0], c.Nodes[1]

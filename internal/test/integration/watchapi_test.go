@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -49,8 +50,9 @@ func deny(t *testing.T, n *nodetest.Node, attributes map[string]string) {
 	}
 }
 
-func TestRoutes(t *testing.T) {
-	t.Parallel()
+func TestRoutes(t *testing.T) { bubble.Run(t, testRoutes) }
+
+func testRoutes(t *testing.T) {
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.HTTPHosts = []string{"Weir.Example"} })
 	n := c.Nodes[0]
 	c.Apply(n, shop)
@@ -92,8 +94,9 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-func TestWatchingOff(t *testing.T) {
-	t.Parallel()
+func TestWatchingOff(t *testing.T) { bubble.Run(t, testWatchingOff) }
+
+func testWatchingOff(t *testing.T) {
 	n := nodetest.Start(t, 1, func(c *node.Config) { c.Watch = false }).Nodes[0]
 	for _, path := range []string{"stats", "keys/top", "usage", "usage?by=user", "violations", "violations/stream", "cost"} {
 		if status, answer := send(t, n, "GET /v1/"+path, "", ""); status != http.StatusConflict || !strings.Contains(answer, "--watch=false") {
@@ -102,8 +105,9 @@ func TestWatchingOff(t *testing.T) {
 	}
 }
 
-func TestForgetErasesAtAllNodes(t *testing.T) {
-	t.Parallel()
+func TestForgetErasesAtAllNodes(t *testing.T) { bubble.Run(t, testForgetErasesAtAllNodes) }
+
+func testForgetErasesAtAllNodes(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
 	c.Apply(a, shop)
