@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/timers"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -161,7 +160,7 @@ func (n *Node) askLeaders(ctx context.Context, in *weirv1.LeaveRequest) error {
 			return nil
 		case errors.Is(err, errLastUp) || status.Code(err) == codes.FailedPrecondition || n.alone(ctx):
 			return fmt.Errorf("%w: %w", errNoOtherMember, err)
-		case now.Sub(led) >= timers.Scale(leaderless):
+		case now.Sub(led) >= leaderless:
 			return fmt.Errorf("no leader lets this node leave: %w", err)
 		}
 		if await.Sleep(ctx, leaveRetry) != nil {

@@ -24,7 +24,6 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/internal/base/timers"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
 )
@@ -132,7 +131,7 @@ func New(cfg Config) (*Node, error) {
 		Alive: n.alive, Peer: n.peerState, PolicyVersion: func() bucket.PolicyVersion { return cfg.Policies().Version }, Logger: cfg.Logger,
 	})
 	plane, err := control.New(control.Config{
-		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: timings(),
+		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
 		Raft: n.leadership, Alive: n.answering, Candidates: n.candidates, Propose: cfg.Log.ChangeTable,
 		Observed: n.observed, Served: n.tables.Send, Sender: peer.CheckSender, Logger: cfg.Logger,
 	})
@@ -146,13 +145,6 @@ func New(cfg Config) (*Node, error) {
 		}
 	}
 	return n, nil
-}
-
-// timings returns the timings of the control plane.
-func timings() event.Timings {
-	t := event.Defaults()
-	t.Lease, t.Renew, t.Wait = timers.Scale(t.Lease), timers.Scale(t.Renew), timers.Scale(t.Wait)
-	return t
 }
 
 // Start joins gossip and starts answering peers.
@@ -257,7 +249,7 @@ func (n *Node) CanAnswer() error {
 	if g := n.gossip.Load(); g == nil || g.Conflict() != nil || g.Stranded() != nil || n.view.Load().Named == ring.None {
 		return err
 	}
-	if time.Since(n.began)-time.Duration(n.led.Load()) < timers.Scale(leaderless) {
+	if time.Since(n.began)-time.Duration(n.led.Load()) < leaderless {
 		return err
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/skew"
-	"github.com/weir-io/weir/internal/base/timers"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -175,7 +174,7 @@ func (r *report) lead(now time.Time, leader string) {
 	switch {
 	case leader != "":
 		r.led, r.leaderless = now, false
-	case !r.leaderless && len(r.table.Members) > 0 && now.Sub(r.led) >= timers.Scale(leaderless):
+	case !r.leaderless && len(r.table.Members) > 0 && now.Sub(r.led) >= leaderless:
 		r.leaderless = true
 		r.log.Warn("the cluster has no leader: policies and members cannot change until more than half of the voters answer", "since", r.led.UTC().Format(time.RFC3339))
 	}

@@ -8,11 +8,15 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/security/audit/chain"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Notes come with every reset. However many come, few stand in raft's queue before a failover or a change.
 func TestAFloodOfNotesDoesNotQueueBeforeAChange(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAFloodOfNotesDoesNotQueueBeforeAChange)
+}
+
+func testAFloodOfNotesDoesNotQueueBeforeAChange(t *testing.T) {
 	c, disks := faulty(t)
 	n := c.voters(1)[0]
 	before := n.AuditHead().Records
@@ -39,7 +43,10 @@ func TestAFloodOfNotesDoesNotQueueBeforeAChange(t *testing.T) {
 
 // Calls to the leader share a connection with pings and changes, so a follower hands it few notes at a time.
 func TestAFollowerForwardsFewNotesAtATime(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAFollowerForwardsFewNotesAtATime)
+}
+
+func testAFollowerForwardsFewNotesAtATime(t *testing.T) {
 	follower := newTestCluster(t).voters(2)[1]
 	var forwarded atomic.Int32
 	hold, release := context.WithCancel(t.Context())

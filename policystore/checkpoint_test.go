@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestCheckpointsWaitForOldMembers(t *testing.T) {
-	t.Parallel()
+func TestCheckpointsWaitForOldMembers(t *testing.T) { bubble.Run(t, testCheckpointsWaitForOldMembers) }
+
+func testCheckpointsWaitForOldMembers(t *testing.T) {
 	var known atomic.Uint64
 	known.Store(uint64(state.KnownKinds()))
 	c := newTestCluster(t)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
@@ -36,7 +37,9 @@ const long = 20 * time.Second // bounds every wait; a test that runs into it has
 type layer struct{ net.Listener }
 
 func (l layer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", raftnet.Unnamed(addr), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return netstack.Dial(ctx, "tcp", raftnet.Unnamed(addr))
 }
 
 // A memberLayer dials the running nodes of one cluster only: another test may have the port of a stopped one.
@@ -98,7 +101,7 @@ func (c *testCluster) start(id, path string) *testNode {
 }
 
 func (c *testCluster) tryStart(id, path string) (*testNode, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -181,6 +184,7 @@ func (n *testNode) stop() {
 	if err := n.Close(); err != nil {
 		n.c.t.Errorf("close %s: %v", n.id, err)
 	}
+	time.Sleep(time.Millisecond) // raft names its snapshots by the millisecond, and work takes no virtual time
 	if n.dir != nil {
 		if err := n.dir.Close(); err != nil {
 			n.c.t.Errorf("close dir of %s: %v", n.id, err)

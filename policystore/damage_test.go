@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 )
@@ -34,8 +35,9 @@ func (n *testNode) wantStopped(t *testing.T, index uint64) {
 }
 
 // An entry is damaged after the check at the start, and read when it is to be applied.
-func TestDamageFoundWhileApplying(t *testing.T) {
-	t.Parallel()
+func TestDamageFoundWhileApplying(t *testing.T) { bubble.Run(t, testDamageFoundWhileApplying) }
+
+func testDamageFoundWhileApplying(t *testing.T) {
 	c, disks := faulty(t)
 	nodes := c.voters(2)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
@@ -54,8 +56,9 @@ func TestDamageFoundWhileApplying(t *testing.T) {
 }
 
 // A leader reads a damaged entry for a new node, which gets nothing in its place.
-func TestDamageFoundWhileReplicating(t *testing.T) {
-	t.Parallel()
+func TestDamageFoundWhileReplicating(t *testing.T) { bubble.Run(t, testDamageFoundWhileReplicating) }
+
+func testDamageFoundWhileReplicating(t *testing.T) {
 	c, disks := faulty(t)
 	n := c.lone(volume.InMemory(t))
 	n.mustApply(change(documentOf("shop", "a")))
@@ -73,8 +76,9 @@ func TestDamageFoundWhileReplicating(t *testing.T) {
 }
 
 // A node that catches up by a snapshot keeps its old entries. The gap after them is no damage.
-func TestGapBeforeASnapshot(t *testing.T) {
-	t.Parallel()
+func TestGapBeforeASnapshot(t *testing.T) { bubble.Run(t, testGapBeforeASnapshot) }
+
+func testGapBeforeASnapshot(t *testing.T) {
 	c := newTestCluster(t)
 	leader, n := c.lone(volume.InMemory(t)), c.start("n2", volume.InMemory(t))
 	if err := leader.AddServer(within(t, long), ring.Server{ID: n.id, Addr: n.addr}); err != nil {
@@ -100,7 +104,6 @@ func TestGapBeforeASnapshot(t *testing.T) {
 
 // A snapshot that is damaged or lost is an error with the remedy: the entries that it replaced are gone.
 func TestDamagedSnapshot(t *testing.T) {
-	t.Parallel()
 	spoil := func(file string) func(string) error {
 		return func(newest string) error { return os.WriteFile(filepath.Join(newest, file), []byte("x"), 0o600) }
 	}
@@ -120,7 +123,7 @@ func TestDamagedSnapshot(t *testing.T) {
 		}},
 		{"all are lost", 2, loseAll},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		bubble.Subtest(t, tt.name, func(t *testing.T) {
 			c := newTestCluster(t)
 			n := c.lone(volume.InMemory(t))
 			r := n.group.raft

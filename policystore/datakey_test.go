@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/datadir"
 )
@@ -99,8 +100,9 @@ func restartWith(t *testing.T, c *testCluster, n *testNode, keys *seal.Keys) {
 	wantOnlyKey(t, next, keys)
 }
 
-func TestDataKeyIsTurnedOnAndRotated(t *testing.T) {
-	t.Parallel()
+func TestDataKeyIsTurnedOnAndRotated(t *testing.T) { bubble.Run(t, testDataKeyIsTurnedOnAndRotated) }
+
+func testDataKeyIsTurnedOnAndRotated(t *testing.T) {
 	c := newTestCluster(t)
 	n := marked(t, c)
 	writeFiles(t, n.path, map[string]string{
@@ -113,8 +115,9 @@ func TestDataKeyIsTurnedOnAndRotated(t *testing.T) {
 }
 
 // A process that dies amid a rotation leaves each file with the old or the new key, and maybe both snapshots.
-func TestInterruptedRotationGoesOn(t *testing.T) {
-	t.Parallel()
+func TestInterruptedRotationGoesOn(t *testing.T) { bubble.Run(t, testInterruptedRotationGoesOn) }
+
+func testInterruptedRotationGoesOn(t *testing.T) {
 	c := newTestCluster(t)
 	n := marked(t, c)
 	restartWith(t, c, n, oldKeys)
@@ -130,8 +133,9 @@ func TestInterruptedRotationGoesOn(t *testing.T) {
 }
 
 // Whichever file needs a key that is missing, the error says so and no data is changed.
-func TestMissingKeyIsNoDamage(t *testing.T) {
-	t.Parallel()
+func TestMissingKeyIsNoDamage(t *testing.T) { bubble.Run(t, testMissingKeyIsNoDamage) }
+
+func testMissingKeyIsNoDamage(t *testing.T) {
 	c := newTestCluster(t)
 	c.keys = map[string]*seal.Keys{"n1": oldKeys}
 	n := marked(t, c)
@@ -169,7 +173,10 @@ func TestMissingKeyIsNoDamage(t *testing.T) {
 }
 
 func TestCopyOfALogStaysRestoredWithANewKey(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testCopyOfALogStaysRestoredWithANewKey)
+}
+
+func testCopyOfALogStaysRestoredWithANewKey(t *testing.T) {
 	c := newTestCluster(t)
 	dir, err := datadir.OpenSealed(backup(t, marked(t, c)), "", newKeys)
 	noError(t, err)
@@ -181,8 +188,9 @@ func TestCopyOfALogStaysRestoredWithANewKey(t *testing.T) {
 }
 
 // Nodes with different keys and without one exchange entries and snapshots, and one of them is recovered.
-func TestKeysStayOnTheirNodes(t *testing.T) {
-	t.Parallel()
+func TestKeysStayOnTheirNodes(t *testing.T) { bubble.Run(t, testKeysStayOnTheirNodes) }
+
+func testKeysStayOnTheirNodes(t *testing.T) {
 	c := newTestCluster(t)
 	c.keys = map[string]*seal.Keys{"n1": oldKeys, "n2": newKeys}
 	leader := c.lone(volume.InMemory(t))

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/ring"
 )
@@ -106,22 +106,23 @@ func diskOf(n *testNode, disks []*faultyDisk) *faultyDisk { return disks[n.id[1]
 
 // A leader whose disk hangs loses the lead to a voter that can write, and answers changes
 // with a reason meanwhile.
-func TestLeaderWhoseDiskHangs(t *testing.T) {
-	t.Parallel()
+func TestLeaderWhoseDiskHangs(t *testing.T) { bubble.Run(t, testLeaderWhoseDiskHangs) }
+
+func testLeaderWhoseDiskHangs(t *testing.T) {
 	c, disks := faulty(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
 	agree(t, nodes...)
 	thaw := diskOf(nodes[0], *disks).freeze()
 	t.Cleanup(thaw) // before the nodes close
-	done := poll.Promised(t, 2*time.Second)
+	done := bubble.Within(t, 2*time.Second)
 	_, err := nodes[0].Apply(within(t, long), change(documentOf("shop", "b")))
-	done("answered")
+	done("the answer")
 	if !errors.Is(err, ErrNoLeader) || !strings.Contains(err.Error(), "disk") {
 		t.Errorf("apply at the node whose disk hangs: %v, want ErrNoLeader and the disk named", err)
 	}
 	eventually(t, "the lead is given up", func() bool { return !nodes[0].Leading() })
-	done("the lead is given up")
+	done("giving up the lead")
 	next := c.leader(nodes[1:]...)
 	if nodes[0].Leading() || nodes[0].Status().Disk == nil {
 		t.Errorf("the node whose disk hangs: leading %t, disk error %v", nodes[0].Leading(), nodes[0].Status().Disk)
@@ -134,17 +135,18 @@ func TestLeaderWhoseDiskHangs(t *testing.T) {
 
 // A change that is made through a node whose disk hangs is answered with the version that the
 // others have.
-func TestFollowerWhoseDiskHangs(t *testing.T) {
-	t.Parallel()
+func TestFollowerWhoseDiskHangs(t *testing.T) { bubble.Run(t, testFollowerWhoseDiskHangs) }
+
+func testFollowerWhoseDiskHangs(t *testing.T) {
 	c, disks := faulty(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
 	agree(t, nodes...)
 	thaw := diskOf(nodes[1], *disks).freeze()
 	t.Cleanup(thaw) // before the nodes close
-	done := poll.Promised(t, 5*time.Second)
+	done := bubble.Within(t, 5*time.Second)
 	_, err := nodes[1].Apply(within(t, long), change(documentOf("shop", "b")))
-	done("answered")
+	done("the answer")
 	if !errors.Is(err, ErrLags) || !errors.Is(err, errDisk) || !strings.Contains(err.Error(), "version 2 is committed") {
 		t.Errorf("apply at the node whose disk hangs: %v, want that version 2 is committed but not in force here", err)
 	}
@@ -155,8 +157,9 @@ func TestFollowerWhoseDiskHangs(t *testing.T) {
 
 // A leader whose disk is full neither leads nor panics, and takes part again when there is
 // space.
-func TestLeaderWhoseDiskIsFull(t *testing.T) {
-	t.Parallel()
+func TestLeaderWhoseDiskIsFull(t *testing.T) { bubble.Run(t, testLeaderWhoseDiskIsFull) }
+
+func testLeaderWhoseDiskIsFull(t *testing.T) {
 	c, disks := faulty(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
@@ -181,9 +184,32 @@ func TestLeaderWhoseDiskIsFull(t *testing.T) {
 	}
 }
 
+// A change through a node whose disk is full is refused in time.
+func TestChangeAtAFullDiskIsAnswered(t *testing.T) {
+	for _, tt := range []struct {
+		role  string
+		place int
+		limit time.Duration
+	}{{"leader", 0, 2 * time.Second}, {"follower", 1, 5 * time.Second}} {
+		bubble.Subtest(t, tt.role, func(t *testing.T) {
+			c, disks := faulty(t)
+			nodes := c.voters(3)
+			agree(t, nodes...)
+			diskOf(nodes[tt.place], *disks).fail(syscall.ENOSPC)
+			done := bubble.Within(t, tt.limit)
+			_, err := nodes[tt.place].Apply(within(t, long), change(documentOf("shop", "a")))
+			done("the answer")
+			if err == nil {
+				t.Error("the node reports a change that it could not write")
+			}
+		})
+	}
+}
+
 // A follower whose disk is full says so, the others go on, and it catches up when there is space.
-func TestFollowerWhoseDiskIsFull(t *testing.T) {
-	t.Parallel()
+func TestFollowerWhoseDiskIsFull(t *testing.T) { bubble.Run(t, testFollowerWhoseDiskIsFull) }
+
+func testFollowerWhoseDiskIsFull(t *testing.T) {
 	c, disks := faulty(t)
 	nodes := c.voters(3)
 	agree(t, nodes...)
@@ -198,8 +224,9 @@ func TestFollowerWhoseDiskIsFull(t *testing.T) {
 
 // Flipped bits are an error that names the file and the remedy, or lie where nothing is kept.
 // They are no panic and no other state.
-func TestFlippedBits(t *testing.T) {
-	t.Parallel()
+func TestFlippedBits(t *testing.T) { bubble.Run(t, testFlippedBits) }
+
+func testFlippedBits(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.lone(t.TempDir())
 	for i := range 40 {
@@ -256,7 +283,6 @@ func TestFlippedBits(t *testing.T) {
 // A voter that lost its disk gives no vote until it holds all that it had acknowledged: else
 // it would elect a node that lacks the newest change.
 func TestVoterWithoutItsLogDoesNotVote(t *testing.T) {
-	t.Parallel()
 	for name, lose := range map[string]func(n *testNode) error{
 		"directory lost": func(n *testNode) error { return os.RemoveAll(n.path) },
 		"raft.db emptied": func(n *testNode) error {
@@ -264,8 +290,7 @@ func TestVoterWithoutItsLogDoesNotVote(t *testing.T) {
 		},
 		"raft's folder lost": func(n *testNode) error { return os.RemoveAll(n.dir.RaftFolder()) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			c := newTestCluster(t)
 			nodes := c.voters(3)
 			leader, forgetful, behind := nodes[0], nodes[1], nodes[2]

@@ -7,12 +7,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )
 
 // An entry that panics is skipped and counted, and the entries after it are applied.
-func TestPanicIsQuarantined(t *testing.T) {
+func TestPanicIsQuarantined(t *testing.T) { bubble.Run(t, testPanicIsQuarantined) }
+
+func testPanicIsQuarantined(t *testing.T) {
 	m := &machine{log: slog.New(slog.DiscardHandler), tables: make(chan *ring.Table, 64), recompile: make(chan struct{}, 1), unsaved: make(chan struct{}, 1)}
 	st := state.New()
 	st.Table = &ring.Table{Members: make([]ring.Member, 1)}

@@ -3,11 +3,15 @@ package policystore
 import (
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore/inforce"
 )
 
 func TestMACsAreSecretBeforeTheFirstPolicy(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testMACsAreSecretBeforeTheFirstPolicy)
+}
+
+func testMACsAreSecretBeforeTheFirstPolicy(t *testing.T) {
 	empty, err := inforce.Empty()
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // gauges returns the gauges of a store by name and values of labels.
@@ -28,8 +30,9 @@ func (n *testNode) gauges(t *testing.T) map[string]float64 {
 	return values
 }
 
-func TestRaftGauges(t *testing.T) {
-	t.Parallel()
+func TestRaftGauges(t *testing.T) { bubble.Run(t, testRaftGauges) }
+
+func testRaftGauges(t *testing.T) {
 	const last, committed, applied, contact = "weir_raft_index last", "weir_raft_index committed", "weir_raft_index applied", "weir_raft_leader_contact_seconds"
 	c := newTestCluster(t)
 	nodes := c.voters(2)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
@@ -41,8 +42,9 @@ func (n *testNode) login(key string) string {
 	return caller.Name
 }
 
-func TestPrincipalsOutliveTheQuorum(t *testing.T) {
-	t.Parallel()
+func TestPrincipalsOutliveTheQuorum(t *testing.T) { bubble.Run(t, testPrincipalsOutliveTheQuorum) }
+
+func testPrincipalsOutliveTheQuorum(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	leader, follower := nodes[0], nodes[1]
@@ -93,7 +95,10 @@ func TestPrincipalsOutliveTheQuorum(t *testing.T) {
 }
 
 func TestOnlyTheFirstPrincipalWaitsForOldMembers(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOnlyTheFirstPrincipalWaitsForOldMembers)
+}
+
+func testOnlyTheFirstPrincipalWaitsForOldMembers(t *testing.T) {
 	var old atomic.Bool
 	c := newTestCluster(t)
 	c.kinds = func() map[string]uint64 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/datadir"
 )
@@ -26,8 +27,9 @@ func withSurvivor(t *testing.T, path string, f func(*Survivor) error) {
 }
 
 // A follower of three goes on alone, wherever the recovery is interrupted and whatever it has lost.
-func TestRecover(t *testing.T) {
-	t.Parallel()
+func TestRecover(t *testing.T) { bubble.Run(t, testRecover) }
+
+func testRecover(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	leader, follower := nodes[0], nodes[1]
@@ -71,7 +73,7 @@ func TestRecover(t *testing.T) {
 			return d.BeginRecovery(raw)
 		})},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Step(t, name, func(t *testing.T) {
 			path := volume.InMemory(t)
 			if err := os.CopyFS(path, os.DirFS(follower.path)); err != nil {
 				t.Fatal(err)
@@ -112,8 +114,9 @@ func TestRecover(t *testing.T) {
 	}
 }
 
-func TestRecoverRefusals(t *testing.T) {
-	t.Parallel()
+func TestRecoverRefusals(t *testing.T) { bubble.Run(t, testRecoverRefusals) }
+
+func testRecoverRefusals(t *testing.T) {
 	refused := func(path, want string) {
 		t.Helper()
 		if _, err := OpenSurvivor(path); !strings.Contains(fmt.Sprint(err), want) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -27,7 +28,10 @@ func (n *testNode) addPeer(action string) error {
 }
 
 func TestRegionsAndTheirNamingKeyOutliveTheQuorum(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRegionsAndTheirNamingKeyOutliveTheQuorum)
+}
+
+func testRegionsAndTheirNamingKeyOutliveTheQuorum(t *testing.T) {
 	nodes := newTestCluster(t).voters(3)
 	follower := nodes[1]
 	follower.mustApply(change(Document{Text: "domain: shop\n" +
@@ -72,7 +76,10 @@ func TestRegionsAndTheirNamingKeyOutliveTheQuorum(t *testing.T) {
 }
 
 func TestRegionsWaitForOldMembersExceptInRemovals(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRegionsWaitForOldMembersExceptInRemovals)
+}
+
+func testRegionsWaitForOldMembersExceptInRemovals(t *testing.T) {
 	var known atomic.Uint64
 	known.Store(uint64(state.KnownKinds()))
 	c := newTestCluster(t)
@@ -86,7 +93,10 @@ func TestRegionsWaitForOldMembersExceptInRemovals(t *testing.T) {
 }
 
 func TestRegionsChangeOnceIfProposedAgain(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRegionsChangeOnceIfProposedAgain)
+}
+
+func testRegionsChangeOnceIfProposedAgain(t *testing.T) {
 	n := newTestCluster(t).lone("")
 	for i, step := range []struct {
 		id      byte

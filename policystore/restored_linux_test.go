@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 )
@@ -23,8 +24,9 @@ func backup(t *testing.T, n *testNode) string {
 
 // A voter that is restored from a backup has forgotten a change that it acknowledged. It does not help to
 // elect a leader that lacks the change too.
-func TestRestoredVoterLosesNoChange(t *testing.T) {
-	t.Parallel()
+func TestRestoredVoterLosesNoChange(t *testing.T) { bubble.Run(t, testRestoredVoterLosesNoChange) }
+
+func testRestoredVoterLosesNoChange(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	keeper, restored, behind := nodes[0], nodes[1], nodes[2]
@@ -58,8 +60,9 @@ func TestRestoredVoterLosesNoChange(t *testing.T) {
 }
 
 // Voters that are all restored, or moved to other disks, go on with the newest of their logs.
-func TestAllVotersRestored(t *testing.T) {
-	t.Parallel()
+func TestAllVotersRestored(t *testing.T) { bubble.Run(t, testAllVotersRestored) }
+
+func testAllVotersRestored(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))

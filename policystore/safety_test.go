@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/inforce"
 	"github.com/weir-io/weir/policystore/state"
@@ -23,8 +24,9 @@ import (
 )
 
 // Every acknowledged change is in the history under its version, none twice, and versions have no hole.
-func TestLeaderDiesAmidApplies(t *testing.T) {
-	t.Parallel()
+func TestLeaderDiesAmidApplies(t *testing.T) { bubble.Run(t, testLeaderDiesAmidApplies) }
+
+func testLeaderDiesAmidApplies(t *testing.T) {
 	const writers, each = 10, 50
 	nodes := newTestCluster(t).voters(3)
 	var acknowledged [writers * each]bucket.PolicyVersion // 0 = the outcome is unknown
@@ -66,8 +68,9 @@ func TestLeaderDiesAmidApplies(t *testing.T) {
 	}
 }
 
-func TestPanicOnOneNodeOfThree(t *testing.T) {
-	t.Parallel()
+func TestPanicOnOneNodeOfThree(t *testing.T) { bubble.Run(t, testPanicOnOneNodeOfThree) }
+
+func testPanicOnOneNodeOfThree(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(2)
 	c.beforeCompile = func(docs []*document.Document) {
@@ -100,8 +103,9 @@ func (n *testNode) wantInForce(names, reason string) {
 	}
 }
 
-func TestCrashLoopEnds(t *testing.T) {
-	t.Parallel()
+func TestCrashLoopEnds(t *testing.T) { bubble.Run(t, testCrashLoopEnds) }
+
+func testCrashLoopEnds(t *testing.T) {
 	c := newTestCluster(t)
 	path := t.TempDir()
 	var left atomic.Pointer[[]byte] // the list of versions on probation, as it was during the last compilation
@@ -137,8 +141,9 @@ func TestCrashLoopEnds(t *testing.T) {
 	n.wantInForce("mended", "")
 }
 
-func TestKindsThatAMemberLacks(t *testing.T) {
-	t.Parallel()
+func TestKindsThatAMemberLacks(t *testing.T) { bubble.Run(t, testKindsThatAMemberLacks) }
+
+func testKindsThatAMemberLacks(t *testing.T) {
 	c := newTestCluster(t)
 	c.kinds = func() map[string]uint64 {
 		return map[string]uint64{"n2": uint64(state.KnownKinds()), "n3": 0, "n4": uint64(state.FirstKinds)}
@@ -153,7 +158,9 @@ func TestKindsThatAMemberLacks(t *testing.T) {
 }
 
 // A member that has never answered knows the kinds of every release that may run beside this one, and no later kind.
-func TestKindsOfASilentMember(t *testing.T) {
+func TestKindsOfASilentMember(t *testing.T) { bubble.Run(t, testKindsOfASilentMember) }
+
+func testKindsOfASilentMember(t *testing.T) {
 	const later = state.Kinds(1 << 40)
 	s := &Store{cfg: Config{NodeID: "n1", Kinds: func() map[string]uint64 { return map[string]uint64{"n2": ^uint64(0)} }}}
 	s.table.Store(&ring.Table{Members: []ring.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
@@ -166,8 +173,9 @@ func TestKindsOfASilentMember(t *testing.T) {
 }
 
 // Release 6bfe06e would quarantine this document, and limit nothing in its domain.
-func TestDocumentsThatAMemberMisreads(t *testing.T) {
-	t.Parallel()
+func TestDocumentsThatAMemberMisreads(t *testing.T) { bubble.Run(t, testDocumentsThatAMemberMisreads) }
+
+func testDocumentsThatAMemberMisreads(t *testing.T) {
 	var protocol atomic.Uint32
 	c := newTestCluster(t)
 	c.protocol = protocol.Load
@@ -194,7 +202,10 @@ type setClock struct{ atomic.Int64 }
 func (c *setClock) Now() int64 { return c.Load() }
 
 func TestEmergencyEndsAfterARestartWithoutQuorum(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testEmergencyEndsAfterARestartWithoutQuorum)
+}
+
+func testEmergencyEndsAfterARestartWithoutQuorum(t *testing.T) {
 	c, now := newTestCluster(t), &setClock{}
 	c.clock = now
 	nodes := c.voters(2)
@@ -216,7 +227,9 @@ func TestEmergencyEndsAfterARestartWithoutQuorum(t *testing.T) {
 }
 
 // A leader that was elected again must not move rows by what it knew of leases in its earlier term.
-func TestPlanOfAnEarlierTermIsRefused(t *testing.T) {
+func TestPlanOfAnEarlierTermIsRefused(t *testing.T) { bubble.Run(t, testPlanOfAnEarlierTermIsRefused) }
+
+func testPlanOfAnEarlierTermIsRefused(t *testing.T) {
 	n := newTestCluster(t).voters(1)[0]
 	list := []ring.Member{{ID: "n1", Boot: 1, State: ring.Up}}
 	change := n.Table().Next(list, ring.Place(list), ring.Avoid{}).Change

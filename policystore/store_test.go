@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )
 
-func TestAloneInMemory(t *testing.T) {
-	t.Parallel()
+func TestAloneInMemory(t *testing.T) { bubble.Run(t, testAloneInMemory) }
+
+func testAloneInMemory(t *testing.T) {
 	n := newTestCluster(t).start("n1", "")
 	if _, err := n.Apply(within(t, long), change(documentOf("shop", "a"))); !errors.Is(err, ErrNoLeader) || !strings.Contains(err.Error(), "follows no log") {
 		t.Errorf("apply before bootstrap: %v", err)
@@ -37,8 +38,9 @@ func TestAloneInMemory(t *testing.T) {
 	}
 }
 
-func TestEveryNodeAppliesAndAgrees(t *testing.T) {
-	t.Parallel()
+func TestEveryNodeAppliesAndAgrees(t *testing.T) { bubble.Run(t, testEveryNodeAppliesAndAgrees) }
+
+func testEveryNodeAppliesAndAgrees(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	follower := c.start("n4", "")
@@ -70,8 +72,9 @@ func TestEveryNodeAppliesAndAgrees(t *testing.T) {
 	}
 }
 
-func TestLeaderDies(t *testing.T) {
-	t.Parallel()
+func TestLeaderDies(t *testing.T) { bubble.Run(t, testLeaderDies) }
+
+func testLeaderDies(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	nodes[1].mustApply(change(documentOf("shop", "a")))
@@ -84,8 +87,9 @@ func TestLeaderDies(t *testing.T) {
 	agree(t, nodes[1:]...)
 }
 
-func TestLeadershipTransfer(t *testing.T) {
-	t.Parallel()
+func TestLeadershipTransfer(t *testing.T) { bubble.Run(t, testLeadershipTransfer) }
+
+func testLeadershipTransfer(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	if err := nodes[0].TransferLead(within(t, long)); err != nil {
@@ -101,23 +105,26 @@ func TestLeadershipTransfer(t *testing.T) {
 	}
 }
 
-func TestNoQuorumNamesTheMissing(t *testing.T) {
-	t.Parallel()
+func TestNoQuorumNamesTheMissing(t *testing.T) { bubble.Run(t, testNoQuorumNamesTheMissing) }
+
+func testNoQuorumNamesTheMissing(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	nodes[1].stop()
 	nodes[2].stop()
 	for range 2 { // as a leader that does not know yet, then as a follower that does
-		var err error
-		poll.Takes(t, 2*time.Second, "a refusal", func() { _, err = nodes[0].Apply(within(t, long), change(documentOf("shop", "a"))) })
+		done := bubble.Within(t, 2*time.Second)
+		_, err := nodes[0].Apply(within(t, long), change(documentOf("shop", "a")))
+		done("the refusal")
 		if !errors.Is(err, ErrNoLeader) || !strings.Contains(err.Error(), nodes[1].id) || !strings.Contains(err.Error(), nodes[2].id) || strings.Contains(err.Error(), nodes[0].id) {
 			t.Errorf("error %v, want one that names %s and %s", err, nodes[1].id, nodes[2].id)
 		}
 	}
 }
 
-func TestRestartKeepsAll(t *testing.T) {
-	t.Parallel()
+func TestRestartKeepsAll(t *testing.T) { bubble.Run(t, testRestartKeepsAll) }
+
+func testRestartKeepsAll(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
@@ -148,41 +155,38 @@ func TestRestartKeepsAll(t *testing.T) {
 }
 
 // Of changes that were made for the same list of members, the first replaces it.
-func TestOneTableOfMany(t *testing.T) {
-	t.Parallel()
+func TestOneTableOfMany(t *testing.T) { bubble.Run(t, testOneTableOfMany) }
+
+func testOneTableOfMany(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	const racers = 8
 	errs := make([]error, racers)
 	list := members("n1")
 	change := ring.Empty(0).Next(list, ring.Place(list), ring.Avoid{}).Change
-	won, led := 0, false
-	for !led { // on a busy machine another node may take the lead: then it says nothing
-		leader := c.leader(nodes...)
-		var wg sync.WaitGroup
-		for i := range racers {
-			wg.Go(func() { _, errs[i] = leader.ChangeTable(within(t, long), change) })
-		}
-		wg.Wait()
-		led = true
-		for _, err := range errs {
-			switch {
-			case err == nil:
-				won++
-			case !errors.Is(err, ring.ErrStaleMembers):
-				t.Logf("not judged: %v", err)
-				led = false
-			}
+	leader := c.leader(nodes...)
+	var wg sync.WaitGroup
+	for i := range racers {
+		wg.Go(func() { _, errs[i] = leader.ChangeTable(within(t, long), change) })
+	}
+	wg.Wait()
+	won := 0
+	for _, err := range errs {
+		if err == nil {
+			won++
+		} else if !errors.Is(err, ring.ErrStaleMembers) {
+			t.Errorf("a change failed with %v, want ErrStaleMembers", err)
 		}
 	}
-	if won > 1 || c.leader(nodes...).Table().MembersEpoch == 0 {
+	if won != 1 || leader.Table().MembersEpoch == 0 {
 		t.Errorf("%d of %d changes made for the same members were applied, want 1", won, racers)
 	}
 	agree(t, nodes...)
 }
 
-func TestRefusals(t *testing.T) {
-	t.Parallel()
+func TestRefusals(t *testing.T) { bubble.Run(t, testRefusals) }
+
+func testRefusals(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	at := nodes[1]
@@ -203,7 +207,7 @@ func TestRefusals(t *testing.T) {
 		{"a domain twice", change(documentOf("shop", "a"), documentOf("shop", "b")), ErrInvalid, "shop"},
 		{"another domain", change(Document{Domain: "other", Text: documentOf("shop", "a").Text}), ErrInvalid, "other"},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		bubble.Step(t, tt.name, func(t *testing.T) {
 			if _, err := at.Apply(within(t, long), tt.change); !errors.Is(err, tt.err) || !strings.Contains(err.Error(), tt.says) || at.Policies().Version != 1 {
 				t.Errorf("got %v; want %v saying %q", err, tt.err, tt.says)
 			}

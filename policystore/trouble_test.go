@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/history"
@@ -60,8 +60,9 @@ func (c *testCluster) lone(path string) *testNode {
 	return c.leader(n)
 }
 
-func TestDamagedBundle(t *testing.T) {
-	t.Parallel()
+func TestDamagedBundle(t *testing.T) { bubble.Run(t, testDamagedBundle) }
+
+func testDamagedBundle(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.lone(t.TempDir())
 	n.mustApply(change(documentOf("shop", "a")))
@@ -84,8 +85,9 @@ func TestDamagedBundle(t *testing.T) {
 	}
 }
 
-func TestLaggingNodeGetsASnapshot(t *testing.T) {
-	t.Parallel()
+func TestLaggingNodeGetsASnapshot(t *testing.T) { bubble.Run(t, testLaggingNodeGetsASnapshot) }
+
+func testLaggingNodeGetsASnapshot(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.lone("")
 	for i := range 8 {
@@ -139,8 +141,9 @@ func TestLaggingNodeGetsASnapshot(t *testing.T) {
 }
 
 // A document that a node cannot put in force holds back its own domain alone.
-func TestQuarantineIsByDomain(t *testing.T) {
-	t.Parallel()
+func TestQuarantineIsByDomain(t *testing.T) { bubble.Run(t, testQuarantineIsByDomain) }
+
+func testQuarantineIsByDomain(t *testing.T) {
 	c := newTestCluster(t)
 	c.beforeCompile = func(docs []*document.Document) {
 		for _, d := range docs {
@@ -191,8 +194,9 @@ func TestQuarantineIsByDomain(t *testing.T) {
 }
 
 // A domain can be shown, compared and brought back as it was at each version.
-func TestVersionsOfADomain(t *testing.T) {
-	t.Parallel()
+func TestVersionsOfADomain(t *testing.T) { bubble.Run(t, testVersionsOfADomain) }
+
+func testVersionsOfADomain(t *testing.T) {
 	n := newTestCluster(t).lone("")
 	first := documentOf("shop", "a")
 	first.Text += "# exactly as it was written\n"
@@ -238,8 +242,9 @@ func TestVersionsOfADomain(t *testing.T) {
 }
 
 // Records change what policies say, one by one, and survive a restart.
-func TestRecords(t *testing.T) {
-	t.Parallel()
+func TestRecords(t *testing.T) { bubble.Run(t, testRecords) }
+
+func testRecords(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.lone(t.TempDir())
 	put := func(record string) error {
@@ -285,8 +290,9 @@ func TestRecords(t *testing.T) {
 
 // Emergencies tighten what is in force or switch it off, and end by the clock of each node,
 // without a leader too.
-func TestEmergencies(t *testing.T) {
-	t.Parallel()
+func TestEmergencies(t *testing.T) { bubble.Run(t, testEmergencies) }
+
+func testEmergencies(t *testing.T) {
 	c, now := newTestCluster(t), &setClock{}
 	c.clock = now
 	nodes := c.voters(3)
@@ -341,8 +347,9 @@ func TestEmergencies(t *testing.T) {
 	}
 }
 
-func TestForeignLogIsRefused(t *testing.T) {
-	t.Parallel()
+func TestForeignLogIsRefused(t *testing.T) { bubble.Run(t, testForeignLogIsRefused) }
+
+func testForeignLogIsRefused(t *testing.T) {
 	c := newTestCluster(t)
 	path := t.TempDir()
 	d := openDir(t, path, "n2")
@@ -379,8 +386,9 @@ func lossy(c *testCluster) func(context.Context, string, []byte) ([]byte, error)
 	}
 }
 
-func TestLostAnswerIsNoRefusal(t *testing.T) {
-	t.Parallel()
+func TestLostAnswerIsNoRefusal(t *testing.T) { bubble.Run(t, testLostAnswerIsNoRefusal) }
+
+func testLostAnswerIsNoRefusal(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
@@ -410,8 +418,9 @@ func TestLostAnswerIsNoRefusal(t *testing.T) {
 
 // A change that came too late is refused, although a change that differs from it in its
 // documents alone was made at the version that both name.
-func TestAnotherChangeIsNotMine(t *testing.T) {
-	t.Parallel()
+func TestAnotherChangeIsNotMine(t *testing.T) { bubble.Run(t, testAnotherChangeIsNotMine) }
+
+func testAnotherChangeIsNotMine(t *testing.T) {
 	c := newTestCluster(t)
 	nodes := c.voters(3)
 	nodes[0].mustApply(change(documentOf("shop", "a")))
@@ -430,8 +439,9 @@ func TestAnotherChangeIsNotMine(t *testing.T) {
 	}
 }
 
-func TestPlan(t *testing.T) {
-	t.Parallel()
+func TestPlan(t *testing.T) { bubble.Run(t, testPlan) }
+
+func testPlan(t *testing.T) {
 	n := newTestCluster(t).lone("")
 	n.mustApply(change(documentOf("shop", "a")))
 	plan, _, err := n.Plan(change(documentOf("other", "b")))
@@ -456,8 +466,9 @@ func TestPlan(t *testing.T) {
 
 // The error for thousands of invalid documents has a bounded size: it names the first
 // problems and says that there are more.
-func TestProblemsAreBounded(t *testing.T) {
-	t.Parallel()
+func TestProblemsAreBounded(t *testing.T) { bubble.Run(t, testProblemsAreBounded) }
+
+func testProblemsAreBounded(t *testing.T) {
 	n := newTestCluster(t).lone("")
 	bad := change()
 	for range 5000 {
@@ -471,8 +482,9 @@ func TestProblemsAreBounded(t *testing.T) {
 
 // The leader parses documents before they have come through the log, and must show what
 // all others show.
-func TestDocumentsAreThoseOfTheLog(t *testing.T) {
-	t.Parallel()
+func TestDocumentsAreThoseOfTheLog(t *testing.T) { bubble.Run(t, testDocumentsAreThoseOfTheLog) }
+
+func testDocumentsAreThoseOfTheLog(t *testing.T) {
 	n := newTestCluster(t).lone("")
 	named := documentOf("c", "c")
 	named.File = "c.yaml"
@@ -489,8 +501,9 @@ func TestDocumentsAreThoseOfTheLog(t *testing.T) {
 	}
 }
 
-func TestClosedStore(t *testing.T) {
-	t.Parallel()
+func TestClosedStore(t *testing.T) { bubble.Run(t, testClosedStore) }
+
+func testClosedStore(t *testing.T) {
 	n := newTestCluster(t).lone("")
 	n.stop()
 	for name, err := range map[string]error{
@@ -526,8 +539,9 @@ func TestOpenRefusesWhatCannotWork(t *testing.T) {
 	}
 }
 
-func TestDamagedLogIsAnError(t *testing.T) {
-	t.Parallel()
+func TestDamagedLogIsAnError(t *testing.T) { bubble.Run(t, testDamagedLogIsAnError) }
+
+func testDamagedLogIsAnError(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.lone(t.TempDir())
 	n.mustApply(change(documentOf("shop", "a")))
@@ -540,11 +554,13 @@ func TestDamagedLogIsAnError(t *testing.T) {
 	}
 }
 
-func TestDeadlineIsKept(t *testing.T) {
-	t.Parallel()
+func TestDeadlineIsKept(t *testing.T) { bubble.Run(t, testDeadlineIsKept) }
+
+func testDeadlineIsKept(t *testing.T) {
 	n := newTestCluster(t).start("n1", "")
-	var err error
-	poll.Takes(t, 300*time.Millisecond, "a refusal", func() { _, err = n.Apply(within(t, 300*time.Millisecond), change(documentOf("shop", "a"))) })
+	done := bubble.Within(t, 300*time.Millisecond)
+	_, err := n.Apply(within(t, 300*time.Millisecond), change(documentOf("shop", "a")))
+	done("the refusal")
 	if !errors.Is(err, ErrNoLeader) {
 		t.Errorf("apply: %v", err)
 	}
@@ -566,7 +582,9 @@ func closeDir(t *testing.T, d *datadir.Dir) {
 	}
 }
 
-func TestDirIsPrivate(t *testing.T) {
+func TestDirIsPrivate(t *testing.T) { bubble.Run(t, testDirIsPrivate) }
+
+func testDirIsPrivate(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.voters(1)[0]
 	n.mustApply(change(documentOf("shop", "a")))

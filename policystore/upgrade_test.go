@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -19,7 +20,6 @@ type upgradingNode struct {
 }
 
 func newUpgradingNode(t *testing.T) *upgradingNode {
-	t.Parallel()
 	c, n := newTestCluster(t), new(upgradingNode)
 	c.protocol, c.clock = n.protocol.Load, &n.now
 	n.protocol.Store(format.Plans)
@@ -50,6 +50,10 @@ func removalOf(id string) Change {
 const someCredit = `"grants":{"pi_1":{"limit":"wallet/credit","amount":500}}`
 
 func TestARemovalThatWouldLoseMoneyWaitsForTheUpgrade(t *testing.T) {
+	bubble.Run(t, testARemovalThatWouldLoseMoneyWaitsForTheUpgrade)
+}
+
+func testARemovalThatWouldLoseMoneyWaitsForTheUpgrade(t *testing.T) {
 	n := newUpgradingNode(t)
 	n.put("plain", `"tier":"pro"`)
 	n.put("prepaid", someCredit)
@@ -72,6 +76,10 @@ func TestARemovalThatWouldLoseMoneyWaitsForTheUpgrade(t *testing.T) {
 }
 
 func TestAWithdrawalWaitsForTheUpgrade(t *testing.T) {
+	bubble.Run(t, testAWithdrawalWaitsForTheUpgrade)
+}
+
+func testAWithdrawalWaitsForTheUpgrade(t *testing.T) {
 	n := newUpgradingNode(t)
 	n.put("acme", someCredit)
 	patchOf := func(fields string) Change {
@@ -99,6 +107,10 @@ func TestAWithdrawalWaitsForTheUpgrade(t *testing.T) {
 // The record has expired after both its own month and that of the policy have ended. Whether or not v0.5.0 has exported
 // the policy's month since, the next row has no day that was billed before, or ends on the day on which that export did.
 func TestARecordThatExpiresDuringTheUpgradeRepeatsNoPeriod(t *testing.T) {
+	bubble.Run(t, testARecordThatExpiresDuringTheUpgradeRepeatsNoPeriod)
+}
+
+func testARecordThatExpiresDuringTheUpgradeRepeatsNoPeriod(t *testing.T) {
 	n := newUpgradingNode(t)
 	n.put("acme", `"month":{"day":27},"expires":"2031-03-01T06:00:00Z"`)
 	n.skipTo("2031-03-02")
@@ -123,6 +135,10 @@ func TestARecordThatExpiresDuringTheUpgradeRepeatsNoPeriod(t *testing.T) {
 }
 
 func TestTheUpgradeBillsNoDayOfAnExpiredRecordAgain(t *testing.T) {
+	bubble.Run(t, testTheUpgradeBillsNoDayOfAnExpiredRecordAgain)
+}
+
+func testTheUpgradeBillsNoDayOfAnExpiredRecordAgain(t *testing.T) {
 	n := newUpgradingNode(t)
 	// The first day of the period that has 10 March, and that is not billed yet.
 	firstDays := map[string]string{"long ago": "2031-03-01", "lately": "2031-03-03", "later": "2031-03-03"}
@@ -154,6 +170,10 @@ func TestTheUpgradeBillsNoDayOfAnExpiredRecordAgain(t *testing.T) {
 }
 
 func TestTheLeaderBeginsHistoriesByItself(t *testing.T) {
+	bubble.Run(t, testTheLeaderBeginsHistoriesByItself)
+}
+
+func testTheLeaderBeginsHistoriesByItself(t *testing.T) {
 	n := newUpgradingNode(t)
 	n.put("acme", `"month":{"day":3},"expires":"2031-03-20T00:00:00Z"`)
 	n.protocol.Store(format.Bills)

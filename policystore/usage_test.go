@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Every node, also one that restarts from its disk, knows since when a limit has its numbers and
 // what was to become of its counts.
-func TestUsageOfChanges(t *testing.T) {
-	t.Parallel()
+func TestUsageOfChanges(t *testing.T) { bubble.Run(t, testUsageOfChanges) }
+
+func testUsageOfChanges(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.voters(1)[0]
 	apply := func(rate int, usage bucket.Carry) {

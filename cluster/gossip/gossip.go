@@ -23,7 +23,6 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/base/timers"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -172,8 +171,8 @@ func (g *Gossip) settings() *memberlist.Config {
 	c.BindPort, c.AdvertisePort = g.net.port(), g.net.port()
 	c.ProbeInterval, c.ProbeTimeout = probeEvery, probeTimeout
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = 3, 2
-	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = gossipEvery, timers.Scale(pushPullEvery), gossipTCP
-	c.DeadNodeReclaimTime = timers.Scale(reclaimAfter)
+	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = gossipEvery, pushPullEvery, gossipTCP
+	c.DeadNodeReclaimTime = reclaimAfter
 	c.EnableCompression = false // see stream and plainDatagram
 	if g.cfg.Keys != nil {
 		c.UDPBufferSize -= sealOverhead

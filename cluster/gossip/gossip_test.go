@@ -20,14 +20,14 @@ import (
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/freeaddr"
-	"github.com/weir-io/weir/internal/base/timers"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/ring"
 )
 
 func TestMain(m *testing.M) {
-	timers.Halve()
 	suite.Main(m)
 }
 
@@ -88,8 +88,9 @@ func (h *testGossip) sees(t testing.TB, want string) {
 	})
 }
 
-func TestGossipReportsMembers(t *testing.T) {
-	t.Parallel()
+func TestGossipReportsMembers(t *testing.T) { bubble.Run(t, testGossipReportsMembers) }
+
+func testGossipReportsMembers(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 7, a.Addr()))
 	c := startGossip(t, gossipOf(t, "c", 3, a.Addr()))
@@ -128,8 +129,9 @@ func TestGossipReportsMembers(t *testing.T) {
 	}
 }
 
-func TestGossipUpdatesInOrder(t *testing.T) {
-	t.Parallel()
+func TestGossipUpdatesInOrder(t *testing.T) { bubble.Run(t, testGossipUpdatesInOrder) }
+
+func testGossipUpdatesInOrder(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 1, a.Addr()))
 	a.sees(t, "a#1 b#1")
@@ -142,8 +144,9 @@ func TestGossipUpdatesInOrder(t *testing.T) {
 	})
 }
 
-func TestSeedThatComesLater(t *testing.T) {
-	t.Parallel()
+func TestSeedThatComesLater(t *testing.T) { bubble.Run(t, testSeedThatComesLater) }
+
+func testSeedThatComesLater(t *testing.T) {
 	addr := freeaddr.Free(t)
 	a := startGossip(t, gossipOf(t, "a", 1, "127.0.0.1:1", "no such name", addr))
 	cfg := gossipOf(t, "b", 2)
@@ -152,8 +155,9 @@ func TestSeedThatComesLater(t *testing.T) {
 	a.sees(t, "a#1 b#2")
 }
 
-func TestLastKnownIsFoundAgain(t *testing.T) {
-	t.Parallel()
+func TestLastKnownIsFoundAgain(t *testing.T) { bubble.Run(t, testLastKnownIsFoundAgain) }
+
+func testLastKnownIsFoundAgain(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	first := gossipOf(t, "b", 1, a.Addr())
 	first.Bind = freeaddr.Free(t) // a port that the system does not reuse while b is away
@@ -167,8 +171,9 @@ func TestLastKnownIsFoundAgain(t *testing.T) {
 	a.sees(t, "a#1 b#2")
 }
 
-func TestRestartIsNoConflict(t *testing.T) {
-	t.Parallel()
+func TestRestartIsNoConflict(t *testing.T) { bubble.Run(t, testRestartIsNoConflict) }
+
+func testRestartIsNoConflict(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	b := startGossip(t, gossipOf(t, "b", 1, a.Addr()))
 	a.sees(t, "a#1 b#1")
@@ -186,8 +191,9 @@ func TestRestartIsNoConflict(t *testing.T) {
 }
 
 // Of two live nodes with one id, the later one ends, and does not take the place of the first.
-func TestNodeWithDuplicateIDStops(t *testing.T) {
-	t.Parallel()
+func TestNodeWithDuplicateIDStops(t *testing.T) { bubble.Run(t, testNodeWithDuplicateIDStops) }
+
+func testNodeWithDuplicateIDStops(t *testing.T) {
 	witness := startGossip(t, gossipOf(t, "w", 1))
 	cfg := gossipOf(t, "n", 1, witness.Addr())
 	cfg.Self.ClusterID, cfg.Self.Fresh = "one", false
@@ -211,8 +217,9 @@ func TestNodeWithDuplicateIDStops(t *testing.T) {
 }
 
 // Nodes of other clusters are refused, whichever side dials, and whenever a node got its cluster.
-func TestClustersDoNotMix(t *testing.T) {
-	t.Parallel()
+func TestClustersDoNotMix(t *testing.T) { bubble.Run(t, testClustersDoNotMix) }
+
+func testClustersDoNotMix(t *testing.T) {
 	start := func(id string, boot ring.Boot, cluster string, join ...string) *testGossip {
 		cfg := gossipOf(t, id, boot, join...)
 		cfg.Self.ClusterID, cfg.Self.Fresh = cluster, cluster == ""
@@ -246,7 +253,9 @@ func TestClustersDoNotMix(t *testing.T) {
 }
 
 // A node whose address another cluster calls has met foreign nodes, but has no foreign seeds.
-func TestForeignCallerIsNoForeignSeed(t *testing.T) {
+func TestForeignCallerIsNoForeignSeed(t *testing.T) { bubble.Run(t, testForeignCallerIsNoForeignSeed) }
+
+func testForeignCallerIsNoForeignSeed(t *testing.T) {
 	start := func(cluster string, join ...string) *testGossip {
 		cfg := gossipOf(t, "n1", 1, join...)
 		cfg.Self.ClusterID, cfg.Self.Fresh = cluster, false
@@ -263,7 +272,9 @@ func TestForeignCallerIsNoForeignSeed(t *testing.T) {
 }
 
 // A few bytes that promise a long list do not make the node reserve memory for it.
-func TestStreamsAreBounded(t *testing.T) {
+func TestStreamsAreBounded(t *testing.T) { bubble.Run(t, testStreamsAreBounded) }
+
+func testStreamsAreBounded(t *testing.T) {
 	a := startGossip(t, gossipOf(t, "a", 1))
 	head := func(nodes, state int) []byte {
 		var b bytes.Buffer
@@ -281,7 +292,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for _, says := range [][]byte{head(1<<20, 0), head(1, 20<<20), {9, 1, 2, 3}} {
 		for range 2 * maxInbound {
-			c, err := net.Dial("tcp", a.Addr())
+			c, err := netstack.Dial(t.Context(), "tcp", a.Addr())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -310,13 +321,15 @@ func TestLostNodesAreBounded(t *testing.T) {
 	}
 }
 
-func TestGossipRefusesToStart(t *testing.T) {
-	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+func TestGossipRefusesToStart(t *testing.T) { bubble.Run(t, testGossipRefusesToStart) }
+
+func testGossipRefusesToStart(t *testing.T) {
+	udp, err := netstack.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = udp.Close() }()
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+	tcp, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -347,7 +360,9 @@ func TestGossipRefusesToStart(t *testing.T) {
 	}
 }
 
-func TestGossipAdvertises(t *testing.T) {
+func TestGossipAdvertises(t *testing.T) { bubble.Run(t, testGossipAdvertises) }
+
+func testGossipAdvertises(t *testing.T) {
 	cfg := gossipOf(t, "a", 1)
 	cfg.Bind, cfg.Advertise = "0.0.0.0:0", "127.0.0.1"
 	a := startGossip(t, cfg)
@@ -365,9 +380,11 @@ func TestGossipAdvertises(t *testing.T) {
 }
 
 // A node that is closed while it waits for a seed's answer leaves nothing running.
-func TestGossipCloses(t *testing.T) {
+func TestGossipCloses(t *testing.T) { bubble.Run(t, testGossipCloses) }
+
+func testGossipCloses(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	silent, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -386,7 +403,9 @@ func TestGossipCloses(t *testing.T) {
 
 // A removed node is dialled only if it is a seed, and no failure is reported. The removal may come before
 // gossip has lost the node.
-func TestRemovedNodeIsNotSearched(t *testing.T) {
+func TestRemovedNodeIsNotSearched(t *testing.T) { bubble.Run(t, testRemovedNodeIsNotSearched) }
+
+func testRemovedNodeIsNotSearched(t *testing.T) {
 	const seed, other = "127.0.0.1:1", "127.0.0.1:2"
 	g := startGossip(t, gossipOf(t, "a", 1, seed))
 	lose := func(id, addr string) {

@@ -7,6 +7,9 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func testNetwork(t *testing.T) *network {
@@ -21,7 +24,7 @@ func testNetwork(t *testing.T) *network {
 
 func dial(t *testing.T, protocol string, n *network) net.Conn {
 	t.Helper()
-	c, err := net.Dial(protocol, n.listener.Addr().String())
+	c, err := netstack.Dial(t.Context(), protocol, n.listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,6 +33,35 @@ func dial(t *testing.T, protocol string, n *network) net.Conn {
 }
 
 func TestCompressedDatagramsAreDropped(t *testing.T) {
+	n := testNetwork(t)
+	c := dial(t, "udp", n)
+	plain := []byte{checksumMessage, 9, 9, 9, 9, compoundMessage, 2, 0, 2, 0, 1, pingMessage, 9, ackMessage}
+	for name, dropped := range map[string][]byte{
+		"bare":               {compressedMessage, 1},
+		"with a checksum":    {checksumMessage, 0, 0, 0, 0, compressedMessage},
+		"with a label":       {labelMessage, 1, 'a', compressedMessage},
+		"in a list":          {compoundMessage, 2, 0, 1, 0, 1, pingMessage, compressedMessage},
+		"in a list of lists": {checksumMessage, 0, 0, 0, 0, compoundMessage, 1, 0, 5, compoundMessage, 1, 0, 1, compressedMessage},
+		"lengths cut short":  {compoundMessage, 2, 0},
+		"part cut short":     {compoundMessage, 1, 0, 2, pingMessage},
+		"empty":              {},
+	} {
+		for _, b := range [][]byte{dropped, plain} {
+			if _, err := c.Write(b); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := <-n.packets
+		for got.From.String() != c.LocalAddr().String() { // of another test that had this port
+			got = <-n.packets
+		}
+		if !bytes.Equal(got.Buf, plain) {
+			t.Fatalf("%s: %v was passed on", name, got.Buf)
+		}
+	}
+}
+
+func testCompressedDatagramsAreDropped(t *testing.T) {
 	n := testNetwork(t)
 	c := dial(t, "udp", n)
 	plain := []byte{checksumMessage, 9, 9, 9, 9, compoundMessage, 2, 0, 2, 0, 1, pingMessage, 9, ackMessage}
@@ -77,7 +109,9 @@ func begin(t *testing.T, n *network) net.Conn {
 }
 
 // The oldest stream that has sent nothing makes room for a new one. One that has sent something stays.
-func TestSilentStreamsMakeRoom(t *testing.T) {
+func TestSilentStreamsMakeRoom(t *testing.T) { bubble.Run(t, testSilentStreamsMakeRoom) }
+
+func testSilentStreamsMakeRoom(t *testing.T) {
 	n := testNetwork(t)
 	streams := []net.Conn{begin(t, n)}
 	for range maxInbound - 1 {
@@ -92,7 +126,9 @@ func TestSilentStreamsMakeRoom(t *testing.T) {
 	}
 }
 
-func TestSixteenStreamsAtOnce(t *testing.T) {
+func TestSixteenStreamsAtOnce(t *testing.T) { bubble.Run(t, testSixteenStreamsAtOnce) }
+
+func testSixteenStreamsAtOnce(t *testing.T) {
 	n := testNetwork(t)
 	var last net.Conn
 	for range 16 {

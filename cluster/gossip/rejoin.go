@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/weir-io/weir/internal/base/timers"
 )
 
 // memberlist drops a dead member permanently, so the two sides of a network partition never
@@ -97,7 +95,7 @@ func (g *Gossip) loseLocked(h heard) {
 
 // rejoinAll joins what is missing, more often while this node is alone.
 func (g *Gossip) rejoinAll() {
-	said := time.Now().Add(timers.Scale(logFirst) - logRepeat)
+	said := time.Now().Add(logFirst - logRepeat)
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for {
@@ -168,7 +166,7 @@ func (g *Gossip) pace() time.Duration {
 	if g.isAlone() {
 		return rejoinAlone
 	}
-	return timers.Scale(rejoinEvery)
+	return rejoinEvery
 }
 
 func (g *Gossip) isAlone() bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func fixed(keys ...keyring.Key) func() []keyring.Key {
@@ -47,8 +48,9 @@ func startKeyed(t *testing.T, id string, keys []keyring.Key, join ...string) (*t
 	return startGossip(t, cfg), said
 }
 
-func TestAllKeysDecrypt(t *testing.T) {
-	t.Parallel()
+func TestAllKeysDecrypt(t *testing.T) { bubble.Run(t, testAllKeysDecrypt) }
+
+func testAllKeysDecrypt(t *testing.T) {
 	one, two := keyring.New(), keyring.New()
 	a, _ := startKeyed(t, "a", []keyring.Key{one, two})
 	b, _ := startKeyed(t, "b", []keyring.Key{two, one}, a.Addr())
@@ -79,7 +81,6 @@ func TestMemberlistReadsWhatIsSealed(t *testing.T) {
 }
 
 func TestBothSidesSayThatKeysDiffer(t *testing.T) {
-	t.Parallel()
 	one, two := []keyring.Key{keyring.New()}, []keyring.Key{keyring.New()}
 	for name, c := range map[string]struct {
 		seed, joiner         []keyring.Key
@@ -89,8 +90,7 @@ func TestBothSidesSayThatKeysDiffer(t *testing.T) {
 		"joiner without one": {one, nil, onlyHere, onlyThere},
 		"seed without one":   {nil, one, onlyThere, onlyHere},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			a, aSaid := startKeyed(t, "a", c.seed)
 			b, bSaid := startKeyed(t, "b", c.joiner, a.Addr())
 			await(t, "both to log it", func() bool { return aSaid.has(c.seedSays) && bSaid.has(c.joinerSays) })
@@ -144,7 +144,9 @@ func TestOnlySealedPlainDatagramsPass(t *testing.T) {
 	}
 }
 
-func TestSealedStreamsAreBounded(t *testing.T) {
+func TestSealedStreamsAreBounded(t *testing.T) { bubble.Run(t, testSealedStreamsAreBounded) }
+
+func testSealedStreamsAreBounded(t *testing.T) {
 	keys := []keyring.Key{keyring.New()}
 	n := keyedNetwork(t, keys)
 	list := bytes.NewBuffer([]byte{pushPullMessage})

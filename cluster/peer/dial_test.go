@@ -8,11 +8,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A node replaces its connection to a peer that was silent. Callers repeat a call only if it ends as unavailable.
-func TestOnlyItsCallerCancelsACall(t *testing.T) {
+func TestOnlyItsCallerCancelsACall(t *testing.T) { bubble.Run(t, testOnlyItsCallerCancelsACall) }
+
+func testOnlyItsCallerCancelsACall(t *testing.T) {
 	l := listen(t) // it serves no gRPC, so calls wait
 	conn, err := identity("n2", "c1").Dial(l.self.Process, l.Addr().String())
 	if err != nil {

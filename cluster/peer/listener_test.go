@@ -21,6 +21,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
@@ -62,7 +64,7 @@ func listen(t testing.TB) *Listener {
 // connect connects to a transport and says what it is given.
 func connect(t testing.TB, tr *Listener, says string) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", tr.Addr().String())
+	c, err := netstack.Dial(t.Context(), "tcp", tr.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +87,9 @@ func mustBeClosed(t testing.TB, c net.Conn, what string) {
 	}
 }
 
-func TestOnePortForGRPCAndRaft(t *testing.T) {
+func TestOnePortForGRPCAndRaft(t *testing.T) { bubble.Run(t, testOnePortForGRPCAndRaft) }
+
+func testOnePortForGRPCAndRaft(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	tr, err := Listen("127.0.0.1:0", identity("n1", "c1"))
 	if err != nil {
@@ -138,7 +142,9 @@ func TestOnePortForGRPCAndRaft(t *testing.T) {
 	}
 }
 
-func TestCloseUnblocksAccept(t *testing.T) {
+func TestCloseUnblocksAccept(t *testing.T) { bubble.Run(t, testCloseUnblocksAccept) }
+
+func testCloseUnblocksAccept(t *testing.T) {
 	tr := listen(t)
 	for name, l := range map[string]net.Listener{"raft": tr.Raft("x:1"), "peers": tr.GRPC()} {
 		failed := make(chan error, 1)
@@ -155,7 +161,9 @@ func TestCloseUnblocksAccept(t *testing.T) {
 	}
 }
 
-func TestTransportCloseEndsAll(t *testing.T) {
+func TestTransportCloseEndsAll(t *testing.T) { bubble.Run(t, testTransportCloseEndsAll) }
+
+func testTransportCloseEndsAll(t *testing.T) {
 	tr := listen(t)
 	peers := tr.GRPC()
 	accepted := make(chan error, 1)
@@ -185,7 +193,9 @@ func TestTransportCloseEndsAll(t *testing.T) {
 	}
 }
 
-func TestForeignProtocolIsClosed(t *testing.T) {
+func TestForeignProtocolIsClosed(t *testing.T) { bubble.Run(t, testForeignProtocolIsClosed) }
+
+func testForeignProtocolIsClosed(t *testing.T) {
 	tr := listen(t)
 	for _, says := range []string{"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "weir-raft/1\n", "\x16\x03\x01\x00\xa5\x01\x00\x00\xa1\x03\x03\x00"} {
 		mustBeClosed(t, connect(t, tr, says), says)
@@ -193,8 +203,10 @@ func TestForeignProtocolIsClosed(t *testing.T) {
 }
 
 // However many connections say nothing, a node that greets is let in, and memory is bounded.
-func TestSilentConnections(t *testing.T) {
-	tr, stalled := listen(t), poll.Stalls(t)
+func TestSilentConnections(t *testing.T) { bubble.Run(t, testSilentConnections) }
+
+func testSilentConnections(t *testing.T) {
+	tr := listen(t)
 	began := time.Now()
 	var silent []net.Conn
 	for range 3 * maxUnknown {
@@ -203,7 +215,7 @@ func TestSilentConnections(t *testing.T) {
 	for _, c := range silent[:maxUnknown] {
 		mustBeClosed(t, c, "one of the oldest")
 	}
-	if time.Since(began) >= greetingTime && stalled() < poll.Unanswered {
+	if time.Since(began) >= greetingTime {
 		t.Error("the oldest connections stayed until their greeting timed out")
 	}
 	c, err := identity("n2", "c1").dial(within(t), tr.Addr().String(), event.Process{}, forCalls)
@@ -216,6 +228,10 @@ func TestSilentConnections(t *testing.T) {
 // Connections from addresses of members have a share of their own, which other addresses
 // cannot use up.
 func TestMembersComeBeforeUnknownHosts(t *testing.T) {
+	bubble.Run(t, testMembersComeBeforeUnknownHosts)
+}
+
+func testMembersComeBeforeUnknownHosts(t *testing.T) {
 	var member atomic.Bool
 	self := identity("n1", "c1")
 	self.Member = func(a netip.Addr) bool { return a.IsLoopback() && member.Load() }
@@ -243,7 +259,9 @@ func TestMembersComeBeforeUnknownHosts(t *testing.T) {
 }
 
 // Nodes that do not belong together disconnect after the greeting, and report why.
-func TestGreeting(t *testing.T) {
+func TestGreeting(t *testing.T) { bubble.Run(t, testGreeting) }
+
+func testGreeting(t *testing.T) {
 	tr := listen(t) // n1 of c1
 	tr.self.Refuse = func(c Caller) error {
 		if c.Raft && c.Process.ID == "n7" {
@@ -273,7 +291,9 @@ func TestGreeting(t *testing.T) {
 	}
 }
 
-func TestTakenPort(t *testing.T) {
+func TestTakenPort(t *testing.T) { bubble.Run(t, testTakenPort) }
+
+func testTakenPort(t *testing.T) {
 	tr := listen(t)
 	if _, err := Listen(tr.Addr().String(), identity("n1", "c1")); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("listen on a taken port: %v, want %v inside", err, syscall.EADDRINUSE)
@@ -281,7 +301,9 @@ func TestTakenPort(t *testing.T) {
 }
 
 // raft's dial reaches a server that starts a little later, and ends when the node stops.
-func TestRaftWaitsForServers(t *testing.T) {
+func TestRaftWaitsForServers(t *testing.T) { bubble.Run(t, testRaftWaitsForServers) }
+
+func testRaftWaitsForServers(t *testing.T) {
 	tr := listen(t)
 	later := listen(t)
 	addr := later.Addr().String()
@@ -318,7 +340,9 @@ func TestRaftWaitsForServers(t *testing.T) {
 	}
 }
 
-func TestDialFails(t *testing.T) {
+func TestDialFails(t *testing.T) { bubble.Run(t, testDialFails) }
+
+func testDialFails(t *testing.T) {
 	tr := listen(t)
 	addr := tr.Addr().String()
 	if err := tr.Close(); err != nil {
@@ -331,7 +355,9 @@ func TestDialFails(t *testing.T) {
 
 // A connection that was greeted while a node had no cluster ends when the node gets another cluster than the
 // other end has, whichever of the two dialled.
-func TestClustersAreComparedAgain(t *testing.T) {
+func TestClustersAreComparedAgain(t *testing.T) { bubble.Run(t, testClustersAreComparedAgain) }
+
+func testClustersAreComparedAgain(t *testing.T) {
 	for _, tt := range []struct {
 		freshDials bool
 		joins      string

@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestPeersAgreeOnAProtocol(t *testing.T) {
+func TestPeersAgreeOnAProtocol(t *testing.T) { bubble.Run(t, testPeersAgreeOnAProtocol) }
+
+func testPeersAgreeOnAProtocol(t *testing.T) {
 	for _, tt := range []struct {
 		dialler, listener Protocols
 		want              uint32

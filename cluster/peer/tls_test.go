@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
 )
 
@@ -27,7 +28,10 @@ func listenSecurely(t *testing.T, ca *certstest.Authority, id, certified string)
 }
 
 func TestTheNodeDialledShowsItsCertificate(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testTheNodeDialledShowsItsCertificate)
+}
+
+func testTheNodeDialledShowsItsCertificate(t *testing.T) {
 	ca := certstest.New(t)
 	from := listenSecurely(t, ca, "n1", "n1").self
 	for _, test := range []struct {
@@ -49,7 +53,10 @@ func TestTheNodeDialledShowsItsCertificate(t *testing.T) {
 
 // Each kind of request passes with its sender's own id and with no other. The kinds are numbered by package raft.
 func TestRequestsOfRaftNameTheirSender(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRequestsOfRaftNameTheirSender)
+}
+
+func testRequestsOfRaftNameTheirSender(t *testing.T) {
 	ca := certstest.New(t)
 	transport := func(id string) *raft.NetworkTransport {
 		l := listenSecurely(t, ca, id, id)

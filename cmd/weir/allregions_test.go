@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -27,8 +28,9 @@ func inRegions(t *testing.T, addrs ...string) func(line, stdin string) result {
 	}
 }
 
-func TestAllRegions(t *testing.T) {
-	t.Parallel()
+func TestAllRegions(t *testing.T) { bubble.Run(t, testAllRegions) }
+
+func testAllRegions(t *testing.T) {
 	a, b := watched(t, 1).Nodes[0].Addresses().GRPC, watched(t, 1).Nodes[0].Addresses().GRPC
 	all, broken := inRegions(t, a, b), inRegions(t, startFake(t).addr, a)
 	for _, text := range []string{meteredShop, strings.Replace(meteredShop, "false", "true", 1)} {
@@ -67,7 +69,10 @@ func (f *fakeNode) Reset(context.Context, *weirv1.ResetRequest) (*weirv1.ResetRe
 }
 
 func TestRegionsThatAreLeftOutAreNamed(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRegionsThatAreLeftOutAreNamed)
+}
+
+func testRegionsThatAreLeftOutAreNamed(t *testing.T) {
 	a, b, asked := startFake(t), startFake(t), make(chan struct{})
 	a.apply = func(*weirv1.ApplyPoliciesRequest) (*weirv1.ApplyPoliciesResponse, error) {
 		<-asked // a slow region does not hold up the next one
@@ -82,8 +87,9 @@ func TestRegionsThatAreLeftOutAreNamed(t *testing.T) {
 	weir(t, "keys", "reset", "shop", "user=a", "--addr", a.addr).want(t, exitError, "reset p/", "did not reach asia")
 }
 
-func TestAllRegionsRefuses(t *testing.T) {
-	t.Parallel()
+func TestAllRegionsRefuses(t *testing.T) { bubble.Run(t, testAllRegionsRefuses) }
+
+func testAllRegionsRefuses(t *testing.T) {
 	addr := startFake(t).addr
 	for line, want := range map[string]string{
 		"policy delete shop":                   "--yes",

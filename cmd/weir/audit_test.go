@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -29,8 +30,9 @@ func anew(t *testing.T, lines []string, change func(*chain.Record)) (made []stri
 	return made
 }
 
-func TestAuditVerifyFindsEveryForgery(t *testing.T) {
-	t.Parallel()
+func TestAuditVerifyFindsEveryForgery(t *testing.T) { bubble.Run(t, testAuditVerifyFindsEveryForgery) }
+
+func testAuditVerifyFindsEveryForgery(t *testing.T) {
 	n := nodetest.Start(t, 1).Nodes[0]
 	addr := "--addr=" + n.Addresses().GRPC
 	for i := range 4 {
@@ -75,8 +77,7 @@ func TestAuditVerifyFindsEveryForgery(t *testing.T) {
 		"made anew":     {anew(t, lines, func(r *chain.Record) { r.Actor = "eve" }), 5, true},
 		"added":         {added, 6, true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Step(t, name, func(t *testing.T) {
 			args := []string{"audit", "verify", file(t, "audit.jsonl", strings.Join(c.lines, ""))}
 			if c.needHead {
 				weir(t, args...).want(t, 0, "--addr")
@@ -88,7 +89,10 @@ func TestAuditVerifyFindsEveryForgery(t *testing.T) {
 }
 
 func TestAuditRecordsHoldNoContentUnderADataKey(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAuditRecordsHoldNoContentUnderADataKey)
+}
+
+func testAuditRecordsHoldNoContentUnderADataKey(t *testing.T) {
 	key := file(t, "data.key", string(keyring.Text(keyring.New())))
 	n := nodetest.Start(t, 1, func(cfg *node.Config) {
 		cfg.DataKey = key

@@ -14,13 +14,15 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestAuthCommands(t *testing.T) {
-	t.Parallel()
+func TestAuthCommands(t *testing.T) { bubble.Run(t, testAuthCommands) }
+
+func testAuthCommands(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	at := func(n int, line string) result {
 		return weir(t, append(strings.Fields("auth "+line), "--addr", c.Nodes[n].Addresses().GRPC)...)
@@ -118,7 +120,10 @@ func TestAuthCommands(t *testing.T) {
 }
 
 func TestCommandsTakeTheDomainFromTheKey(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testCommandsTakeTheDomainFromTheKey)
+}
+
+func testCommandsTakeTheDomainFromTheKey(t *testing.T) {
 	n := nodetest.Start(t, 1, func(cfg *node.Config) {
 		cfg.Auth = "on"
 		cfg.SeedDocument = "domain: shop\npolicies: [{name: pace, key: [user], limits: [{algorithm: fixed_window, rate: 2/day}]}]"
@@ -136,7 +141,10 @@ func TestCommandsTakeTheDomainFromTheKey(t *testing.T) {
 }
 
 func TestChangesOfPrincipalsAreAudited(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testChangesOfPrincipalsAreAudited)
+}
+
+func testChangesOfPrincipalsAreAudited(t *testing.T) {
 	cfg := nodetest.Config(t, "n1")
 	cfg.Auth = "on"
 	n, err := node.Start(t.Context(), cfg)

@@ -9,10 +9,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/cmd/weir/internal/bench"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestBenchSendsAttributes(t *testing.T) {
+func TestBenchSendsAttributes(t *testing.T) { bubble.Run(t, testBenchSendsAttributes) }
+
+func testBenchSendsAttributes(t *testing.T) {
 	f := startFake(t)
 	f.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if a := r.GetAttributes(); len(a) != 2 || a[0].GetKey() != "client" || a[1].GetKey() != "path" || a[1].GetValue() != "/a,b=c" {
@@ -27,8 +30,9 @@ func TestBenchSendsAttributes(t *testing.T) {
 }
 
 // The node is away for 30 of the 100 checks that are measured.
-func TestBenchOutlastsANodeThatIsAway(t *testing.T) {
-	t.Parallel()
+func TestBenchOutlastsANodeThatIsAway(t *testing.T) { bubble.Run(t, testBenchOutlastsANodeThatIsAway) }
+
+func testBenchOutlastsANodeThatIsAway(t *testing.T) {
 	f := startFake(t)
 	var checks atomic.Int64
 	f.check = func(*weirv1.CheckRequest) (*weirv1.CheckResponse, error) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -25,7 +26,10 @@ policies: [{name: plan, global: true, meter: true, key: [client], limits: [{algo
 `
 
 func TestBillingFailsIfBillsHaveExpired(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testBillingFailsIfBillsHaveExpired)
+}
+
+func testBillingFailsIfBillsHaveExpired(t *testing.T) {
 	clock := new(dateClock)
 	clock.skipTo(time.January, 2)
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.Clock = clock })
@@ -51,7 +55,10 @@ func TestBillingFailsIfBillsHaveExpired(t *testing.T) {
 }
 
 func TestBillingOfAGlobalPolicyNeedsAllRegions(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testBillingOfAGlobalPolicyNeedsAllRegions)
+}
+
+func testBillingOfAGlobalPolicyNeedsAllRegions(t *testing.T) {
 	clock := new(dateClock)
 	clock.skipTo(time.January, 2)
 	var at [2]node.Addresses

@@ -6,10 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
 func TestVerdictsSayThatARequestHasBorrowed(t *testing.T) {
+	bubble.Run(t, testVerdictsSayThatARequestHasBorrowed)
+}
+
+func testVerdictsSayThatARequestHasBorrowed(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], `domain: shop
 policies:
@@ -24,7 +30,7 @@ policies:
 	at("check", "-o", "json").want(t, exitOK, `"borrowed"`)
 	at("policy", "explain").want(t, exitOK, "borrowed from a cap")
 
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Transport: &http.Transport{DialContext: netstack.Dialer(), DisableKeepAlives: true}}
 	resp, err := client.Post("http://"+c.Nodes[0].Addresses().HTTP+"/v1/check", "application/json",
 		strings.NewReader(`{"domain":"shop","attributes":{"tenant":"a"}}`))
 	if err != nil {

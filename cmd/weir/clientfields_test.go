@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-func TestClientFields(t *testing.T) {
-	t.Parallel()
+func TestClientFields(t *testing.T) { bubble.Run(t, testClientFields) }
+
+func testClientFields(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], "domain: api\npolicies: [{name: v1.plan, key: [client], limits: [{name: l, algorithm: fixed_window, rate: 9/month}]}]")
 	for _, step := range []struct {
@@ -45,7 +47,10 @@ func TestClientFields(t *testing.T) {
 
 // A file may name a client by its id or by the hash of that, whichever of the two its record is stored under.
 func TestReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testReplaceKeepsAClientUnderItsOtherName)
+}
+
+func testReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], "domain: api\nclients: {attribute: api_key}\n"+
 		"policies: [{name: p, key: [api_key], meter: true, limits: [{name: l, algorithm: fixed_window, rate: 9/month}]}]")
@@ -70,8 +75,9 @@ func TestReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
 	do("policy apply --dry-run "+renamed, "for example "+hashOf("sk-1"))
 }
 
-func TestApplyShowsAndMergesChanges(t *testing.T) {
-	t.Parallel()
+func TestApplyShowsAndMergesChanges(t *testing.T) { bubble.Run(t, testApplyShowsAndMergesChanges) }
+
+func testApplyShowsAndMergesChanges(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], "domain: shop\npolicies: [{name: p, key: [client], limits: [{name: l, algorithm: token_bucket, rate: 9/s}]}]")
 	at := func(args ...string) result { return weir(t, append(args, "--addr", c.Nodes[0].Addresses().GRPC)...) }

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestClients(t *testing.T) {
-	t.Parallel()
+func TestClients(t *testing.T) { bubble.Run(t, testClients) }
+
+func testClients(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	at("clients", "put", "shop", "acme", "--tier", "gold", "--limit", "per-client/pace:rate=500/s", "--label", "region=eu", "--reason", "contract").want(t, exitOK, "policy version 8")
@@ -33,8 +35,9 @@ func TestClients(t *testing.T) {
 	at("clients", "apply", "-f", file(t, "bad.ndjson", "{}\n{\"domain\":\"shop\"}\n")).want(t, exitError, "bad.ndjson:1")
 }
 
-func TestLists(t *testing.T) {
-	t.Parallel()
+func TestLists(t *testing.T) { bubble.Run(t, testLists) }
+
+func testLists(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	at("lists", "put", "shop", "offices", "192.0.2.0/24", "--of", "client_ip").want(t, exitOK, "policy version 8")
@@ -53,8 +56,9 @@ func TestLists(t *testing.T) {
 	at("policy", "history", "-o", "json").want(t, exitOK, `"kind": "lists"`)
 }
 
-func TestPublishedLists(t *testing.T) {
-	t.Parallel()
+func TestPublishedLists(t *testing.T) { bubble.Run(t, testPublishedLists) }
+
+func testPublishedLists(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	const text = `{"prefixes":[{"ip_prefix":"192.0.2.0/24","service":"S3"},{"ip_prefix":"198.51.100.0/24","service":"EC2"}]}`

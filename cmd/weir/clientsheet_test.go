@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-func TestImportOfASpreadsheet(t *testing.T) {
-	t.Parallel()
+func TestImportOfASpreadsheet(t *testing.T) { bubble.Run(t, testImportOfASpreadsheet) }
+
+func testImportOfASpreadsheet(t *testing.T) {
 	c := nodetest.Start(t, 2)
 	c.Apply(c.Nodes[0], `domain: api
 clients: {attribute: team}
@@ -63,8 +65,9 @@ policies:
 }
 
 // Each use is imported once or refused, also where a verdict or a single report cannot hold it.
-func TestImportCountsEachUseOnce(t *testing.T) {
-	t.Parallel()
+func TestImportCountsEachUseOnce(t *testing.T) { bubble.Run(t, testImportCountsEachUseOnce) }
+
+func testImportCountsEachUseOnce(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], `domain: api
 policies:
@@ -82,20 +85,20 @@ policies:
 	}
 	const bill = "billing --domain api --period current"
 
-	t.Run("a balance without credit", func(t *testing.T) {
+	bubble.Step(t, "a balance without credit", func(t *testing.T) {
 		run(t, exitError, apply("acme,250"), "1 client without credit", "give the grants")
 		run(t, exitOK, "clients grant api acme wallet/credit 1000 --id p1")
 		run(t, exitOK, apply("acme,250"), "the use of 1 client was imported")
 		run(t, exitOK, apply("acme,250"), "the use of 1 client was left out")
 		run(t, exitOK, bill, ",250,microusd,")
 	})
-	t.Run("more than one request may cost", func(t *testing.T) {
+	bubble.Step(t, "more than one request may cost", func(t *testing.T) {
 		run(t, exitOK, "clients grant api big wallet/credit 5000000000 --id p2")
 		run(t, exitOK, apply("big,4200000001"), "the use of 1 client was imported")
 		run(t, exitOK, apply("big,4200000001"), "the use of 1 client was left out")
 		run(t, exitOK, bill, ",4200000001,microusd,")
 	})
-	t.Run("the hash of a secret id", func(t *testing.T) {
+	bubble.Step(t, "the hash of a secret id", func(t *testing.T) {
 		run(t, exitError, apply("#4f5540dec9d2,15"), "customers.csv:2: id:", "is a hash")
 	})
 }

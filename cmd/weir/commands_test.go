@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +14,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/bench"
 	"github.com/weir-io/weir/cmd/weir/internal/replay"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -50,7 +50,7 @@ func TestCheckPrintsVerdicts(t *testing.T) {
 		{"of another kind", nil, status.Error(codes.Unimplemented, "x"), exitError, []string{"does not know this call"}, ""},
 		{"broken", nil, status.Error(codes.Internal, "invariant"), exitError, []string{"invariant"}, ""},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		bubble.Subtest(t, tt.name, func(t *testing.T) {
 			f := startFake(t)
 			var asked *weirv1.CheckRequest
 			f.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) { asked = r; return tt.answer, tt.err }
@@ -70,7 +70,7 @@ func TestCheckPrintsVerdicts(t *testing.T) {
 // deadAddr returns an address at which nothing listens.
 func deadAddr(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,9 @@ func deadAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestNoNodeAnswers(t *testing.T) {
+func TestNoNodeAnswers(t *testing.T) { bubble.Run(t, testNoNodeAnswers) }
+
+func testNoNodeAnswers(t *testing.T) {
 	addr := deadAddr(t)
 	doc := file(t, "p.yaml", "domain: shop\npolicies: []\n")
 	for _, args := range [][]string{
@@ -92,7 +94,9 @@ func TestNoNodeAnswers(t *testing.T) {
 }
 
 // Commands go on with the next address if no node answers at the first.
-func TestCommandsFailOver(t *testing.T) {
+func TestCommandsFailOver(t *testing.T) { bubble.Run(t, testCommandsFailOver) }
+
+func testCommandsFailOver(t *testing.T) {
 	t.Setenv("WEIR_ADDR", deadAddr(t)+",dns:///"+startFake(t).addr)
 	for _, args := range [][]string{
 		{"check", "shop"}, {"cluster", "members"}, {"replay", "--generate", "10", "--domain", "shop"}, {"bench", "--duration", "10ms", "--keys", "1"},
@@ -102,16 +106,20 @@ func TestCommandsFailOver(t *testing.T) {
 }
 
 // gRPC's address and HTTP's are easily taken for each other.
-func TestAddressOfTheOtherProtocol(t *testing.T) {
-	s := httptest.NewServer(http.NotFoundHandler())
+func TestAddressOfTheOtherProtocol(t *testing.T) { bubble.Run(t, testAddressOfTheOtherProtocol) }
+
+func testAddressOfTheOtherProtocol(t *testing.T) {
+	s := bubble.NewServer(http.NotFoundHandler())
 	defer s.Close()
 	weir(t, "check", "shop", "--addr", strings.TrimPrefix(s.URL, "http://")).want(t, exitError, "speaks HTTP, not gRPC", "--addr")
 	weir(t, "healthcheck", "--http-addr", startFake(t).addr).want(t, exitError, "does not speak HTTP", "--http-addr")
 }
 
-func TestHealthcheck(t *testing.T) {
+func TestHealthcheck(t *testing.T) { bubble.Run(t, testHealthcheck) }
+
+func testHealthcheck(t *testing.T) {
 	code, body := http.StatusOK, "ready"
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/readyz" {
 			t.Errorf("asked for %s", r.URL.Path)
 		}
@@ -131,7 +139,9 @@ func TestHealthcheck(t *testing.T) {
 }
 
 // A plan is printed, agreed to and applied only if no other change came between.
-func TestPolicyApplyAsks(t *testing.T) {
+func TestPolicyApplyAsks(t *testing.T) { bubble.Run(t, testPolicyApplyAsks) }
+
+func testPolicyApplyAsks(t *testing.T) {
 	doc := file(t, "shop.yaml", "domain: shop\npolicies: []\n")
 	plan := []*weirv1.PlanEntry{
 		{Domain: "shop", Policy: "pace", Action: weirv1.PlanEntry_ACTION_CHANGE, Changes: []string{"limits[1].rate: 1/s -> 2/s"}, FreshKeys: "the key changes"},
@@ -154,7 +164,7 @@ func TestPolicyApplyAsks(t *testing.T) {
 		{"dry run", plan, []string{"--dry-run"}, "", exitOK, false, []string{"~ shop/pace"}},
 		{"no change", nil, nil, "", exitOK, false, []string{"nothing changes"}},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		bubble.Step(t, tt.name, func(t *testing.T) {
 			f := startFake(t)
 			var applied []*weirv1.ApplyPoliciesRequest
 			f.apply = func(r *weirv1.ApplyPoliciesRequest) (*weirv1.ApplyPoliciesResponse, error) {
@@ -177,7 +187,9 @@ func TestPolicyApplyAsks(t *testing.T) {
 	}
 }
 
-func TestPolicyPlansAsJSON(t *testing.T) {
+func TestPolicyPlansAsJSON(t *testing.T) { bubble.Run(t, testPolicyPlansAsJSON) }
+
+func testPolicyPlansAsJSON(t *testing.T) {
 	f := startFake(t)
 	f.apply = func(*weirv1.ApplyPoliciesRequest) (*weirv1.ApplyPoliciesResponse, error) {
 		return &weirv1.ApplyPoliciesResponse{PolicyVersion: 7, Plan: []*weirv1.PlanEntry{{Domain: "d", Policy: "p", Action: weirv1.PlanEntry_ACTION_ADD}}}, nil
@@ -196,7 +208,9 @@ func TestPolicyPlansAsJSON(t *testing.T) {
 	}
 }
 
-func TestPolicyApplyRefused(t *testing.T) {
+func TestPolicyApplyRefused(t *testing.T) { bubble.Run(t, testPolicyApplyRefused) }
+
+func testPolicyApplyRefused(t *testing.T) {
 	f := startFake(t)
 	for _, code := range []codes.Code{codes.InvalidArgument, codes.Aborted} {
 		f.apply = func(*weirv1.ApplyPoliciesRequest) (*weirv1.ApplyPoliciesResponse, error) {
@@ -212,7 +226,9 @@ func TestPolicyFiles(t *testing.T) {
 	weir(t, "policy", "validate", file(t, "big.yaml", strings.Repeat("#", 4<<20+1))).want(t, exitError, "a document has at most 4 MiB")
 }
 
-func TestReplayGoesThroughAllNodes(t *testing.T) {
+func TestReplayGoesThroughAllNodes(t *testing.T) { bubble.Run(t, testReplayGoesThroughAllNodes) }
+
+func testReplayGoesThroughAllNodes(t *testing.T) {
 	a, b := startFake(t), startFake(t)
 	a.member = []*weirv1.Member{
 		{NodeId: "a", GrpcAddr: a.addr, State: weirv1.Member_STATE_UP}, {NodeId: "b", GrpcAddr: b.addr, State: weirv1.Member_STATE_UP},
@@ -247,8 +263,9 @@ func TestReplayGoesThroughAllNodes(t *testing.T) {
 	weirIn(t.Context(), log, "replay", "-", "--addr", a.addr).want(t, exitUsage, "--domain", "weir policy apply")
 }
 
-func TestReplayKeepsPace(t *testing.T) {
-	t.Parallel()
+func TestReplayKeepsPace(t *testing.T) { bubble.Run(t, testReplayKeepsPace) }
+
+func testReplayKeepsPace(t *testing.T) {
 	a := startFake(t)
 	log := `::1 - - [17/May/2015:10:05:03 +0000] "GET / HTTP/1.1" 200 1
 ::1 - - [17/May/2015:10:05:33 +0000] "GET / HTTP/1.1" 200 1
@@ -267,7 +284,9 @@ func TestReplayKeepsPace(t *testing.T) {
 	weirIn(ctx, log, "replay", "-", "--addr", a.addr, "--domain", "d", "--speed", "0.001").want(t, exitError, "stopped before the end")
 }
 
-func TestBench(t *testing.T) {
+func TestBench(t *testing.T) { bubble.Run(t, testBench) }
+
+func testBench(t *testing.T) {
 	f := startFake(t)
 	f.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if key := r.GetAttributes()[0]; r.GetDomain() != "shop" || key.GetKey() != "client" || !strings.HasPrefix(key.GetValue(), "key-") {
@@ -276,7 +295,7 @@ func TestBench(t *testing.T) {
 		return &weirv1.CheckResponse{Allowed: true, Reason: weirv1.Reason_REASON_OK, Policy: "p"}, nil
 	}
 	for _, mode := range []string{"unary", "batch", "stream"} {
-		t.Run(mode, func(t *testing.T) {
+		bubble.Step(t, mode, func(t *testing.T) {
 			args := []string{"bench", "--addr", f.addr, "--domain", "shop", "--key-attribute", "client", "--mode", mode, "--batch", "10", "--concurrency", "4", "--keys", "50", "--duration", "100ms"}
 			r := decode[bench.Report](t, weir(t, append(args, "-o", "json")...).want(t, exitOK))
 			batch := 10
@@ -293,8 +312,9 @@ func TestBench(t *testing.T) {
 }
 
 // A paced run makes as many calls as were due, whatever each took.
-func TestBenchKeepsItsRate(t *testing.T) {
-	t.Parallel()
+func TestBenchKeepsItsRate(t *testing.T) { bubble.Run(t, testBenchKeepsItsRate) }
+
+func testBenchKeepsItsRate(t *testing.T) {
 	f := startFake(t)
 	r := decode[bench.Report](t, weir(t, "bench", "--addr", f.addr, "--concurrency", "8", "--rate", "400", "--duration", "500ms", "-o", "json").want(t, exitOK))
 	if r.Checks.Calls != 200 || r.Empty.Calls != 200 {
@@ -305,7 +325,9 @@ func TestBenchKeepsItsRate(t *testing.T) {
 	}
 }
 
-func TestBenchReportsWhatFails(t *testing.T) {
+func TestBenchReportsWhatFails(t *testing.T) { bubble.Run(t, testBenchReportsWhatFails) }
+
+func testBenchReportsWhatFails(t *testing.T) {
 	f := startFake(t)
 	f.check = func(*weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		return nil, status.Error(codes.Unavailable, "shed")
@@ -313,7 +335,9 @@ func TestBenchReportsWhatFails(t *testing.T) {
 	weir(t, "bench", "--addr", f.addr, "--duration", "100ms").want(t, exitError, "shed")
 }
 
-func TestClusterAsAFakeSeesIt(t *testing.T) {
+func TestClusterAsAFakeSeesIt(t *testing.T) { bubble.Run(t, testClusterAsAFakeSeesIt) }
+
+func testClusterAsAFakeSeesIt(t *testing.T) {
 	f := startFake(t)
 	weir(t, "cluster", "members", "--addr", f.addr).want(t, exitOK, "cluster c", "no leader", "no policies yet")
 	f.version = 3
@@ -326,7 +350,10 @@ func TestClusterAsAFakeSeesIt(t *testing.T) {
 
 // An interrupted benchmark prints its measurements up to then.
 func TestInterruptedBenchPrintsWhatItHas(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testInterruptedBenchPrintsWhatItHas)
+}
+
+func testInterruptedBenchPrintsWhatItHas(t *testing.T) {
 	f := startFake(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/volume"
 )
@@ -35,8 +36,9 @@ func filesWith(t *testing.T, dir, text string) (names []string) {
 }
 
 // An operator turns data_key on and restores a backup. No count is lost, and nothing stays plain.
-func TestDataKey(t *testing.T) {
-	t.Parallel()
+func TestDataKey(t *testing.T) { bubble.Run(t, testDataKey) }
+
+func testDataKey(t *testing.T) {
 	const marker = "marker-of-a-policy"
 	dir, first, second := volume.InMemory(t), keyring.New(), keyring.New()
 	data, cold, backup := filepath.Join(dir, "a"), "file:"+filepath.Join(dir, "cold"), "file:"+filepath.Join(dir, "backup")
@@ -86,5 +88,9 @@ func TestDataKey(t *testing.T) {
 }
 
 func TestMisplacedURLIsQuotedWithoutItsPassword(t *testing.T) {
+	weir(t, "snapshot", "list", "redis://u:secret@a").want(t, exitUsage, "unexpected argument redis://…@a")
+}
+
+func testMisplacedURLIsQuotedWithoutItsPassword(t *testing.T) {
 	weir(t, "snapshot", "list", "redis://u:secret@a").want(t, exitUsage, "unexpected argument redis://…@a")
 }

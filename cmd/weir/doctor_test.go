@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,8 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/incidentstest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -30,8 +31,9 @@ func diagnosis(t *testing.T, n *nodetest.Node, first string, args ...string) (r 
 	return r
 }
 
-func TestDoctorNamesLostNodes(t *testing.T) {
-	t.Parallel()
+func TestDoctorNamesLostNodes(t *testing.T) { bubble.Run(t, testDoctorNamesLostNodes) }
+
+func testDoctorNamesLostNodes(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	asked, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	if r := diagnosis(t, asked, "all is well: 3 nodes").want(t, exitOK); strings.Count(r.out, "\n") != 1 {
@@ -52,8 +54,11 @@ func TestDoctorNamesLostNodes(t *testing.T) {
 }
 
 func TestNodeThatHangsDidNotAnswerInTime(t *testing.T) {
-	t.Parallel()
-	hanging, err := net.Listen("tcp", "127.0.0.1:0") // it accepts nothing, as a suspended process
+	bubble.Run(t, testNodeThatHangsDidNotAnswerInTime)
+}
+
+func testNodeThatHangsDidNotAnswerInTime(t *testing.T) {
+	hanging, err := netstack.Listen("tcp", "127.0.0.1:0") // it accepts nothing, as a suspended process
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +69,10 @@ func TestNodeThatHangsDidNotAnswerInTime(t *testing.T) {
 }
 
 func TestDoctorNamesAnAddressThatDoesNotAnswer(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorNamesAnAddressThatDoesNotAnswer)
+}
+
+func testDoctorNamesAnAddressThatDoesNotAnswer(t *testing.T) {
 	n := nodetest.Start(t, 1).Nodes[0]
 	diagnosis(t, n, "all is well")
 	closed := "unix:" + filepath.Join(t.TempDir(), "s")
@@ -72,7 +80,10 @@ func TestDoctorNamesAnAddressThatDoesNotAnswer(t *testing.T) {
 }
 
 func TestDoctorDoesNotBlameANodeForTheWrongProtocol(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorDoesNotBlameANodeForTheWrongProtocol)
+}
+
+func testDoctorDoesNotBlameANodeForTheWrongProtocol(t *testing.T) {
 	n := nodetest.Start(t, 1).Nodes[0]
 	if r := weir(t, "doctor", "--addr", n.Addresses().HTTP).want(t, exitError, "--tls-ca"); r.out != "" {
 		t.Errorf("got the diagnosis %q, want only an error", r.out)
@@ -80,7 +91,10 @@ func TestDoctorDoesNotBlameANodeForTheWrongProtocol(t *testing.T) {
 }
 
 func TestDoctorTellsATeamOnlyOfAttacksOnItsDomains(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorTellsATeamOnlyOfAttacksOnItsDomains)
+}
+
+func testDoctorTellsATeamOnlyOfAttacksOnItsDomains(t *testing.T) {
 	clock := incidentstest.NewClock()
 	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock, cfg.Auth = clock, "on" }).Nodes[0]
 	at := func(line string, args ...string) result {
@@ -111,7 +125,10 @@ func TestDoctorTellsATeamOnlyOfAttacksOnItsDomains(t *testing.T) {
 
 // Every name and secret here has the word "hush".
 func TestBundleHasNoSecretAndNoCustomer(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testBundleHasNoSecretAndNoCustomer)
+}
+
+func testBundleHasNoSecretAndNoCustomer(t *testing.T) {
 	notify := file(t, "hush.yaml",
 		`receivers: [{name: hush-hook, type: webhook, url: "http://hush:hush@127.0.0.1:1/hush", secret_file: `+
 			file(t, "hush.key", "a-hush-signing-key")+`}]`)

@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestEmergency(t *testing.T) {
+func TestEmergency(t *testing.T) { bubble.Run(t, testEmergency) }
+
+func testEmergency(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	tight := file(t, "tight.yaml", "domain: shop\npolicies: [{name: tight, key: [client], limits: [{algorithm: fixed_window, rate: 1/m}]}]\n")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/cmd/weir/internal/checkcmd"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -17,7 +18,9 @@ import (
 )
 
 // A request that no policy limits passes: check says which of the reasons it is.
-func TestCheckSaysWhyNoPolicyApplied(t *testing.T) {
+func TestCheckSaysWhyNoPolicyApplied(t *testing.T) { bubble.Run(t, testCheckSaysWhyNoPolicyApplied) }
+
+func testCheckSaysWhyNoPolicyApplied(t *testing.T) {
 	f := startFake(t)
 	f.docs = []*weirv1.Document{
 		{Domain: "shop-api", Text: "domain: shop-api\npolicies:\n  - {name: client-rate, match: {path: /v1/**}, key: [client], limits: [{algorithm: fixed_window, rate: 1/day}]}\n  - {name: out, mode: off, key: [], limits: unlimited}\n"},
@@ -68,7 +71,9 @@ func (f *fakeNode) Explain(_ context.Context, in *weirv1.ExplainRequest) (*weirv
 }
 
 // Both commands tell what only the node knows, in the same words.
-func TestCheckAndPolicyExplainAgree(t *testing.T) {
+func TestCheckAndPolicyExplainAgree(t *testing.T) { bubble.Run(t, testCheckAndPolicyExplainAgree) }
+
+func testCheckAndPolicyExplainAgree(t *testing.T) {
 	cluster := nodetest.Start(t, 1)
 	addr := cluster.Nodes[0].Addresses().GRPC
 	cluster.Apply(cluster.Nodes[0], "domain: shop\npolicies: [{name: day, key: [client], limits: [{algorithm: fixed_window, rate: 1/day}]}]\n")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"sync/atomic"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -35,7 +35,7 @@ type fakeNode struct {
 // startFake starts a fake node until the test ends. Its check allows everything.
 func startFake(t *testing.T) *fakeNode {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -50,7 +51,9 @@ func TestMountedConfigMap(t *testing.T) {
 	}
 }
 
-func TestPoliciesLargerThanAnAnswer(t *testing.T) {
+func TestPoliciesLargerThanAnAnswer(t *testing.T) { bubble.Run(t, testPoliciesLargerThanAnAnswer) }
+
+func testPoliciesLargerThanAnAnswer(t *testing.T) {
 	at := atNode(t)
 	var all strings.Builder
 	for i := range 3 {
@@ -67,7 +70,9 @@ func TestPoliciesLargerThanAnAnswer(t *testing.T) {
 	weir(t, "policy", "validate", file(t, "a.yaml", large)).want(t, exitError, "a.yaml:4:", "a document has at most 4 MiB")
 }
 
-func TestPolicyListAndDelete(t *testing.T) {
+func TestPolicyListAndDelete(t *testing.T) { bubble.Run(t, testPolicyListAndDelete) }
+
+func testPolicyListAndDelete(t *testing.T) {
 	at := atNode(t)
 	at(perAddress, "policy", "apply", "-", "--yes").want(t, exitOK)
 	at("", "policy", "list", "site").want(t, exitOK, "site", "enforce", "client_ip", "1/10s")
@@ -80,8 +85,9 @@ func TestPolicyListAndDelete(t *testing.T) {
 	}
 }
 
-func TestClientFiles(t *testing.T) {
-	t.Parallel()
+func TestClientFiles(t *testing.T) { bubble.Run(t, testClientFiles) }
+
+func testClientFiles(t *testing.T) {
 	at := atNode(t)
 	apply := func(text string, more ...string) result {
 		return at(text, append([]string{"clients", "apply", "-f", "-"}, more...)...)
@@ -100,8 +106,9 @@ func TestClientFiles(t *testing.T) {
 	apply("", "--replace", "shop", "--allow-empty").want(t, exitOK, "1 removed")
 }
 
-func TestListFiles(t *testing.T) {
-	t.Parallel()
+func TestListFiles(t *testing.T) { bubble.Run(t, testListFiles) }
+
+func testListFiles(t *testing.T) {
 	at := atNode(t)
 	put := func(text string, more ...string) result {
 		return at(text, append([]string{"lists", "put", "shop", "drop", "--of", "client_ip", "--action", "block"}, more...)...)
@@ -137,7 +144,9 @@ func TestListFiles(t *testing.T) {
 	want("")
 }
 
-func TestRefreshKeepsTheActionOfAList(t *testing.T) {
+func TestRefreshKeepsTheActionOfAList(t *testing.T) { bubble.Run(t, testRefreshKeepsTheActionOfAList) }
+
+func testRefreshKeepsTheActionOfAList(t *testing.T) {
 	at := atNode(t)
 	put := func(more ...string) result {
 		return at("DE\n", append([]string{"lists", "put", "shop", "drop", "--of", "geo.country"}, more...)...)
@@ -152,7 +161,9 @@ func TestRefreshKeepsTheActionOfAList(t *testing.T) {
 	}
 }
 
-func TestListLargerThanAnAnswer(t *testing.T) {
+func TestListLargerThanAnAnswer(t *testing.T) { bubble.Run(t, testListLargerThanAnAnswer) }
+
+func testListLargerThanAnAnswer(t *testing.T) {
 	at := atNode(t)
 	keys := func(from, to, size int) string {
 		var b strings.Builder
@@ -194,6 +205,22 @@ func TestOtherYAMLFiles(t *testing.T) {
 }
 
 func TestSimulateSpreadsOnlyWithinASecond(t *testing.T) {
+	var log string
+	for _, r := range [][2]int{{2, 0}, {1, 0}, {1, 10}} {
+		log += fmt.Sprintf("203.0.113.%d - - [01/Feb/2027:08:00:%02d +0000] \"GET / HTTP/1.1\" 200 1\n", r[0], r[1])
+	}
+	slow := file(t, "slow.yaml", perAddress)
+	fast := file(t, "fast.yaml", perAddress+"  - {name: q, key: [], limits: [{algorithm: sliding_log, rate: 9/s}]}\n")
+	simulate := func(args ...string) result {
+		return weirIn(t.Context(), log, append([]string{"simulate", "-", "-f"}, args...)...)
+	}
+	simulate(slow, "-o", "json").want(t, exitOK, `"allowed": 3`)
+	simulate(fast).want(t, exitOK, "spread evenly", "p: 1, or 0")
+	simulate(slow, "--against", fast).want(t, exitOK, "spread evenly", "0 requests now allowed")
+	simulate(slow, "--clients", file(t, "c.json", `{"domain":"Site","id":"a"}`)).want(t, exitOK, `is of domain "site"`)
+}
+
+func testSimulateSpreadsOnlyWithinASecond(t *testing.T) {
 	var log string
 	for _, r := range [][2]int{{2, 0}, {1, 0}, {1, 10}} {
 		log += fmt.Sprintf("203.0.113.%d - - [01/Feb/2027:08:00:%02d +0000] \"GET / HTTP/1.1\" 200 1\n", r[0], r[1])

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -21,27 +22,34 @@ func (f *fakeNode) GetTable(context.Context, *weirv1.GetTableRequest) (*weirv1.G
 	return &weirv1.GetTableResponse{Members: f.member}, nil
 }
 
-func TestDrainSaysWhatIsLeft(t *testing.T) {
+func TestDrainSaysWhatIsLeft(t *testing.T) { bubble.Run(t, testDrainSaysWhatIsLeft) }
+
+func testDrainSaysWhatIsLeft(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", Owned: 3, Replicated: 4}, {NodeId: "n2"}}
 	weir(t, "cluster", "drain", "n1", "--max-wait", "1ms", "--addr", f.addr).want(t, exitError, "7 partitions are still on n1")
 	weir(t, "cluster", "drain", "n2", "--addr", f.addr).want(t, 0, "n2 is drained")
 }
 
-func TestMembersShowVersion(t *testing.T) {
+func TestMembersShowVersion(t *testing.T) { bubble.Run(t, testMembersShowVersion) }
+
+func testMembersShowVersion(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", Version: "v1.2.3"}}
 	weir(t, "cluster", "members", "--addr", f.addr).want(t, 0, "VERSION", "v1.2.3")
 }
 
-func TestMembersShowSkew(t *testing.T) {
+func TestMembersShowSkew(t *testing.T) { bubble.Run(t, testMembersShowSkew) }
+
+func testMembersShowSkew(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", ClockSkewSeconds: new(-2.5)}}
 	weir(t, "cluster", "members", "--addr", f.addr).want(t, 0, "SKEW", "-2.5s")
 }
 
-func TestOutputOfDrainAndRemove(t *testing.T) {
-	t.Parallel()
+func TestOutputOfDrainAndRemove(t *testing.T) { bubble.Run(t, testOutputOfDrainAndRemove) }
+
+func testOutputOfDrainAndRemove(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", Owned: 3, Replicated: 4}, {NodeId: "n2"}}
 	for _, tt := range []struct{ command, text, fields string }{
@@ -58,7 +66,9 @@ func TestOutputOfDrainAndRemove(t *testing.T) {
 	}
 }
 
-func TestTableShowsFillingAndLag(t *testing.T) {
+func TestTableShowsFillingAndLag(t *testing.T) { bubble.Run(t, testTableShowsFillingAndLag) }
+
+func testTableShowsFillingAndLag(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{
 		{NodeId: "n1", Filling: new(uint32(12)), ReplicaLagSeconds: new(2.5)},

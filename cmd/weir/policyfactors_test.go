@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-func TestPolicyFactors(t *testing.T) {
-	t.Parallel()
+func TestPolicyFactors(t *testing.T) { bubble.Run(t, testPolicyFactors) }
+
+func testPolicyFactors(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	addr := c.Nodes[0].Addresses().GRPC
 	weir(t, "policy", "factors", "--addr", addr).want(t, exitOK, "no policy adapts")

@@ -10,12 +10,14 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestPolicyHistory(t *testing.T) {
-	t.Parallel()
+func TestPolicyHistory(t *testing.T) { bubble.Run(t, testPolicyHistory) }
+
+func testPolicyHistory(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	at := func(args ...string) result { return weir(t, append(args, "--addr", n.Addr)...) }
 	faster := file(t, "shop.yaml", strings.Replace(apitest.Shop, "rate: 10/s", "rate: 20/s", 1))
@@ -46,8 +48,9 @@ func policyCommands(t *testing.T) (*nodetest.Cluster, func(args ...string) resul
 	return c, at
 }
 
-func TestVersionsAtARealNode(t *testing.T) {
-	t.Parallel()
+func TestVersionsAtARealNode(t *testing.T) { bubble.Run(t, testVersionsAtARealNode) }
+
+func testVersionsAtARealNode(t *testing.T) {
 	c, at := policyCommands(t)
 	web := &apitest.Node{URL: "http://" + c.Nodes[0].Addresses().HTTP}
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)

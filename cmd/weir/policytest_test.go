@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -42,7 +43,9 @@ func TestPolicyValidateNamesLists(t *testing.T) {
 	weir(t, "policy", "validate", doc).want(t, exitOK, `policies name list "offices"`, "domain site, valid")
 }
 
-func TestPolicyExplain(t *testing.T) {
+func TestPolicyExplain(t *testing.T) { bubble.Run(t, testPolicyExplain) }
+
+func testPolicyExplain(t *testing.T) {
 	weir(t, "policy", "explain", "shop", "api_key=a", "path=/v1/search", "foo=1", "-f", company, "--offline", "--at", "2027-01-10T03:00:00Z").
 		want(t, exitOK, "at 2027-01-10T03:00:00Z", "attributes without effect: foo", "maintenance", "the schedule is off at 2027-01-10T04:00:00+01:00")
 	foreign := file(t, "lists.jsonl", `{"domain":"Shop","name":"l","attribute":"user"}`)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -26,7 +27,10 @@ func mentions(t *testing.T, n *nodetest.Node, text string, args ...string) (r re
 }
 
 func TestDoctorMissesAVoterThatStoppedInGoodOrder(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorMissesAVoterThatStoppedInGoodOrder)
+}
+
+func testDoctorMissesAVoterThatStoppedInGoodOrder(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	asked, stopped := c.Nodes[0], c.Nodes[2]
 	mentions(t, asked, "all is well: 3 nodes").want(t, exitOK, "holds    the cluster survives one more failure")
@@ -37,7 +41,10 @@ func TestDoctorMissesAVoterThatStoppedInGoodOrder(t *testing.T) {
 }
 
 func TestDoctorComparesSettingsAndChecksDataDirectories(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorComparesSettingsAndChecksDataDirectories)
+}
+
+func testDoctorComparesSettingsAndChecksDataDirectories(t *testing.T) {
 	c := nodetest.Start(t, 3, func(cfg *node.Config) {
 		secret := "the-usual-signing-key"
 		if cfg.NodeID == "n3" {
@@ -58,7 +65,10 @@ func TestDoctorComparesSettingsAndChecksDataDirectories(t *testing.T) {
 }
 
 func TestDoctorNamesWhatSwitchesLimitsOff(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorNamesWhatSwitchesLimitsOff)
+}
+
+func testDoctorNamesWhatSwitchesLimitsOff(t *testing.T) {
 	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Auth = "on" }).Nodes[0]
 	as := func(key, line string, args ...string) result {
 		return weir(t, slices.Concat(strings.Fields(line), args, []string{"--addr", n.Addresses().GRPC, "--key-file", key})...)
@@ -90,7 +100,10 @@ func TestDoctorNamesWhatSwitchesLimitsOff(t *testing.T) {
 }
 
 func TestDoctorNamesANodeWithItsOwnCluster(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testDoctorNamesANodeWithItsOwnCluster)
+}
+
+func testDoctorNamesANodeWithItsOwnCluster(t *testing.T) {
 	a := nodetest.Start(t, 1).Nodes[0]
 	b := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.NodeID = "alone" }).Nodes[0]
 	weir(t, "doctor", "--addr", a.Addresses().GRPC+","+b.Addresses().GRPC).

@@ -3,10 +3,13 @@ package main
 import (
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestMembersShowWhoIsMissing(t *testing.T) {
+func TestMembersShowWhoIsMissing(t *testing.T) { bubble.Run(t, testMembersShowWhoIsMissing) }
+
+func testMembersShowWhoIsMissing(t *testing.T) {
 	f := startFake(t)
 	f.member = []*weirv1.Member{{NodeId: "n1", State: weirv1.Member_STATE_UP, Absence: "unreachable"}}
 	weir(t, "cluster", "members", "--addr", f.addr).want(t, exitOK, "unreachable")

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -30,7 +31,10 @@ func walk(t *testing.T, dir string, visit func(path string, info fs.FileInfo)) {
 }
 
 func TestRecoverKeepsTheOwnerAndItsDryRunWritesNothing(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRecoverKeepsTheOwnerAndItsDryRunWritesNothing)
+}
+
+func testRecoverKeepsTheOwnerAndItsDryRunWritesNothing(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	dir := c.Nodes[0].Config.DataDir
 	weir(t, "cluster", "recover", "--dry-run", "--data-dir", dir).want(t, exitError, "is in use")

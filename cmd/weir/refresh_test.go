@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -24,8 +25,9 @@ func wantEntries(t *testing.T, at func(string, ...string) result, want string) {
 	}
 }
 
-func TestOneEmptyFileAmongSeveral(t *testing.T) {
-	t.Parallel()
+func TestOneEmptyFileAmongSeveral(t *testing.T) { bubble.Run(t, testOneEmptyFileAmongSeveral) }
+
+func testOneEmptyFileAmongSeveral(t *testing.T) {
 	at, empty := atNode(t), file(t, "empty.txt", "# failed\n")
 	put := func(text string, more ...string) result {
 		return at(text, append([]string{"lists", "put", "shop", "pub", "--of", "user", "-f", "-"}, more...)...)
@@ -48,6 +50,10 @@ func TestOneEmptyFileAmongSeveral(t *testing.T) {
 }
 
 func TestAddressesInListsOfAnyAttribute(t *testing.T) {
+	bubble.Run(t, testAddressesInListsOfAnyAttribute)
+}
+
+func testAddressesInListsOfAnyAttribute(t *testing.T) {
 	at := atNode(t)
 	put := func(of, text string) result { return at(text, "lists", "put", "shop", "pub", "--of", of, "-f", "-") }
 	for _, of := range []string{"remote_address", "peer"} {
@@ -63,7 +69,9 @@ func TestAddressesInListsOfAnyAttribute(t *testing.T) {
 	put("Client_IP", "192.0.2.4\n").want(t, exitOK, "warning: ", "--of client_ip")
 }
 
-func TestAddingAFileKeepsExceptions(t *testing.T) {
+func TestAddingAFileKeepsExceptions(t *testing.T) { bubble.Run(t, testAddingAFileKeepsExceptions) }
+
+func testAddingAFileKeepsExceptions(t *testing.T) {
 	at := atNode(t)
 	at("", "lists", "put", "shop", "pub", "--of", "remote_address", "192.0.2.0/24").want(t, exitOK)
 	at("", "lists", "add", "shop", "pub", "192.0.2.7", "--except").want(t, exitOK)

@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-func TestRegionsInviteJoinAndRemove(t *testing.T) {
-	t.Parallel()
+func TestRegionsInviteJoinAndRemove(t *testing.T) { bubble.Run(t, testRegionsInviteJoinAndRemove) }
+
+func testRegionsInviteJoinAndRemove(t *testing.T) {
 	listens := func(c *node.Config) { c.RegionAddr = "127.0.0.1:0" }
 	eu, us := nodetest.Start(t, 1, listens).Nodes[0].Addresses(), nodetest.Start(t, 1, listens).Nodes[0].Addresses()
 	at := func(a node.Addresses, args ...string) result {

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestRollout(t *testing.T) {
-	t.Parallel()
+func TestRollout(t *testing.T) { bubble.Run(t, testRollout) }
+
+func testRollout(t *testing.T) {
 	c, at := policyCommands(t)
 	const text = "domain: shop\npolicies: [{name: quota, key: [user], limits: [{algorithm: fixed_window, rate: %d/day}]}]\n"
 	c.Apply(c.Nodes[0], fmt.Sprintf(text, 100))

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,6 +18,8 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/demo"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/node/nodetest"
@@ -108,7 +109,9 @@ func (s *servedNode) ready(t *testing.T) {
 }
 
 // A plain serve is a cluster of one with sample policies, which all commands talk to.
-func TestServeAlone(t *testing.T) {
+func TestServeAlone(t *testing.T) { bubble.Run(t, testServeAlone) }
+
+func testServeAlone(t *testing.T) {
 	s := serve(t)
 	s.ready(t)
 	t.Setenv("WEIR_ADDR", s.grpc)
@@ -176,7 +179,9 @@ func TestServeAtSockets(t *testing.T) {
 	weir(t, "serve", "--peer-addr", "unix:"+filepath.Join(dir, "peer")).want(t, exitUsage, "--peer-addr")
 }
 
-func TestPoliciesFromFileToCluster(t *testing.T) {
+func TestPoliciesFromFileToCluster(t *testing.T) { bubble.Run(t, testPoliciesFromFileToCluster) }
+
+func testPoliciesFromFileToCluster(t *testing.T) {
 	dir := t.TempDir()
 	s := serve(t, "--data-dir", dir)
 	s.ready(t)
@@ -205,9 +210,10 @@ func TestPoliciesFromFileToCluster(t *testing.T) {
 	weir(t, "policy", "apply", "--yes", file(t, "shop.yaml", strings.Replace(text, "rate", "rat", 1))).want(t, exitError, "shop.yaml:6", "rat")
 }
 
-func TestServeRefuses(t *testing.T) {
-	t.Parallel()
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+func TestServeRefuses(t *testing.T) { bubble.Run(t, testServeRefuses) }
+
+func testServeRefuses(t *testing.T) {
+	taken, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,8 +241,9 @@ func TestServeRefuses(t *testing.T) {
 }
 
 // A node whose seeds never answer goes on trying, and says that it is not ready.
-func TestServeSaysWhatItWaitsFor(t *testing.T) {
-	t.Parallel()
+func TestServeSaysWhatItWaitsFor(t *testing.T) { bubble.Run(t, testServeSaysWhatItWaitsFor) }
+
+func testServeSaysWhatItWaitsFor(t *testing.T) {
 	s := serve(t, "--join", "127.0.0.1:1")
 	nodetest.Eventually(t, "serve says that it is not ready", func() error {
 		if log := s.err.String(); !strings.Contains(log, "not ready yet") {
@@ -251,7 +258,9 @@ func TestServeSaysWhatItWaitsFor(t *testing.T) {
 	}
 }
 
-func TestServeReadsItsSettings(t *testing.T) {
+func TestServeReadsItsSettings(t *testing.T) { bubble.Run(t, testServeReadsItsSettings) }
+
+func testServeReadsItsSettings(t *testing.T) {
 	doc := file(t, "shop.yaml", "domain: shop\npolicies:\n  - name: none\n    key: []\n    limits:\n      - {algorithm: fixed_window, rate: 0/s}\n")
 	s := serve(t, "--config", file(t, "weir.yaml", "node_id: from-file\npolicies: "+doc+"\nlog_format: json\n"))
 	s.ready(t)
@@ -265,7 +274,9 @@ func TestServeReadsItsSettings(t *testing.T) {
 }
 
 // Three nodes of one process, real sockets, every algorithm: the oracle must agree.
-func TestDemo(t *testing.T) {
+func TestDemo(t *testing.T) { bubble.Run(t, testDemo) }
+
+func testDemo(t *testing.T) {
 	r := weir(t, "demo", "--duration", "2s", "--rate", fmt.Sprint(1500/suite.Slowdown), "-o", "json")
 	d := decode[demo.Report](t, r.want(t, exitOK))
 	if !d.Exact || d.Failed != 0 || len(d.Degraded) != 0 || len(d.Policies) != strings.Count(demo.Policies, "- name:") || len(d.Nodes) != 3 {
@@ -283,14 +294,18 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-func TestBenchOfItsOwnNode(t *testing.T) {
+func TestBenchOfItsOwnNode(t *testing.T) { bubble.Run(t, testBenchOfItsOwnNode) }
+
+func testBenchOfItsOwnNode(t *testing.T) {
 	r := decode[bench.Report](t, weir(t, "bench", "--duration", "300ms", "--concurrency", "4", "-o", "json").want(t, exitOK))
 	if !r.InProcess || r.Checks.Calls == 0 || r.Checks.Verdicts.Allowed != r.Checks.Verdicts.Read || r.Checks.Verdicts.Degraded != 0 {
 		t.Errorf("%+v", r)
 	}
 }
 
-func TestBenchOfForwardedChecks(t *testing.T) {
+func TestBenchOfForwardedChecks(t *testing.T) { bubble.Run(t, testBenchOfForwardedChecks) }
+
+func testBenchOfForwardedChecks(t *testing.T) {
 	r := decode[bench.Report](t, weir(t, "bench", "--nodes", "3", "--duration", "300ms", "--concurrency", "4", "--keys", "100", "-o", "json").want(t, exitOK))
 	if r.Forwarded == nil {
 		t.Fatalf("%+v: no forwarded checks", r)
@@ -303,7 +318,9 @@ func TestBenchOfForwardedChecks(t *testing.T) {
 }
 
 // Containers mix standard output and standard error: with logs in JSON, both are JSON.
-func TestServePrintsNothingButJSON(t *testing.T) {
+func TestServePrintsNothingButJSON(t *testing.T) { bubble.Run(t, testServePrintsNothingButJSON) }
+
+func testServePrintsNothingButJSON(t *testing.T) {
 	var all buffer
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

@@ -4,11 +4,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-func TestServeCheckBesideARunningNode(t *testing.T) {
-	t.Parallel()
+func TestServeCheckBesideARunningNode(t *testing.T) { bubble.Run(t, testServeCheckBesideARunningNode) }
+
+func testServeCheckBesideARunningNode(t *testing.T) {
 	n := nodetest.Start(t, 1).Nodes[0]
 	check := func(args ...string) result {
 		return weir(t, append([]string{"serve", "--check", "--data-dir", n.Config.DataDir, "--grpc-addr", n.Addresses().GRPC}, args...)...)

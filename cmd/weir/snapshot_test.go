@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
 )
 
 // An operator lists, verifies, copies and restores the snapshot of a cluster that has
 // stopped.
-func TestSnapshotCommands(t *testing.T) {
-	t.Parallel()
+func TestSnapshotCommands(t *testing.T) { bubble.Run(t, testSnapshotCommands) }
+
+func testSnapshotCommands(t *testing.T) {
 	dir := volume.InMemory(t)
 	from := "file:" + filepath.Join(dir, "snapshot")
 	n := serve(t, "--node-id", "a", "--data-dir", filepath.Join(dir, "a"), "--snapshot", from)
@@ -97,8 +99,9 @@ func TestSnapshotCommands(t *testing.T) {
 }
 
 // Lists, policies and clients of one cluster are restored into another that runs.
-func TestRestoreRecords(t *testing.T) {
-	t.Parallel()
+func TestRestoreRecords(t *testing.T) { bubble.Run(t, testRestoreRecords) }
+
+func testRestoreRecords(t *testing.T) {
 	from := "file:" + volume.InMemory(t)
 	n := serve(t, "--data-dir", volume.InMemory(t), "--snapshot", from)
 	n.ready(t)
@@ -124,7 +127,10 @@ func TestRestoreRecords(t *testing.T) {
 }
 
 func TestRestoredRecordsHaveTheCreditOfRemovedClients(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRestoredRecordsHaveTheCreditOfRemovedClients)
+}
+
+func testRestoredRecordsHaveTheCreditOfRemovedClients(t *testing.T) {
 	wallet := file(t, "pay.yaml", "domain: pay\npolicies: [{name: wallet, key: [client], limits: [{name: credit, algorithm: fixed_window, rate: prepaid}]}]\n")
 	backup := "file:" + filepath.Join(volume.InMemory(t), "backup")
 	n := serve(t, "--data-dir", volume.InMemory(t))
@@ -148,7 +154,10 @@ func TestRestoredRecordsHaveTheCreditOfRemovedClients(t *testing.T) {
 
 // The first grant, a sign-up or a cancellation may have come after the backup.
 func TestARestoreWithoutGrantsSaysFromWhenToRepeatChanges(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testARestoreWithoutGrantsSaysFromWhenToRepeatChanges)
+}
+
+func testARestoreWithoutGrantsSaysFromWhenToRepeatChanges(t *testing.T) {
 	dir := volume.InMemory(t)
 	n := serve(t, "--data-dir", filepath.Join(dir, "a"))
 	n.ready(t)
@@ -161,7 +170,10 @@ func TestARestoreWithoutGrantsSaysFromWhenToRepeatChanges(t *testing.T) {
 }
 
 func TestARestoreSaysFromWhenToRepeatPayments(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testARestoreSaysFromWhenToRepeatPayments)
+}
+
+func testARestoreSaysFromWhenToRepeatPayments(t *testing.T) {
 	dir := volume.InMemory(t)
 	n := serve(t, "--data-dir", filepath.Join(dir, "a"))
 	n.ready(t)

@@ -8,13 +8,15 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A client that sends batches and reads no answer does not keep a node from stopping in time.
-func TestStopWithAStalledClient(t *testing.T) {
-	t.Parallel()
+func TestStopWithAStalledClient(t *testing.T) { bubble.Run(t, testStopWithAStalledClient) }
+
+func testStopWithAStalledClient(t *testing.T) {
 	s := serve(t, "--node-id", "stalled")
 	s.ready(t)
 	conn, err := nodes.Dial(s.grpc)

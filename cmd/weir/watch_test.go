@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -51,7 +52,10 @@ func says(t *testing.T, b *buffer, text string) {
 }
 
 func TestUsageByDayOrMonthReadsTheLedger(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testUsageByDayOrMonthReadsTheLedger)
+}
+
+func testUsageByDayOrMonthReadsTheLedger(t *testing.T) {
 	c := nodetest.Start(t, 1, func(cfg *node.Config) {
 		cfg.Watch, cfg.KeyNames, cfg.WatchAttributes = true, true, []string{"month"}
 	})
@@ -68,8 +72,9 @@ func TestUsageByDayOrMonthReadsTheLedger(t *testing.T) {
 	at("usage --domain shop --by month --period all").want(t, exitOK, "PERIOD", "user=acme")
 }
 
-func TestCommandsFindAndNameCustomers(t *testing.T) {
-	t.Parallel()
+func TestCommandsFindAndNameCustomers(t *testing.T) { bubble.Run(t, testCommandsFindAndNameCustomers) }
+
+func testCommandsFindAndNameCustomers(t *testing.T) {
 	c := watched(t, 1)
 	for _, domain := range []string{"llm", "other"} {
 		c.Apply(c.Nodes[0], "{domain: "+domain+", clients: {attribute: api_key}, policies: "+
@@ -107,8 +112,9 @@ func TestCommandsFindAndNameCustomers(t *testing.T) {
 	at("violations --customer acme --attribute user=7").want(t, exitUsage, "give one of them")
 }
 
-func TestWatchCommands(t *testing.T) {
-	t.Parallel()
+func TestWatchCommands(t *testing.T) { bubble.Run(t, testWatchCommands) }
+
+func testWatchCommands(t *testing.T) {
 	n := watched(t, 1).Nodes[0]
 	at := func(line string) result {
 		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
@@ -184,7 +190,10 @@ func getJSON(t *testing.T, n *nodetest.Node, path string) any {
 }
 
 func TestFollowingViolationsOutlastsANode(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testFollowingViolationsOutlastsANode)
+}
+
+func testFollowingViolationsOutlastsANode(t *testing.T) {
 	c := watched(t, 3)
 	first, second := c.Nodes[1], c.Nodes[0]
 	deny(t, second, "earlier")
@@ -216,6 +225,10 @@ func TestFollowingViolationsOutlastsANode(t *testing.T) {
 }
 
 func TestWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
+	bubble.Run(t, testWatchCommandsNameANodeThatCannotAnswer)
+}
+
+func testWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
 	old, gone := startFake(t).addr, deadAddr(t)
 	for _, line := range []string{"stats", "keys top", "keys forget user=7", "usage", "violations", "violations --follow", "alerts"} {
 		weir(t, append(strings.Fields(line), "--addr", old)...).want(t, exitError, "earlier release")
@@ -224,6 +237,10 @@ func TestWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
 }
 
 func TestADecisionLogHasStandardOutputToItself(t *testing.T) {
+	bubble.Run(t, testADecisionLogHasStandardOutputToItself)
+}
+
+func testADecisionLogHasStandardOutputToItself(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	out, complaints, code := &buffer{}, &buffer{}, make(chan int, 1)

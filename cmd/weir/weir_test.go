@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // A result is what a command line came to.
@@ -72,8 +73,9 @@ func file(t testing.TB, name, text string) string {
 	return path
 }
 
-func TestUsageErrors(t *testing.T) {
-	t.Parallel()
+func TestUsageErrors(t *testing.T) { bubble.Run(t, testUsageErrors) }
+
+func testUsageErrors(t *testing.T) {
 	for _, tt := range []struct {
 		args []string
 		want string // in the message

@@ -18,7 +18,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/timers"
 	"github.com/weir-io/weir/internal/test/process"
 )
 
@@ -35,7 +34,6 @@ func TestMain(m *testing.M) {
 	// Dozens of nodes share this process. With few threads on a busy machine, their heartbeats would queue up behind
 	// the work of the other nodes.
 	runtime.GOMAXPROCS(max(8, runtime.GOMAXPROCS(0)))
-	timers.Halve() // nodes in this process never share a cluster with a binary
 	defer binaries.Remove()
 	m.Run()
 }

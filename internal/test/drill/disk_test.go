@@ -37,13 +37,13 @@ func bulky() string {
 // The file system of the leader hangs or is full. The leader says so and gives up its lead and its
 // partitions, the others go on changing policies and owners, and it comes back with its disk.
 func TestDiskOfTheLeader(t *testing.T) {
-	t.Run("frozen", func(t *testing.T) { diskOfAVoter(t, "leader", 2*time.Second, (*volume.Volume).Freeze) })
-	t.Run("full", func(t *testing.T) { diskOfAVoter(t, "leader", 2*time.Second, (*volume.Volume).Fill) })
+	t.Run("frozen", func(t *testing.T) { diskOfAVoter(t, "leader", (*volume.Volume).Freeze) })
+	t.Run("full", func(t *testing.T) { diskOfAVoter(t, "leader", (*volume.Volume).Fill) })
 }
 
 // A follower whose file system is full is not ready and does not count as up either.
 func TestFullDiskOfAFollower(t *testing.T) {
-	diskOfAVoter(t, "follower", 5*time.Second, (*volume.Volume).Fill)
+	diskOfAVoter(t, "follower", (*volume.Volume).Fill)
 }
 
 func TestRaftHasRoomOnAFullDisk(t *testing.T) {
@@ -56,8 +56,9 @@ func TestRaftHasRoomOnAFullDisk(t *testing.T) {
 	must(t, n.ready())
 }
 
-// diskOfAVoter breaks the disk of a voter in a state of raft. A change through it must be answered in time.
-func diskOfAVoter(t *testing.T, state string, answer time.Duration, fault func(*volume.Volume) (repair func())) {
+// diskOfAVoter breaks the disk of a voter in a state of raft. A change through it must be refused. The tests of
+// package policystore check in virtual time how soon that happens.
+func diskOfAVoter(t *testing.T, state string, fault func(*volume.Volume) (repair func())) {
 	nodes := newCluster(t, 4)
 	voters, fourth := nodes[:3], nodes[3]
 	var volumes []*volume.Volume
@@ -79,9 +80,9 @@ func diskOfAVoter(t *testing.T, state string, answer time.Duration, fault func(*
 	must(t, os.Remove(filepath.Join(victim.Dir, "reserve"))) // as if raft had used it up
 	repair := fault(volumes[at])
 	document := bulky()
-	began, done := time.Now(), poll.Promised(t, answer)
+	began := time.Now()
 	err := victim.apply(document)
-	done(fmt.Sprintf("a change is answered (%v)", err))
+	t.Logf("after %v a change is answered: %v", time.Since(began), err)
 	if err == nil || status.Code(err) == codes.InvalidArgument {
 		t.Fatal("want an error: the node cannot write the change")
 	}

@@ -1,14 +1,12 @@
 // Package poll lets tests wait for conditions that nothing announces, by asking again and again.
 //
 // Programs use package await. If there is an event to wait for, wait
-// for that instead. The time comes from the runtime. Only [Stalls] starts a goroutine,
-// which ends with the test.
+// for that instead. The time comes from the runtime. The package starts no goroutine.
 package poll
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/await"
@@ -54,17 +52,3 @@ func True(condition func() bool) func() error {
 }
 
 var errNotYet = errors.New("not yet")
-
-// Takes ends the test unless f can return within limit. A busy machine only ever adds time, so the
-// fastest call counts: f is called again while it takes longer, for [Patience] at most.
-func Takes(t TB, limit time.Duration, what string, f func()) {
-	t.Helper()
-	Eventually(t, fmt.Sprintf("%s within %v", what, limit), func() error {
-		began := time.Now()
-		f()
-		if took := time.Since(began); took > limit {
-			return fmt.Errorf("it took %v", took)
-		}
-		return nil
-	})
-}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/chaos/oracle"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/suite"
 )
 
@@ -28,8 +29,9 @@ func demoReportOf(t *testing.T, owners int, asJSON bool) (string, error) {
 	return b.String(), err
 }
 
-func TestDemoOfAnExactLimiter(t *testing.T) {
-	t.Parallel()
+func TestDemoOfAnExactLimiter(t *testing.T) { bubble.Run(t, testDemoOfAnExactLimiter) }
+
+func testDemoOfAnExactLimiter(t *testing.T) {
 	out, err := demoReportOf(t, 1, false)
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -45,8 +47,9 @@ func TestDemoOfAnExactLimiter(t *testing.T) {
 }
 
 // Two owners of every key admit too much: the demo must say so and fail.
-func TestDemoOfTwoOwners(t *testing.T) {
-	t.Parallel()
+func TestDemoOfTwoOwners(t *testing.T) { bubble.Run(t, testDemoOfTwoOwners) }
+
+func testDemoOfTwoOwners(t *testing.T) {
 	out, err := demoReportOf(t, 2, false)
 	if err == nil || !strings.Contains(out, "Not exact") || !strings.Contains(out, "false allow") {
 		t.Errorf("error %v; report:\n%s", err, out)
@@ -62,7 +65,9 @@ func TestDemoOfTwoOwners(t *testing.T) {
 }
 
 // Too little traffic is not called a wrong answer.
-func TestDemoOfTooLittleTraffic(t *testing.T) {
+func TestDemoOfTooLittleTraffic(t *testing.T) { bubble.Run(t, testDemoOfTooLittleTraffic) }
+
+func testDemoOfTooLittleTraffic(t *testing.T) {
 	cmd := &Config{Duration: 100 * time.Millisecond, Clients: 1, Rate: 20, Seed: 1}
 	traffic := newTraffic(cmd, demoServers(t, 1, 1))
 	var b bytes.Buffer
@@ -74,7 +79,9 @@ func TestDemoOfTooLittleTraffic(t *testing.T) {
 	}
 }
 
-func TestDemoStops(t *testing.T) {
+func TestDemoStops(t *testing.T) { bubble.Run(t, testDemoStops) }
+
+func testDemoStops(t *testing.T) {
 	for _, rate := range []int{400, 1 << 40} { // as fast as answers come
 		traffic := newTraffic(&Config{Duration: time.Hour, Clients: 4, Rate: rate, Seed: 1}, demoServers(t, 1, 1))
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -89,6 +96,53 @@ func TestDemoStops(t *testing.T) {
 
 // The oracle must be told the numbers that the cluster is told.
 func TestDemoLimitsAreThoseOfTheDocument(t *testing.T) {
+	var doc struct {
+		Policies []struct {
+			Name   string
+			Mode   string
+			Limits []struct {
+				Algorithm string
+				Rate      string
+				Burst     int64
+				Permits   int64
+				TTL       string
+			}
+		}
+	}
+	if err := yaml.Unmarshal([]byte(Policies), &doc); err != nil {
+		t.Fatal(err)
+	}
+	known := limits()
+	if len(doc.Policies) != len(known) {
+		t.Errorf("%d policies, %d limits", len(doc.Policies), len(known))
+	}
+	for _, p := range doc.Policies {
+		l, ok := known[p.Name]
+		if !ok || len(p.Limits) != 1 {
+			t.Errorf("policy %s: the oracle knows it: %v; it has %d limits, want 1", p.Name, ok, len(p.Limits))
+			continue
+		}
+		y := p.Limits[0]
+		count, period, _ := strings.Cut(y.Rate, "/")
+		if strings.Trim(period, "abcdefghijklmnopqrstuvwxyz") == "" {
+			period = "1" + period
+		}
+		want := oracle.Limit{Algorithm: oracle.Algorithm(y.Algorithm), Burst: y.Burst}
+		if y.Permits > 0 {
+			want.Count, want.TTL = y.Permits, mustDuration(t, y.TTL)
+		} else {
+			want.Count, want.Period = mustCount(t, count), mustDuration(t, period)
+		}
+		if want.Algorithm == oracle.LeakyBucket {
+			want.MaxWait = -1
+		}
+		if l != want {
+			t.Errorf("policy %s: the oracle has %+v, the document %+v", p.Name, l, want)
+		}
+	}
+}
+
+func testDemoLimitsAreThoseOfTheDocument(t *testing.T) {
 	var doc struct {
 		Policies []struct {
 			Name   string

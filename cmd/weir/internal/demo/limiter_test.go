@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"io"
-	"net"
 	"sync/atomic"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/chaos/oracle"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/node/local"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -129,7 +129,7 @@ func demoServers(t *testing.T, n, owners int) []*grpc.ClientConn {
 	limiter := newDemoLimiter(owners)
 	var conns []*grpc.ClientConn
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := netstack.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,12 +8,16 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestTheShopRunsIntoLimitsUntilItIsStopped(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testTheShopRunsIntoLimitsUntilItIsStopped)
+}
+
+func testTheShopRunsIntoLimitsUntilItIsStopped(t *testing.T) {
 	cluster := nodetest.Start(t, 1)
 	n := cluster.Nodes[0]
 	ctx, stop := context.WithCancel(t.Context())
