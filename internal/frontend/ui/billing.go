@@ -114,6 +114,10 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 	if all.GetLossy() {
 		q.notice("Counts of this period may have been lost, so whole customers may be missing: " + render.Losses(all.GetLosses()) + ".")
 	}
+	isOpen := func(row *weirv1.BillingRow) bool { return row.GetClosedAt() == "" }
+	if v.Period == ledger.Closed && slices.ContainsFunc(all.GetRows(), isOpen) {
+		q.notice("A period has just ended, and its rows are not final. They have no row_id until it closes, within five minutes.")
+	}
 	slices.SortStableFunc(all.Rows, func(a, b *weirv1.BillingRow) int { return cmp.Compare(v.Name(a), v.Name(b)) })
 	v.Rows, v.Pages = pageOf(q, all.Rows)
 	v.sum(all.Rows)

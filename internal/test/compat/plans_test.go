@@ -262,7 +262,8 @@ func TestPeriodsOfAReleaseClose(t *testing.T) {
 			for _, last := range slices.Sorted(maps.Keys(byEnd)) {
 				day, err := time.Parse(time.DateOnly, last)
 				must(t, err)
-				c.skipped.Store(int64(day.AddDate(0, 0, 3).Sub(rec.Time)))
+				// Just after midnight, the command would wait for the periods that have ended then.
+				c.skipped.Store(int64(day.AddDate(0, 0, 3).Add(30 * time.Minute).Sub(rec.Time)))
 				if len(c.nodes) == 0 {
 					c.start(1)
 				}

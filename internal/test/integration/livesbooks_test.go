@@ -57,8 +57,13 @@ func (c *company) export() {
 	if c.random.IntN(2) == 0 {
 		return
 	}
-	rows, _ = c.billing(form + oneOf(c, "since=7d", "since=25d", "period=closed"))
+	query := oneOf(c, "since=7d", "since=25d", "period=closed")
+	rows, _ = c.billing(form + query)
 	for _, row := range rows {
+		mayBeClosing := query == "period=closed" && c.now.Minute() < 5 // days end at a full hour in all lifeZones
+		if mayBeClosing && row.RowID == "" && row.ClosedAt == "" {
+			continue
+		}
 		if !slices.Contains(row.Marks, "expired") && !reflect.DeepEqual(row, c.billed[row.RowID]) {
 			c.fail(c.lifeOf(row.Account), "a closed row is now\n%+v, and was\n%+v", row, c.billed[row.RowID])
 		}

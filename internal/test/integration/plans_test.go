@@ -208,7 +208,7 @@ func testAMonthOfTheCustomersOwn(t *testing.T) {
 	s.has("sk-1", 1, 89, 100, "02-27 15:00")
 	s.skipTo("2031-02-27 15:01:00")
 	s.has("sk-1", 20, 80, 100, "03-30 15:00")
-	s.bills("") // the period has ended, and closes in some minutes
+	s.exports("", "#,plan,budget,2031-01-31,2031-02-27,11,hits,0,0,,,,0,") // the period has ended, and has no id yet
 	s.skipTo("2031-02-27 15:05:00")
 	s.bills("", "#,plan,budget,2031-01-31,2031-02-27,11,hits,0,0,")
 

@@ -106,10 +106,11 @@ func (q *query) wanted(periods []terms.Period) func(*terms.Period) bool {
 	case closedPrefix:
 		return func(p *terms.Period) bool { return p.Closes.After(q.since) && !p.Closes.After(q.until) }
 	}
-	// The last period that has ended is of use to a reader of the ledger, but a bill waits until it is final.
+	// A reader of the ledger gets a period as soon as it has ended. A bill gets it once its last day is over too, which is
+	// shortly before it closes. An export just after midnight would otherwise repeat the period before.
 	over := func(p *terms.Period) time.Time {
 		if q.billed {
-			return p.Closes
+			return p.Closes.Add(-terms.CloseTime)
 		}
 		return p.End
 	}

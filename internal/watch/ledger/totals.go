@@ -262,7 +262,7 @@ func (q *query) bill(row *weirv1.LedgerRow, t *total, history terms.History, nam
 	p := &t.period
 	row.Billed = &weirv1.BilledPeriod{Name: row.GetPeriod(), Adjusted: t.adjusted[row.GetUnit()], Earlier: t.earlier}
 	closes := p.Closes.UTC().Format(time.RFC3339)
-	if q.own != "" {
+	if q.own != "" { // ClosingTime reads the time in this name
 		row.Billed.Name = q.text(p.First) + " " + closes
 	}
 	if !p.Closes.After(q.now) || q.own == closedPrefix {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -31,6 +33,8 @@ type Billing struct {
 // Help is shown by --help.
 func (Billing) Help() string {
 	return `Prints CSV with one row for each account, limit and period, summed over the account's keys. A row without marks is exact, and a row with a row_id is final.
+
+Without --since, it prints each customer's last closed period. If one has just ended, the command waits until it closes, which takes up to five minutes.
 
 With --since, it exits 1 if the ledger has dropped days of those periods.
 
@@ -68,7 +72,7 @@ func (c *Billing) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 		Flags: c.Flags, RegionFlags: c.RegionFlags, Domain: c.Domain, Period: bill.Totals.GetPeriod(), By: ledger.Total,
 		Customer: c.Customer, Policy: c.Policy, bill: bill.Totals,
 	}
-	all, err := usage.sum(ctx, s, regions)
+	all, err := c.readTotals(ctx, s, &usage, regions)
 	if err != nil {
 		return err
 	}
@@ -108,12 +112,67 @@ func (c *Billing) fixEnd(ctx context.Context, bill *ledger.Bill, regions []nodes
 	if c.Since == "" {
 		return "", nil
 	}
-	flags := &c.Flags
-	if len(regions) > 0 {
-		flags = &regions[0].Flags
-	}
 	in := &weirv1.GetLedgerRequest{Domain: c.Domain, Period: bill.Totals.GetPeriod(), Limit: 1}
-	page, err := ask(ctx, flags, nodes.Service.GetLedger, in)
+	page, err := ask(ctx, c.firstCluster(regions), nodes.Service.GetLedger, in)
 	ledger.Continue(bill.Totals, page)
 	return page.GetClosedUntil(), err
+}
+
+// firstCluster returns the flags of the cluster whose clock the export follows.
+func (c *Billing) firstCluster(regions []nodes.Region) *nodes.Flags {
+	if len(regions) > 0 {
+		return &regions[0].Flags
+	}
+	return &c.Flags
+}
+
+const (
+	// maxClosingWait bounds the wait for periods to close. It allows for clocks that differ, and for reading a large ledger.
+	maxClosingWait = 2 * terms.CloseTime
+	// clockInterval is how often the export asks for the time while it waits.
+	clockInterval = time.Second
+)
+
+// readTotals returns the totals of the export. If it asks for the last closed periods and some have only ended, it waits
+// until they close, and reads all totals again.
+func (c *Billing) readTotals(
+	ctx context.Context, s *console.Streams, usage *Usage, regions []nodes.Region,
+) (*weirv1.GetLedgerResponse, error) {
+	all, err := usage.sum(ctx, s, regions)
+	closes, pending := ledger.ClosingTime(all.GetRows())
+	if err != nil || usage.Period != ledger.Closed || !pending {
+		return all, err
+	}
+	s.Warn("a period has ended, and settlements may still change its rows: waiting until %s, when it closes", closes.Format(time.RFC3339))
+	waiting, cancel := context.WithTimeoutCause(ctx, maxClosingWait,
+		fmt.Errorf("it is still open after %v: compare the clocks of the nodes", maxClosingWait))
+	defer cancel()
+	for pending { // the clock of an owner or of another region may be behind
+		if err := c.waitUntil(waiting, c.firstCluster(regions), closes); err != nil {
+			return nil, fmt.Errorf("wait for the period to close: %w", err)
+		}
+		if all, err = usage.sum(ctx, s, regions); err != nil {
+			return nil, err
+		}
+		closes, pending = ledger.ClosingTime(all.GetRows())
+	}
+	return all, nil
+}
+
+// waitUntil returns once the clock of a cluster has reached the time at which a period closes. The clock of this machine
+// may differ from it. If the cluster does not tell its time, as with nodes of v0.5.0, it waits as long as closing can take.
+func (c *Billing) waitUntil(ctx context.Context, cluster *nodes.Flags, closes time.Time) error {
+	for began := time.Now(); time.Since(began) < terms.CloseTime; {
+		select {
+		case <-time.After(clockInterval):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		page, _ := ask(ctx, cluster, nodes.Service.GetLedger, ledger.TimeRequest(c.Domain)) // a failure has no time
+		now, err := time.Parse(time.RFC3339, page.GetClosedUntil())
+		if err == nil && !now.Before(closes) {
+			return nil
+		}
+	}
+	return nil
 }
