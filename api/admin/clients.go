@@ -140,6 +140,9 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 		if c.Month != was.Month {
 			warnings = append(warnings, a.moveMonth(ctx, c)...)
 		}
+		if c.Month != was.Month || started {
+			warnings = append(warnings, a.endedGrants(before, c)...)
+		}
 		if len(clients) == 1 { // a settlement may come before the next request
 			a.touch(ctx, c, "")
 		}

@@ -180,6 +180,30 @@ func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change
 	}
 }
 
+// endedGrants names the grants that a client has lost because its new record has begun a period. before has the records
+// from before that change.
+func (a *Admin) endedGrants(before *records.Table, c *records.Client) []string {
+	was := before.KnownClient(c.Domain, c.ID)
+	if was == nil {
+		return nil
+	}
+	changed := c.Updated // by the leader's clock, like the ends of grants
+	had := a.cfg.Snapshot().MovedGrants(c.Domain, was.Compiled(changed.UnixNano()), was.Grants)
+	var ended []string
+	for _, id := range slices.Sorted(maps.Keys(had)) {
+		old := had[id]
+		g, kept := c.Grants[id] // an old grant is dropped as soon as it ends
+		if !old.Ended(changed) && old.OfPeriod && (!kept || g.Ended(changed)) {
+			ended = append(ended, fmt.Sprintf("%s (%d of %s)", id, old.Amount, old.Limit))
+		}
+	}
+	if len(ended) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("client %.64q has a new period, and these grants have ended with the previous one: %s",
+		a.customers(before, c.Domain).ShowID(c.ID), strings.Join(ended, ", "))}
+}
+
 // sumOf returns what a client's grants and withdrawals of a limit add up to at now.
 func sumOf(c *records.Client, limit string, now int64) (sum int64) {
 	for _, g := range c.Grants {

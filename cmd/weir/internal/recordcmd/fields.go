@@ -66,7 +66,7 @@ type clientSetCmd struct {
 func (clientSetCmd) Help() string {
 	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again. Without those two, or with --then or --then-block, the tier ends, and --until also takes the word period. A later --tier cancels that end.
 
---start begins a period now. --month-day alone keeps what was used, and the period ends before that day. If the day is today, it begins a period too.
+--start begins a period now. --month-day alone keeps what was used, and the period ends before that day. If the day is today, it begins a period too, which keeps today's grants. A warning names the grants that end.
 
 Examples:
 
