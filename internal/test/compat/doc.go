@@ -1,6 +1,6 @@
 // Package compat holds this tree to the releases in releases.txt: their data opens whole, their flags,
 // settings, routes, pages, metrics, Go names and messages are still there, as are the names of their packages for Python and
-// Node.js, and their nodes and regions run beside new ones.
+// Node.js, and their nodes and regions run beside new ones. Scripts for customers and bills get the same amounts.
 //
 // The package has only tests. testdata has, for each release, what its own binary wrote and answered;
 // `make record-release` makes that once, and it is never edited. The keys in it protect nothing else.
