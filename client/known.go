@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -121,20 +123,34 @@ func (r *Request) value(name string) string {
 // fits reports whether a request has the policy's key and meets the conditions that the client can evaluate.
 func (p *knownPolicy) fits(r *Request) bool {
 	for name, expr := range p.match {
-		if value := r.value(name); value == "" || expr == nil || !expr.MatchString(value) {
+		if value := r.value(name); value == "" || expr == nil || !p.matches(expr, name, value) {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(p.GetKey(), func(name string) bool { return r.value(name) == "" })
 }
 
-// idBy returns an id of at most 128 bytes for the policy and some attributes of a request.
+// matches reports whether the value of an attribute meets a condition. As on a node, a path also does so without its
+// parameters, unless the policy is unlimited.
+func (p *knownPolicy) matches(expr *regexp.Regexp, name, value string) bool {
+	if expr.MatchString(value) {
+		return true
+	}
+	mayStrip := name == httpattr.NamePath && len(p.limits) > 0 && urlpath.HasParameters(value)
+	return mayStrip && expr.MatchString(urlpath.WithoutParameters(value))
+}
+
+// idBy returns an id of at most 128 bytes for the policy and some attributes of a request. A path counts without
+// its parameters, unless the policy is unlimited.
 func (p *knownPolicy) idBy(names []string, r *Request) string {
 	const longest = 128
 	var room [longest]byte
 	id := append(room[:0], p.id...)
 	for _, name := range names {
 		value := r.value(name)
+		if name == httpattr.NamePath && len(p.limits) > 0 {
+			value = urlpath.WithoutParameters(value)
+		}
 		id = append(binary.AppendUvarint(id, uint64(len(value))), value...)
 	}
 	if len(id) > longest {

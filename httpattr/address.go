@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // Proxies are the networks whose X-Forwarded-For is believed. The zero value trusts
@@ -93,7 +95,7 @@ func ParseAddr(s string) (addr netip.Addr, ok bool) {
 	} else if i := strings.IndexByte(s, ':'); i >= 0 && strings.IndexByte(s[i+1:], ':') < 0 {
 		host, port = s[:i], s[i:] // one colon: IPv4 and a port
 	}
-	if strings.ContainsFunc(port, notOfPort) || host == "" || (hexDigit(host[0]) < 0 && host[0] != ':') {
+	if strings.ContainsFunc(port, notOfPort) || host == "" || (urlpath.HexDigit(host[0]) < 0 && host[0] != ':') {
 		return netip.Addr{}, false
 	}
 	addr, err := netip.ParseAddr(host)

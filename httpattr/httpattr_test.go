@@ -28,16 +28,10 @@ func TestPath(t *testing.T) {
 		{"/v1/%6frders/%37", "/v1/orders/7", true},
 		{"/v1/%6Frders/7", "/v1/orders/7", true},
 		{"/v1/%256frders/7", "/v1/%6frders/7", true}, // once
-		{"/v1/./orders/7", "/v1/orders/7", true},
-		{"/x/../v1/orders/7", "/v1/orders/7", true},
-		{"/../../v1/orders/7", "/v1/orders/7", true},
 		{"//v1///orders/7", "/v1/orders/7", true},
 		{"/v1/orders/", "/v1/orders/", true},
-		{"/v1/orders/7/..", "/v1/orders/", true},
-		{"/v1/orders/.", "/v1/orders/", true},
 		{"/.well-known/..x/...", "/.well-known/..x/...", true},
 		{"/", "/", true},
-		{"/..", "/", true},
 		{"http://shop.example/v1/orders?x", "/v1/orders", true},
 		{"http://shop.example?x", "/", true},
 		{"*", "*", true},
@@ -45,7 +39,14 @@ func TestPath(t *testing.T) {
 		{"", "", true},
 		{"/v1/orders%2F7", "/v1/orders/7", true},
 		{"/caf%C3%A9", "/café", true},
+		{"/v1;x/orders;v=1", "/v1;x/orders;v=1", true},
 
+		{"/v1/./orders/7", "/v1/orders/7", false},
+		{"/x/../v1/orders/7", "/v1/orders/7", false},
+		{"/../../v1/orders/7", "/v1/orders/7", false},
+		{"/v1/orders/7/..", "/v1/orders/", false},
+		{"/v1/orders/.", "/v1/orders/", false},
+		{"/..", "/", false},
 		{"/v1/orders%2F..%2Fadmin", "/v1/admin", false},
 		{"/v1/orders#top", "/v1/orders", false},
 		{"/x#/../few/1", "/x", false},
@@ -59,6 +60,8 @@ func TestPath(t *testing.T) {
 		{"/v1/%2e%2e/admin", "/admin", false},
 		{"/v1/100%/x", "/v1/100%/x", false},
 		{"/v1/%zz%6f%6", "/v1/%zzo%6", false},
+		{"/v1;%ff/%ff;x", "/v1;" + hash + "/" + hash + ";x", false},
+		{"/" + long[:75] + ";" + long[:2000], "/" + long[:75] + ";" + hash, false},
 		{"/v1/%ff/7", "/v1/" + hash + "/7", false},
 		{"/v1/" + long + "/items", "/v1/" + hash + "/items", false},
 		{"/v1" + strings.Repeat("/"+long[:1100], 2) + "/items", "/v1/" + hash + "/" + hash + "/items", false},
@@ -290,7 +293,7 @@ func FuzzClient(f *testing.F) {
 }
 
 func TestDotsAfterDoubledSlashes(t *testing.T) {
-	for target, want := range map[string]bool{"/a//../b": true, "/a//b/./../../c": true, "/a//b/../c": false, "/../a//": false} {
+	for target, want := range map[string]bool{"/a//../b": true, "/a//b/./../../c": true, "/a//b/../c": true, "/../a//": true} {
 		if got := httpattr.Ambiguous(target); got != want {
 			t.Errorf("Ambiguous(%q) = %t, want %t", target, got, want)
 		}

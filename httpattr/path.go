@@ -2,14 +2,15 @@ package httpattr
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // Path returns the path of a request target as policies see it: without query and
 // fragment, percent-decoded once, without dot segments and doubled slashes. A slash at
-// the end and the case of letters stay as they are. Targets are of any form that HTTP
+// the end, parameters (";v=1") and the case of letters stay as they are. Targets are of any form that HTTP
 // has: "/a?b", "http://host/a", "http:/a", "*"; that of CONNECT ("host:443") has no path: "".
 //
 // A path that is not an attribute value keeps its shape, so that policies of its prefix
@@ -26,8 +27,9 @@ func Path(target string) (path string, plain bool) {
 }
 
 // Ambiguous reports whether servers disagree on which resource a target names: it has none
-// of the forms of HTTP, its path has a "#" or a malformed escape, or its dot segments depend
-// on when slashes and dots are decoded ("/a/..%2fb", "/a%2fb/../c") or slashes are merged ("/a//../b").
+// of the forms of HTTP, or its path has a "#", a malformed escape, a dot segment in any spelling
+// ("/a/../b", "/a/..%2fb", "/a/..;x/b"), an escaped slash in a parameter ("/a;%2fb"), or a segment
+// of only parameters before its last one ("/;x/a").
 func Ambiguous(target string) bool {
 	_, ok := decodedPath(target)
 	return !ok
@@ -44,11 +46,8 @@ func decodedPath(target string) (path string, ok bool) {
 	if raw = rawPath(raw); raw == "" {
 		return "", isHostPort(target)
 	}
-	path, ok = unescape(raw)
-	if dots := dotSegments(path); dots > 0 {
-		ok = ok && dots == dotSegments(raw) && strings.Count(path, "/") == strings.Count(raw, "/") && !removesEmpty(path)
-	}
-	return path, ok && !fragment
+	path, ok = urlpath.Unescape(raw)
+	return path, ok && !fragment && !urlpath.Ambiguous(raw)
 }
 
 // rawPath returns the path of "/path", "scheme:/path" or "scheme://host/path", and "" for
@@ -84,70 +83,6 @@ func isHostPort(target string) bool {
 
 // consistsOf reports whether s is one or more characters of set.
 func consistsOf(s, set string) bool { return s != "" && strings.Trim(s, set) == "" }
-
-// unescape decodes percent escapes once. Malformed ones stay as they are, and ok is
-// false.
-func unescape(s string) (decoded string, ok bool) {
-	i := strings.IndexByte(s, '%')
-	if i < 0 {
-		return s, true
-	}
-	ok = true
-	b := append(make([]byte, 0, len(s)), s[:i]...)
-	for ; i < len(s); i++ {
-		if s[i] != '%' {
-			b = append(b, s[i])
-			continue
-		}
-		if i+2 >= len(s) || hexDigit(s[i+1]) < 0 || hexDigit(s[i+2]) < 0 {
-			b, ok = append(b, '%'), false
-			continue
-		}
-		b = append(b, byte(hexDigit(s[i+1])<<4|hexDigit(s[i+2])))
-		i += 2
-	}
-	return string(b), ok
-}
-
-// hexDigit returns the value of a hexadecimal digit, -1 of any other byte.
-func hexDigit(c byte) int {
-	switch {
-	case c >= '0' && c <= '9':
-		return int(c - '0')
-	case c|0x20 >= 'a' && c|0x20 <= 'f':
-		return int(c|0x20-'a') + 10
-	}
-	return -1
-}
-
-// dotSegments counts the segments "." and "..".
-func dotSegments(path string) (n int) {
-	if !strings.Contains(path, "/.") {
-		return 0
-	}
-	for segment := range strings.SplitSeq(path, "/") {
-		if segment == "." || segment == ".." {
-			n++
-		}
-	}
-	return n
-}
-
-// removesEmpty reports whether a ".." removes an empty segment, if doubled slashes are kept.
-func removesEmpty(path string) bool {
-	up := 0 // segments that are yet to be removed
-	for _, segment := range slices.Backward(strings.Split(path[1:], "/")) {
-		switch {
-		case segment == "..":
-			up++
-		case segment == "" && up > 0:
-			return true
-		case segment != "." && up > 0:
-			up--
-		}
-	}
-	return false
-}
 
 // withoutDots removes dot segments (RFC 3986, 5.2.4) and empty segments from a path that
 // begins with a slash.
@@ -186,7 +121,7 @@ func PathValue(path string) string {
 	if len(path) <= MaxValue {
 		return path
 	}
-	// Very many segments: those in the middle become one. None is longer than a digest,
+	// Very many segments: those in the middle become one. None is longer than two digests,
 	// so that both halves have slashes.
 	const half = (MaxValue - digestSize) / 2
 	head := strings.LastIndexByte(path[:half], '/') + 1
@@ -194,13 +129,24 @@ func PathValue(path string) string {
 	return path[:head] + digest(path[head:tail]) + path[tail:]
 }
 
-// withDigests replaces the segments that are not UTF-8 or longer than most.
+// withDigests replaces the segments that are not UTF-8 or longer than most. The parameters of a segment
+// get a digest of their own, so that they cannot hide its name from policies.
 func withDigests(path string, most int) string {
 	segments := strings.Split(path, "/")
 	for i, segment := range segments {
-		if len(segment) > most || !utf8.ValidString(segment) {
-			segments[i] = digest(segment)
+		name, parameters, hasParameters := strings.Cut(segment, ";")
+		segments[i] = textOrDigest(name, most)
+		if hasParameters {
+			segments[i] += ";" + textOrDigest(parameters, digestSize)
 		}
 	}
 	return strings.Join(segments, "/")
+}
+
+// textOrDigest returns a text, or its digest if it is not UTF-8 or longer than most.
+func textOrDigest(text string, most int) string {
+	if len(text) > most || !utf8.ValidString(text) {
+		return digest(text)
+	}
+	return text
 }

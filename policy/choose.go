@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/canon"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -37,6 +38,7 @@ type choiceScratch struct {
 	order   []uint64          // winners: place in the document, entry, shadow
 	key     []byte            // what is hashed
 	spelled canon.Buffer
+	path    strippedPath
 	memo    [2]memo // own domain, "*"
 
 	named byName
@@ -111,12 +113,9 @@ func (d *domainPolicies) choose(c *Choice, m *memo) {
 	x, sc := d.index, &c.scratch
 	sc.load(x, m)
 	sc.matched = sc.matched[:0]
-	x.visit(x.always, sc)
-	if len(x.entries) > fewEntries {
-		x.lookUp(sc)
-		if sc.ended {
-			x.lookUpEnds(sc)
-		}
+	x.match(sc)
+	if sc.path.value != "" {
+		x.matchStrippedPath(sc)
 	}
 	if len(sc.matched) == 1 {
 		d.win(c, &d.entries[sc.matched[0]])
@@ -129,12 +128,23 @@ func (d *domainPolicies) choose(c *Choice, m *memo) {
 	sc.forget()
 }
 
+// match adds the entries that match the request to sc.matched, some of them twice.
+func (x *index) match(sc *choiceScratch) {
+	x.visit(x.always, sc)
+	if len(x.entries) > fewEntries {
+		x.lookUp(sc)
+		if sc.ended {
+			x.lookUpEnds(sc)
+		}
+	}
+}
+
 // forget drops the request's values: they are its caller's.
 func (sc *choiceScratch) forget() {
 	for _, n := range sc.present {
 		sc.values[n] = ""
 	}
-	sc.present, sc.there = sc.present[:0], 0
+	sc.present, sc.there, sc.path.value = sc.present[:0], 0, ""
 }
 
 // load brings a request's attributes into the order of their numbers.
@@ -170,6 +180,9 @@ func (sc *choiceScratch) load(x *index, m *memo) {
 	}
 	for _, n := range x.derived {
 		sc.set(n, sc.derive(x.names[n]))
+	}
+	if x.path >= 0 && urlpath.HasParameters(sc.values[x.path]) {
+		sc.stripPath(sc.values[x.path])
 	}
 }
 
@@ -213,7 +226,7 @@ func (x *index) lookUp(sc *choiceScratch) {
 func (x *index) visit(list []int32, sc *choiceScratch) {
 	for i := 0; i < len(list); i++ {
 		e := &x.entries[list[i]]
-		if !e.fits(sc) {
+		if !e.fits(sc) || sc.path.excludes(e) {
 			continue
 		}
 		sc.matched = append(sc.matched, list[i])

@@ -4,6 +4,9 @@ import "github.com/weir-io/weir/httpattr"
 
 // endsOf returns both ends of a value that counts by its hash, "" if the request has none: see [httpattr.Ends].
 func (sc *choiceScratch) endsOf(attribute string) string {
+	if sc.path.inUse && attribute == httpattr.NamePath {
+		return sc.path.ends
+	}
 	if sc.hasSource(attribute) {
 		return ""
 	}

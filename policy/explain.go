@@ -81,6 +81,9 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 		for _, e := range entries {
 			contender := Contender{Policy: &d.policies[e.doc]}
 			why := d.misfit(e, sc)
+			if why != "" && d.fitsStrippedPath(e, sc) {
+				why = ""
+			}
 			switch {
 			case e.rank.policy.Mode == document.Off && e.rank.policy.By != "":
 				contender.Outcome, contender.Why = IsOff, "bypassed by "+e.rank.policy.By

@@ -8,6 +8,7 @@ import (
 	"github.com/dchest/siphash"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/policy/canon"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -87,6 +88,7 @@ type keyPart struct {
 	name      []byte       // after its length; nil for the first, whose name is in head
 	canon     *canon.Canon // nil if values stay as they are
 	vanishes  bool         // canon may leave nothing of a value
+	isPath    bool         // the attribute is path, whose parameters a key drops
 }
 
 func newKeyer(secret sipKey, domain string, p *document.Policy, number func(string) int32) keyer {
@@ -95,6 +97,7 @@ func newKeyer(secret sipKey, domain string, p *document.Policy, number func(stri
 	k.head = binary.AppendUvarint(k.head, uint64(len(p.Key)))
 	for i := range p.Key {
 		part, name := keyPart{attribute: number(p.Key[i].Attribute)}, p.Key[i].Attribute
+		part.isPath = name == httpattr.NamePath
 		if c := &p.Key[i].Canon; !c.None() {
 			part.canon, part.vanishes = c, c.MayVanish()
 			name += "|" + c.String() // another spelling is another key; no name has a bar
@@ -125,9 +128,9 @@ func (k *keyer) compose(b []byte, sc *choiceScratch) []byte {
 			b = append(b, p.name...)
 		}
 		if p.canon == nil {
-			b = appendText(b, sc.values[p.attribute])
+			b = appendText(b, sc.keyValue(p))
 		} else {
-			b = appendText(b, p.canon.Apply(sc.values[p.attribute], &sc.ips[p.attribute], &sc.spelled))
+			b = appendText(b, p.canon.Apply(sc.keyValue(p), &sc.ips[p.attribute], &sc.spelled))
 		}
 	}
 	return b
@@ -135,6 +138,6 @@ func (k *keyer) compose(b []byte, sc *choiceScratch) []byte {
 
 // has reports whether a request has a value for a part of a key.
 func (sc *choiceScratch) has(p *keyPart) bool {
-	value := sc.values[p.attribute]
+	value := sc.keyValue(p)
 	return value != "" && (!p.vanishes || len(p.canon.Apply(value, &sc.ips[p.attribute], &sc.spelled)) > 0)
 }

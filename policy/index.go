@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -49,6 +50,7 @@ type index struct {
 	names   []string         // attributes by number
 	numbers map[string]int32 // the same, if they are many
 	derived []int32          // numbers of the attributes that a request cannot set
+	path    int32            // number of the attribute path, -1 if no policy names it
 	entries []entry          // those with mode off last, found by nothing
 	place   []int32          // of a document's policies among entries
 	always  []int32          // entries that no attribute finds
@@ -96,6 +98,7 @@ func newIndex(d *document.Document, keys hashKeys) *index {
 	if len(x.names) <= fewNames {
 		x.numbers = nil
 	}
+	x.path = x.find(httpattr.NamePath)
 	x.sort()
 	x.file()
 	return x

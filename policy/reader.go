@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )
@@ -46,6 +48,10 @@ func (r *Reader) Impostor() bool { return r.sc.ofAgent(reserved.AgentVerified) =
 // AppendPart appends the value of one part of a policy's key, spelt as it is counted.
 func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
 	value := r.Value(part.Attribute)
+	if part.Attribute == httpattr.NamePath && urlpath.HasParameters(value) {
+		r.sc.stripPath(value)
+		value = r.sc.path.value
+	}
 	if part.Canon.None() {
 		return append(b, value...)
 	}

@@ -55,7 +55,14 @@ func textFits(text, value string) bool {
 	return text == value
 }
 
+var pathParameters = regexp.MustCompile(`;[^/]*`)
+
 func referenceMatches(p *document.Policy, request map[string]string) bool {
+	stripped := mapsWith(request, "path", pathParameters.ReplaceAllString(request["path"], ""))
+	return referenceMatchesAsSent(p, request) || (!p.Unlimited && referenceMatchesAsSent(p, stripped))
+}
+
+func referenceMatchesAsSent(p *document.Policy, request map[string]string) bool {
 	for _, k := range p.Key {
 		if request[k.Attribute] == "" {
 			return false
@@ -162,7 +169,7 @@ func mapsWith(m map[string]string, k, v string) map[string]string {
 
 var (
 	someNames  = rapid.SampledFrom([]string{"a", "b", "ip", "path", "domain"})
-	someTexts  = rapid.SampledFrom([]string{"x", "y", "z", "/v1", "/v1/a", "/v1/a/b", "/v2", "10.0.0.1", "10.9.0.1", "::1", "shop", "bank", "xyz"})
+	someTexts  = rapid.SampledFrom([]string{"x", "y", "z", "/v1", "/v1/a", "/v1/a/b", "/v2", "/v1;x/a", "/v1/a;z", "10.0.0.1", "10.9.0.1", "::1", "shop", "bank", "xyz"})
 	someGlobs  = rapid.SampledFrom([]string{"x*", "*z", "*", "/v1/*", "/v1/**", "**/a/**", "/**", "**", "*/a", "/v*/a", "/v1/*/b", "s*p", "**1", `\*`, "x**z"})
 	someNets   = rapid.SampledFrom([]string{"10.0.0.0/8", "10.0.0.0/16", "10.0.0.1/32", "0.0.0.0/0", "::/0", "::1/128", "10.9.0.0/24"})
 	someGroups = rapid.SampledFrom([]string{"g", "h", "i"})

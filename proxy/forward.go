@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -137,14 +136,6 @@ func setPath(u *url.URL, raw string) {
 		}
 	}
 	u.RawPath = strings.Join(segments, "/")
-}
-
-// leavesUpstream reports whether the dot segments of a request reach into the path of the
-// service's URL. The service would then read another path than the policies do.
-func (p *Proxy) leavesUpstream(r *http.Request) bool {
-	root := p.cfg.Upstream.Path
-	return strings.Contains(r.URL.Path, "/..") &&
-		path.Join("/", root, r.URL.Path) != path.Join("/", root, path.Clean(r.URL.Path))
 }
 
 // isForwarding reports whether a field is one in which proxies describe their client's request.

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
@@ -227,8 +228,9 @@ func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes 
 	if odd = oddInHTTP2(r); odd != "" {
 		return nil, odd
 	}
-	if p.leavesUpstream(r) {
-		return nil, "path"
+	// The service gets this path, also if a header replaces the attribute or a handler before the proxy has changed it.
+	if httpattr.Ambiguous(targetOf(r)) || urlpath.Ambiguous("/"+r.URL.EscapedPath()) {
+		return nil, httpattr.NamePath
 	}
 	sources := p.direct
 	peer, field := httpattr.Peer(r.RemoteAddr), httpsource.ClientField(p.proxied)
@@ -242,15 +244,20 @@ func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes 
 		p.log.Warn("a peer that names a client is not a trusted proxy: all its clients count as one address",
 			"peer", peer.String(), "field", field)
 	}
-	own := httpattr.Request{Method: r.Method, Target: r.RequestURI, Host: r.Host}
-	if own.Target == "" { // a request that no server read
-		own.Target = r.URL.RequestURI()
-	}
+	own := httpattr.Request{Method: r.Method, Target: targetOf(r), Host: r.Host}
 	attributes = make([]client.Attribute, 0, 8)
 	odd = parsed.Read(r, own, sources, p.cfg.Proxies, func(name, value string) {
 		attributes = append(attributes, client.Attr(name, value))
 	})
 	return attributes, odd
+}
+
+// targetOf returns the target of a request as its client sent it.
+func targetOf(r *http.Request) string {
+	if r.RequestURI == "" { // a request that no server read
+		return r.URL.RequestURI()
+	}
+	return r.RequestURI
 }
 
 // request makes the check of a request that ServeHTTP has described.

@@ -143,7 +143,7 @@ func TestLimits(t *testing.T) {
 		_, _ = fmt.Fprintf(w, "%s %s from %s, method %q", r.Host, r.URL.Path, r.Header.Get("X-Forwarded-For"), r.Header.Get("X-Forwarded-Method")+r.Header.Get("X_Forwarded_Method"))
 	}, nil)
 	forged := []string{"X-Api-Key", "k1", "X-Forwarded-For", "203.0.113.7", "X-Forwarded-Method", "PUT", "X_Forwarded_Method", "PUT"}
-	for i, target := range []string{"/few/1?x", "/few//./2", "/a/../%66ew/3"} {
+	for i, target := range []string{"/few/1?x", "/few//2", "/%66ew;x/3"} {
 		resp, body := s.get(t, target, forged...)
 		want := fmt.Sprintf("/%d from 127.0.0.1, method \"\"", i+1)
 		if resp.StatusCode != http.StatusOK || !strings.HasSuffix(body, want) || !strings.HasPrefix(body, s.addr) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/pattern"
 )
 
@@ -19,10 +20,7 @@ type route struct {
 
 type routes []route
 
-var (
-	routeSyntax    = regexp.MustCompile(`^(?:([A-Za-z]+) +)?(/[^\s?#%;]*)$`)
-	pathParameters = regexp.MustCompile(`;[^/]*`)
-)
+var routeSyntax = regexp.MustCompile(`^(?:([A-Za-z]+) +)?(/[^\s?#%;]*)$`)
 
 // parseRoutes reads routes of the form "POST /login" or "/v1/**".
 func parseRoutes(texts []string) (routes, error) {
@@ -44,10 +42,7 @@ func parseRoutes(texts []string) (routes, error) {
 // loosePath returns a path in normal form without what many routers ignore: letter case, parameters such as
 // ";jsessionid=1", and a final slash.
 func loosePath(path string) string {
-	if strings.Contains(path, ";") {
-		path = pathParameters.ReplaceAllString(path, "")
-		path, _ = httpattr.Path(strings.NewReplacer("%", "%25", "?", "%3F", "#", "%23").Replace(path)) // as in /a/..;/b
-	}
+	path = urlpath.WithoutParameters(path)
 	if path != "/" {
 		path = strings.TrimSuffix(path, "/")
 	}
@@ -59,11 +54,7 @@ func (all routes) match(r *http.Request) bool {
 	if len(all) == 0 {
 		return false
 	}
-	target := r.RequestURI
-	if target == "" { // a request that no server read
-		target = r.URL.RequestURI()
-	}
-	path, _ := httpattr.Path(target)
+	path, _ := httpattr.Path(targetOf(r))
 	exact, loose, method := strings.ToLower(path), loosePath(path), strings.ToUpper(r.Method)
 	return slices.ContainsFunc(all, func(one route) bool {
 		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)

@@ -72,8 +72,8 @@ func TestDecide(t *testing.T) {
 		limit, retry   string // RateLimit and Retry-After
 	}{
 		{"203.0.113.7", "/v1/orders/7?page=1", 200, `"per-address/hour";r=2;t=2800;a=2;w=2800, "per-address/burst";r=4;t=1;a=4;w=4`, ""},
-		{"198.51.100.9, 203.0.113.7", "/v1//%6frders/../orders/8", 200, `"per-address/hour";r=1;t=2800;a=1;w=2800, "per-address/burst";r=3;t=1;a=3;w=3`, ""},
-		{"203.0.113.7, 127.0.0.1", "/x/../v1/orders/9", 200, `"per-address/hour";r=0;t=2800;a=0;w=2800, "per-address/burst";r=2;t=1;a=2;w=2`, ""},
+		{"198.51.100.9, 203.0.113.7", "/v1//%6frders/8", 200, `"per-address/hour";r=1;t=2800;a=1;w=2800, "per-address/burst";r=3;t=1;a=3;w=3`, ""},
+		{"203.0.113.7, 127.0.0.1", "/v1;x/orders/9", 200, `"per-address/hour";r=0;t=2800;a=0;w=2800, "per-address/burst";r=2;t=1;a=2;w=2`, ""},
 		{"203.0.113.7", "/v1/orders/7", 429, `"per-address/hour";r=0;t=2800;a=0;w=2800, "per-address/burst";r=2;t=1;a=2;w=2`, "2800"},
 		{"203.0.113.8", "/v1/orders/7", 200, `"per-address/hour";r=2;t=2800;a=2;w=2800, "per-address/burst";r=4;t=1;a=4;w=4`, ""},
 		{"203.0.113.7", "/elsewhere", 200, "", ""}, // the shadow policy is not shown
@@ -131,6 +131,8 @@ func TestWhatCannotBeToldApart(t *testing.T) {
 	_, h := server(t, nil)
 	for _, headers := range [][]string{
 		{"X-Forwarded-Uri", "/v1/%zz"},
+		{"X-Forwarded-Uri", "/v1/orders/../../x"},
+		{"X-Forwarded-Uri", "/x/..;/v1/orders/7"},
 		{"X-Forwarded-Uri", "/x#/../v1/orders/7"},
 		{"X-Forwarded-Uri", "/static%2f..%2fv1/orders"},
 		{"X-Api-Key", "k1", "X-Api-Key", "k2"},

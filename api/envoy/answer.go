@@ -112,6 +112,12 @@ func excessive(c *call) answer {
 	return appendBody(appendVarint(nil, 1, codeOverLimit), "the rate limit check of this request has more than "+c.excess+"\n")
 }
 
+// ambiguousPath encodes the answer to a call whose path is ambiguous.
+func ambiguousPath() answer {
+	return appendBody(appendVarint(nil, 1, codeOverLimit), "the path of this request is ambiguous: send it without dot segments, "+
+		"and without parameters that have an escaped slash or fill a whole segment\n")
+}
+
 // appendBody appends raw_body, which Envoy sends to its client.
 func appendBody(b []byte, body string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, 5, protowire.BytesType), body)

@@ -18,6 +18,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -130,6 +132,13 @@ func (m *message) check(caller *auth.Caller) *limiter.Error {
 		return invalid("descriptors", "are missing: give the route a rate limit with actions")
 	}
 	return nil
+}
+
+// hasAmbiguousPath reports whether a descriptor has a path that the service may read in another way than policies do.
+func (m *message) hasAmbiguousPath() bool {
+	return slices.ContainsFunc(m.entries, func(e envoyattr.Entry) bool {
+		return (e.Key == ":path" || e.Key == httpattr.NamePath) && urlpath.Ambiguous(e.Value)
+	})
 }
 
 // periods are the lengths of the units of a limit, by their number in type.v3.RateLimitUnit.

@@ -76,6 +76,8 @@ type call struct {
 	of      []int               // the descriptor of each report
 	limits  []httpverdict.Limit // memory of the header fields
 	refused bool
+	// ambiguous is set if the call is refused for its path. Its descriptors then only peek.
+	ambiguous bool
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
@@ -93,7 +95,7 @@ func (c *call) release() {
 	c.reset()
 	c.batch.Reset()
 	c.reports.Reset()
-	c.of, c.refused = c.of[:0], false
+	c.of, c.refused, c.ambiguous = c.of[:0], false, false
 	calls.Put(c)
 }
 
@@ -126,6 +128,7 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		return nil, err
 	}
 	snapshot := s.cfg.Policies()
+	c.ambiguous = c.hasAmbiguousPath()
 	s.ask(ctx, c, s.metrics.of(snapshot))
 	if c.excess = c.beyond(); c.excess != "" {
 		if c.excess == tooMuchMemory {
@@ -138,6 +141,11 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 	if slices.ContainsFunc(c.batch.Verdicts, badCost) {
 		c.refused = true
 		return refusal(c), nil
+	}
+	if c.ambiguous {
+		c.refused = true
+		s.report(ctx, c)
+		return ambiguousPath(), nil
 	}
 	err := c.judge()
 	s.report(ctx, c)
@@ -155,6 +163,7 @@ func (s *Service) ask(ctx context.Context, c *call, k *known) {
 		d := &c.descriptors[i]
 		d.request = -1
 		if r := c.request(d, k); d.end > d.first || r.Inline != nil {
+			r.Peek = c.ambiguous
 			d.request = len(c.batch.Requests)
 			c.batch.Requests = append(c.batch.Requests, r)
 		}
@@ -234,14 +243,15 @@ const reportedAtOnce = 8192
 func (s *Service) noteReports(c *call) {
 	for i := range c.descriptors {
 		d := &c.descriptors[i]
-		if d.request < 0 || !d.own || d.negative || d.hits == 0 || s.cfg.CountRefused && c.asked(i).Allowed {
+		taken := s.cfg.CountRefused && !c.ambiguous && c.asked(i).Allowed
+		if d.request < 0 || !d.own || d.negative || d.hits == 0 || taken {
 			continue
 		}
 		r := c.batch.Requests[d.request]
 		if costsBefore(c.asked(i), r.Hits) {
 			continue
 		}
-		r.Intent = reported
+		r.Intent, r.Peek = reported, false
 		c.reports.Requests, c.of = append(c.reports.Requests, r), append(c.of, i)
 	}
 }

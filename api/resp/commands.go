@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -159,6 +160,10 @@ func check(c *connection, p *pipeline, args [][]byte) {
 	for i := 3; i < len(args); i += 2 {
 		// The caller's own clients choose the values, and an error would be a way around the limit.
 		name, value := view(args[i]), view(args[i+1])
+		if name == ":path" && urlpath.Ambiguous(value) {
+			p.say(refusedWithoutLimit)
+			return
+		}
 		if name == httpattr.NamePath {
 			value = httpattr.PathValue(value) // policies of its prefix still apply
 		}

@@ -114,6 +114,20 @@ func TestOddValues(t *testing.T) {
 	}
 }
 
+func TestAmbiguousTargetIsRefused(t *testing.T) {
+	t.Parallel()
+	c := open(t).dial(t)
+	for target, want := range map[string]string{
+		"/files/../x":    "[1 -1 -1 -1 0]",
+		"/x/..;/files/a": "[1 -1 -1 -1 0]",
+		"/files;x/a?/..": "[0 2 1 -1 2800]",
+	} {
+		if got := c.ask(t, "WEIR.CHECK", "shop", "1", ":path", target); got != want {
+			t.Errorf("%s: got %s, want %s", target, got, want)
+		}
+	}
+}
+
 func TestBounds(t *testing.T) {
 	t.Parallel()
 	c := open(t).dial(t)

@@ -8,12 +8,15 @@ import (
 	"github.com/weir-io/weir/limiter"
 )
 
+// refusedWithoutLimit is the reply to a request that is refused before any limit is asked.
+const refusedWithoutLimit = "*5\r\n:1\r\n:-1\r\n:-1\r\n:-1\r\n:0\r\n"
+
 // appendVerdict appends the five numbers of redis-cell: 1 if the request is refused, else 0; the
 // limit; what remains; seconds until the request would fit, -1 if it was admitted or never fits;
 // seconds until the limit is whole again. Without a limit they are 0, -1, -1, -1 and 0.
 func appendVerdict(b []byte, v *limiter.Verdict) []byte {
 	if v.Err != nil && v.Err.BadCost { // refused: callers commonly let a request pass on an error
-		return append(b, "*5\r\n:1\r\n:-1\r\n:-1\r\n:-1\r\n:0\r\n"...)
+		return append(b, refusedWithoutLimit...)
 	}
 	if v.Err != nil {
 		return appendError(b, v.Err.Error())

@@ -115,8 +115,11 @@ func TestRecipeUserFromToken(t *testing.T) {
 	left(200, "GET /v1/a", provider.Token(), `"free";r=999;`)
 	for _, bad := range []string{forger.Token(oidctest.Claims{"iss": provider.URL}), provider.Token(oidctest.Claims{"exp": 1})} {
 		left(200, "GET /home", bad, `"anonymous"`)
-		for _, path := range []string{"/v1/a", "/V1/a", "//v1/a", "/%761/a", "/v1", "/v1;x/a", "/x/..;/v1/a"} {
+		for _, path := range []string{"/v1/a", "/V1/a", "//v1/a", "/%761/a", "/v1", "/v1;x/a"} {
 			left(401, "GET "+path, bad, "invalid_token")
+		}
+		for _, path := range []string{"/x/..;/v1/a", "/v1/report/../../x"} {
+			left(400, "GET "+path, bad, "")
 		}
 	}
 	left(200, "GET /v1/a", provider.Token(oidctest.Claims{"jti": "refreshed"}), `"free";r=998;`)

@@ -122,7 +122,7 @@ func tryProxy(t *testing.T, start proxy) {
 	t.Parallel()
 	s := newSite(t, 3, policies)
 	addr, closed := start(t, s, true), start(t, s, false)
-	for i, target := range []string{"/v1/orders/7?x=1", "/v1//orders/8", "/x/../v1/%6frders/9"} {
+	for i, target := range []string{"/v1/orders/7?x=1", "/v1//orders/8", "/v1;x/%6frders/9"} {
 		got := s.get(t, addr, target, "X-Forwarded-For", fmt.Sprintf("203.0.113.%d", i))
 		if got.status != http.StatusOK || got.body != "served POST hello" || got.header.Get("RateLimit-Policy") != `"orders";q=3` && got.header.Get("RateLimit-Policy") != `"orders";q=3;w=3600` {
 			t.Fatalf("request %d of 3: %+v", i+1, got)
@@ -131,7 +131,8 @@ func tryProxy(t *testing.T, start proxy) {
 			t.Errorf("request %d: RateLimit %s, want %s", i+1, got.header.Get("RateLimit"), want)
 		}
 	}
-	for _, target := range []string{"/v1/orders/7", "/v1//orders/8", "/%761/orders/7", "/v1/orders/" + strings.Repeat("x", 4000), "/a%2f..%2fv1/orders/7"} {
+	for _, target := range []string{"/v1/orders/7", "/v1//orders/8", "/%761/orders/7", "/v1/orders/" + strings.Repeat("x", 4000), "/a%2f..%2fv1/orders/7",
+		"/x/../v1/orders/7", "/v1/orders/../../x", "/x/..;/v1/orders/7"} {
 		got := s.get(t, addr, target, "X-Forwarded-For", "203.0.113.9", "X-Forwarded-Uri", "/elsewhere", "X-Forwarded-Method", "GET")
 		if got.status < 400 || got.status >= 500 || strings.HasPrefix(got.body, "served") {
 			t.Errorf("%.30s: %d %.40q, want a denial", target, got.status, got.body)

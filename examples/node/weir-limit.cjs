@@ -18,7 +18,7 @@ const FIRST_REQUESTS = 20; // if no limit applies to any of them, that is report
 
 const CONTROL = /[^\t\x20-\x7e\x80-\xff]/;
 // Routers and `new URL` disagree on paths with a dot segment, a backslash, a "#", or not one slash in front.
-const AMBIGUOUS_PATH = /(\/|%2f)(\.|%2e){1,2}(\/|%2f|$)|[\\#]|^\/\/|^(?!\/|\*$)/i;
+const AMBIGUOUS_PATH = /(\/|%2f)(\.|%2e){1,2}([/;]|%2f|%3b|$)|[\\#]|^\/\/|^(?!\/|\*$)/i;
 const ORIGIN = /^https?:\/\/([\w.-]+|\[[\da-f:.]+\])(:\d+)?(?=\/|$)/i; // of a target that is a whole URL
 const PRIVATE = /^(::ffff:)?(127|10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|^(::1$|f[cd])/; // where proxies usually are
 const QUOTA_FIELDS = ["ratelimit", "ratelimit-policy"];

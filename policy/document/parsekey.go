@@ -10,6 +10,8 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/canon"
 	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/strictyaml"
@@ -32,6 +34,9 @@ func (k *KeyPart) String() string {
 // Spell returns the spelling of a value that has a bucket. It allocates: Choose
 // spells values by itself.
 func (k *KeyPart) Spell(value string) string {
+	if k.Attribute == httpattr.NamePath {
+		value = urlpath.WithoutParameters(value)
+	}
 	if k.Canon.None() {
 		return value
 	}

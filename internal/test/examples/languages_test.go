@@ -82,7 +82,7 @@ func TestOtherLanguages(t *testing.T) {
 			c.Apply(c.Nodes[0], strings.Replace(pageBlock("yaml"), "3/m", "3/h", 1))
 			// A busy machine may take longer than the page's timeout.
 			s := f.start(t, nodeAddr, c.Nodes[0].Addresses().HTTP, "(500)", "(60000)", "=> 500", "=> 60000", " 0.5,", " 60,")
-			for i, target := range []string{"/v1/a", "/v1/%61?x=1", "/x/../v1/a", "/v1/a"} {
+			for i, target := range []string{"/v1/a", "/v1/%61?x=1", "/v1;x/a", "/v1/a"} {
 				resp, body := s.get(target, "X-Api-Key: k1")
 				denied := i == 3
 				if (resp.StatusCode == http.StatusTooManyRequests) != denied || (body == "hello") == denied ||
@@ -94,9 +94,8 @@ func TestOtherLanguages(t *testing.T) {
 			s.want(http.StatusOK, "/v1/a")
 			s.want(http.StatusOK, "/other", "X-Api-Key: k1")
 			s.want(http.StatusTooManyRequests, "/v1/a", "X-Api-Key: k1", "X-Forwarded-Uri: /other")
-			if f.block == "java" {
-				s.want(http.StatusTooManyRequests, "/v1;x/a", "X-Api-Key: k1")
-			}
+			s.want(http.StatusTooManyRequests, "/v1;x/a", "X-Api-Key: k1")
+			s.want(http.StatusTooManyRequests, "/v1/a/../../x", "X-Api-Key: k3") // refused with the status of deny
 			c.Kill(c.Nodes[0])
 			s.want(http.StatusOK, "/v1/a", "X-Api-Key: k1")
 			poll.Eventually(t, "the service logs it", poll.True(func() bool { return strings.Contains(s.Logged(), "weir has not decided") }))

@@ -96,6 +96,8 @@ func (s *stage) limits(t *testing.T) {
 		{"login", "", 400, 400},
 		{"http://shop.example/login", "", 400, 429},
 		{"/a/../login", "", 400, 400},
+		{"/a/..;x/login", "", 400, 400},
+		{"/login;x", "", 429, 429},
 		{"/a/%2e%2E/login", "", 400, 400},
 		{"/closed/..", "", 400, 400}, // a router takes it for a parameter
 		{"/closed/..%2fother", "", 400, 400},

@@ -24,6 +24,10 @@ export function askOf(domain: string, subject: Subject, hits = 1, flags: Json = 
 
 export const statusAt = (verdict: Verdict, place: number): LimitStatus => verdict.others[place - 1] ?? verdict;
 
+/** Returns a path without parameters such as ";v=1". A segment that has only parameters leaves no doubled slash. */
+const withoutParameters = (path: string): string =>
+  (path.startsWith("/") ? path.replace(/\/;[^/]*(?=\/)|;[^/]*/g, "") : path);
+
 /** A limit with the numbers that it has for a key without overrides. */
 export class KnownLimit {
   readonly limit: number;
@@ -90,14 +94,21 @@ export class KnownPolicy {
   }
 
   /** Reports whether a request has the key and meets the conditions that the client can evaluate. */
-  fits({ attributes }: Ask): boolean {
-    return this.key.every((name) => attributes.has(name)) &&
-      this.match.every(([name, expr]) => attributes.has(name) && expr.test(attributes.get(name) ?? ""));
+  fits(ask: Ask): boolean {
+    const { attributes } = ask;
+    return this.key.every((name) => attributes.has(name)) && this.match.every(([name, expr]) =>
+      attributes.has(name) && (expr.test(attributes.get(name) ?? "") || expr.test(this.countedValue(name, ask))));
   }
 
-  idBy(names: string[], { attributes }: Ask): string {
-    const id = JSON.stringify([this.id, ...names.map((name) => attributes.get(name))]);
+  idBy(names: string[], ask: Ask): string {
+    const id = JSON.stringify([this.id, ...names.map((name) => this.countedValue(name, ask))]);
     return id.length <= MAX_ID ? id : sha256(bytesOf(id));
+  }
+
+  /** Returns a value as nodes count it: a path has no parameters, unless the policy is unlimited. */
+  private countedValue(name: string, { attributes }: Ask): string {
+    const value = attributes.get(name) ?? "";
+    return name === "path" && this.limits.length > 0 ? withoutParameters(value) : value;
   }
 }
 

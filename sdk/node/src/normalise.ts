@@ -4,7 +4,7 @@ import { textOf } from "./request.js";
 
 const ORIGIN = /^https?:\/\/([\w.-]+|\[[\da-f:.]+\])(:\d+)?(?=\/|$)/i; // of a target that is a whole URL
 // Routers and `new URL` disagree on a dot segment, a backslash, a "#", a bad escape, or not one slash in front.
-const AMBIGUOUS_PATH = /(\/|%2f)(\.|%2e){1,2}(\/|%2f|$)|[\\#]|%(?![\da-f]{2})|^\/\/|^(?!\/|\*$)/i;
+const AMBIGUOUS_PATH = /(\/|%2f)(\.|%2e){1,2}([/;]|%2f|%3b|$)|[\\#]|%(?![\da-f]{2})|^\/\/|^(?!\/|\*$)/i;
 
 /** Matches loopback and private addresses. */
 export const PRIVATE =

@@ -66,10 +66,18 @@ const fits = (text: string, most = MAX_VALUE) => 3 * text.length <= most || byte
 const quoted = (value: unknown) =>
   (typeof value === "string" && /^[ !#-[\]-~]*$/.test(value) ? `"${value}"` : JSON.stringify(value) ?? "null");
 
+/** Hashes the name and the parameters of a segment separately, so that parameters cannot hide the name from policies. */
+function shortSegment(segment: string, most: number): string {
+  const short = (text: string, size: number) => (fits(text, size) ? text : digest(text));
+  const at = segment.indexOf(";");
+  if (at < 0) return short(segment, most);
+  return `${short(segment.slice(0, at), most)};${short(segment.slice(at + 1), DIGEST_SIZE)}`;
+}
+
 /** Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply. */
 function shortPath(path: string): string {
   for (const most of [MAX_VALUE, DIGEST_SIZE]) {
-    path = path.split("/").map((part) => (fits(part, most) ? part : digest(part))).join("/");
+    path = path.split("/").map((segment) => shortSegment(segment, most)).join("/");
     if (fits(path)) return path;
   }
   const raw = bytesOf(path);

@@ -22,7 +22,7 @@ Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 Rates = str | Sequence[str]
 
 # Routers disagree on paths with a dot segment, a control character, or no slash in front.
-AMBIGUOUS_PATH = re.compile(r"/\.\.?(/|$)|[\x00-\x1f]|^(?!/|\*$)")
+AMBIGUOUS_PATH = re.compile(r"/\.\.?([/;]|$)|[\x00-\x1f]|^(?!/|\*$)")
 MAX_RATES = 8
 MAX_COMPARED = 64  # paths in a minute
 

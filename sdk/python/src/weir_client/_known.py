@@ -38,6 +38,11 @@ def short(values: tuple[str, ...]) -> Hashable:
     return values if sum(map(len, values)) <= MAX_ID else hashlib.sha256(ascii(values).encode()).digest()
 
 
+def without_parameters(path: str) -> str:
+    """Returns a path without parameters such as ";v=1". A segment that has only parameters leaves no doubled slash."""
+    return re.sub("/;[^/]*(?=/)|;[^/]*", "", path) if path.startswith("/") else path
+
+
 class KnownLimit:
     """A limit with the numbers that it has for a key without overrides."""
 
@@ -80,11 +85,17 @@ class KnownPolicy:
     def fits(self, ask: Ask) -> bool:
         """Reports whether a request has the key and meets the conditions that the client can evaluate."""
         values = ask.attributes
-        return (all(name in values for name in self.key)
-                and all(name in values and expr.fullmatch(values[name]) for name, expr in self.match.items()))
+        return all(name in values for name in self.key) and all(
+            name in values and (expr.fullmatch(values[name]) or expr.fullmatch(self.counted_value(name, ask)))
+            for name, expr in self.match.items())
+
+    def counted_value(self, name: str, ask: Ask) -> str:
+        """Returns a value as nodes count it: a path has no parameters, unless the policy is unlimited."""
+        value = ask.attributes.get(name, "")
+        return without_parameters(value) if name == "path" and self.limits else value
 
     def id_by(self, names: Sequence[str], ask: Ask) -> Hashable:
-        return self.id, short(tuple(ask.attributes.get(name, "") for name in names))
+        return self.id, short(tuple(self.counted_value(name, ask) for name in names))
 
     @property
     def generosity(self) -> float:

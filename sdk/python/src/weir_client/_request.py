@@ -92,8 +92,14 @@ def is_value(raw: bytes) -> bool:
 def short_path(raw: bytes) -> bytes:
     """Hashes the long segments of a path, and then its middle, so that policies for its prefix still apply."""
     size = len(digest(b""))
+
+    def short(text: bytes, most: int) -> bytes:
+        return text if len(text) <= most and is_value(text) else digest(text)
+
     for most in (MAX_VALUE, size):
-        raw = b"/".join(part if len(part) <= most and is_value(part) else digest(part) for part in raw.split(b"/"))
+        # Parameters get a hash of their own, so that they cannot hide the name of their segment from policies.
+        segments = (segment.partition(b";") for segment in raw.split(b"/"))
+        raw = b"/".join(short(name, most) + semicolon + short(rest, size) for name, semicolon, rest in segments)
         if len(raw) <= MAX_VALUE:
             return raw
     half = (MAX_VALUE - size) // 2

@@ -1,0 +1,39 @@
+package envoy_test
+
+import (
+	"strings"
+	"testing"
+
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+
+	"github.com/weir-io/weir/api/apitest"
+)
+
+func TestAmbiguousPathIsOverTheLimit(t *testing.T) {
+	t.Parallel()
+	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, `domain: edge
+policies:
+  - {name: v1, match: {path: /v1/**}, key: [], limits: [{algorithm: token_bucket, rate: 10/h}]}
+`).Conn)
+	const refused = "OVER_LIMIT: "
+	for i, step := range []struct {
+		descriptor *descriptor
+		want       string
+	}{
+		{of(":path", "/v1/report/../../x"), refused},
+		{of(":path", "/x/..;/v1/a"), refused},
+		{of(":path", "/v1/%2e/a"), refused},
+		{of("path", "/x/../v1/a"), refused},
+		{of(":path", "/v1;x/a?next=/../b"), "OK: OK 9 10/HOUR"}, // the refused calls took nothing
+		{hits(of(":path", "/v1/./a"), 4), refused},              // this cost may have happened already
+		{of(":path", "/v1/a"), "OK: OK 4 10/HOUR"},
+	} {
+		r, err := client.ShouldRateLimit(t.Context(), &request{Domain: "edge", Descriptors: []*descriptor{step.descriptor}})
+		if got := told(r); err != nil || got != step.want {
+			t.Errorf("step %d: got %q, %v; want %q", i, got, err, step.want)
+		}
+		if body := string(r.GetRawBody()); strings.Contains(body, "ambiguous") != (step.want == refused) {
+			t.Errorf("step %d: the body is %q", i, body)
+		}
+	}
+}
