@@ -1,12 +1,11 @@
 package proxy
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
@@ -16,8 +15,18 @@ import (
 
 const (
 	maxBody = 64 << 10 // bytes of a body that gives attributes
-	// bodyTimeout is how long such a body may take to arrive, unless Config.StallTimeout bounds its pauses.
+	// bodyTimeout is how long such a body may take to arrive, whatever Config.StallTimeout is.
 	bodyTimeout = 10 * time.Second
+)
+
+// Refusals of bodies that cannot be read.
+var (
+	bodyTooLarge  = &httpsource.BodyError{Status: http.StatusRequestEntityTooLarge, Detail: "the body may have 64 KiB at most"}
+	bodyTooSlow   = &httpsource.BodyError{Status: http.StatusRequestTimeout, Detail: "the body did not arrive in time"}
+	bodyBroken    = &httpsource.BodyError{Status: http.StatusBadRequest, Detail: "the body broke off"}
+	noRoomForBody = &httpsource.BodyError{
+		Status: http.StatusServiceUnavailable, Detail: "the proxy is reading too many bodies: send the request again",
+	}
 )
 
 // setBodyRoutes checks that sources in the body and their routes come together.
@@ -38,45 +47,66 @@ func (p *Proxy) needsBody(r *http.Request) bool {
 	return (r.ContentLength != 0 || !safe) && p.bodyRoutes.match(r)
 }
 
-// parseBody reads the body of a request. It returns a request that has the same body to send.
+// parseBody reads the body of a request. It returns a request that has the same body to send, for which the caller
+// must call [releaseBody].
 func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request) (*http.Request, httpsource.Body, *refusal) {
-	body, bad := p.readBody(w, r)
+	var body []byte
+	var bad *httpsource.BodyError
+	if r.ContentLength != 0 {
+		r = r.WithContext(r.Context()) // a copy, since the server looks at the body of its own request
+		body, bad = p.readBody(w, r)
+	}
 	var values httpsource.Body
 	if bad == nil {
 		values, bad = httpsource.ParseBody(r, body, p.proxied)
 	}
-	if bad != nil {
-		return r, nil, &refusal{malformed, func(w http.ResponseWriter) { writeBodyError(w, bad) }}
+	if bad == nil {
+		return r, values, nil
 	}
-	if r.ContentLength != 0 {
-		r = r.WithContext(r.Context()) // a copy, since the server looks at the body of its own request
-		r.Body = io.NopCloser(bytes.NewReader(body))
+	refused := &refusal{malformed, func(w http.ResponseWriter) { writeBodyError(w, bad) }}
+	if bad == noRoomForBody {
+		p.log.Warn("the memory for request bodies is full: unfinished ones get 503", "bytes", bodyBudgetSize)
+		refused.outcome = undecided
+		w.Header().Set("Retry-After", "1")
+		if r.ProtoMajor == 1 {
+			w.Header().Set("Connection", "close") // the server would wait for the rest of the body before it answers
+		}
 	}
-	return r, values, nil
+	return r, nil, refused
 }
 
+// readBody reads the body of a request into the budget, and replaces r.Body by the [heldBody].
 func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *httpsource.BodyError) {
-	if r.ContentLength == 0 {
-		return nil, nil
+	source, control := withoutStallGuard(r.Body), http.NewResponseController(w)
+	setDeadline := func(at time.Time) { _ = control.SetReadDeadline(at) } // fails only if a wrapper hides the server's writer
+	setDeadline(time.Now().Add(bodyTimeout))
+	if r.ProtoMajor == 2 {
+		defer setDeadline(time.Time{}) // a deadline would keep a closed stream in memory
 	}
-	control := http.NewResponseController(w)
-	if p.cfg.StallTimeout == 0 {
-		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only if a wrapper hides the server's writer
+	if r.ContentLength > maxBody {
+		return nil, bodyTooLarge
 	}
-	var body []byte
-	var err error
-	if r.ContentLength <= maxBody {
-		body, err = io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	held := p.bodies.reserve(costOf(r), func() { setDeadline(time.Unix(1, 0)) })
+	if held == nil {
+		return nil, noRoomForBody
 	}
+	r.Body = held
+	body, err := io.ReadAll(io.LimitReader(source, maxBody+1))
+	kept := held.finish(body)
+	netErr, isNetErr := errors.AsType[net.Error](err)
 	switch {
-	case r.ContentLength > maxBody || len(body) > maxBody:
-		return nil, &httpsource.BodyError{Status: http.StatusRequestEntityTooLarge, Detail: "the body may have 64 KiB at most"}
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, &httpsource.BodyError{Status: http.StatusRequestTimeout, Detail: "the body did not arrive in time"}
+	case !kept:
+		return nil, noRoomForBody
+	case len(body) > maxBody:
+		return nil, bodyTooLarge
+	case isNetErr && netErr.Timeout():
+		return nil, bodyTooSlow
 	case err != nil:
-		return nil, &httpsource.BodyError{Status: http.StatusBadRequest, Detail: "the body broke off"}
+		return nil, bodyBroken
 	}
-	_ = control.SetReadDeadline(time.Time{})
+	if r.ProtoMajor == 1 { // after a refusal, the deadline still bounds the server's wait for the rest of the body
+		setDeadline(time.Time{})
+	}
 	return body, nil
 }
 

@@ -44,6 +44,7 @@ type Config struct {
 	AccessLog string
 	// StallTimeout ends a request whose client sends no more of its body, or takes no more of the answer, for
 	// this long; 0 = never. Too low, and streams whose clients pause break. Upgraded connections are exempt.
+	// The bodies of ReadBody get 10 s in all instead.
 	StallTimeout time.Duration
 	// Counts and CostFields make requests count by their response, as in [client.MiddlewareOptions].
 	Counts     func(status int) bool
@@ -83,6 +84,7 @@ type Proxy struct {
 	proxied, direct []httpsource.Source
 	tokens          *tokens // nil = none are verified
 	bodyRoutes      routes
+	bodies          bodyBudget
 
 	metrics   *metrics     // nil if requests are neither counted nor logged
 	accessLog *jsonlog.Log // nil = none
@@ -196,6 +198,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w = guard
 	}
 	r, parsed, refused := p.parse(w, r)
+	defer releaseBody(r)
 	attributes, odd := p.describe(r, parsed)
 	var v *visit
 	if p.metrics != nil {
@@ -271,6 +274,7 @@ func (p *Proxy) denied() http.Handler {
 		return nil
 	}
 	return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		releaseBody(r) // a client that does not read a long page must not hold the budget
 		p.cfg.Denied.ServeHTTP(exchangeOf(r).ResponseWriter, r)
 	})
 }

@@ -102,6 +102,17 @@ type guardedBody struct {
 	guard *stallGuard
 }
 
+// withoutStallGuard returns a body for which the caller sets the read deadline. Its guard, if it has one, sets none
+// from then on.
+func withoutStallGuard(body io.ReadCloser) io.ReadCloser {
+	guarded, ok := body.(guardedBody)
+	if !ok {
+		return body
+	}
+	guarded.guard.drains = false
+	return guarded.ReadCloser
+}
+
 func (b guardedBody) Read(p []byte) (int, error) {
 	disarm := b.guard.arm(b.guard.control.SetReadDeadline)
 	n, err := b.ReadCloser.Read(p)

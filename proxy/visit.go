@@ -21,7 +21,7 @@ const (
 	malformed outcome = iota // it is ambiguous, or a node refused its attributes
 	allowed
 	denied
-	undecided // no node answered, or none may decide
+	undecided // no node answered, none may decide, or there was no room for its body
 )
 
 var outcomeNames = [...]string{malformed: "malformed", allowed: "allowed", denied: "denied", undecided: "undecided"}

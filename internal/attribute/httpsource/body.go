@@ -65,7 +65,7 @@ func ParseBody(r *http.Request, body []byte, sources []Source) (Body, *BodyError
 			return nil, badBody("the %s may have %d bytes at most", s.place(), bounds.MaxValue)
 		}
 		if found {
-			values[s] = value
+			values[s] = strings.Clone(value) // a substring would keep a copy of the whole body in memory
 		}
 	}
 	for _, s := range sources {

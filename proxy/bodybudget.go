@@ -1,0 +1,130 @@
+package proxy
+
+import (
+	"container/list"
+	"io"
+	"net/http"
+	"sync"
+)
+
+// Sizes in bytes for the budget of bodies.
+const (
+	bodyBudgetSize = 64 << 20
+	// requestOverhead is about what the server holds for a request besides its head and body. Without it, the budget
+	// would admit any number of requests with tiny bodies.
+	requestOverhead = 32 << 10
+	// fieldOverhead is about what a header field takes besides its name and value.
+	fieldOverhead = 128
+)
+
+// A bodyBudget bounds the memory of the requests whose bodies the proxy reads before it asks any limit. If it is full,
+// it evicts the oldest unfinished bodies. Refusing new ones instead would let a few slow clients keep all others out.
+// The zero bodyBudget is ready, and it is safe for concurrent use.
+type bodyBudget struct {
+	// mu guards the fields below, and those of each heldBody.
+	mu   sync.Mutex
+	used int
+	// unfinished has a *heldBody for each body that is still arriving, the oldest first.
+	unfinished list.List
+}
+
+// A heldBody is the body of one request in a budget. Once it is finished, it can be read. It leaves the budget when it
+// is evicted, read to its end, or closed.
+type heldBody struct {
+	budget *bodyBudget
+	// cost is 0 once the body has left the budget.
+	cost int
+	// place is nil unless the body is in budget.unfinished.
+	place *list.Element
+	// interrupt makes the read from the client fail. It must not block, and is called only before finish or Close.
+	interrupt func()
+	// unread is what is left of a finished body, and err is what Read returns after that.
+	unread []byte
+	err    error
+}
+
+// costOf returns what a request takes of the budget. A body of unknown length counts as the largest one.
+func costOf(r *http.Request) int {
+	cost := requestOverhead + len(r.RequestURI) + len(r.Host)
+	for name, values := range r.Header {
+		for _, value := range values {
+			cost += fieldOverhead + len(name) + len(value)
+		}
+	}
+	for name := range r.Trailer {
+		cost += fieldOverhead + len(name)
+	}
+	if r.ContentLength < 0 {
+		return cost + maxBody
+	}
+	return cost + int(r.ContentLength)
+}
+
+// reserve adds an unfinished body, and evicts older ones to make room. It returns nil if finished bodies leave no room.
+func (b *bodyBudget) reserve(cost int, interrupt func()) *heldBody {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.used+cost > bodyBudgetSize {
+		if b.unfinished.Len() == 0 {
+			return nil
+		}
+		oldest := b.unfinished.Front().Value.(*heldBody)
+		oldest.interrupt()
+		oldest.releaseLocked(http.ErrBodyReadAfterClose)
+	}
+	h := &heldBody{budget: b, cost: cost, interrupt: interrupt}
+	h.place = b.unfinished.PushBack(h)
+	b.used += cost
+	return h
+}
+
+// finish stores what has arrived of the body, which can no longer be evicted. It reports false if it was evicted before.
+func (h *heldBody) finish(body []byte) bool {
+	h.budget.mu.Lock()
+	defer h.budget.mu.Unlock()
+	if h.place == nil {
+		return false
+	}
+	h.budget.unfinished.Remove(h.place)
+	h.place, h.unread = nil, body
+	return true
+}
+
+// Read reads a finished body. The transport may call it while the handler calls Close.
+func (h *heldBody) Read(p []byte) (int, error) {
+	h.budget.mu.Lock()
+	defer h.budget.mu.Unlock()
+	n := copy(p, h.unread)
+	h.unread = h.unread[n:]
+	if len(h.unread) == 0 {
+		h.releaseLocked(io.EOF)
+	}
+	return n, h.err
+}
+
+// Close drops the body. It can be called more than once.
+func (h *heldBody) Close() error {
+	h.budget.mu.Lock()
+	defer h.budget.mu.Unlock()
+	h.releaseLocked(http.ErrBodyReadAfterClose)
+	return nil
+}
+
+// releaseLocked takes the body out of the budget, unless it has left already. Further reads return err.
+func (h *heldBody) releaseLocked(err error) {
+	if h.cost == 0 {
+		return
+	}
+	if h.place != nil {
+		h.budget.unfinished.Remove(h.place)
+	}
+	h.budget.used -= h.cost
+	h.cost, h.place, h.unread, h.err = 0, nil, nil, err
+}
+
+// releaseBody takes the body of a request out of the budget, if it is in it.
+func releaseBody(r *http.Request) {
+	if held, ok := r.Body.(*heldBody); ok {
+		_ = held.Close() // it cannot fail
+	}
+}

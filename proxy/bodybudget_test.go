@@ -1,0 +1,42 @@
+package proxy
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestFinishedBodiesHoldTheBudgetUntilTheyAreSent(t *testing.T) {
+	var budget bodyBudget
+	reserve := func() *heldBody {
+		return budget.reserve(bodyBudgetSize/2, func() { t.Error("a finished body was evicted") })
+	}
+	sent, dropped := reserve(), reserve()
+	if !sent.finish([]byte("a=b")) || !dropped.finish([]byte("c=d")) {
+		t.Fatal("two bodies that fit were not kept")
+	}
+	if reserve() != nil {
+		t.Error("a full budget has room")
+	}
+	if body, err := io.ReadAll(sent); string(body) != "a=b" || err != nil || budget.used != bodyBudgetSize/2 {
+		t.Errorf("read %q, %v, and %d bytes are used; want the body, and half of the budget", body, err, budget.used)
+	}
+	if err := errors.Join(sent.Close(), dropped.Close()); err != nil || budget.used != 0 {
+		t.Errorf("Close: %v, and %d bytes are used; want none", err, budget.used)
+	}
+	if _, err := io.ReadAll(dropped); err == nil {
+		t.Error("a body that was dropped reads as an empty one, want an error")
+	}
+}
+
+func TestTheHeadCountsInTheBudget(t *testing.T) {
+	r := httptest.NewRequest(http.MethodPost, "/login", strings.NewReader("a=b"))
+	small := costOf(r)
+	r.Header.Set("Cookie", strings.Repeat("x", 60_000))
+	if got := costOf(r) - small; got < 60_000 {
+		t.Errorf("a field of 60,000 bytes costs %d", got)
+	}
+}
