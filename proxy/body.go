@@ -90,13 +90,14 @@ func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *https
 	if held == nil {
 		return nil, noRoomForBody
 	}
-	r.Body = held
 	body, err := io.ReadAll(io.LimitReader(source, maxBody+1))
 	kept := held.finish(body)
+	if !kept {
+		return nil, noRoomForBody
+	}
+	r.Body = held
 	netErr, isNetErr := errors.AsType[net.Error](err)
 	switch {
-	case !kept:
-		return nil, noRoomForBody
 	case len(body) > maxBody:
 		return nil, bodyTooLarge
 	case isNetErr && netErr.Timeout():

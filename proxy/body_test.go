@@ -38,10 +38,10 @@ func withLoginProxy(t *testing.T, stall time.Duration, test func(t *testing.T, p
 					DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return pipes.DialContext(ctx) },
 					TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true,
 				}
-				l, scheme := net.Listener(pipes), "http"
+				l, scheme := p.Pace(pipes), "http"
 				if version == 2 {
 					config := &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2"}}
-					l, scheme = tls.NewListener(pipes, config), "https"
+					l, scheme = tls.NewListener(l, config), "https"
 				}
 				go func() { _ = p.Serve(t.Context(), l, time.Second) }()
 				test(t, func(body io.Reader) int {
@@ -88,8 +88,8 @@ func TestBodiesGetTenSeconds(t *testing.T) {
 
 func TestOldestUnfinishedBodyMakesRoom(t *testing.T) {
 	t.Parallel()
-	// A body of unknown length counts as 96 KiB and its head, so that 64 MiB hold about 670.
-	const sent, least, most = 720, 650, 682
+	// A body of unknown length counts as 96 KiB and its head, so that 16 MiB hold about 170.
+	const sent, least, most = 200, 160, 170
 	withLoginProxy(t, time.Minute, func(t *testing.T, post func(io.Reader) int) {
 		var statuses [sent]atomic.Int32
 		var senders [sent]*io.PipeWriter
@@ -128,7 +128,7 @@ func TestAnsweredBodiesLeaveTheBudget(t *testing.T) {
 	t.Parallel()
 	withLoginProxy(t, 0, func(t *testing.T, post func(io.Reader) int) {
 		for form, want := range map[string]int{"user=ann": http.StatusTooManyRequests, "user=a&user=b": http.StatusBadRequest} {
-			for i := range 700 { // more than the budget holds, since their length is not known
+			for i := range 200 { // more than the budget holds, since their length is not known
 				if status := post(io.MultiReader(strings.NewReader(form))); status != want {
 					t.Fatalf("%s, request %d: status %d, want %d", form, i, status, want)
 				}

@@ -5,11 +5,12 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 )
 
 // Sizes in bytes for the budget of bodies.
 const (
-	bodyBudgetSize = 64 << 20
+	bodyBudgetSize = 16 << 20
 	// requestOverhead is about what the server holds for a request besides its head and body. Without it, the budget
 	// would admit any number of requests with tiny bodies.
 	requestOverhead = 32 << 10
@@ -21,9 +22,13 @@ const (
 // it evicts the oldest unfinished bodies. Refusing new ones instead would let a few slow clients keep all others out.
 // The zero bodyBudget is ready, and it is safe for concurrent use.
 type bodyBudget struct {
+	// waiting counts the requests in reserve, which may be waiting for mu.
+	waiting atomic.Int64
+
 	// mu guards the fields below, and those of each heldBody.
-	mu   sync.Mutex
-	used int
+	mu sync.Mutex
+	// used is the sum of the costs. It may be read without mu.
+	used atomic.Int64
 	// unfinished has a *heldBody for each body that is still arriving, the oldest first.
 	unfinished list.List
 }
@@ -32,6 +37,8 @@ type bodyBudget struct {
 // is evicted, read to its end, or closed.
 type heldBody struct {
 	budget *bodyBudget
+	// evicted is set after an eviction, so that the request can end without waiting for the budget's lock.
+	evicted atomic.Bool
 	// cost is 0 once the body has left the budget.
 	cost int
 	// place is nil unless the body is in budget.unfinished.
@@ -62,24 +69,30 @@ func costOf(r *http.Request) int {
 
 // reserve adds an unfinished body, and evicts older ones to make room. It returns nil if finished bodies leave no room.
 func (b *bodyBudget) reserve(cost int, interrupt func()) *heldBody {
+	h := &heldBody{budget: b, cost: cost, interrupt: interrupt}
+	b.waiting.Add(1)
+	defer b.waiting.Add(-1)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.used+cost > bodyBudgetSize {
+	for b.used.Load()+int64(cost) > bodyBudgetSize {
 		if b.unfinished.Len() == 0 {
 			return nil
 		}
 		oldest := b.unfinished.Front().Value.(*heldBody)
 		oldest.interrupt()
 		oldest.releaseLocked(http.ErrBodyReadAfterClose)
+		oldest.evicted.Store(true)
 	}
-	h := &heldBody{budget: b, cost: cost, interrupt: interrupt}
 	h.place = b.unfinished.PushBack(h)
-	b.used += cost
+	b.used.Add(int64(cost))
 	return h
 }
 
 // finish stores what has arrived of the body, which can no longer be evicted. It reports false if it was evicted before.
 func (h *heldBody) finish(body []byte) bool {
+	if h.evicted.Load() {
+		return false
+	}
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
 	if h.place == nil {
@@ -118,7 +131,7 @@ func (h *heldBody) releaseLocked(err error) {
 	if h.place != nil {
 		h.budget.unfinished.Remove(h.place)
 	}
-	h.budget.used -= h.cost
+	h.budget.used.Add(-int64(h.cost))
 	h.cost, h.place, h.unread, h.err = 0, nil, nil, err
 }
 

@@ -21,11 +21,11 @@ func TestFinishedBodiesHoldTheBudgetUntilTheyAreSent(t *testing.T) {
 	if reserve() != nil {
 		t.Error("a full budget has room")
 	}
-	if body, err := io.ReadAll(sent); string(body) != "a=b" || err != nil || budget.used != bodyBudgetSize/2 {
-		t.Errorf("read %q, %v, and %d bytes are used; want the body, and half of the budget", body, err, budget.used)
+	if body, err := io.ReadAll(sent); string(body) != "a=b" || err != nil || budget.used.Load() != bodyBudgetSize/2 {
+		t.Errorf("read %q, %v, and %d bytes are used; want the body, and half of the budget", body, err, budget.used.Load())
 	}
-	if err := errors.Join(sent.Close(), dropped.Close()); err != nil || budget.used != 0 {
-		t.Errorf("Close: %v, and %d bytes are used; want none", err, budget.used)
+	if err := errors.Join(sent.Close(), dropped.Close()); err != nil || budget.used.Load() != 0 {
+		t.Errorf("Close: %v, and %d bytes are used; want none", err, budget.used.Load())
 	}
 	if _, err := io.ReadAll(dropped); err == nil {
 		t.Error("a body that was dropped reads as an empty one, want an error")

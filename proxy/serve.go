@@ -22,7 +22,7 @@ const (
 
 // Serve answers the requests that arrive at l until ctx ends. Then it accepts no more, gives
 // those in flight the time grace, ends what is left, upgraded connections too, and returns.
-// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it.
+// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it. With [Config.ReadBody], see [Proxy.Pace].
 func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) error {
 	requests, end := context.WithCancel(context.Background())
 	defer end()

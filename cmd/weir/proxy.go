@@ -169,7 +169,8 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 		started = append(started, "status", listen.Addr(l))
 	}
 	cfg.Logger.Info("proxy started", started...)
-	return p.Serve(ctx, secure(listen.LimitFunc(listener, c.MaxConnections, status.refused.Inc)), proxyGrace)
+	limited := listen.LimitFunc(listener, c.MaxConnections, status.refused.Inc)
+	return p.Serve(ctx, secure(p.Pace(limited)), proxyGrace)
 }
 
 // explaining is a checker whose errors about TLS and credentials say which flag to give.
