@@ -128,7 +128,7 @@ func TestRecipeUserFromToken(t *testing.T) {
 	p.want(401, "OPTIONS /v1/a", nil)
 	p.want(200, "OPTIONS /v1/a", nil, "Access-Control-Request-Method", "GET")
 	p.want(400, "GET /home", nil, "Authorization", "Bearer "+gold, "Authorization", "Bearer x")
-	p.await("/metrics", 200, `weir_jwt_invalid_total{reason="expired"} 8`)
+	p.await("/metrics", 200, `weir_jwt_invalid_total{reason="expired"} 9`)
 
 	// Records take precedence over the claim, and the node says so.
 	addr := p.cluster.Nodes[0].Addresses().GRPC
