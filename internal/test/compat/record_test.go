@@ -56,6 +56,9 @@ func TestRecord(t *testing.T) {
 		recordPlans(t, r)
 		recordUnsentHits(t, r)
 	}
+	if r.has("histories") {
+		recordHistories(t, r)
+	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.
 		s.record(t, r, slices.Contains(surface, "setting snapshot") && (s.cold || !r.has("copies")))

@@ -87,6 +87,8 @@ type recording struct {
 	Quotas *quotaRecording `json:",omitempty"`
 	// Plans is set in plansScene.
 	Plans *planRecording `json:",omitempty"`
+	// Histories is set in historiesScene.
+	Histories *historyRecording `json:",omitempty"`
 	// Regions has the region_addr of each region in regionsScene.
 	Regions map[string]string `json:",omitempty"`
 }

@@ -1,5 +1,5 @@
 // Command clockednode is `weir serve` with a clock that a test sets. It is compiled in the module of each release, so it
-// may only use names that all of them export. It runs until it is killed.
+// may only use names that all of them export. SIGTERM stops it in order.
 package main
 
 import (
@@ -8,7 +8,9 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/weir-io/weir/node"
@@ -48,9 +50,16 @@ func main() {
 	clockAddr := flag.String("clock-addr", "", "the address of the HTTP server that sets the clock")
 	_ = flag.CommandLine.Parse(os.Args[2:]) // the flags follow the word serve, and an error ends the program
 
-	if _, err := node.Start(context.Background(), cfg); err != nil {
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	n, err := node.Start(context.Background(), cfg)
+	if err != nil {
 		log.Fatal(err)
 	}
 	server := http.Server{Addr: *clockAddr, Handler: c, ReadTimeout: time.Minute}
-	log.Fatal(server.ListenAndServe())
+	go func() { log.Fatal(server.ListenAndServe()) }()
+	<-stop
+	if err := n.Close(context.Background()); err != nil {
+		log.Fatal(err)
+	}
 }
