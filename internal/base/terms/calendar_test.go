@@ -142,3 +142,35 @@ func TestAPromotedDocumentChangesItsMonthThen(t *testing.T) {
 		}
 	}
 }
+
+// A settlement corrects the day of its reservation until that day is over in the zone in which it was booked.
+func TestAPeriodClosesWhenItsLastDayIsOverInEarlierZonesToo(t *testing.T) {
+	const west, east = "America/Los_Angeles", "Asia/Tokyo" // a day ends there at 08:00 and at 15:00 UTC
+	for _, tt := range []struct {
+		from, to string
+		// moved is when the client changes its zone, and start is when it begins a subscription, if it does. All are in UTC.
+		moved, start, closes string
+	}{
+		{west, east, "01-10 10:00", "", "01-31 15:05"},
+		{west, east, "01-31 10:00", "", "02-01 08:05"},
+		{east, west, "01-31 10:00", "", "02-01 08:05"},
+		{west, east, "01-10 10:00", "01-17 11:00", "01-17 15:05"},
+		{west, east, "01-17 10:00", "01-17 11:00", "01-18 08:05"},
+	} {
+		in2027 := func(text string) time.Time {
+			at, err := time.Parse(time.DateTime, "2027-"+text+":00")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return at
+		}
+		own := History{{Month: Month{Zone: tt.from}}}.Before(in2027(tt.moved), Move).Append(Entry{Month: Month{Zone: tt.to}})
+		if tt.start != "" {
+			own = own.Before(in2027(tt.start), Begin).Append(Entry{Month: Month{Day: 17, Zone: tt.to}})
+		}
+		january := Calendar{Own: own, Usual: History{{}}}.At(date("2027-01-05"))
+		if !january.Closes.Equal(in2027(tt.closes)) {
+			t.Errorf("%+v: the period closes at %v", tt, january.Closes.UTC())
+		}
+	}
+}
