@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -147,6 +148,34 @@ func testALossOfCountsKeepsBalances(t *testing.T) {
 	b.hasLeft("once it is warm", "idle", 0)
 	if got := b.peek("busy"); got.GetDegraded() {
 		t.Errorf("once it is warm: got %v, want a verdict that is not degraded", got)
+	}
+}
+
+// A round of checkpoints holds 2,000 balances. If more change all the time, the next round goes on with the others.
+func TestEveryBusyBalanceGetsACheckpoint(t *testing.T) {
+	bubble.Run(t, testEveryBusyBalanceGetsACheckpoint)
+}
+
+func testEveryBusyBalanceGetsACheckpoint(t *testing.T) {
+	const granted, batchSize = 100, 500
+	b := newBank(t, 1, wallets, func(c *node.Config) { c.NoLocalCopy = true })
+	clients := numbered(3000)
+	for batch := range slices.Chunk(clients, batchSize) {
+		b.grant("a", granted, batch...)
+	}
+	for range 6 { // in which there are at least two rounds
+		for batch := range slices.Chunk(clients, batchSize) {
+			allowedOf(t, b.Nodes[0].Limiter, len(batch), func(i int) *weirv1.CheckRequest {
+				return apitest.Request("pay", "client", batch[i])
+			})
+		}
+		time.Sleep(time.Second)
+	}
+	b.Kill(b.Nodes[0])
+	b.Restart(b.Nodes[0])
+	unspent := slices.DeleteFunc(slices.Clone(clients), func(c string) bool { return b.peek(c).GetRemaining() < granted })
+	if len(unspent) > 0 {
+		t.Errorf("after a loss of all counts, %d of %d balances have spent nothing, want none", len(unspent), len(clients))
 	}
 }
 
