@@ -3,9 +3,15 @@ package integration
 import (
 	"net/http"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func TestAPeriodIsExportedWithoutAnIDUntilItCloses(t *testing.T) {
+	bubble.Run(t, testAPeriodIsExportedWithoutAnIDUntilItCloses)
+}
+
+func testAPeriodIsExportedWithoutAnIDUntilItCloses(t *testing.T) {
 	s := newSeller(t, "2030-12-20")
 	s.has("sk-1", 11, 89, 100, "")
 	s.skipTo("2031-01-20")
@@ -35,6 +41,10 @@ func TestAPeriodIsExportedWithoutAnIDUntilItCloses(t *testing.T) {
 
 // A period that a sign-up ends at noon closes after the next midnight. It is not exported all afternoon.
 func TestAPeriodThatEndsEarlyIsExportedFromMidnight(t *testing.T) {
+	bubble.Run(t, testAPeriodThatEndsEarlyIsExportedFromMidnight)
+}
+
+func testAPeriodThatEndsEarlyIsExportedFromMidnight(t *testing.T) {
 	s := newSeller(t, "2031-01-17")
 	s.has("sk-1", 22, 78, 100, "")
 	s.set("sk-1", `{"start":"now"}`)
