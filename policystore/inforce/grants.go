@@ -106,7 +106,7 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		return err
 	}
 	compiled := next.Compiled(w.nanos)
-	period, _ := w.policies.Period(c.Domain, compiled, w.nanos)
+	period, hasPeriod := w.policies.Period(c.Domain, compiled, w.nanos)
 	dropCounted(c.Grants, before)
 	previous := map[string]terms.Grant{} // those of a period that this change ends
 	for id, g := range c.Grants {
@@ -130,19 +130,15 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		if g.OfPeriod && !g.Ended(w.now) && !ends.IsZero() {
 			g.Until = ends
 			periodBegins := period.Start.Equal(w.now) && period.End.Equal(ends)
-			_, withdrawsEarlier := before[strings.TrimPrefix(id, terms.Withdrawn)]
+			_, withdrawsEarlier := before[wholeGrantOf(id)]
 			if periodBegins && (repeated || withdrawsEarlier) {
 				previous[id] = g
 			}
 		}
 		c.Grants[id] = g
 	}
-	for id, g := range previous {
-		g.Until = w.now.Truncate(time.Second)
-		c.Grants[id] = g
-	}
-	if len(previous) > 0 && !beginsSubscription(next) {
-		maps.Copy(c.Grants, w.carriedGrants(next, previous, terms.Midnight(period.Began, period.Zone)))
+	if hasPeriod {
+		w.separatePeriods(c.Grants, previous, next, terms.Midnight(period.Began, period.Zone))
 	}
 	c.Grants = recentGrants(c.Grants, w.now)
 	sums := sumsOf(c.Grants, w.now)
@@ -152,40 +148,6 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		}
 	}
 	return nil
-}
-
-// beginsSubscription reports whether the last change of a record had a new start.
-func beginsSubscription(c *records.Client) bool {
-	past := c.Past()
-	return len(past) > 0 && past[len(past)-1].Then == terms.Begin
-}
-
-// carriedGrants returns the grants that a client keeps when a move of its day begins a period. previous has those of the
-// period before, with the end of the new one. The client keeps those that were given since midnight, because a payment
-// may be recorded before the billing day is set.
-func (w *clientWriter) carriedGrants(c *records.Client, previous map[string]terms.Grant, midnight time.Time) map[string]terms.Grant {
-	carried := map[string]terms.Grant{}
-	for id, g := range previous {
-		given := g.Given
-		if withdrawn, found := previous[strings.TrimPrefix(id, terms.Withdrawn)]; found {
-			given = withdrawn.Given // a withdrawal of a whole grant stays with that grant
-		}
-		if !given.Before(midnight) {
-			carried[id] = g
-		}
-	}
-	// Withdrawals that exceed today's grants refund earlier ones, and must not lower the allowance of the new period.
-	sums := sumsOf(carried, w.now)
-	maps.DeleteFunc(carried, func(_ string, g terms.Grant) bool { return sums[g.Limit] < 0 })
-	// Every node ends a grant with the period in which the policy's month was first edited after the grant was given. If that
-	// is the previous period, the grant must count as given after the edit.
-	for id, moved := range w.policies.MovedGrants(c.Domain, c.Compiled(w.nanos), carried) {
-		if g := carried[id]; moved.Ended(w.now) {
-			g.Given = w.now.Truncate(time.Second).Add(time.Second)
-			carried[id] = g
-		}
-	}
-	return carried
 }
 
 // checkSum refuses a sum of grants that the limit of one of them cannot have.
