@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -72,13 +73,19 @@ func testAFailoverKeepsTheUseOfTheDayAndTheMonth(t *testing.T) {
 // A node crashes before its replicas have heard of any metered hit, and never returns to report that. The hits are gone,
 // so the ledger must say at all times that it may lack them.
 func TestAnEarlyCrashIsMarkedIfTheNodeNeverReturns(t *testing.T) {
-	bubble.Run(t, testAnEarlyCrashIsMarkedIfTheNodeNeverReturns)
+	bubble.Subtest(t, "before the replicas are filled", func(t *testing.T) { testAnEarlyCrash(t, 0, "no-copy") })
+	bubble.Subtest(t, "just after metering begins", func(t *testing.T) { testAnEarlyCrash(t, time.Minute, "removal") })
 }
 
-func testAnEarlyCrashIsMarkedIfTheNodeNeverReturns(t *testing.T) {
+// testAnEarlyCrash applies the first metered policy after an uptime. In the end, a loss of a cause must cover the hits.
+func testAnEarlyCrash(t *testing.T, uptime time.Duration, cause string) {
 	const clients = 60
-	s := startMetered(t, 3, func(*node.Config) {})
+	s := &seller{policySite: policySite{T: t}}
+	s.skipTo("2027-03-10")
+	s.cluster = nodetest.Start(t, 3, func(c *node.Config) { c.Clock = s })
 	first, killed := s.cluster.Nodes[0], s.cluster.Nodes[2]
+	time.Sleep(uptime)
+	s.cluster.Apply(first, meteredClients)
 	s.useAll("c", clients, 100)
 	used := time.Unix(0, s.Now()).UTC().Format(time.RFC3339)
 	s.cluster.Kill(killed)
@@ -113,10 +120,10 @@ func testAnEarlyCrashIsMarkedIfTheNodeNeverReturns(t *testing.T) {
 		return err
 	})
 	time.Sleep(takeoverTime)
-	hasTheHits := func(l *weirv1.Loss) bool { return l.GetFrom() <= used && used <= l.GetTo() }
+	hasTheHits := func(l *weirv1.Loss) bool { return l.GetCause() == cause && l.GetFrom() <= used && used <= l.GetTo() }
 	for _, row := range shortRowsHave("lost") {
 		if !slices.ContainsFunc(row.GetLosses(), hasTheHits) {
-			t.Errorf("got %v, want a loss that includes %s", row, used)
+			t.Errorf("got %v, want a loss of the cause %s that includes %s", row, cause, used)
 		}
 	}
 	s.skipTo("2027-04-01")
