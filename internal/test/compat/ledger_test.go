@@ -117,14 +117,14 @@ func (e ledgerExport) continues(released ledgerExport, exact bool) error {
 	return nil
 }
 
-// withoutMarks returns a copy without the marks, and without the last row of a CSV, which has only a mark.
+// withoutMarks returns a copy without the marks and their losses, and without the last row of a CSV, which has only a mark.
 func (e ledgerExport) withoutMarks() ledgerExport {
 	rest := ledgerExport{}
 	for id, row := range e {
 		if strings.TrimSpace(id) != "" {
 			rest[id] = maps.Clone(row)
 			maps.DeleteFunc(rest[id], func(name string, _ any) bool {
-				return strings.HasSuffix(name, "mark") || strings.HasSuffix(name, "marks")
+				return strings.HasSuffix(name, "mark") || strings.HasSuffix(name, "marks") || strings.HasSuffix(name, "losses")
 			})
 		}
 	}

@@ -253,6 +253,8 @@ func TestPeriodsOfAReleaseClose(t *testing.T) {
 				if byEnd[last] == nil {
 					byEnd[last] = ledgerExport{}
 				}
+				delete(row, "row_id") // these two are empty until the period closes
+				delete(row, "closed_at")
 				byEnd[last][name] = row
 			}
 			c := &reopened{t: t, dir: dir, rec: rec}
