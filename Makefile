@@ -2,7 +2,7 @@
 #
 # Go alone is enough for `go build ./...` and `go test ./...`; make adds what needs more:
 # the race detector a C compiler, images Docker, linting, generating and releasing the
-# tools that the module files in tools/ pin (built on first use).
+# tools that the module files in tools/ pin (built on first use, unless tools/fetch.sh has downloaded them).
 
 GO      ?= go
 TOOLS   := dist/tools
@@ -30,7 +30,8 @@ $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod: MODFILE = tools/release/go.mod
 $(TOOLS)/helm: MODFILE = deploy/helm/go.mod
 $(TOOLS)/buf $(TOOLS)/helm: TOOLFLAGS = $(UNOPTIMISED)
 $(TOOLS)/%: always
-	@$(GO) build -modfile=$(MODFILE) $(TOOLFLAGS) -ldflags='-s -w' -o $@ $$($(GO) list -modfile=$(MODFILE) tool | grep '/$*$$')
+	@if [ -x dist/ready/$* ]; then mkdir -p $(@D) && ln -sf ../ready/$* $@; else \
+	  $(GO) build -modfile=$(MODFILE) $(TOOLFLAGS) -ldflags='-s -w' -o $@ $$($(GO) list -modfile=$(MODFILE) tool | grep '/$*$$'); fi
 
 # Go decides whether a tool is up to date.
 .PHONY: always
@@ -72,30 +73,47 @@ ifeq ($(CC_FOUND),)
 endif
 	$(GO) test -tags slow $(RACE) $(if $(RACE),-parallel 2) $(PKG)
 
-# Packages whose tests run clusters, processes or proxies. With the race detector each of them
-# needs the machine to itself: side by side their nodes take each other for dead.
-RACE_CLUSTERS := ./chaos/... ./client ./cluster ./cmd/weir/... ./deploy/examples ./examples/... ./node/... \
-	./internal/test/compat ./internal/test/examples ./internal/test/integration \
-	./policystore ./proxy ./snapshot/...
+# Packages whose tests run real processes or proxies. With the race detector each of them needs the machine to itself.
+RACE_PROCESSES := ./chaos ./chaos/network ./deploy/examples ./examples/... ./internal/test/compat ./internal/test/examples
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
 # not see into. Plain go test or their own targets run them.
 RACE_NONE := /internal/test/(repo|monitoring|browser|drill|release)$$
 RACE_SKIP := TestSurface|TestHelp
 
-# Commands that list the packages to test, without the pure ones. RACE_WITHOUT leaves out entries of RACE_CLUSTERS.
-NOT_PURE    = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket')"
-RACE_SERIAL = $(GO) list $(filter-out $(RACE_WITHOUT),$(RACE_CLUSTERS)) | $(NOT_PURE)
-RACE_OTHERS = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_CLUSTERS))" | grep -vE '$(RACE_NONE)'
+# Of the packages that take minutes with the race detector, race-short runs the tests in which most goroutines meet.
+RACE_SAMPLED := ./bucket ./node ./internal/test/integration
+RACE_SAMPLE  := Parallel|Touch|UnderLoad|Linearizable|OwnerKilled|AllFrontEnds|TwoNodes|RegionsCount|RolloutOn|OfRealNodes|ForgetErases
+
+# Commands that list packages. RACE_ALL leaves out the pure ones, and RACE_SHORT also those in which no goroutine is started.
+NOT_PURE   = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket')"
+RACE_ALL   = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_PROCESSES))" | grep -vE '$(RACE_NONE)'
+RACE_SHORT = $(RACE_ALL) | grep -vxF "$$($(GO) list $(RACE_SAMPLED) ./cmd/weir)" | \
+	grep -xF "$$(git grep -lE '^[[:space:]]+go |\.Go\(' -- '*.go' | sed 's|/[^/]*$$||; s|^|github.com/weir-io/weir/|')"
+
+race race-short: export CGO_ENABLED = 1
+race race-short: export GOGC = 100
+race race-short: export GORACE = atexit_sleep_ms=0
 
 .PHONY: race
-race: export CGO_ENABLED = 1
-race: export GOGC = 100
-race: export GORACE = atexit_sleep_ms=0
-race: ## Tests: tests with the race detector of all packages that start goroutines; needs a C compiler
-	@$(GO) test -race -vet=off $$($(RACE_OTHERS))
-	@$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $$($(RACE_SERIAL) | grep -vE '/node$$')
-	@$(GO) test -race -vet=off -timeout=20m -parallel 1 ./node -args -mistakes=2
+race: ## Tests: the race detector on all packages that are not pure; needs a C compiler
+	@$(GO) test -race -vet=off -timeout=40m $$($(RACE_ALL))
+	@$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $(RACE_PROCESSES)
+
+.PHONY: race-short
+race-short: ## Tests: the same as CI runs it: the packages that start goroutines, and some tests of whole nodes
+	@$(GO) test -race -vet=off $$($(RACE_SHORT))
+	@$(GO) test -race -vet=off -run='$(RACE_SAMPLE)' $(RACE_SAMPLED)
+
+COUNT ?= 1
+
+.PHONY: stalled
+stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are stopped for up to 5 s; needs Unix
+	$(GO) test -count=$(COUNT) -timeout=0 -exec='$(CURDIR)/tools/stall.sh' $(PKG)
+
+.PHONY: long
+long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
+	$(MAKE) -j1 race stalled sim mistakes lives swarm compat
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.
@@ -105,9 +123,8 @@ ahead-download:
 	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
 ahead-build:
 	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
-	-CGO_ENABLED=1 $(GO) list -race -export -test -deps $$($(RACE_OTHERS)) >/dev/null
-	-CGO_ENABLED=1 $(GO) list -race -export -test -deps -tags slow $(RACE_CLUSTERS) >/dev/null
-	-$(GO) test -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
+	-CGO_ENABLED=1 $(GO) list -race -export -test -deps $$($(RACE_SHORT)) $(RACE_SAMPLED) >/dev/null
+	-$(GO) test -short -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
 	-$(MAKE) TOOLS=dist/ahead $(addprefix dist/ahead/,apidiff buf nfpm helm) lint-go
 
 SEEDS        ?= 20
@@ -318,8 +335,8 @@ detect-restarts: ## Tests: the detector through a rolling restart of three nodes
 	$(GO) test ./internal/test/integration -count=1 -run=TestDetectionOutlastsRestarts -args -detect-restarts=3
 
 .PHONY: compat
-compat: ## Releases: hold this tree to the releases in internal/test/compat/releases.txt; needs their commits
-	$(GO) test -tags slow ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
+compat: ## Releases: hold this tree to the releases in internal/test/compat/releases.txt; needs their commits; FLAGS=-short builds fewer
+	$(GO) test $(FLAGS) -tags slow ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
 
 .PHONY: record-release
 record-release: ## Releases: make the testdata of a new release with its own binary: RELEASE=v1.2.3
@@ -335,7 +352,7 @@ fmt: $(BUF) ## Source: format Go code and protos
 	$(BUF) format -w
 
 .PHONY: lint
-lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (the first run builds two tools, some minutes)
+lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (without tools/fetch.sh the first run builds two tools, some minutes)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 

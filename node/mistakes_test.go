@@ -30,7 +30,7 @@ import (
 )
 
 var (
-	mistakes     = flag.Int("mistakes", 0, "how many random mistakes TestMistakes makes")
+	mistakes     = flag.Int("mistakes", len(allMistakes), "how many mistakes TestMistakes makes")
 	mistakesSeed = flag.Uint64("mistakes-seed", 1, "the seed they are drawn with; 0 = a new one")
 )
 
@@ -106,13 +106,10 @@ var allMistakes = []mistake{
 
 // Two clusters whose nodes have the same ids live on one network, and an operator starts nodes with
 // the wrong directory, id, seed or address. No policy, row, vote or count crosses, and each mistake that
-// is one is told in one line. `make mistakes` makes 20.
+// is one is told in one line. By default it makes each mistake once, and `make mistakes` makes 20.
 func TestMistakes(t *testing.T) { bubble.Run(t, testMistakes) }
 
 func testMistakes(t *testing.T) {
-	if *mistakes == 0 {
-		t.Skip("run `make mistakes`")
-	}
 	clusters := [2]*nodetest.Cluster{nodetest.Start(t, 3), nodetest.Start(t, 3)}
 	names := [2]string{"a", "b"}
 	var ids [2]string

@@ -140,6 +140,9 @@ func (r release) tree(t *testing.T) string {
 	if r.line() == nil {
 		t.Fatalf("releases.txt has no line with %s and its commit", r)
 	}
+	if all := releasesWith(t, ""); testing.Short() && slices.Contains(all[2:len(all)-1], r) {
+		t.Skipf("-short builds only the first two releases and the last one: run `make compat` for %s", r)
+	}
 	commit := r.line()[1]
 	return cached(t, commit, func(dir string) {
 		if _, err := command(t, root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
