@@ -226,7 +226,7 @@ func (x *index) lookUp(sc *choiceScratch) {
 func (x *index) visit(list []int32, sc *choiceScratch) {
 	for i := 0; i < len(list); i++ {
 		e := &x.entries[list[i]]
-		if !e.fits(sc) || sc.path.excludes(e) {
+		if !e.fits(sc) || x.withholdsExemption(e, sc) {
 			continue
 		}
 		sc.matched = append(sc.matched, list[i])

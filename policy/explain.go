@@ -83,6 +83,8 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 			why := d.misfit(e, sc)
 			if why != "" && d.fitsStrippedPath(e, sc) {
 				why = ""
+			} else if why == "" && d.withholdsExemption(e, sc) {
+				why = fmt.Sprintf("path is %s without its parameters, which an unlimited policy must match too", quoted(sc.path.value))
 			}
 			switch {
 			case e.rank.policy.Mode == document.Off && e.rank.policy.By != "":

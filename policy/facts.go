@@ -5,7 +5,9 @@ import (
 	"unique"
 	"unsafe"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/terms"
 )
 
@@ -118,11 +120,23 @@ func (sc *choiceScratch) answered() {
 	sc.client, sc.domain, sc.attributes = nil, "", nil
 }
 
-// access finds the client's record, and says what records decide by themselves.
+// access finds the client's record, and says what records decide by themselves. They also block a request
+// that they would block without the parameters of its path.
 func (sc *choiceScratch) access(s *Snapshot, d *domainPolicies) (access Access, by string) {
 	if sc.facts.Records == nil {
 		return NoAccess, ""
 	}
+	if urlpath.HasParameters(sc.sent(httpattr.NamePath)) {
+		access, by = sc.strippedAccess(s, d)
+		if access == Block {
+			return access, by
+		}
+	}
+	return sc.accessAsSent(s, d)
+}
+
+// accessAsSent is access for the attributes as they are. The facts must have records.
+func (sc *choiceScratch) accessAsSent(s *Snapshot, d *domainPolicies) (access Access, by string) {
 	sc.findClient(s, d.clientAttribute())
 	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Now < c.until) {
 		access, by, sc.accessBy = c.access, byClient, d.clientAttribute()

@@ -9,30 +9,68 @@ import (
 
 // A strippedPath is the attribute path of the loaded request without its parameters, such as ";v=1". Some services
 // ignore them and others route by them. So a policy matches the path as it was sent or stripped, and a key has the
-// stripped path. An unlimited policy matches only the path as it was sent.
+// stripped path. For an unlimited policy, see [index.withholdsExemption].
 type strippedPath struct {
 	// value is "" if the path has no parameters, or if no policy names it.
 	value string
 	// ends is what [httpattr.Ends] gives for the path, stripped too. It is set together with value.
 	ends string
+	// masked is the path with a zero byte for each semicolon. It is set together with value.
+	masked string
 	// inUse is set while policies are compared with the stripped path.
 	inUse bool
-	// buffer holds the bytes of value and ends.
+	// buffer holds the bytes of value, ends and masked.
 	buffer []byte
+	// request holds a copy of the attributes while [choiceScratch.strippedAccess] runs.
+	request []Attribute
 }
 
 // stripPath sets sc.path for a path that has parameters.
 func (sc *choiceScratch) stripPath(path string) {
 	p := &sc.path
 	p.buffer = urlpath.AppendWithoutParameters(p.buffer[:0], path)
-	length := len(p.buffer)
+	endsAt := len(p.buffer)
 	p.buffer = urlpath.AppendWithoutParameters(p.buffer, sc.endsOf(httpattr.NamePath))
-	both := unsafe.String(&p.buffer[0], len(p.buffer))
-	p.value, p.ends = both[:length], both[length:]
+	maskedAt := len(p.buffer)
+	for _, c := range []byte(path) {
+		if c == ';' {
+			c = 0
+		}
+		p.buffer = append(p.buffer, c)
+	}
+	all := unsafe.String(&p.buffer[0], len(p.buffer))
+	p.value, p.ends, p.masked = all[:endsAt], all[endsAt:maskedAt], all[maskedAt:]
 }
 
-// excludes reports whether an entry must not match, because it is unlimited and the stripped path is in use.
-func (p *strippedPath) excludes(e *entry) bool { return p.inUse && e.rank.policy.Unlimited }
+// withholdsExemption reports whether an entry that matches is unlimited, and must not apply because of the path's
+// parameters. An unlimited policy must match the path both as sent and stripped. Otherwise "**.css" would exempt
+// "/v1/orders;.css". The path as sent is enough if the policy names its semicolon, and so does not match the masked path.
+func (x *index) withholdsExemption(e *entry, sc *choiceScratch) bool {
+	p := &sc.path
+	if p.value == "" || !e.rank.policy.Unlimited {
+		return false
+	}
+	if p.inUse {
+		return true
+	}
+	// The ends of a long path may lack a semicolon, so they do not show that the stripped path matches.
+	ended := sc.ended
+	sc.ended = false
+	matchesStripped := x.fitsWithPath(e, sc, p.value)
+	sc.ended = ended
+	return !matchesStripped && x.fitsWithPath(e, sc, p.masked)
+}
+
+// fitsWithPath reports whether an entry would match the loaded request if that had another path.
+func (x *index) fitsWithPath(e *entry, sc *choiceScratch, path string) bool {
+	whole := *e
+	whole.sure = -1 // the index has compared a condition only with the path as it was sent
+	sent, failed := sc.values[x.path], sc.failed
+	sc.values[x.path] = path
+	fits := whole.fits(sc)
+	sc.values[x.path], sc.failed = sent, failed
+	return fits
+}
 
 // withStrippedPath calls compare while the loaded request has its stripped path.
 func (sc *choiceScratch) withStrippedPath(x *index, compare func()) {
@@ -51,9 +89,26 @@ func (x *index) matchStrippedPath(sc *choiceScratch) {
 // fitsStrippedPath reports, for an explanation, whether the path has parameters and an entry matches without them.
 func (d *domainPolicies) fitsStrippedPath(e *entry, sc *choiceScratch) (fits bool) {
 	if sc.path.value != "" {
-		sc.withStrippedPath(d.index, func() { fits = d.misfit(e, sc) == "" && !sc.path.excludes(e) })
+		sc.withStrippedPath(d.index, func() { fits = d.misfit(e, sc) == "" && !d.withholdsExemption(e, sc) })
 	}
 	return fits
+}
+
+// strippedAccess returns what records decide for the request if its path has no parameters.
+func (sc *choiceScratch) strippedAccess(s *Snapshot, d *domainPolicies) (access Access, by string) {
+	p, sent := &sc.path, sc.attributes
+	sc.stripPath(sc.sent(httpattr.NamePath))
+	p.request = append(p.request[:0], sent...)
+	for i := range p.request {
+		if p.request[i].Key == httpattr.NamePath {
+			p.request[i].Value = p.value
+		}
+	}
+	sc.attributes = p.request
+	access, by = sc.accessAsSent(s, d)
+	sc.attributes, p.value = sent, ""
+	clear(p.request) // the strings belong to the caller
+	return access, by
 }
 
 // keyValue returns the value of a part of a key, before the steps that normalise it.

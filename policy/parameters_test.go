@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -13,6 +14,8 @@ func TestPathParameters(t *testing.T) {
 	policies := []string{
 		"name: v1, group: api, match: {path: /v1/**}",
 		"name: health, group: api, match: {path: /v1/health}, limits: unlimited",
+		"name: styles, group: api, priority: 1, match: {path: ['**.css', '/v1/free;v=1']}, limits: unlimited",
+		`name: scripts, group: api, priority: 1, when: 'attr.path.endsWith(".js")', limits: unlimited`,
 		"name: login, match: {path: /login}",
 		"name: literal, match: {path: '/a;v=1'}",
 		`name: condition, when: 'attr.path == "/when"'`,
@@ -23,18 +26,30 @@ func TestPathParameters(t *testing.T) {
 		}
 		s := compile(t, doc("shop", policies...))
 		for path, want := range map[string]string{
-			"/v1;x/orders": "v1",
-			"/v1/orders;x": "v1",
-			"/v1/health":   "exempt",
-			"/v1/health;x": "v1",
-			"/v1;x/health": "v1",
-			"/login;a=b":   "login",
-			"/a;v=1":       "literal",
-			"/a;v=2":       "",
-			"/when;x":      "condition",
+			"/v1/a.css":       "styles",
+			"/v1;x/a.css":     "styles",
+			"/v1/a.css;x":     "v1",
+			"/v1/orders;.css": "v1",
+			"/v1/orders;.js":  "v1",
+			"/v1/a.js":        "scripts",
+			"/v1/free;v=1":    "styles",
+			"/v1/free;v=2":    "v1",
+			"/v1;x/orders":    "v1",
+			"/v1/orders;x":    "v1",
+			"/v1/health":      "health",
+			"/v1/health;x":    "v1",
+			"/v1;x/health":    "v1",
+			"/login;a=b":      "login",
+			"/a;v=1":          "literal",
+			"/a;v=2":          "",
+			"/when;x":         "condition",
 		} {
-			if got := chosen(s, "shop", "path", path); got != want {
-				t.Errorf("%d more policies, %s: chose %q, want %q", others, path, got, want)
+			wantChosen := want
+			if slices.Contains([]string{"health", "styles", "scripts"}, want) {
+				wantChosen = "exempt"
+			}
+			if got := chosen(s, "shop", "path", path); got != wantChosen {
+				t.Errorf("%d more policies, %s: chose %q, want %q", others, path, got, wantChosen)
 			}
 			var winners []string
 			for _, contest := range s.Explain(policy.Facts{}, "shop", attributes("path", path)) {
@@ -43,9 +58,52 @@ func TestPathParameters(t *testing.T) {
 					winners = append(winners, contest.Contenders[at].Policy.Name)
 				}
 			}
-			if got := strings.Join(winners, " "); got != strings.Replace(want, "exempt", "health", 1) {
+			if got := strings.Join(winners, " "); got != want {
 				t.Errorf("%d more policies, %s: explained %q, want %q", others, path, got, want)
 			}
+		}
+	}
+}
+
+func TestLongParametersGetNoExemption(t *testing.T) {
+	s := compile(t, doc("shop", "name: v1, group: api, match: {path: /v1/**}",
+		"name: styles, group: api, priority: 1, match: {path: '**.css'}, limits: unlimited"))
+	long := strings.Repeat("a", 3000)
+	for i, tt := range []struct{ target, want string }{
+		{"/v1/" + long + ".css", "exempt"},
+		{"/v1/orders;" + long + ".css", "v1"},
+		{"/v1;" + long[:1015] + "/orders;" + long + ".css", "v1"}, // neither end has the last semicolon
+	} {
+		path, _ := httpattr.Path(tt.target)
+		pairs := []string{"path", path}
+		for name, ends := range (httpattr.Request{Target: tt.target}).Ends() {
+			pairs = append(pairs, name, ends)
+		}
+		if got := chosen(s, "shop", pairs...); got != tt.want {
+			t.Errorf("target %d: chose %q, want %q", i, got, tt.want)
+		}
+	}
+}
+
+func TestPathParametersAvoidNoBlock(t *testing.T) {
+	s := compile(t, doc("shop", "name: all")+"clients: {attribute: path}\n")
+	facts := policy.Facts{Records: known(t,
+		`{"domain":"shop","name":"closed","action":"block","attribute":"path","entries":[{"value":"/admin"},{"value":"/a;v=1"}]}`,
+		`{"domain":"shop","name":"open","action":"allow","attribute":"path","entries":[{"value":"/health"}]}`,
+		`{"domain":"shop","id":"/old","access":"block"}`)}
+	for path, want := range map[string]policy.Access{
+		"/admin;x":  policy.Block,
+		"/old;x":    policy.Block,
+		"/a;v=1":    policy.Block,
+		"/a":        policy.NoAccess,
+		"/health":   policy.Allow,
+		"/health;x": policy.NoAccess,
+	} {
+		var c policy.Choice
+		request := attributes("path", path)
+		allocs := testing.AllocsPerRun(10, func() { s.Choose(facts, "shop", request, &c) })
+		if c.Access != want || allocs > 0 {
+			t.Errorf("%s: access %v with %v allocations, want %v with none", path, c.Access, allocs, want)
 		}
 	}
 }

@@ -59,7 +59,12 @@ var pathParameters = regexp.MustCompile(`;[^/]*`)
 
 func referenceMatches(p *document.Policy, request map[string]string) bool {
 	stripped := mapsWith(request, "path", pathParameters.ReplaceAllString(request["path"], ""))
-	return referenceMatchesAsSent(p, request) || (!p.Unlimited && referenceMatchesAsSent(p, stripped))
+	if p.Unlimited {
+		masked := mapsWith(request, "path", strings.ReplaceAll(request["path"], ";", "\x00"))
+		namesSemicolon := !referenceMatchesAsSent(p, masked)
+		return referenceMatchesAsSent(p, request) && (namesSemicolon || referenceMatchesAsSent(p, stripped))
+	}
+	return referenceMatchesAsSent(p, request) || referenceMatchesAsSent(p, stripped)
 }
 
 func referenceMatchesAsSent(p *document.Policy, request map[string]string) bool {

@@ -6,9 +6,12 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
 )
 
 // exactDenials is how many denials a second are all noted even while checks are sampled.
@@ -107,6 +110,16 @@ type values struct{ check *tap.Check }
 
 func (v values) Value(attribute string) string { return v.check.Raw(attribute) }
 
+// strippedValues lets lists read a check without the parameters of its path.
+type strippedValues values
+
+func (v strippedValues) Value(attribute string) string {
+	if attribute == httpattr.NamePath {
+		return urlpath.WithoutParameters(v.check.Raw(attribute))
+	}
+	return v.check.Raw(attribute)
+}
+
 // block makes d the denial by a list or a client's record. Its key is the attribute that decided.
 func (d *denial) block(v *tap.View) {
 	r, by := d.check.Request, d.check.Verdict.By
@@ -117,8 +130,11 @@ func (d *denial) block(v *tap.View) {
 	if by == "client" {
 		d.attribute = v.Policies.ClientAttribute(r.Domain)
 	} else if v.Facts.Records != nil {
-		if l := v.Facts.Records.ListAccess(r.Domain, values{d.check}, v.Facts.Now); l != nil && l.By == by {
-			d.attribute = l.Attribute
+		for _, request := range [...]policy.Values{values{d.check}, strippedValues{d.check}} {
+			if l := v.Facts.Records.ListAccess(r.Domain, request, v.Facts.Now); l != nil && l.By == by {
+				d.attribute = l.Attribute
+				break
+			}
 		}
 	}
 	h := xxh3.Hash128Seed(d.check.Value(d.attribute), xxh3.HashStringSeed(by, xxh3.HashString(r.Domain)))
