@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -137,7 +138,8 @@ func (m *message) check(caller *auth.Caller) *limiter.Error {
 // hasAmbiguousPath reports whether a descriptor has a path that the service may read in another way than policies do.
 func (m *message) hasAmbiguousPath() bool {
 	return slices.ContainsFunc(m.entries, func(e envoyattr.Entry) bool {
-		return (e.Key == ":path" || e.Key == httpattr.NamePath) && urlpath.Ambiguous(e.Value)
+		isURLPath := e.Key == ":path" || (e.Key == httpattr.NamePath && strings.HasPrefix(e.Value, "/"))
+		return isURLPath && urlpath.Ambiguous(e.Value)
 	})
 }
 

@@ -24,6 +24,7 @@ policies:
 		{of(":path", "/x/..;/v1/a"), refused},
 		{of(":path", "/v1/%2e/a"), refused},
 		{of("path", "/x/../v1/a"), refused},
+		{of("path", "docs/../a"), "OK: OK 0"},                   // not the path of a URL
 		{of(":path", "/v1;x/a?next=/../b"), "OK: OK 9 10/HOUR"}, // the refused calls took nothing
 		{hits(of(":path", "/v1/./a"), 4), refused},              // this cost may have happened already
 		{of(":path", "/v1/a"), "OK: OK 4 10/HOUR"},
