@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
@@ -130,25 +131,35 @@ func (p *knownPolicy) fits(r *Request) bool {
 	return !slices.ContainsFunc(p.GetKey(), func(name string) bool { return r.value(name) == "" })
 }
 
-// matches reports whether the value of an attribute meets a condition. As on a node, a path also does so without its
-// parameters, unless the policy is unlimited.
+// matches reports whether the value of an attribute meets a condition. As on a node, a path may do so as sent or without
+// its parameters. For an unlimited policy it must do both, unless the condition names the semicolon.
 func (p *knownPolicy) matches(expr *regexp.Regexp, name, value string) bool {
-	if expr.MatchString(value) {
-		return true
+	asSent := expr.MatchString(value)
+	if name != httpattr.NamePath || !urlpath.HasParameters(value) {
+		return asSent
 	}
-	mayStrip := name == httpattr.NamePath && len(p.limits) > 0 && urlpath.HasParameters(value)
-	return mayStrip && expr.MatchString(urlpath.WithoutParameters(value))
+	stripped := expr.MatchString(urlpath.WithoutParameters(value))
+	if len(p.limits) > 0 {
+		return asSent || stripped
+	}
+	namesSemicolon := !expr.MatchString(strings.ReplaceAll(value, ";", "\x00"))
+	return asSent && (stripped || namesSemicolon)
 }
 
 // idBy returns an id of at most 128 bytes for the policy and some attributes of a request. A path counts without
-// its parameters, unless the policy is unlimited.
+// its parameters if the policy has limits.
 func (p *knownPolicy) idBy(names []string, r *Request) string {
+	return p.makeID(names, r, len(p.limits) > 0)
+}
+
+// makeID is idBy with a choice of whether a path loses its parameters.
+func (p *knownPolicy) makeID(names []string, r *Request, stripPath bool) string {
 	const longest = 128
 	var room [longest]byte
 	id := append(room[:0], p.id...)
 	for _, name := range names {
 		value := r.value(name)
-		if name == httpattr.NamePath && len(p.limits) > 0 {
+		if stripPath && name == httpattr.NamePath {
 			value = urlpath.WithoutParameters(value)
 		}
 		id = append(binary.AppendUvarint(id, uint64(len(value))), value...)

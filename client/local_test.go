@@ -149,6 +149,7 @@ func ledgerOf(n *nodetest.Node, domain, id string) (used int64, _ error) {
 type sharedCase struct {
 	Name, Client, Needs   string
 	Record                map[string]any
+	BlockedPath           string `json:"blocked_path"`
 	Ledger                int64
 	Before, During, After []sharedStep
 }
@@ -257,6 +258,9 @@ func (o *outage) sharedCases(t *testing.T, async bool) (cases []*sharedCase) {
 		if !async || sc.Needs != "reset" {
 			cases = append(cases, sc)
 		}
+		if sc.BlockedPath != "" {
+			o.blockPath(t, sc.BlockedPath)
+		}
 		if sc.Record == nil {
 			continue
 		}
@@ -265,6 +269,25 @@ func (o *outage) sharedCases(t *testing.T, async bool) (cases []*sharedCase) {
 		}
 	}
 	return cases
+}
+
+// blockPath sets a block list that has one path.
+func (o *outage) blockPath(t *testing.T, path string) {
+	t.Helper()
+	list := fmt.Sprintf(`{"attribute": "path", "action": "block", "entries": [{"value": %q}]}`, path)
+	url := "http://" + o.node.Addresses().HTTP + "/v1/lists/outage/closed"
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, strings.NewReader(list))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Content-Type", "application/json")
+	resp, err := (&http.Transport{DialContext: netstack.Dialer(), DisableKeepAlives: true}).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("PUT %s: %s, %v", url, resp.Status, err)
+	}
 }
 
 // newAsync returns an Async whose errors fail the test.

@@ -229,6 +229,9 @@ func (m *memory) appliesTo(p *knownPolicy, r *Request) (applies, certain bool) {
 	if e := m.applies[p.idBy(p.GetDependsOn(), r)]; e != nil {
 		return e.applies, true
 	}
+	if p.GetAccess() == "block" && m.applies[p.makeID(p.GetDependsOn(), r, true)] != nil {
+		return true, true // the path is blocked without its parameters
+	}
 	counted := m.counted(p, r)
 	return counted, counted
 }

@@ -2,6 +2,7 @@ domain: outage
 policies:
   - {name: api, match: {path: /api/**}, key: [client], meter: true, limits: [{algorithm: token_bucket, rate: 5/h}]}
   - {name: health, group: api, priority: 1, match: {path: /api/health}, key: [], limits: unlimited}
+  - {name: styles, group: api, priority: 1, match: {path: ["/api/**.css", "/api/free;v=1"]}, key: [], limits: unlimited}
   - {name: acme, group: api, match: {path: /api/**, client: acme}, key: [client], limits: [{algorithm: token_bucket, rate: 30/h}]}
   - {name: pages, match: {path: /pages/*}, key: [client, path], limits: [{algorithm: token_bucket, rate: 5/h}]}
   - {name: fixed, match: {path: /fixed}, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 5/366d}]}

@@ -2,7 +2,7 @@
 
 client/local_test.go runs the same cases of no-answer.json with the Go client. A case has one client, perhaps with a
 record, and steps before, during and after the outage. A step sends n requests, of which so many pass. A # in a path
-is the request's number. ledger is what the client has used in the end.
+is the request's number. ledger is what the client has used in the end. blocked_path is put on a block list.
 """
 
 import asyncio
@@ -155,6 +155,10 @@ def test_cases(stage, front):
     cases = [case for case in CASES if front != "proxy" or case.get("needs") != "limit"]
     for case in (case for case in cases if "record" in case):
         admin.set_client(case["client"], **case["record"])
+    entries = [{"value": case["blocked_path"]} for case in cases if "blocked_path" in case]
+    blocked = json.dumps({"attribute": "path", "action": "block", "entries": entries}).encode()
+    head = {"Content-Type": "application/json"}
+    urllib.request.urlopen(urllib.request.Request(url + "/v1/lists/outage/closed", blocked, head, method="PUT")).close()
     with FRONTS[front](cables) as decide:
         for case in cases:
             play(decide, url, case, "before")

@@ -94,21 +94,32 @@ export class KnownPolicy {
   }
 
   /** Reports whether a request has the key and meets the conditions that the client can evaluate. */
-  fits(ask: Ask): boolean {
-    const { attributes } = ask;
-    return this.key.every((name) => attributes.has(name)) && this.match.every(([name, expr]) =>
-      attributes.has(name) && (expr.test(attributes.get(name) ?? "") || expr.test(this.countedValue(name, ask))));
+  fits({ attributes }: Ask): boolean {
+    return this.key.every((name) => attributes.has(name)) &&
+      this.match.every(([name, expr]) => attributes.has(name) && this.matches(expr, name, attributes.get(name) ?? ""));
   }
 
-  idBy(names: string[], ask: Ask): string {
-    const id = JSON.stringify([this.id, ...names.map((name) => this.countedValue(name, ask))]);
+  /** Returns an id for some attributes. By default, a path loses its parameters if the policy has limits. */
+  idBy(names: string[], { attributes }: Ask, stripPath = this.limits.length > 0): string {
+    const values = names.map((name) => {
+      const value = attributes.get(name) ?? "";
+      return stripPath && name === "path" ? withoutParameters(value) : value;
+    });
+    const id = JSON.stringify([this.id, ...values]);
     return id.length <= MAX_ID ? id : sha256(bytesOf(id));
   }
 
-  /** Returns a value as nodes count it: a path has no parameters, unless the policy is unlimited. */
-  private countedValue(name: string, { attributes }: Ask): string {
-    const value = attributes.get(name) ?? "";
-    return name === "path" && this.limits.length > 0 ? withoutParameters(value) : value;
+  /**
+   * Reports whether a value meets its condition. As on a node, a path may do so as sent or without its parameters.
+   * For an unlimited policy it must do both, unless the condition names the semicolon.
+   */
+  private matches(expr: RegExp, name: string, value: string): boolean {
+    const asSent = expr.test(value);
+    if (name !== "path" || !value.includes(";")) return asSent;
+    const stripped = expr.test(withoutParameters(value));
+    if (this.limits.length > 0) return asSent || stripped;
+    const namesSemicolon = !expr.test(value.replace(/;/g, "\0"));
+    return asSent && (stripped || namesSemicolon);
   }
 }
 

@@ -169,6 +169,7 @@ export class Memory {
   /** Reports whether a policy applies to a request that fits it, or undefined if no verdict has shown that. */
   private appliesTo(policy: KnownPolicy, ask: Ask): boolean | undefined {
     if (!policy.partial) return true;
+    if (policy.access === "block" && this.applies.has(policy.idBy(policy.dependsOn, ask, true))) return true;
     return this.applies.get(policy.idBy(policy.dependsOn, ask))?.applies ?? (this.counted(policy, ask) || undefined);
   }
 

@@ -85,17 +85,29 @@ class KnownPolicy:
     def fits(self, ask: Ask) -> bool:
         """Reports whether a request has the key and meets the conditions that the client can evaluate."""
         values = ask.attributes
-        return all(name in values for name in self.key) and all(
-            name in values and (expr.fullmatch(values[name]) or expr.fullmatch(self.counted_value(name, ask)))
-            for name, expr in self.match.items())
+        return (all(name in values for name in self.key)
+                and all(name in values and self.matches(name, values[name]) for name in self.match))
 
-    def counted_value(self, name: str, ask: Ask) -> str:
-        """Returns a value as nodes count it: a path has no parameters, unless the policy is unlimited."""
-        value = ask.attributes.get(name, "")
-        return without_parameters(value) if name == "path" and self.limits else value
+    def matches(self, name: str, value: str) -> bool:
+        """Reports whether a value meets its condition. As on a node, a path may do so as sent or without parameters.
 
-    def id_by(self, names: Sequence[str], ask: Ask) -> Hashable:
-        return self.id, short(tuple(self.counted_value(name, ask) for name in names))
+        For an unlimited policy it must do both, unless the condition names the semicolon.
+        """
+        meets = self.match[name].fullmatch
+        if name != "path" or ";" not in value:
+            return bool(meets(value))
+        as_sent, stripped = bool(meets(value)), bool(meets(without_parameters(value)))
+        if self.limits:
+            return as_sent or stripped
+        names_semicolon = not meets(value.replace(";", "\0"))
+        return as_sent and (stripped or names_semicolon)
+
+    def id_by(self, names: Sequence[str], ask: Ask, strip_path: bool = False) -> Hashable:
+        """Returns an id for some attributes. A path loses its parameters if the policy has limits, or on request."""
+        values = {name: ask.attributes.get(name, "") for name in names}
+        if "path" in values and (strip_path or self.limits):
+            values["path"] = without_parameters(values["path"])
+        return self.id, short(tuple(values.values()))
 
     @property
     def generosity(self) -> float:

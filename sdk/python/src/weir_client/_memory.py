@@ -143,6 +143,8 @@ class Memory:
         if not policy.partial:
             return True
         entry = self.applies.get(policy.id_by(policy.depends_on, ask))
+        if not entry and policy.access == "block":
+            entry = self.applies.get(policy.id_by(policy.depends_on, ask, strip_path=True))
         return entry.applies if entry else self.counted(policy, ask) or None
 
     def counted(self, policy: KnownPolicy, ask: Ask) -> bool:
