@@ -68,9 +68,9 @@ func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request) (*http.Request
 		p.log.Warn("the memory for request bodies is full: unfinished ones get 503", "bytes", bodyBudgetSize)
 		refused.outcome = undecided
 		w.Header().Set("Retry-After", "1")
-		if r.ProtoMajor == 1 {
-			w.Header().Set("Connection", "close") // the server would wait for the rest of the body before it answers
-		}
+		// With HTTP/1, the server would wait for the rest of the body before it answers. With HTTP/2, the field makes
+		// it send GOAWAY, so that the connection begins no further requests and its memory is freed.
+		w.Header().Set("Connection", "close")
 	}
 	return r, nil, refused
 }

@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/proxy"
 )
@@ -38,10 +39,10 @@ func withLoginProxy(t *testing.T, stall time.Duration, test func(t *testing.T, p
 					DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return pipes.DialContext(ctx) },
 					TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true,
 				}
-				l, scheme := p.Pace(pipes), "http"
+				l, scheme := netstack.Layered{Listener: pipes, Secure: func(l net.Listener) net.Listener { return l }}, "http"
 				if version == 2 {
 					config := &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2"}}
-					l, scheme = tls.NewListener(l, config), "https"
+					l.Secure, scheme = func(l net.Listener) net.Listener { return tls.NewListener(l, config) }, "https"
 				}
 				go func() { _ = p.Serve(t.Context(), l, time.Second) }()
 				test(t, func(body io.Reader) int {

@@ -22,13 +22,15 @@ const (
 // it evicts the oldest unfinished bodies. Refusing new ones instead would let a few slow clients keep all others out.
 // The zero bodyBudget is ready, and it is safe for concurrent use.
 type bodyBudget struct {
-	// waiting counts the requests in reserve, which may be waiting for mu.
+	// waiting counts the requests that wait for mu in reserve. It falls only while mu is held.
 	waiting atomic.Int64
 
 	// mu guards the fields below, and those of each heldBody.
 	mu sync.Mutex
 	// used is the sum of the costs. It may be read without mu.
 	used atomic.Int64
+	// queueShortened is closed when no more than maxWaiting requests wait. It is nil unless a reader waits for that.
+	queueShortened chan struct{}
 	// unfinished has a *heldBody for each body that is still arriving, the oldest first.
 	unfinished list.List
 }
@@ -71,9 +73,9 @@ func costOf(r *http.Request) int {
 func (b *bodyBudget) reserve(cost int, interrupt func()) *heldBody {
 	h := &heldBody{budget: b, cost: cost, interrupt: interrupt}
 	b.waiting.Add(1)
-	defer b.waiting.Add(-1)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.leaveQueueLocked()
 	for b.used.Load()+int64(cost) > bodyBudgetSize {
 		if b.unfinished.Len() == 0 {
 			return nil
@@ -86,6 +88,29 @@ func (b *bodyBudget) reserve(cost int, interrupt func()) *heldBody {
 	h.place = b.unfinished.PushBack(h)
 	b.used.Add(int64(cost))
 	return h
+}
+
+// leaveQueueLocked records that a request has stopped waiting for the lock.
+func (b *bodyBudget) leaveQueueLocked() {
+	waiting := b.waiting.Add(-1)
+	if waiting <= maxWaiting && b.queueShortened != nil {
+		close(b.queueShortened)
+		b.queueShortened = nil
+	}
+}
+
+// awaitShortQueue returns when no more than maxWaiting requests wait for the lock. Only one goroutine at a time may
+// call it.
+func (b *bodyBudget) awaitShortQueue() {
+	b.mu.Lock()
+	if b.waiting.Load() <= maxWaiting {
+		b.mu.Unlock()
+		return
+	}
+	shortened := make(chan struct{})
+	b.queueShortened = shortened
+	b.mu.Unlock()
+	<-shortened
 }
 
 // finish stores what has arrived of the body, which can no longer be evicted. It reports false if it was evicted before.

@@ -3,6 +3,7 @@ package proxy
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -38,5 +39,17 @@ func TestTheHeadCountsInTheBudget(t *testing.T) {
 	r.Header.Set("Cookie", strings.Repeat("x", 60_000))
 	if got := costOf(r) - small; got < 60_000 {
 		t.Errorf("a field of 60,000 bytes costs %d", got)
+	}
+}
+
+func TestRefusalForLackOfRoomClosesTheConnection(t *testing.T) {
+	p := &Proxy{log: slog.New(slog.DiscardHandler)}
+	p.bodies.reserve(bodyBudgetSize, nil).finish(nil)
+	for _, version := range []int{1, 2} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/login", strings.NewReader("user=ann"))
+		r.ProtoMajor = version
+		if _, _, refused := p.parseBody(w, r); refused == nil || w.Header().Get("Connection") != "close" {
+			t.Errorf("HTTP/%d: got %v with the fields %v, want a refusal that closes the connection", version, refused, w.Header())
+		}
 	}
 }

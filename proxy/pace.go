@@ -15,12 +15,11 @@ const (
 	bytesPerTurn = 16 << 10
 )
 
-// Pace returns a listener whose connections are read no faster than the proxy takes their bodies into the budget of
-// [Config.ReadBody]. Put TLS on top of it, and give that to [Proxy.Serve].
+// pace returns a listener whose connections are read no faster than the proxy takes their bodies into the budget.
 //
-// The server of HTTP/2 reads up to 1 MiB of each connection before any handler has run. Without Pace, a proxy that is
-// short of processor time holds all that outside the budget.
-func (p *Proxy) Pace(l net.Listener) net.Listener {
+// The server of HTTP/2 reads a connection ahead of its handlers, and a proxy that is short of processor time holds all
+// that outside the budget. A smaller receive window is not enough, since it is at least 64 KiB for each connection.
+func (p *Proxy) pace(l net.Listener) net.Listener {
 	if len(p.bodyRoutes) == 0 {
 		return l
 	}
@@ -48,10 +47,8 @@ func (l *pacedListener) Accept() (net.Conn, error) {
 func (l *pacedListener) awaitTurn() {
 	l.turn.Lock()
 	defer l.turn.Unlock()
-	runtime.Gosched()
-	for l.budget.waiting.Load() > maxWaiting {
-		runtime.Gosched()
-	}
+	runtime.Gosched() // handlers that have not started are not counted as waiting yet
+	l.budget.awaitShortQueue()
 }
 
 // A pacedConn is a connection of a pacedListener. Only one goroutine at a time may read it.

@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"net"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/poll"
+	"testing/synctest"
 )
 
 // pacedSender returns a connection whose client has sent some bytes.
@@ -17,24 +16,25 @@ func pacedSender(t *testing.T, l *pacedListener, size int) *pacedConn {
 }
 
 func TestReadsWaitForTheHandlers(t *testing.T) {
-	l := &pacedListener{budget: new(bodyBudget)}
-	l.budget.waiting.Store(maxWaiting + 1)
-	c, read := pacedSender(t, l, 1), make(chan error)
-	go func() {
-		_, err := c.Read(make([]byte, 1))
-		read <- err
-	}()
-	poll.Eventually(t, "the read waits for its turn", poll.True(func() bool {
-		free := l.turn.TryLock()
-		if free {
-			l.turn.Unlock()
+	synctest.Test(t, func(t *testing.T) {
+		l := &pacedListener{budget: new(bodyBudget)}
+		l.budget.waiting.Store(maxWaiting + 1)
+		c, read := pacedSender(t, l, 1), make(chan error, 1)
+		go func() {
+			_, err := c.Read(make([]byte, 1))
+			read <- err
+		}()
+		synctest.Wait()
+		if len(read) > 0 {
+			t.Error("the read did not wait while the queue was long")
 		}
-		return !free
-	}))
-	l.budget.waiting.Store(0)
-	if err := <-read; err != nil {
-		t.Error(err)
-	}
+		l.budget.mu.Lock()
+		l.budget.leaveQueueLocked()
+		l.budget.mu.Unlock()
+		if err := <-read; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestOnlyLargeSendersTakeTurns(t *testing.T) {

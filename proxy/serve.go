@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/netstack"
 )
 
 // Limits of clients' connections.
@@ -22,8 +24,11 @@ const (
 
 // Serve answers the requests that arrive at l until ctx ends. Then it accepts no more, gives
 // those in flight the time grace, ends what is left, upgraded connections too, and returns.
-// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it. With [Config.ReadBody], see [Proxy.Pace].
+// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it.
 func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) error {
+	if layered, ok := l.(netstack.Layered); ok {
+		l = layered.Secure(p.pace(layered.Listener))
+	}
 	requests, end := context.WithCancel(context.Background())
 	defer end()
 	var open inFlight

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/proxy"
 )
@@ -170,7 +171,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 	}
 	cfg.Logger.Info("proxy started", started...)
 	limited := listen.LimitFunc(listener, c.MaxConnections, status.refused.Inc)
-	return p.Serve(ctx, secure(p.Pace(limited)), proxyGrace)
+	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure}, proxyGrace)
 }
 
 // explaining is a checker whose errors about TLS and credentials say which flag to give.
