@@ -60,6 +60,14 @@ func TestListJoinsTheNodes(t *testing.T) {
 	})
 }
 
+func TestBlockedPathWithParametersIsListedByItsPath(t *testing.T) {
+	a := newRig(t, 1<<20).start("a")
+	a.check(request("shop", "path=/closed;x"))
+	if got := a.list(&listRequest{}); len(got) != 1 || got[0].GetKey()["path"] != "/closed;x" {
+		t.Errorf("got %v, want one violation with the path as its key", got)
+	}
+}
+
 func TestListFilters(t *testing.T) {
 	r := newRig(t, 1<<20)
 	a := r.start("a")

@@ -79,6 +79,9 @@ func (bots) ListAccess(_ string, r policy.Values, _ int64) *policy.ActingList {
 	if r.Value("user_agent") == "bot" {
 		return botList
 	}
+	if r.Value("path") == "/closed" {
+		return &policy.ActingList{Name: "paths", By: "list:paths", Attribute: "path", Access: policy.Block}
+	}
 	return nil
 }
 
