@@ -58,53 +58,6 @@ func TestRepeatedDenialsChangeNoVerdict(t *testing.T) {
 	}
 }
 
-func testRepeatedDenialsChangeNoVerdict(t *testing.T) {
-	const second = time.Second
-	for _, tt := range []struct {
-		limit     bucket.Limit
-		forwarded float64 // at most
-	}{
-		{bucket.Limit{Algorithm: bucket.TokenBucket, Count: 100, Period: time.Minute, Burst: 10}, 0.02},
-		{bucket.Limit{Algorithm: bucket.LeakyBucket, Count: 3, Period: second, Burst: 3, MaxWait: -1}, 0.02},
-		{bucket.Limit{Algorithm: bucket.FixedWindow, Count: 5, Period: second}, 0.02},
-		{bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 5, Period: second}, 0.02},
-		{bucket.Limit{Algorithm: bucket.SlidingLog, Count: 5, Period: second}, 0.02},
-		{bucket.Limit{Algorithm: bucket.FixedWindow, Count: 5, Period: second, Block: 2 * second}, 0.02},
-		{bucket.Limit{Algorithm: bucket.FixedWindow, Count: 5, Period: second, Block: second / 7}, 1},
-		{bucket.Limit{Algorithm: bucket.TokenBucket, Count: 5, Period: second, Burst: 5, Drain: true}, 1},
-	} {
-		const checks = 30_000 // at 10,000 a second
-		random, d, rule := rand.New(rand.NewPCG(1, 2)), new(denials), &bucket.Rule{Limit: tt.limit}
-		plain, owner := bucket.NewStore(bucket.Config{Memory: 1 << 20}), bucket.NewStore(bucket.Config{Memory: 1 << 20})
-		for i := range checks {
-			at := reading{mono: time.Duration(i+1) * 100 * time.Microsecond}
-			at.now = 1_700_000_000e9 + int64(at.mono)
-			b := &charge.Batch{
-				Items: []charge.Item{{End: 1, Forwarded: true}}, Statuses: make([]bucket.Status, 1),
-				Charges: []bucket.Charge{{Hash: bucket.Hash{Lo: 7}, Rule: rule, Hits: 1 + random.Int64N(2)}},
-			}
-			if random.IntN(8000) == 0 {
-				b.Charges[0].Intent = bucket.Return
-				d.void(at.mono, b.Charges)
-			}
-			want := make([]bucket.Status, 1)
-			if _, state := plain.Take(at.now, b.Charges, want); state != bucket.Serving {
-				t.Fatal("the store does not serve")
-			}
-			if rest := d.repeat(at, b, []int32{0}); len(rest) > 0 {
-				b.Items[0].Allowed, _ = owner.Take(at.now, b.Charges, b.Statuses)
-				d.record(at, at.now, b, rest)
-			}
-			if got := b.Statuses[0]; got.Allowed != want[0].Allowed || got.RetryAfter > want[0].RetryAfter+time.Microsecond {
-				t.Fatalf("%+v, check %d: got %+v, want %+v", tt.limit, i, got, want[0])
-			}
-		}
-		if got := 1 - float64(d.repeated.Load())/checks; got > tt.forwarded {
-			t.Errorf("%+v: the owner got %.3f of the flood, want at most %v", tt.limit, got, tt.forwarded)
-		}
-	}
-}
-
 func TestWhichDenialsAreRepeated(t *testing.T) {
 	type state struct {
 		charge.Batch

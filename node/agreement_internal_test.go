@@ -14,12 +14,3 @@ func TestEverySettingSaysWhetherNodesMustAgree(t *testing.T) {
 		}
 	}
 }
-
-func testEverySettingSaysWhetherNodesMustAgree(t *testing.T) {
-	for field := range reflect.TypeFor[Config]().Fields() {
-		tags := []string{nodesOwn, nodesEqual, nodesSet}
-		if field.Tag.Get("yaml") != "-" && !slices.Contains(tags, field.Tag.Get("nodes")) {
-			t.Errorf("Config.%s needs the tag nodes, with one of %q", field.Name, tags)
-		}
-	}
-}

@@ -61,35 +61,6 @@ func TestCompressedDatagramsAreDropped(t *testing.T) {
 	}
 }
 
-func testCompressedDatagramsAreDropped(t *testing.T) {
-	n := testNetwork(t)
-	c := dial(t, "udp", n)
-	plain := []byte{checksumMessage, 9, 9, 9, 9, compoundMessage, 2, 0, 2, 0, 1, pingMessage, 9, ackMessage}
-	for name, dropped := range map[string][]byte{
-		"bare":               {compressedMessage, 1},
-		"with a checksum":    {checksumMessage, 0, 0, 0, 0, compressedMessage},
-		"with a label":       {labelMessage, 1, 'a', compressedMessage},
-		"in a list":          {compoundMessage, 2, 0, 1, 0, 1, pingMessage, compressedMessage},
-		"in a list of lists": {checksumMessage, 0, 0, 0, 0, compoundMessage, 1, 0, 5, compoundMessage, 1, 0, 1, compressedMessage},
-		"lengths cut short":  {compoundMessage, 2, 0},
-		"part cut short":     {compoundMessage, 1, 0, 2, pingMessage},
-		"empty":              {},
-	} {
-		for _, b := range [][]byte{dropped, plain} {
-			if _, err := c.Write(b); err != nil {
-				t.Fatal(err)
-			}
-		}
-		got := <-n.packets
-		for got.From.String() != c.LocalAddr().String() { // of another test that had this port
-			got = <-n.packets
-		}
-		if !bytes.Equal(got.Buf, plain) {
-			t.Fatalf("%s: %v was passed on", name, got.Buf)
-		}
-	}
-}
-
 // begin opens a stream that sends a byte, and returns the end that has read it.
 func begin(t *testing.T, n *network) net.Conn {
 	t.Helper()

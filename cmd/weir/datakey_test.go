@@ -90,7 +90,3 @@ func testDataKey(t *testing.T) {
 func TestMisplacedURLIsQuotedWithoutItsPassword(t *testing.T) {
 	weir(t, "snapshot", "list", "redis://u:secret@a").want(t, exitUsage, "unexpected argument redis://…@a")
 }
-
-func testMisplacedURLIsQuotedWithoutItsPassword(t *testing.T) {
-	weir(t, "snapshot", "list", "redis://u:secret@a").want(t, exitUsage, "unexpected argument redis://…@a")
-}

@@ -219,19 +219,3 @@ func TestSimulateSpreadsOnlyWithinASecond(t *testing.T) {
 	simulate(slow, "--against", fast).want(t, exitOK, "spread evenly", "0 requests now allowed")
 	simulate(slow, "--clients", file(t, "c.json", `{"domain":"Site","id":"a"}`)).want(t, exitOK, `is of domain "site"`)
 }
-
-func testSimulateSpreadsOnlyWithinASecond(t *testing.T) {
-	var log string
-	for _, r := range [][2]int{{2, 0}, {1, 0}, {1, 10}} {
-		log += fmt.Sprintf("203.0.113.%d - - [01/Feb/2027:08:00:%02d +0000] \"GET / HTTP/1.1\" 200 1\n", r[0], r[1])
-	}
-	slow := file(t, "slow.yaml", perAddress)
-	fast := file(t, "fast.yaml", perAddress+"  - {name: q, key: [], limits: [{algorithm: sliding_log, rate: 9/s}]}\n")
-	simulate := func(args ...string) result {
-		return weirIn(t.Context(), log, append([]string{"simulate", "-", "-f"}, args...)...)
-	}
-	simulate(slow, "-o", "json").want(t, exitOK, `"allowed": 3`)
-	simulate(fast).want(t, exitOK, "spread evenly", "p: 1, or 0")
-	simulate(slow, "--against", fast).want(t, exitOK, "spread evenly", "0 requests now allowed")
-	simulate(slow, "--clients", file(t, "c.json", `{"domain":"Site","id":"a"}`)).want(t, exitOK, `is of domain "site"`)
-}

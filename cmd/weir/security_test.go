@@ -101,29 +101,8 @@ func TestDetectKnowsClientsByTheAttributesOfANode(t *testing.T) {
 	}
 }
 
-func testDetectKnowsClientsByTheAttributesOfANode(t *testing.T) {
-	log := file(t, "api.json", jsonLog(func(n int) string {
-		if n < 1200 {
-			return `"client_ip":"198.51.100.9","method":"GET","path":"/"`
-		}
-		return fmt.Sprintf(`"client_ip":%q,"method":"GET","path":"/quote","caller":"k%d"`, flooder, n/20)
-	}))
-	for _, attribute := range []string{"user", "client", "api_key"} {
-		weir(t, "detect", log, "--field", attribute+"=caller").want(t, exitOK, "key_rotation")
-	}
-}
-
 func TestDetectProposesAgainWhenARemarkBecomesAnAlarm(t *testing.T) {
 	t.Parallel()
-	log := file(t, "login.json", jsonLog(func(n int) string {
-		return fmt.Sprintf(`"client_ip":%q,"method":"POST","path":"/login","status":401,"user":"u%d"`, flooder, n)
-	}))
-	if r := weir(t, "detect", log).want(t, exitOK, "critical"); strings.Contains(r.out, "no harm was seen") {
-		t.Errorf("a critical incident has the proposal of a remark:\n%s", r.out)
-	}
-}
-
-func testDetectProposesAgainWhenARemarkBecomesAnAlarm(t *testing.T) {
 	log := file(t, "login.json", jsonLog(func(n int) string {
 		return fmt.Sprintf(`"client_ip":%q,"method":"POST","path":"/login","status":401,"user":"u%d"`, flooder, n)
 	}))

@@ -138,15 +138,6 @@ func TestInterruptedSimulatePrintsWhatItHas(t *testing.T) {
 	result{code, out.String(), stderr.String()}.want(t, exitError, "per-client", "stopped before the end of the log")
 }
 
-func testInterruptedSimulatePrintsWhatItHas(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var out, stderr bytes.Buffer
-	log := io.MultiReader(strings.NewReader(simLog), interrupter(cancel))
-	code := run(ctx, []string{"simulate", "-f", file(t, "p.yaml", simPolicies), "-"}, log, &out, &stderr)
-	result{code, out.String(), stderr.String()}.want(t, exitError, "per-client", "stopped before the end of the log")
-}
-
 // The log that --generate prints is the log that it simulates.
 func TestSimulateGenerated(t *testing.T) {
 	policies := file(t, "p.yaml", simPolicies)

@@ -23,12 +23,3 @@ func TestValidateWarnsOfAScheduleThatHasEnded(t *testing.T) {
 	validate("2020-01-01T00:00:00Z").want(t, exitError, "a.yaml:3:", "ended at 2020-01-01T00:00:00Z")
 	validate("2200-01-01T00:00:00Z").want(t, exitOK)
 }
-
-func testValidateWarnsOfAScheduleThatHasEnded(t *testing.T) {
-	const document = "domain: site\npolicies:\n  - {name: a, key: [], limits: unlimited, schedule: {until: %s}}\n"
-	validate := func(until string) result {
-		return weir(t, "policy", "validate", "--strict", file(t, "a.yaml", fmt.Sprintf(document, until)))
-	}
-	validate("2020-01-01T00:00:00Z").want(t, exitError, "a.yaml:3:", "ended at 2020-01-01T00:00:00Z")
-	validate("2200-01-01T00:00:00Z").want(t, exitOK)
-}

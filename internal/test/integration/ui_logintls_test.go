@@ -66,10 +66,3 @@ func TestAUnixSocketHasNoDashboardAddress(t *testing.T) {
 		t.Errorf("the address is %s", got)
 	}
 }
-
-func testAUnixSocketHasNoDashboardAddress(t *testing.T) {
-	socket := "unix:" + filepath.Join(t.TempDir(), "s")
-	if got := nodetest.Start(t, 1, func(c *node.Config) { c.HTTPAddr = socket }).Nodes[0].Dashboard(); got != "" {
-		t.Errorf("the address is %s", got)
-	}
-}

@@ -142,53 +142,6 @@ func TestDemoLimitsAreThoseOfTheDocument(t *testing.T) {
 	}
 }
 
-func testDemoLimitsAreThoseOfTheDocument(t *testing.T) {
-	var doc struct {
-		Policies []struct {
-			Name   string
-			Mode   string
-			Limits []struct {
-				Algorithm string
-				Rate      string
-				Burst     int64
-				Permits   int64
-				TTL       string
-			}
-		}
-	}
-	if err := yaml.Unmarshal([]byte(Policies), &doc); err != nil {
-		t.Fatal(err)
-	}
-	known := limits()
-	if len(doc.Policies) != len(known) {
-		t.Errorf("%d policies, %d limits", len(doc.Policies), len(known))
-	}
-	for _, p := range doc.Policies {
-		l, ok := known[p.Name]
-		if !ok || len(p.Limits) != 1 {
-			t.Errorf("policy %s: the oracle knows it: %v; it has %d limits, want 1", p.Name, ok, len(p.Limits))
-			continue
-		}
-		y := p.Limits[0]
-		count, period, _ := strings.Cut(y.Rate, "/")
-		if strings.Trim(period, "abcdefghijklmnopqrstuvwxyz") == "" {
-			period = "1" + period
-		}
-		want := oracle.Limit{Algorithm: oracle.Algorithm(y.Algorithm), Burst: y.Burst}
-		if y.Permits > 0 {
-			want.Count, want.TTL = y.Permits, mustDuration(t, y.TTL)
-		} else {
-			want.Count, want.Period = mustCount(t, count), mustDuration(t, period)
-		}
-		if want.Algorithm == oracle.LeakyBucket {
-			want.MaxWait = -1
-		}
-		if l != want {
-			t.Errorf("policy %s: the oracle has %+v, the document %+v", p.Name, l, want)
-		}
-	}
-}
-
 func mustDuration(t *testing.T, s string) time.Duration {
 	t.Helper()
 	d, err := time.ParseDuration(s)
