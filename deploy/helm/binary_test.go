@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// helmPath builds the helm binary. It is a tool of this module, so it shares its compiled packages with these tests.
+// helmPath returns the helm binary that tools/fetch.sh has downloaded, or builds the one that is a tool of this module.
 var helmPath = sync.OnceValues(func() (string, error) {
 	cmd := exec.Command("make", "-C", "../..", "dist/tools/helm")
 	cmd.Stderr = os.Stderr

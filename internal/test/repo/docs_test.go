@@ -104,7 +104,7 @@ func programs(t *testing.T) map[string]string {
 	return all
 }
 
-// Every block of Go is the body of an example of package client, or a program under examples.
+// Every block of Go is the body of an example of package client, a program under examples, or a test in virtual time.
 // docs/client.md has a program, which can be pasted.
 func TestQuotedGoIsTheExamples(t *testing.T) {
 	t.Parallel()
@@ -127,12 +127,14 @@ func TestQuotedGoIsTheExamples(t *testing.T) {
 	}
 	whole := programs(t)
 	pasted := false
+	tests := read(t, "client/virtual_test.go") + read(t, "node/virtual_test.go")
 	for _, b := range blocks(t, "go") {
 		if whole[b.text] != "" {
 			pasted = pasted || b.page == "docs/client.md"
 			continue
 		}
-		if bodies[b.text] == "" {
+		isTest := strings.HasPrefix(b.text, "func Test") && strings.Contains(tests, b.text)
+		if bodies[b.text] == "" && !isTest {
 			t.Errorf("%s:%d: no example of %s has this body, and no program under examples this text", b.page, b.line, file)
 		}
 	}
