@@ -352,7 +352,7 @@ fmt: $(BUF) ## Source: format Go code and protos
 	$(BUF) format -w
 
 .PHONY: lint
-lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (without tools/fetch.sh the first run builds two tools, some minutes)
+lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (the first run builds golangci-lint, some minutes)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 
