@@ -153,11 +153,12 @@ drills: ## Faults: total stops, frozen and full disks (as root), failing compile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
 
-SWARMS_AT_ONCE ?= 4
+# Each seed runs in a process of its own, and keeps about one core busy.
+SWARMS_AT_ONCE ?= $(shell getconf _NPROCESSORS_ONLN)
 
 .PHONY: swarm
-swarm: build ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args -weir='$(CURDIR)/bin/weir' \
+swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary
+	$(GO) test -tags slow ./cmd/weir -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))'
 
 # A clone without the last release's commit gets no binary, and then plays no upgrade.
@@ -165,7 +166,7 @@ swarm: build ## Faults: random events against the books of the clients; SWARM=1-
 swarm-tours: ## Faults: the swarm that CI runs: every kind of event, the upgrade from the last release, and sequences that have found faults
 	rm -f dist/weir-released
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
-	$(MAKE) swarm SWARM=tours SWARMS_AT_ONCE=6 OLD="$$(ls dist/weir-released 2>/dev/null)"
+	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"
 
 LIVES ?= 1000
 

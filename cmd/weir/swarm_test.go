@@ -1,17 +1,20 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 var (
@@ -21,6 +24,7 @@ var (
 )
 
 // releaseEvent runs the binary of a release. That follows the machine's clock, so the event can only be a seed's first.
+// Such a seed runs on real sockets and the real clock. All others run in virtual time.
 const releaseEvent = "release"
 
 // eventsPerSeed is how many events a seed plays. Each has a day of its own.
@@ -47,7 +51,6 @@ func TestSwarm(t *testing.T) {
 	if *swarmSeeds == "" {
 		t.Skip("run `make swarm`")
 	}
-	needBinary(t)
 	var first, last uint64
 	if *swarmSeeds == allTours {
 		first, last = 1, uint64(len(tours))
@@ -56,7 +59,6 @@ func TestSwarm(t *testing.T) {
 	}
 	for seed := first; seed <= max(first, last); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			t.Parallel()
 			names := eventsOf(seed)
 			if *swarmSeeds == allTours {
 				names = strings.Split(tours[seed-1], ",")
@@ -65,33 +67,66 @@ func TestSwarm(t *testing.T) {
 				names = strings.Split(*swarmEvents, ",")
 			}
 			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s", seed, strings.Join(names, ","))
-			s := newSwarm(t, seed, names)
-			defer s.kill(0, 1, 2, spareNode, regionNode) // before the data directories that events have made are removed
-			for _, name := range names {
-				i := slices.IndexFunc(events, func(e event) bool { return e.name == name })
-				if i < 0 {
-					t.Fatalf("there is no event %q", name)
-				}
-				s.play(&events[i])
+			switch {
+			case last > first:
+				playInChild(t, seed, names)
+			case names[0] == releaseEvent:
+				playSeed(t, seed, names, nodeEvents)
+			default:
+				bubble.Run(t, func(t *testing.T) { playSeed(t, seed, names, events) })
 			}
-			s.logStrictness()
-			t.Logf("%d booked turns were given back", s.turnsGivenBack.Load())
 		})
 	}
+}
+
+// playInChild plays a seed in another process of this test, because a process can run only one bubble at a time.
+func playInChild(t *testing.T, seed uint64, names []string) {
+	t.Parallel()
+	only := []string{"-test.run=^TestSwarm$", fmt.Sprint("-swarm=", seed), "-events=" + strings.Join(names, ",")}
+	child := exec.CommandContext(t.Context(), os.Args[0], slices.Concat(os.Args[1:], only)...)
+	out, err := child.CombinedOutput()
+	t.Logf("%s", out)
+	must(t, err)
+	t.Logf("processor time: %v", child.ProcessState.UserTime()+child.ProcessState.SystemTime())
+}
+
+// playSeed plays the events with some names, which must be among the possible ones.
+func playSeed(t *testing.T, seed uint64, names []string, possible []event) {
+	s := newSwarm(t, seed, names)
+	defer s.killAll() // before the data directories that events have made are removed
+	for _, name := range names {
+		i := slices.IndexFunc(possible, func(e event) bool { return e.name == name })
+		if i < 0 {
+			t.Fatalf("this run cannot play %q; it can play %s", name, strings.Join(namesOf(possible), ", "))
+		}
+		s.play(&possible[i])
+	}
+	s.logStrictness()
+	t.Logf("%d booked turns were given back", s.turnsGivenBack.Load())
+}
+
+func namesOf(events []event) (names []string) {
+	for _, e := range events {
+		names = append(names, e.name)
+	}
+	return names
 }
 
 // eventsOf returns the names of the events that a seed plays, in their order.
 func eventsOf(seed uint64) (names []string) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	kinds := random.Perm(len(events))[:3+random.IntN(eventsPerSeed-2)]
+	drawn := namesOf(events)
+	kinds := random.Perm(len(drawn))[:3+random.IntN(eventsPerSeed-2)]
 	for i := range eventsPerSeed {
-		names = append(names, events[kinds[i%len(kinds)]].name)
+		names = append(names, drawn[kinds[i%len(kinds)]])
 	}
 	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-	if slices.Contains(names, releaseEvent) {
-		return append([]string{releaseEvent}, slices.DeleteFunc(names, func(name string) bool { return name == releaseEvent })...)
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == releaseEvent })
+	if !slices.Contains(names, releaseEvent) || *swarmRelease == "" {
+		return others
 	}
-	return names
+	needsMemory := func(name string) bool { return slices.Contains(namesOf(networkEvents), name) }
+	return append([]string{releaseEvent}, slices.DeleteFunc(others, needsMemory)...)
 }
 
 func TestSwarmToursHaveEveryEvent(t *testing.T) {

@@ -1,22 +1,19 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/weir-io/weir/internal/test/poll"
+	"testing"
 )
 
 // A damage is the most that an event may do to the calls that are under way.
@@ -146,7 +143,7 @@ func (s *swarm) export() (export, error) {
 	e := export{map[account]row{}, map[string]bool{}}
 	for _, domain := range []string{"llm", "other", "plans"} {
 		for _, by := range []string{"day", "month"} {
-			if err := e.read(s.configs[s.anyNode()].GRPCAddr, domain, "--by", by); err != nil {
+			if err := e.read(s.t, s.configs[s.anyNode()].GRPCAddr, domain, "--by", by); err != nil {
 				return e, err
 			}
 		}
@@ -154,13 +151,13 @@ func (s *swarm) export() (export, error) {
 	return e, nil
 }
 
-func (e export) read(addr, domain string, flags ...string) error {
+func (e export) read(t *testing.T, addr, domain string, flags ...string) error {
 	args := append([]string{"usage", "--addr", addr, "--domain", domain, "--period", "all", "--format", "csv"}, flags...)
-	text, err := exec.Command(*binary, args...).Output()
-	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		return fmt.Errorf("weir %v: %s", args, failed.Stderr)
+	text, _, err := command(t, args...)
+	if err != nil {
+		return err
 	}
-	lines, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if err != nil {
 		return err
 	}
@@ -200,7 +197,7 @@ func (s *swarm) verify(event string) {
 	if err != nil {
 		s.t.Fatalf("after %s: %v", event, err)
 	}
-	poll.Eventually(s.t, "the invariants after "+event, func() error {
+	s.eventually("the invariants after "+event, func() error {
 		e, err := s.export()
 		if err != nil {
 			return err

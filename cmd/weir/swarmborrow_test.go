@@ -1,6 +1,6 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"fmt"
@@ -95,12 +95,12 @@ func (s *swarm) borrowInSplit() {
 	}
 	ask(9)
 	time.Sleep(time.Second) // for the replicas
-	s.isolate(s.shuffled()[0])
+	mend := s.isolate(s.shuffled()[0])
 	for range 8 {
 		ask(3)
 		time.Sleep(time.Second)
 	}
-	s.links.Mend()
+	mend()
 	s.extendFault()
 	s.settle()
 	ask(30)

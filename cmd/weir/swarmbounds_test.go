@@ -1,6 +1,6 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"fmt"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/process"
 )
 
 // A span is some time on the swarm's clock.
@@ -61,10 +60,9 @@ func (s *swarm) beginIncident(d damage) {
 // awaitCopies waits until the replicas and the disks have all changes from before a time.
 func (s *swarm) awaitCopies(before time.Time) {
 	for _, place := range usualNodes {
-		n := &node{t: s.t, Node: &process.Node{ID: s.configs[place].NodeID, HTTP: s.nodes[place].Addresses().HTTP}}
-		poll.Eventually(s.t, "the copies of "+n.ID, poll.True(func() bool {
+		poll.Eventually(s.t, "the copies of "+s.configs[place].NodeID, poll.True(func() bool {
 			since := s.date().Sub(before).Seconds()
-			return since > n.metric("weir_replica_lag_seconds") && since > n.metric("weir_local_copy_lag_seconds")
+			return since > s.metric(place, "weir_replica_lag_seconds") && since > s.metric(place, "weir_local_copy_lag_seconds")
 		}))
 	}
 }

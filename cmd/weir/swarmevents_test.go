@@ -1,6 +1,6 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"context"
@@ -25,8 +25,19 @@ type event struct {
 	run   func(*swarm)
 }
 
-// events has every kind of event. A new row changes what each seed plays.
-var events = []event{
+// events has every kind of event. A new one changes what each seed plays.
+var events = slices.Concat(nodeEvents, networkEvents)
+
+// networkEvents need the network in memory.
+var networkEvents = []event{
+	{"split", lossy, nil, func(s *swarm) { s.split(nil) }},
+	{"split-and-stop", lossy, nil, func(s *swarm) { s.split(func(i int) { s.stop(0, i) }) }},
+	{"split-and-crash", lossy, nil, func(s *swarm) { s.split(func(i int) { s.kill(i) }) }},
+	{"borrow-in-split", lossy, nil, (*swarm).borrowInSplit},
+}
+
+// nodeEvents also run on real sockets.
+var nodeEvents = []event{
 	{"scale", calm, nil, (*swarm).scale},
 	{"drain", calm, []string{"Admin/DrainMember"}, (*swarm).drain},
 	{"rolling-restart", unsteady, nil, (*swarm).rollingRestart},
@@ -34,9 +45,6 @@ var events = []event{
 	{"crash", lossy, nil, (*swarm).crash},
 	{"power-failure", lossy, nil, (*swarm).powerFailure},
 	{"replace", lossy, []string{"Admin/RemoveMember"}, (*swarm).replace},
-	{"split", lossy, nil, func(s *swarm) { s.split(nil) }},
-	{"split-and-stop", lossy, nil, func(s *swarm) { s.split(func(i int) { s.stop(0, i) }) }},
-	{"split-and-crash", lossy, nil, func(s *swarm) { s.split(func(i int) { s.kill(i) }) }},
 	{"recover", lossy, nil, (*swarm).recoverQuorum},
 	{"restore", lossy, []string{"Admin/ExportSnapshot"}, (*swarm).restore},
 	{"edit", calm, []string{"Admin/ApplyPolicies", "Admin/Rollback"}, (*swarm).edit},
@@ -58,7 +66,6 @@ var events = []event{
 	{"change-plan", calm, nil, (*swarm).changePlan},
 	{"extra-day", calm, nil, (*swarm).extraDay},
 	{"borrow", calm, nil, (*swarm).borrow},
-	{"borrow-in-split", lossy, nil, (*swarm).borrowInSplit},
 	{"region", calm, []string{"Peering/InviteRegion", "Peering/JoinRegion", "Peering/RemoveRegion"}, (*swarm).region},
 }
 
@@ -172,13 +179,13 @@ func (s *swarm) replace() {
 // split cuts a node off. If end is not nil, it ends that node before the split heals.
 func (s *swarm) split(end func(place int)) {
 	i := s.shuffled()[0]
-	s.isolate(i)
+	mend := s.isolate(i)
 	time.Sleep(3 * time.Second)
 	s.last(8)
 	if end != nil {
 		end(i)
 	}
-	s.links.Mend()
+	mend()
 	s.extendFault()
 	if end != nil {
 		s.start(i)
@@ -252,11 +259,11 @@ func (s *swarm) rename() {
 	s.apply()
 	s.tighten() // records name the policy
 	s.last(1)
-	s.gate.Lock()
-	defer s.gate.Unlock()
+	s.gate.close()
+	defer s.gate.open()
 	all, some := export{rows: map[account]row{}, lossy: map[string]bool{}}, export{rows: map[account]row{}, lossy: map[string]bool{}}
-	must(s.t, all.read(s.configs[0].GRPCAddr, "llm"))
-	must(s.t, some.read(s.configs[0].GRPCAddr, "llm", "--policy", s.plan.name))
+	must(s.t, all.read(s.t, s.configs[0].GRPCAddr, "llm"))
+	must(s.t, some.read(s.t, s.configs[0].GRPCAddr, "llm", "--policy", s.plan.name))
 	for a, r := range all.rows {
 		if a.key != "" && some.rows[a].used != r.used {
 			s.t.Fatalf("--policy %s has %+v for %v, want %+v", s.plan.name, some.rows[a], a, r)
@@ -265,8 +272,8 @@ func (s *swarm) rename() {
 }
 
 func (s *swarm) changeUnit() {
-	s.gate.Lock()
-	defer s.gate.Unlock()
+	s.gate.close()
+	defer s.gate.open()
 	s.finishCalls() // a report counts in the unit of its time
 	s.plan.unit = map[string]string{"tokens": "cents", "cents": "tokens"}[s.plan.unit]
 	s.apply()
@@ -321,7 +328,7 @@ func (s *swarm) changeRecords() {
 	s.putClient(key, limit, "--label=account="+label)
 	s.settle()
 	labelled := export{rows: map[account]row{}, lossy: map[string]bool{}}
-	must(s.t, labelled.read(s.configs[0].GRPCAddr, "llm", "--customer", label))
+	must(s.t, labelled.read(s.t, s.configs[0].GRPCAddr, "llm", "--customer", label))
 	if r := labelled.rows[s.monthly(key)]; r.client != "account="+label {
 		s.t.Fatalf("--customer %s finds %v, want the rows of %s", label, labelled.rows, key)
 	}
@@ -342,12 +349,12 @@ func (s *swarm) reset() {
 // admittedFlood fills the memory with the rows of strangers, and deletes them. Only customers that were known before have
 // a claim to exact rows meanwhile.
 func (s *swarm) admittedFlood() {
-	s.gate.Lock()
+	s.gate.close()
 	for customer := range buyers {
 		s.check(0, "llm", customerName(customer), 2)
 	}
 	s.check(0, "llm", "prepaid", 2)
-	s.gate.Unlock()
+	s.gate.open()
 	s.flood(30_000, 1, "")
 	s.last(4)
 	s.run("keys", "purge", "--domain", "llm", "--without-record", "--used-at-most", "1", "--yes")
@@ -413,8 +420,8 @@ func (s *swarm) downgradeAndUpgrade() {
 // mix tells the traffic whether nodes of the last release may run. Those leave a row without a name if its first
 // reservation takes nothing, so all customers get their rows first.
 func (s *swarm) mix(mixed bool) {
-	s.gate.Lock()
-	defer s.gate.Unlock()
+	s.gate.close()
+	defer s.gate.open()
 	s.finishCalls()
 	for customer := range buyers {
 		s.check(0, "llm", customerName(customer), 1)

@@ -1,12 +1,11 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net/http/httptest"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -18,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/chaos/network"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -38,7 +37,6 @@ type swarm struct {
 	// releases has the usual members that run the binary of the last release.
 	releases [3]*process.Process
 	clients  []weirv1.LimiterClient
-	links    *network.Network
 	// snapshot is where the cluster keeps its cold copy.
 	snapshot string
 	plan     plan
@@ -50,8 +48,7 @@ type swarm struct {
 	turnsGivenBack atomic.Int64
 	// bills has the closed periods that were exported, by their accounts and the oldest first.
 	bills map[string][]billRow
-	// gate is held for writing while no request may be under way.
-	gate sync.RWMutex
+	gate  gate
 	books
 }
 
@@ -60,11 +57,26 @@ const (
 	regionNode = 4
 )
 
-var (
-	usualNodes = []int{0, 1, 2}
-	// swarms counts the swarms of this process, each of which has loopback addresses of its own.
-	swarms atomic.Int32
+// The ports of a node in virtual time.
+const (
+	grpcPort   = 7070
+	peerPort   = 7071
+	regionPort = 7073
+	gossipPort = 7946
 )
+
+var usualNodes = []int{0, 1, 2}
+
+// hostOf returns the IP address of a node in virtual time.
+func hostOf(place int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 1, byte(place + 1)}) }
+
+// address returns where a node listens. On real sockets, that is any free port.
+func (s *swarm) address(place int, port uint16) string {
+	if bubble.Network() == nil {
+		return process.Addr(s.t)
+	}
+	return netip.AddrPortFrom(hostOf(place), port).String()
+}
 
 func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 
@@ -73,7 +85,7 @@ func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 	s := &swarm{
 		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
-		bills:    map[string][]billRow{},
+		bills: map[string][]billRow{}, gate: make(gate, workers),
 		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
 	}
 	now := time.Now().UTC()
@@ -91,36 +103,27 @@ func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 }
 
 func (s *swarm) configure() {
-	receiver := httptest.NewServer(&s.books)
+	receiver := bubble.NewServer(&s.books)
 	s.t.Cleanup(receiver.Close)
 	receivers := s.file("receivers: [{type: webhook, secret: a-secret-of-enough-bytes-for-it, url: '" + receiver.URL + "'}]")
-	block, own := byte(20+os.Getpid()%200), byte(20+2*((os.Getpid()/200+int(swarms.Add(1)))%100))
 	log, err := os.Create(filepath.Join(s.t.ArtifactDir(), "nodes.log"))
 	must(s.t, err)
-	var ends []network.Node
-	for i := range byte(len(s.nodes)) {
+	var seeds []string
+	for i := range s.nodes {
 		cfg := nodetest.Config(s.t, fmt.Sprint("n", i+1))
-		end := network.Node{
-			Name: cfg.NodeID, TCP: []uint16{7071, 7946}, UDP: []uint16{7946},
-			Bound: netip.AddrFrom4([4]byte{127, block, own, i + 1}), Advertised: netip.AddrFrom4([4]byte{127, block, own + 1, i + 1}),
-		}
-		cfg.PeerAddr, cfg.GossipAddr, cfg.Advertise = fmt.Sprint(end.Bound, ":7071"), fmt.Sprint(end.Bound, ":7946"), end.Advertised.String()
-		cfg.GRPCAddr, cfg.RegionAddr, cfg.Clock, cfg.BucketMemory = process.Addr(s.t), fmt.Sprint(end.Bound, ":", regionPort), s, 8<<20
+		cfg.GRPCAddr, cfg.PeerAddr = s.address(i, grpcPort), s.address(i, peerPort)
+		cfg.GossipAddr, cfg.RegionAddr = s.address(i, gossipPort), s.address(i, regionPort)
+		cfg.Clock, cfg.BucketMemory = s, 8<<20
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
-		if i != regionNode {
-			for seed := range usualNodes {
-				cfg.Join = append(cfg.Join, fmt.Sprintf("127.%d.%d.%d:7946", block, own+1, seed+1))
-			}
-			cfg.Notify, cfg.BootstrapExpect = receivers, len(usualNodes)
-		}
-		ends, s.configs = append(ends, end), append(s.configs, cfg)
+		s.configs, seeds = append(s.configs, cfg), append(seeds, cfg.GossipAddr)
 		s.clients = append(s.clients, weirv1.NewLimiterClient(nodetest.Dial(s.t, cfg.GRPCAddr)))
 	}
-	s.links, err = network.Listen(ends)
-	must(s.t, err)
+	for i := range regionNode {
+		cfg := &s.configs[i]
+		cfg.Join, cfg.Notify, cfg.BootstrapExpect = seeds[:len(usualNodes)], receivers, len(usualNodes)
+	}
 	s.t.Cleanup(func() {
-		s.kill(0, 1, 2, spareNode, regionNode)
-		must(s.t, s.links.Close())
+		s.killAll()
 		must(s.t, log.Close())
 	})
 }
@@ -134,15 +137,8 @@ func (s *swarm) file(text string) string {
 
 func (s *swarm) start(places ...int) {
 	for _, i := range places {
-		// A command that another swarm is starting has a copy of this process's sockets, also of one that was just closed.
 		var err error
-		poll.Within(s.t, 20*time.Second, "the ports of "+s.configs[i].NodeID, func() error {
-			s.nodes[i], err = weirnode.Start(s.t.Context(), s.configs[i])
-			if err != nil && strings.Contains(err.Error(), "is taken") {
-				return err
-			}
-			return nil
-		})
+		s.nodes[i], err = weirnode.Start(s.t.Context(), s.configs[i])
 		must(s.t, err)
 	}
 	for _, i := range places {
@@ -155,7 +151,7 @@ func (s *swarm) startRelease(place int) {
 	c := &s.configs[place]
 	s.releases[place] = process.Launch(s.t, exec.Command(*swarmRelease, "serve", "--node-id", c.NodeID, "--data-dir", c.DataDir,
 		"--grpc-addr", c.GRPCAddr, "--http-addr", c.HTTPAddr, "--peer-addr", c.PeerAddr, "--gossip-addr", c.GossipAddr,
-		"--region-addr", c.RegionAddr, "--advertise", c.Advertise, "--join", strings.Join(c.Join, ","), "--notify", c.Notify,
+		"--region-addr", c.RegionAddr, "--join", strings.Join(c.Join, ","), "--notify", c.Notify,
 		"--bucket-memory", fmt.Sprint(c.BucketMemory>>20, "MiB"),
 		"--forward-timeout", c.ForwardTimeout.String(), "--check-timeout", c.CheckTimeout.String()))
 }
@@ -191,6 +187,12 @@ func (s *swarm) kill(places ...int) {
 	}
 }
 
+func (s *swarm) killAll() {
+	for place := range s.nodes {
+		s.kill(place)
+	}
+}
+
 // empty gives stopped nodes new data directories.
 func (s *swarm) empty(places ...int) {
 	for _, i := range places {
@@ -198,12 +200,9 @@ func (s *swarm) empty(places ...int) {
 	}
 }
 
-// isolate cuts a node off from the others of its region.
-func (s *swarm) isolate(place int) {
-	for _, other := range s.configs[:regionNode] {
-		s.links.Cut(s.configs[place].NodeID, other.NodeID, true)
-		s.links.Cut(other.NodeID, s.configs[place].NodeID, true)
-	}
+// isolate cuts a usual member off from the others until mend is called.
+func (s *swarm) isolate(place int) (mend func()) {
+	return bubble.Network().Cut(hostOf(place), hostOf((place+1)%len(usualNodes)), hostOf((place+2)%len(usualNodes)))
 }
 
 // shuffled returns the usual members in random order.
@@ -212,25 +211,6 @@ func (s *swarm) shuffled() []int { return s.random.Perm(len(usualNodes)) }
 // anyNode returns the place of a member that runs.
 func (s *swarm) anyNode() int {
 	return slices.IndexFunc([]int{0, 1, 2, spareNode, regionNode}, s.runs)
-}
-
-// run runs a command against a member, again if it fails: there may be no leader for a moment.
-func (s *swarm) run(args ...string) string { return s.runAt(s.anyNode(), args...) }
-
-func (s *swarm) runAt(place int, args ...string) (out string) {
-	s.t.Helper()
-	poll.Eventually(s.t, "a command to succeed", func() (err error) {
-		out, err = weir(s.t, append(args, "--addr", s.configs[place].GRPCAddr)...)
-		return err
-	})
-	return out
-}
-
-// offline runs a command that asks no node.
-func (s *swarm) offline(args ...string) {
-	s.t.Helper()
-	_, err := weir(s.t, args...)
-	must(s.t, err)
 }
 
 // settle waits until the members that run have all partitions in place.
@@ -262,8 +242,8 @@ func (s *swarm) play(e *event) {
 	e.run(s)
 	s.settle()
 	time.Sleep(time.Second / 2) // for traffic after it
-	s.gate.Lock()
-	defer s.gate.Unlock()
+	s.gate.close()
+	defer s.gate.open()
 	s.finishCalls()
 	s.drainWallet()
 	s.changeIncident(func(i *incident) { i.to = s.date() })

@@ -1,6 +1,6 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"context"
@@ -40,6 +40,26 @@ policies:
 
 func customerName(number int) string { return fmt.Sprint("c", number) }
 
+// A gate stops the traffic while no request may be under way. It has a slot for each worker. A sync.RWMutex would not do,
+// because virtual time does not advance while a goroutine waits for a mutex.
+type gate chan struct{}
+
+func (g gate) enter() { g <- struct{}{} }
+func (g gate) leave() { <-g }
+
+// close waits until all workers have left, and keeps them out until open is called.
+func (g gate) close() {
+	for range cap(g) {
+		g.enter()
+	}
+}
+
+func (g gate) open() {
+	for range cap(g) {
+		g.leave()
+	}
+}
+
 // startTraffic has workers ask the usual members until the test ends, whether or not those run.
 func (s *swarm) startTraffic(seed uint64) {
 	ctx, stop := context.WithCancel(context.Background())
@@ -49,7 +69,7 @@ func (s *swarm) startTraffic(seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 2+w))
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				s.gate.RLock()
+				s.gate.enter()
 				if s.subscribed.Load() && random.IntN(5) == 0 {
 					s.spend(random)
 				}
@@ -60,7 +80,7 @@ func (s *swarm) startTraffic(seed uint64) {
 					s.bookTurn(random)
 				}
 				s.buy(random)
-				s.gate.RUnlock()
+				s.gate.leave()
 				time.Sleep(50 * time.Millisecond)
 			}
 		})
@@ -316,6 +336,7 @@ func (s *swarm) finishCalls() {
 	deadline := time.Now().Add(poll.Patience)
 	for c := s.nextCall(); c != nil; c = s.nextCall() {
 		s.attempt(c, s.anyNode(), false)
+		time.Sleep(time.Millisecond) // a call that fails at once takes no virtual time
 		if time.Now().After(deadline) {
 			_, err := c.send(s.t.Context(), s.clients[s.anyNode()])
 			s.t.Fatalf("a call still fails: %v", err)

@@ -1,6 +1,6 @@
 //go:build slow
 
-package drill
+package main_test
 
 import (
 	"fmt"
