@@ -29,12 +29,12 @@ type event struct {
 var events = slices.Concat(nodeEvents, networkEvents)
 
 // networkEvents need the network in memory.
-var networkEvents = []event{
+var networkEvents = append([]event{
 	{"split", lossy, nil, func(s *swarm) { s.split(nil) }},
 	{"split-and-stop", lossy, nil, func(s *swarm) { s.split(func(i int) { s.stop(0, i) }) }},
 	{"split-and-crash", lossy, nil, func(s *swarm) { s.split(func(i int) { s.kill(i) }) }},
 	{"borrow-in-split", lossy, nil, (*swarm).borrowInSplit},
-}
+}, partialFaultEvents()...)
 
 // nodeEvents also run on real sockets.
 var nodeEvents = []event{
@@ -120,10 +120,10 @@ func (s *swarm) last(seconds int) {
 }
 
 func (s *swarm) scale() {
-	s.empty(spareNode)
-	s.start(spareNode)
+	s.empty(spareNodes[0])
+	s.start(spareNodes[0])
 	s.settle()
-	s.stop(0, spareNode)
+	s.stop(0, spareNodes[0])
 }
 
 func (s *swarm) drain() {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,7 +26,7 @@ import (
 )
 
 // A swarm is a cluster in this process whose clock skips from day to day, with its clients and their books. Places 0 to 2
-// are the usual members, place 3 joins at times, and place 4 is the node of another region.
+// are the usual members, places 3 and 4 join at times, and place 5 is the node of another region.
 type swarm struct {
 	t       *testing.T
 	random  *rand.Rand // only events use it
@@ -48,14 +47,13 @@ type swarm struct {
 	turnsGivenBack atomic.Int64
 	// bills has the closed periods that were exported, by their accounts and the oldest first.
 	bills map[string][]billRow
-	gate  gate
+	// slowTraffic is set during events that last for minutes, to save processor time.
+	slowTraffic atomic.Bool
+	gate        gate
 	books
 }
 
-const (
-	spareNode  = 3
-	regionNode = 4
-)
+const regionNode = 5
 
 // The ports of a node in virtual time.
 const (
@@ -65,7 +63,10 @@ const (
 	gossipPort = 7946
 )
 
-var usualNodes = []int{0, 1, 2}
+var (
+	usualNodes = []int{0, 1, 2}
+	spareNodes = []int{3, 4}
+)
 
 // hostOf returns the IP address of a node in virtual time.
 func hostOf(place int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 1, byte(place + 1)}) }
@@ -208,24 +209,27 @@ func (s *swarm) isolate(place int) (mend func()) {
 // shuffled returns the usual members in random order.
 func (s *swarm) shuffled() []int { return s.random.Perm(len(usualNodes)) }
 
-// anyNode returns the place of a member that runs.
-func (s *swarm) anyNode() int {
-	return slices.IndexFunc([]int{0, 1, 2, spareNode, regionNode}, s.runs)
+// members returns the places of the members that run, without the node of the other region.
+func (s *swarm) members() (places []int) {
+	for place := range regionNode {
+		if s.runs(place) {
+			places = append(places, place)
+		}
+	}
+	return places
 }
+
+// anyNode returns the place of a member that runs.
+func (s *swarm) anyNode() int { return s.members()[0] }
 
 // settle waits until the members that run have all partitions in place.
 func (s *swarm) settle() {
 	s.t.Helper()
-	members := 0
-	for place := range regionNode {
-		if s.runs(place) {
-			members++
-		}
-	}
-	s.run("cluster", "wait", "--members", fmt.Sprint(members), "--timeout", "2m")
+	s.run("cluster", "wait", "--members", fmt.Sprint(len(s.members())), "--timeout", "2m")
 }
 
-// play gives an event a day of traffic, checks the invariants, and begins the next day.
+// play gives an event a day of traffic, checks that the cluster has recovered and that the invariants hold,
+// and begins the next day.
 func (s *swarm) play(e *event) {
 	s.t.Logf("%s: %s", s.today(), e.name)
 	if !s.subscribed.Load() && e.name != releaseEvent {
@@ -248,6 +252,7 @@ func (s *swarm) play(e *event) {
 	s.drainWallet()
 	s.changeIncident(func(i *incident) { i.to = s.date() })
 	s.verify(e.name)
+	s.applyProbeLimit(2 * probeLimit)
 	month := monthOf(s.today())
 	s.check(0, "llm", "prepaid", 800)
 	s.shift.Add(int64(24 * time.Hour))

@@ -82,6 +82,9 @@ func (s *swarm) startTraffic(seed uint64) {
 				s.buy(random)
 				s.gate.leave()
 				time.Sleep(50 * time.Millisecond)
+				if s.slowTraffic.Load() {
+					time.Sleep(time.Second / 2)
+				}
 			}
 		})
 	}

@@ -1,0 +1,174 @@
+//go:build slow
+
+package main_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/base/await"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// Probes are checks in a domain of their own, which show whether members work normally. They are not in the books.
+const (
+	// probeLimit is what a key may use in a day.
+	probeLimit = 10
+	// probeKeys is how many keys are spent before a fault, and how many a member must decide exactly after an event.
+	probeKeys = 60
+	// measuredProbes are sent while a fault lasts, with probePause between them. That takes longer than callTime.
+	measuredProbes = 500
+	probePause     = 40 * time.Millisecond
+)
+
+// probeDomain returns the document of the probes. Its limit is named by the day, since one that is older than a loss of
+// counts stays cold.
+func (s *swarm) probeDomain(limit int) string {
+	return s.file(fmt.Sprintf(`domain: probe
+policies:
+  - {name: probe, key: [client], limits: [{name: d%s, algorithm: fixed_window, rate: %d/d}]}
+  - {name: load, group: load, key: [load], limits: [{algorithm: fixed_window, rate: 100000/d}]}
+`, s.today(), limit))
+}
+
+func unusedKey() string { return fmt.Sprint("unused-", rand.Uint64()) }
+
+func spentKey(number int) string { return fmt.Sprint("spent-", number) }
+
+func (s *swarm) probe(place int, key string, hits uint32) (*weirv1.CheckResponse, error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), callTime)
+	defer cancel()
+	in := apitest.Request("probe", "client", key)
+	in.Hits = hits
+	return s.clients[place].Check(ctx, in)
+}
+
+// applyProbeLimit changes the policy of the probes, and waits until all members decide unused keys exactly by it.
+func (s *swarm) applyProbeLimit(limit int) {
+	s.t.Helper()
+	s.run("policy", "apply", "--yes", s.probeDomain(limit))
+	s.awaitExact("unused keys", func(int) string { return unusedKey() }, limit, true)
+}
+
+// awaitExact waits until all members give the wanted verdict by a limit for probeKeys keys, and none is degraded.
+func (s *swarm) awaitExact(what string, key func(number int) string, limit int, allowed bool) {
+	s.t.Helper()
+	s.eventually("exact verdicts for "+what, func() error {
+		for _, place := range s.members() {
+			for i := range probeKeys {
+				v, err := s.probe(place, key(i), 1)
+				if err != nil {
+					return err
+				}
+				if v.GetDegraded() || v.GetAllowed() != allowed || int(v.GetLimit()) != limit {
+					return fmt.Errorf("%s answers %v, want allowed = %t by a limit of %d", s.configs[place].NodeID, v, allowed, limit)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// evaluateFault begins a fault, and requires that the healthy members work normally once they have had some time to adapt.
+// It then ends the fault, after which all members must be exact again.
+func (s *swarm) evaluateFault(healthy []int, adapt time.Duration, begin func() (end func())) {
+	s.applyProbeLimit(probeLimit)
+	for i := range probeKeys {
+		v, err := s.probe(healthy[i%len(healthy)], spentKey(i), probeLimit)
+		if err != nil || !v.GetAllowed() || v.GetDegraded() {
+			s.t.Fatalf("before the fault, %s gets %v, %v; want an exact allow", spentKey(i), v, err)
+		}
+	}
+	time.Sleep(time.Second)
+	endFault, stopBatches := sync.OnceFunc(begin()), s.sendBatches(healthy[0])
+	defer endFault()
+	defer stopBatches()
+	time.Sleep(adapt)
+	const lowerLimit = probeLimit - 1
+	s.requireUnusedKeysPass(healthy)
+	s.requireSpentKeysDenied(healthy)
+	s.requirePolicyChange(healthy, lowerLimit)
+	endFault()
+	s.extendFault()
+	s.settle()
+	s.applyProbeLimit(lowerLimit) // the change may have failed
+	s.awaitExact("spent keys after the fault", spentKey, lowerLimit, false)
+}
+
+// sendBatches changes the counts of 200 keys at once, every 2 s until stop is called, so that the members exchange large
+// messages.
+func (s *swarm) sendBatches(place int) (stop func()) {
+	in := new(weirv1.CheckBatchRequest)
+	for i := range 200 {
+		in.Requests = append(in.Requests, apitest.Request("probe", "load", fmt.Sprint(i)))
+	}
+	return repeatUntilStopped(func(ctx context.Context) {
+		_, _ = s.clients[place].CheckBatch(ctx, in) // it is only load
+		_ = await.Sleep(ctx, 2*time.Second)
+	})
+}
+
+// requireUnusedKeysPass requires that less than 1 % of the checks are degraded or fail, and that none is denied.
+func (s *swarm) requireUnusedKeysPass(places []int) {
+	inexact, denied := map[string]int{}, 0
+	for i := range measuredProbes {
+		v, err := s.probe(places[i%len(places)], unusedKey(), 1)
+		switch {
+		case err != nil:
+			inexact["failed"]++
+		case v.GetDegraded():
+			inexact[v.GetDegradedReason().String()]++
+		}
+		if err == nil && !v.GetAllowed() {
+			denied++
+		}
+		time.Sleep(probePause)
+	}
+	total := 0
+	for _, n := range inexact {
+		total += n
+	}
+	percent := 100 * float64(total) / measuredProbes
+	s.t.Logf("during the fault, %.1f %% of the checks were degraded or failed: %v", percent, inexact)
+	if percent >= 1 {
+		s.t.Error("want less than 1 % of degraded or failed checks")
+	}
+	if denied > 0 {
+		s.t.Errorf("during the fault, %d of %d unused keys were denied, want none", denied, measuredProbes)
+	}
+}
+
+func (s *swarm) requireSpentKeysDenied(places []int) {
+	allowed := map[int]bool{}
+	for _, place := range places {
+		for i := range probeKeys {
+			v, _ := s.probe(place, spentKey(i), 1) // a failed check allows nothing
+			if v.GetAllowed() {
+				allowed[i] = true
+			}
+		}
+	}
+	if len(allowed) > 0 {
+		s.t.Errorf("during the fault, %d of %d spent keys had room again, want none", len(allowed), probeKeys)
+	}
+}
+
+// requirePolicyChange requires that one command changes the limit of the probes at all of some members.
+func (s *swarm) requirePolicyChange(places []int, limit int) {
+	_, err := weir(s.t, "policy", "apply", "--yes", s.probeDomain(limit), "--addr", s.configs[places[0]].GRPCAddr)
+	if err != nil {
+		s.t.Errorf("during the fault, a policy change failed: %v", err)
+		return
+	}
+	time.Sleep(time.Second) // for the followers
+	for _, place := range places {
+		v, err := s.probe(place, unusedKey(), 1)
+		if err != nil || int(v.GetLimit()) != limit {
+			s.t.Errorf("during the fault, %s answers %v, %v after a change of the limit to %d", s.configs[place].NodeID, v, err, limit)
+		}
+	}
+}
