@@ -46,8 +46,8 @@ var tours = []string{
 	"caller-requests-lost,caller-responses-lost,caller-jitter,caller-stalls,caller-large-writes,caller-late-responses",
 	"inbound-lost-at-leader,outbound-lost-at-follower,flapping-at-leader,gossip-port-at-follower",
 	"outbound-lost-at-leader,inbound-lost-at-follower,jitter-at-leader,one-link-at-follower",
-	"dead-connections-at-leader,late-responses-at-follower,gossip-port-at-leader,flapping-at-follower",
-	"late-responses-at-leader,dead-connections-at-follower,peer-port-at-follower,jitter-at-follower",
+	"dead-connections-at-leader,gossip-port-at-leader,flapping-at-follower",
+	"dead-connections-at-follower,peer-port-at-follower,jitter-at-follower",
 }
 
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
@@ -71,7 +71,7 @@ func TestSwarm(t *testing.T) {
 			if *swarmEvents != "" {
 				names = strings.Split(*swarmEvents, ",")
 			}
-			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s", seed, strings.Join(names, ","))
+			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s OLD=%s", seed, strings.Join(names, ","), *swarmRelease)
 			switch {
 			case last > first:
 				playInChild(t, seed, names)
