@@ -286,13 +286,13 @@ func (s *swarm) wrongQuotas(e export) (wrong []error) {
 		// A notice of settled use replaces the first one if that has not been sent yet.
 		told := max(s.notices[notice{a.key, fmt.Sprint(limit), month, false}], s.notices[notice{a.key, fmt.Sprint(limit), month, true}])
 		mayRepeat := s.suffered(month, lossy)
-		again := s.resets[a.key]
+		again, booked := s.resets[a.key], s.describe(a)
 		s.mu.Unlock()
 		// A crash takes the last hits from both, and a settlement of lost hits cannot bring a quota below 0.
 		agrees := used == min(max(r.used, 0), limit) || mayRepeat && used >= r.used && used <= most
 		switch {
 		case !agrees && !s.uneven[month] && !s.uneven[month+a.key]:
-			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, but its row has %+v", a, used, limit, r))
+			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, but its row has %+v, and the books %s", a, used, limit, r, booked))
 		case told > 1+again && !mayRepeat:
 			wrong = append(wrong, fmt.Errorf("%v has got its notice %d times", a, told))
 		case told == 0 && used == limit && customer != rejectedCustomer && !mayRepeat && !s.uneven[month]:

@@ -52,7 +52,10 @@ var peerFaults = []partialFault{
 	{name: "one-link", damage: lossy, accepted: dropAll, dialled: dropAll, onePeer: true},
 	{name: "flapping", damage: lossy, accepted: dropAll, dialled: dropAll, on: 6 * time.Second, off: 6 * time.Second},
 	{name: "jitter", damage: unsteady, accepted: jitter, dialled: jitter},
-	{name: "short-stalls", damage: lossy, accepted: dropTCP, dialled: dropTCP, on: 400 * time.Millisecond, off: 600 * time.Millisecond},
+	{
+		name: "short-stalls", damage: lossy, accepted: dropTCP, dialled: dropTCP,
+		on: 400 * time.Millisecond, off: 600 * time.Millisecond,
+	},
 	{name: "dead-connections", damage: lossy, accepted: dropOpen, dialled: dropOpen},
 	{name: "large-writes", damage: lossy, accepted: stallLarge, dialled: stallLarge},
 	{name: "late-responses", damage: lossy, accepted: lateResponses},

@@ -168,7 +168,7 @@ func (s *swarm) requirePolicyChange(places []int, limit int) {
 	for _, place := range places {
 		v, err := s.probe(place, unusedKey(), 1)
 		if err != nil || int(v.GetLimit()) != limit {
-			s.t.Errorf("during the fault, %s answers %v, %v after a change of the limit to %d", s.configs[place].NodeID, v, err, limit)
+			s.t.Errorf("during the fault, %s answers %v, %v by a new limit of %d", s.configs[place].NodeID, v, err, limit)
 		}
 	}
 }
