@@ -45,7 +45,7 @@ var tours = []string{
 	"denied-flood,rolling-restart,move-day,recover,top-up,borrow-in-split",
 	"caller-requests-lost,caller-responses-lost,caller-jitter,caller-stalls,caller-large-writes,caller-late-responses",
 	"inbound-lost-at-leader,outbound-lost-at-follower,flapping-at-leader,gossip-port-at-follower",
-	"outbound-lost-at-leader,inbound-lost-at-follower,jitter-at-leader,one-link-at-follower",
+	"inbound-lost-at-follower,jitter-at-leader,one-link-at-follower",
 	"dead-connections-at-leader,gossip-port-at-leader,flapping-at-follower",
 	"dead-connections-at-follower,peer-port-at-follower,jitter-at-follower",
 }

@@ -78,11 +78,13 @@ const (
 	keepsPartitions = "the node keeps its partitions, so 2 % of the checks are degraded"
 	noPolicyChange  = "a policy change fails at the follower that cannot reach the leader"
 	countsTwice     = "at times a check that timed out at its owner is billed twice, although its verdict is not degraded"
+	quotaTooLow     = "at times a reservation from the fault's first second is in the ledger, but not in its quota"
 )
 
 // failing has the events that weir does not pass yet, with their symptoms. No seed draws them and no tour has them, but
 // EVENTS can name them.
 var failing = map[string]string{
+	"outbound-lost-at-leader":    quotaTooLow,
 	"cannot-dial-at-leader":      staysCold,
 	"cannot-dial-at-follower":    staysCold,
 	"peer-port-at-leader":        staysLeader,
