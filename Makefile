@@ -113,7 +113,7 @@ stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are 
 
 .PHONY: long
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled sim mistakes lives swarm compat
+	$(MAKE) -j1 race stalled sim mistakes lives swarm-tours swarm compat
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.
@@ -158,12 +158,12 @@ SWARMS_AT_ONCE ?= $(shell getconf _NPROCESSORS_ONLN)
 
 .PHONY: swarm
 swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary
-	$(GO) test -tags slow ./cmd/weir -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
+	$(GO) test $(FLAGS) -tags slow ./cmd/weir -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))'
 
 # A clone without the last release's commit gets no binary, and then plays no upgrade.
 .PHONY: swarm-tours
-swarm-tours: ## Faults: the swarm that CI runs: every kind of event, the upgrade from the last release, and sequences that have found faults
+swarm-tours: ## Faults: the swarm with fixed sequences: every kind of event, the upgrade, and those that have found faults; FLAGS=-short plays four
 	rm -f dist/weir-released
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
 	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"

@@ -33,7 +33,7 @@ const eventsPerSeed = 6
 // allTours in place of the seeds plays the tours.
 const allTours = "tours"
 
-// tours are what CI plays, each with its number as its seed. Together they have every kind of event that seeds draw. A
+// tours are fixed sequences, each with its number as its seed. Together they have every kind of event that seeds draw. A
 // sequence that has found a fault is added here.
 var tours = []string{
 	// A cancel by id did nothing to a reservation that had met the failover of a crash or of a total stop.
@@ -50,6 +50,9 @@ var tours = []string{
 	"dead-connections-at-follower,peer-port-at-follower,jitter-at-follower",
 }
 
+// shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, and partial failures.
+var shortTours = []uint64{1, 2, 7, 8}
+
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
 // books of the clients. Each seed draws a few kinds of event, so that rare pairs meet and repeat.
 func TestSwarm(t *testing.T) {
@@ -63,6 +66,9 @@ func TestSwarm(t *testing.T) {
 		t.Fatalf("-swarm=%s: give a seed, a range such as 1-20, or %s", *swarmSeeds, allTours)
 	}
 	for seed := first; seed <= max(first, last); seed++ {
+		if *swarmSeeds == allTours && testing.Short() && !slices.Contains(shortTours, seed) {
+			continue
+		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			names := eventsOf(seed)
 			if *swarmSeeds == allTours {
@@ -146,7 +152,7 @@ func TestSwarmToursHaveEveryEvent(t *testing.T) {
 	played := strings.Split(strings.Join(tours, ","), ",")
 	for _, name := range drawnEvents() {
 		if !slices.Contains(played, name) {
-			t.Errorf("no tour has the event %s, so CI does not play it", name)
+			t.Errorf("no tour has the event %s", name)
 		}
 	}
 	for name := range failing {

@@ -63,8 +63,6 @@ type books struct {
 	owed      []*call
 	late      []func()
 	notices   map[notice]int
-	// reached has the time at which each notice first said that its share was reached.
-	reached map[notice]string
 	// resets counts the resets of each key, after which its notices come anew.
 	resets map[string]int
 }
@@ -78,7 +76,7 @@ type notice struct {
 func newBooks() books {
 	return books{
 		unit: "tokens", closed: map[account]string{}, uneven: map[string]bool{}, bookings: map[account]*booking{},
-		notices: map[notice]int{}, reached: map[notice]string{}, resets: map[string]int{}, untracked: map[string]bool{},
+		notices: map[notice]int{}, resets: map[string]int{}, untracked: map[string]bool{},
 	}
 }
 
@@ -115,13 +113,7 @@ func (b *books) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, n := range told {
-		since := message.Alerts[i].Since
-		b.reached[n] = cmp.Or(b.reached[n], since)
-		// v0.5.0 sends the notice of settled use without its label. Unlike a duplicate, that notice has a later time.
-		if b.mixed && since > b.reached[n] {
-			n.settled = true
-		}
+	for _, n := range told {
 		b.notices[n]++
 	}
 }

@@ -427,7 +427,7 @@ func (s *swarm) mix(mixed bool) {
 		s.check(0, "llm", customerName(customer), 1)
 		s.check(0, "other", customerName(customer), 1)
 	}
-	s.mu.Lock() // the receiver of notices reads mixed at any time
+	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mixed, s.untracked[s.today()], s.untracked[monthOf(s.today())] = mixed, true, true
 }
