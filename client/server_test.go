@@ -17,7 +17,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A server is a node as a client sees it: real sockets, answers as told.
+// A server is a node as a client sees it: a gRPC server that answers as told.
 type server struct {
 	weirv1.UnimplementedLimiterServer
 	addr   string

@@ -21,7 +21,6 @@ import (
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -273,11 +272,11 @@ func testServeReadsItsSettings(t *testing.T) {
 	})
 }
 
-// Three nodes of one process, real sockets, every algorithm: the oracle must agree.
+// Three nodes of one process, every algorithm: the oracle must agree.
 func TestDemo(t *testing.T) { bubble.Run(t, testDemo) }
 
 func testDemo(t *testing.T) {
-	r := weir(t, "demo", "--duration", "2s", "--rate", fmt.Sprint(1500/suite.Slowdown), "-o", "json")
+	r := weir(t, "demo", "--duration", "2s", "--rate", "1500", "-o", "json")
 	d := decode[demo.Report](t, r.want(t, exitOK))
 	if !d.Exact || d.Failed != 0 || len(d.Degraded) != 0 || len(d.Policies) != strings.Count(demo.Policies, "- name:") || len(d.Nodes) != 3 {
 		t.Errorf("%+v", d)

@@ -90,7 +90,7 @@ func TestFairShareOfACap(t *testing.T) {
 	}
 	const rate, burst, guarantee = 250, 250, 20
 	for _, quiet := range []int{10, 0} {
-		bubble.Subtest(t, fmt.Sprint(quiet, " quiet tenants"), func(t *testing.T) {
+		t.Run(fmt.Sprint(quiet, " quiet tenants"), func(t *testing.T) {
 			clients := fairShare(t)
 			var mu sync.Mutex
 			var admitted [][2]time.Duration // when each allowed request was sent and answered

@@ -149,9 +149,7 @@ func TestAccuracyBelowTheRate(t *testing.T) {
 	bubble.Subtest(t, "access log", func(t *testing.T) { replayRealLog(t, startUsageSite(t, rate)) })
 }
 
-func TestAccuracyOfASample(t *testing.T) { bubble.Run(t, testAccuracyOfASample) }
-
-func testAccuracyOfASample(t *testing.T) {
+func TestAccuracyOfASample(t *testing.T) {
 	if !*fullSize {
 		t.Skip("a sample needs millions of checks: run make watch-accuracy")
 	}
