@@ -24,8 +24,8 @@ import (
 var binaries process.Binaries
 
 // sideBySide is the default of -parallel. The tests mostly wait for leases and elections, so more of them fit than
-// there are processors.
-var sideBySide = 32
+// there are processors. With many more, their nodes keep two cores busy and wait for each other.
+var sideBySide = 12
 
 func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", strconv.Itoa(sideBySide)); err != nil {
