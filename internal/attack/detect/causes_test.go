@@ -26,13 +26,17 @@ func TestErrorsBeforeASurgeAreNotItsWork(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		downAfter  time.Duration // from the start of the surge
+		downPath   string
 		overloaded bool
 	}{
-		{"a restart", 0, false},
-		{"a backend that fails after 5 s", 5 * time.Second, true},
+		{"a restart", 0, "", false},
+		{"a restart of one service", 0, "/socket", false},
+		{"a backend that fails after 5 s", 5 * time.Second, "", true},
+		{"one service that fails after 5 s", 5 * time.Second, "/socket", true},
 	} {
 		s := newSite(0)
 		s.downFrom, s.downUntil = s.now.Add(c.downAfter), s.now.Add(c.downAfter+20*time.Second)
+		s.downPath = c.downPath
 		s.run(40*time.Second, 900, func(n int) Event {
 			e := Event{Addr: home(n % 900), Method: "GET", Path: "/socket", Status: 200}
 			ownBrowser(n, &e)

@@ -220,7 +220,7 @@ func (d *Detector) Step(now time.Time) []Incident {
 			d.errors.first = d.now
 		}
 		if d.now-d.errors.first < 2*round { // the second round shows what the first has seen only the start of
-			d.errors.cameFirst = d.failedWhileCalm()
+			d.errors.cameFirst = d.failedWhileCalm(func(*hit) bool { return true }) || d.failedWhileCalm(d.onFailingPaths())
 		}
 		d.errors.last = d.now
 	}
@@ -295,11 +295,30 @@ func (d *Detector) calm(rate float64) bool { return rate < 2*d.usual.rate(d.now)
 // downAfter is how many errors in a row show that the backend is down.
 const downAfter = 5
 
-// failedWhileCalm reports whether the backend went down in the last three rounds: for a round's time it served no page to
-// anybody, and in that time before there was no surge. Clients that reconnect to a service that restarts make a surge too,
-// but only after its first errors.
-func (d *Detector) failedWhileCalm() bool {
-	hits, inARow := since(d.history, d.now-3*round), 0
+// reconnectTries is the most requests that a client makes in two rounds while it waits for a service to return.
+const reconnectTries = 10
+
+// onFailingPaths returns a test for the hits whose paths have a tenth or more of the errors of the last three rounds. One
+// service behind a site may be down while others serve their pages. No hit passes if a few busy clients get those errors.
+func (d *Detector) onFailingPaths() func(*hit) bool {
+	failed, clients, all := map[string]float64{}, map[*source]bool{}, 0.0
+	for _, h := range since(d.history, d.now-3*round) {
+		if h.status >= 500 {
+			failed[h.path.shape]++
+			clients[h.from] = true
+			all++
+		}
+	}
+	reconnecting := all <= reconnectTries*float64(len(clients))
+	return func(h *hit) bool { return reconnecting && failed[h.path.shape] >= all/10 }
+}
+
+// failedWhileCalm reports whether the service behind some hits went down in the last three rounds: for a round's time it
+// served no page to anybody, and in that time before there was no surge. Clients that reconnect to a service that restarts
+// make a surge too, but only after its first errors.
+func (d *Detector) failedWhileCalm(ofService func(*hit) bool) bool {
+	hits := slices.DeleteFunc(slices.Clone(since(d.history, d.now-3*round)), func(h *hit) bool { return !ofService(h) })
+	inARow := 0
 	for i, h := range hits {
 		inARow++
 		if h.status < 500 {
@@ -312,7 +331,7 @@ func (d *Detector) failedWhileCalm() bool {
 		for _, near := range since(d.history, began-round) {
 			before += near.weightIf(near.at < began)
 			page := near.status >= 200 && near.status < 300 && !near.path.file // a proxy may still serve files
-			if page && near.at > h.at && near.at < began+round {
+			if page && ofService(near) && near.at > h.at && near.at < began+round {
 				return false
 			}
 		}

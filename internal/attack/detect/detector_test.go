@@ -22,8 +22,9 @@ type site struct {
 	now    time.Time
 	random *rand.Rand
 	seen   []Incident // the latest version of each
-	// downFrom and downUntil are when all requests fail.
+	// downFrom and downUntil are when the requests fail whose paths begin with downPath.
 	downFrom, downUntil time.Time
+	downPath            string
 }
 
 func newSite(memory int64) *site {
@@ -59,7 +60,8 @@ func (s *site) run(length time.Duration, each int, extra func(n int) Event) {
 		}
 		slices.SortStableFunc(events, func(a, b Event) int { return int(a.At - b.At) })
 		for i := range events {
-			if at := timeOf(events[i].At); !at.Before(s.downFrom) && at.Before(s.downUntil) {
+			at := timeOf(events[i].At)
+			if !at.Before(s.downFrom) && at.Before(s.downUntil) && strings.HasPrefix(events[i].Path, s.downPath) {
 				events[i].Status = 502
 			}
 			s.Add(&events[i])
