@@ -6,26 +6,31 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/cluster/gossip"
+	"github.com/weir-io/weir/internal/file/jsonlog"
+	"github.com/weir-io/weir/internal/file/smallfile"
+	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/security"
 	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/internal/subsystem/storage"
 	"github.com/weir-io/weir/internal/watch/notify"
-	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/internal/watch/tracing"
+	"github.com/weir-io/weir/snapshot/location"
 )
 
 // Check returns what would keep a node with these settings from starting, as far as that can be told beside a node that
 // runs. It validates the settings, reads the files that they name, and compares the id and the keys with the data
-// directory's. It writes nothing, takes no lock, binds none of the node's ports, and calls no other machine.
-func Check(_ context.Context, cfg Config) (err error) {
+// directory's. It writes nothing, takes no lock, binds nothing, and calls no other machine but a name server.
+func Check(ctx context.Context, cfg Config) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
@@ -40,9 +45,12 @@ func Check(_ context.Context, cfg Config) (err error) {
 	defer n.security.Close()
 	id, err := storage.Check(n.storageConfig())
 	if err == nil {
-		_, err = n.security.CertifiedID(id)
+		id, err = n.chooseID(id)
 	}
-	errs := []error{err, member.CheckExpected(cfg.ExpectedMembers), cfg.checkHosts(), cfg.checkLogFolders()}
+	if err == nil {
+		err = n.checkAdvertised(ctx, id)
+	}
+	errs := []error{err, member.CheckExpected(cfg.ExpectedMembers), cfg.checkListeners(), cfg.checkLogs(), cfg.checkPlaces(), cfg.checkTracing(ctx)}
 	if n.sources, err = sources.Open(n.sourcesConfig()); err == nil {
 		err = n.sources.Close()
 	}
@@ -55,40 +63,77 @@ func Check(_ context.Context, cfg Config) (err error) {
 	return errors.Join(errs...)
 }
 
-// checkLogFolders reports the logs whose folders are unusable. A node creates that of the audit log if it is missing.
-func (c *Config) checkLogFolders() error {
+// checkLogs reports the logs that cannot be written. A node creates the folder of the audit log if it is missing.
+func (c *Config) checkLogs() error {
 	var errs []error
-	if _, err := os.Stat(c.AuditFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		errs = append(errs, fmt.Errorf("--audit-file: %w", err))
+	if c.AuditFile != "" && !audit.IsStream(c.AuditFile) {
+		if err := dirfiles.CheckCreatable(filepath.Dir(c.AuditFile)); err != nil {
+			errs = append(errs, fmt.Errorf("--audit-file: %w", err))
+		}
 	}
-	folder := filepath.Dir(c.DecisionLog)
-	isDataDir := c.DataDir != "" && folder == filepath.Clean(c.DataDir) // a node creates that too
-	if info, err := os.Stat(folder); !isDataDir && (err != nil || !info.IsDir()) {
-		errs = append(errs, fmt.Errorf("--decision-log: there is no folder %s: create it, or give another file", folder))
+	if err := c.checkDecisionLog(); err != nil {
+		errs = append(errs, fmt.Errorf("--decision-log: %w", err))
 	}
 	return errors.Join(errs...)
 }
 
-// checkHosts reports the listeners that share an address, or whose hosts are not this machine's. It binds a free port of each.
-func (c *Config) checkHosts() error {
+func (c *Config) checkDecisionLog() error {
+	if c.DecisionLog == "" || jsonlog.IsStandardOutput(c.DecisionLog) {
+		return nil
+	}
+	switch info, err := os.Stat(c.DecisionLog); {
+	case errors.Is(err, fs.ErrNotExist):
+		return c.checkFolderOf(c.DecisionLog)
+	case err != nil:
+		return err
+	case info.IsDir():
+		return fmt.Errorf("%s is a folder: give a file in it", c.DecisionLog)
+	}
+	return dirfiles.MayWrite(c.DecisionLog)
+}
+
+// checkTracing reports what is wrong with the exporter of traces, which reads the environment too. It sends nothing.
+func (c *Config) checkTracing(ctx context.Context) error {
+	if c.OTLPEndpoint == "" {
+		return nil
+	}
+	tracer, err := tracing.New(ctx, tracing.Config{Endpoint: c.OTLPEndpoint, Metrics: c.Registry, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return fmt.Errorf("--otlp-endpoint: %w", err)
+	}
+	return tracer.Close(ctx)
+}
+
+// checkPlaces reports a folder of snapshots and files of seeds that cannot be used. A node starts with those, but then saves no
+// snapshot or finds no member.
+func (c *Config) checkPlaces() error {
 	var errs []error
-	flags := map[string]string{} // by their addresses
-	for _, l := range append(c.listeners(), listener{"region-addr", c.RegionAddr}, listener{"debug-addr", c.DebugAddr}) {
-		host, port, err := net.SplitHostPort(l.addr)
-		if _, isSocket := listen.Socket(l.addr); isSocket || err != nil { // Validate has refused what is malformed
-			continue
+	if at, _ := location.Parse(c.Snapshot); strings.HasPrefix(at.String(), "file:") { // Validate has seen any error
+		if err := dirfiles.CheckCreatable(strings.TrimPrefix(at.String(), "file:")); err != nil {
+			errs = append(errs, fmt.Errorf("--snapshot: %w", err))
 		}
-		if other := flags[l.addr]; other != "" && port != "0" {
-			errs = append(errs, fmt.Errorf("--%s: %s is also the address of --%s: give another port", l.flag, l.addr, other))
-		}
-		flags[l.addr] = l.flag
-		bound, err := netstack.Listen("tcp", net.JoinHostPort(host, "0"))
-		if err == nil {
-			err = bound.Close()
-		}
-		if err != nil {
-			errs = append(errs, taken(l.flag, l.addr, err))
+	}
+	for _, seed := range c.Join {
+		if path, isFile := strings.CutPrefix(seed, "file:"); isFile {
+			if err := checkSeedFile(path); err != nil {
+				errs = append(errs, fmt.Errorf("--join: %w", err))
+			}
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func checkSeedFile(path string) error {
+	text, err := smallfile.Read(path)
+	if err != nil {
+		return err
+	}
+	for i, line := range strings.Split(string(text), "\n") {
+		seed, _, _ := strings.Cut(line, "#")
+		seed = strings.TrimSpace(seed)
+		if err := gossip.ValidSeed(seed); seed != "" && err != nil {
+			return fmt.Errorf("%s:%d: %w", path, i+1, err)
+		}
+	}
+	return nil
 }

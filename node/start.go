@@ -67,15 +67,21 @@ func (n *Node) openFiles() (self ring.Member, err error) {
 	if n.storage, err = storage.Open(n.storageConfig()); err != nil {
 		return self, err
 	}
-	id, err := n.security.CertifiedID(n.storage.NodeID())
-	if err == nil && id == "" {
-		id, err = hostID()
-	}
+	id, err := n.chooseID(n.storage.NodeID())
 	if err != nil {
 		return self, err
 	}
 	boot, err := n.storage.Claim(id)
 	return ring.Member{ID: id, Boot: boot, Zone: n.cfg.Zone, State: ring.Up}, err
+}
+
+// chooseID returns the node's id: the given one, that of its certificate, or the host name.
+func (n *Node) chooseID(given string) (string, error) {
+	id, err := n.security.CertifiedID(given)
+	if err == nil && id == "" {
+		return hostID()
+	}
+	return id, err
 }
 
 // attach connects the other subsystems to the member.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/weir-io/weir/internal/file/smallfile"
@@ -15,8 +16,11 @@ import (
 // Check returns why [OpenSealed] would refuse a directory that is not in use, and the id that the node would have. It takes
 // no lock and writes nothing.
 func Check(path, nodeID string, keys *seal.Keys) (id string, err error) {
-	if err := dirfiles.CheckAccess(path, false); err != nil {
+	if err := dirfiles.CheckAccess(path, true); err != nil {
 		return "", err
+	}
+	if err := dirfiles.CheckCreatable(filepath.Join(path, raftFolder)); err != nil {
+		return "", fmt.Errorf("data dir %s: %w: give --data-dir a folder that this process may write", path, err)
 	}
 	if err := checkFormat(path); err != nil {
 		return "", fmt.Errorf("data dir %s: %w", path, err)
@@ -29,7 +33,12 @@ func Check(path, nodeID string, keys *seal.Keys) (id string, err error) {
 	if err == nil {
 		err = json.Unmarshal(raw, &m)
 	}
-	switch {
+	_, errLog := os.Stat(filepath.Join(path, raftFolder, logFile))
+	switch successor := (&Dir{path: path, meta: m}).Superseded(); {
+	case errors.Is(err, fs.ErrNotExist) && errLog == nil:
+		return "", fmt.Errorf("data dir %s holds a raft log but no %s: restore that file or give another --data-dir", path, metaFile)
+	case successor != "":
+		return "", fmt.Errorf("data dir %s is outdated, as its cluster was recovered as %s: give an empty --data-dir", path, successor)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("data dir %s: read %s: %w", path, metaFile, err)
 	case m.NodeID == "":

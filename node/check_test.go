@@ -1,0 +1,73 @@
+package node_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+)
+
+func TestCheckRefusesWhatStopsAStart(t *testing.T) { bubble.Run(t, testCheckRefusesWhatStopsAStart) }
+
+func testCheckRefusesWhatStopsAStart(t *testing.T) {
+	folder := t.TempDir()
+	write := func(path, text string) string {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	file, missing := write(filepath.Join(folder, "file"), "no-port\n"), filepath.Join(folder, "no", "file")
+	for _, c := range []struct {
+		want   string
+		starts bool // the node starts, and fails later or on a real network
+		change func(*node.Config)
+	}{
+		{"not a directory", false, func(c *node.Config) { c.DataDir = filepath.Join(file, "data") }},
+		{"holds a raft log but no node.json", false, func(c *node.Config) { write(filepath.Join(c.DataDir, "raft", "raft.db"), "") }},
+		{"--http-addr", false, func(c *node.Config) { c.HTTPAddr = "127.0.0.1:99999" }},
+		{"gossip binds every address", false, func(c *node.Config) { c.GossipAddr, c.Insecure = ":0", true }},
+		{"give shorter ones", false, func(c *node.Config) { c.Zone = strings.Repeat("z", 600) }},
+		{"--decision-log", false, func(c *node.Config) { c.DecisionLog = folder }},
+		{"--expected-members", false, func(c *node.Config) { c.ExpectedMembers = missing }},
+		{"also the address of --grpc-addr", false, func(c *node.Config) { c.GRPCAddr, c.HTTPAddr, c.Insecure = "127.0.0.1:7070", ":7070", true }},
+		{"there is no folder", true, func(c *node.Config) { c.GRPCAddr = "unix:" + missing }},
+		{"no socket", true, func(c *node.Config) { c.GRPCAddr = "unix:" + file }},
+		{"not an address of this machine", true, func(c *node.Config) { c.HTTPAddr, c.Insecure = "203.0.113.9:0", true }},
+		{"--snapshot", true, func(c *node.Config) { c.Snapshot = "file:" + file }},
+		{"--join", true, func(c *node.Config) { c.Join = []string{"file:" + missing} }},
+		{file + ":1: ", true, func(c *node.Config) { c.Join = []string{"file:" + file} }},
+	} {
+		cfg := nodetest.Config(t, "n1")
+		c.change(&cfg)
+		if err := node.Check(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("Check = %v, want an error with %q", err, c.want)
+		}
+		if c.starts {
+			continue
+		}
+		if n, err := node.Start(t.Context(), cfg); err == nil {
+			n.Kill()
+			t.Errorf("a node starts although Check reports %q", c.want)
+		}
+	}
+}
+
+func TestCheckCreatesNothing(t *testing.T) {
+	folder, cfg := t.TempDir(), node.Default()
+	cfg.NodeID, cfg.DataDir, cfg.Snapshot = "n1", filepath.Join(folder, "a", "data"), "file:"+filepath.Join(folder, "b", "snapshots")
+	cfg.DecisionLog, cfg.OTLPEndpoint = filepath.Join(cfg.DataDir, "decisions.jsonl"), "http://127.0.0.1:1"
+	if err := node.Check(t.Context(), cfg); err != nil {
+		t.Error(err)
+	}
+	if made, err := os.ReadDir(folder); len(made) > 0 || err != nil {
+		t.Errorf("Check has made %v (%v)", made, err)
+	}
+}
