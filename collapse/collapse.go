@@ -14,6 +14,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // maxKinds bounds how many kinds of records are remembered.
@@ -65,6 +67,9 @@ func (h *Handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.next.Enabled(ctx, level)
 }
 
+// Unwrap returns the handler to which records are passed on.
+func (h *Handler) Unwrap() slog.Handler { return h.next }
+
 // Handle passes a record on, or counts it.
 func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	k := h.kind
@@ -75,6 +80,7 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	})
 	held, since, ok := h.shared.note(k, r.Time)
 	if !ok {
+		trouble.Withheld(h.next, r)
 		return nil
 	}
 	if held > 0 {
