@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cluster/lead"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -311,5 +312,6 @@ func (k *keeper) complain(err error) {
 		clear(k.said)
 	}
 	k.said[text] = time.Now()
-	k.log.Warn("the leader cannot update the cluster's membership", "err", err)
+	k.log.Warn("the leader cannot update the cluster's membership", "err", err,
+		trouble.Every(logRepeat), trouble.Alert("NoLeader"))
 }

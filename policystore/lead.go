@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore/raftnet"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -81,7 +82,8 @@ func (s *Store) takeLead() {
 			return
 		}
 		if s.ctx.Err() == nil && r.State() == raft.Leader && !errors.Is(err, errDisk) {
-			s.log.Warn("elected, but earlier entries are not applied yet", "term", term, "err", err)
+			s.log.Warn("elected, but earlier entries are not applied yet", "term", term, "err", err,
+				trouble.Repeats, trouble.Alert("NoLeader"))
 		}
 		retry := time.NewTimer(leadRetry)
 		select {

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/ring"
 )
@@ -106,16 +107,21 @@ func (p *Plane) logRecalledLocked() {
 		return
 	}
 	if cold := min(p.unlogged, p.cfg.Store.Cold(p.cfg.Clock.Now())); cold > 0 {
-		p.log.Warn("partitions start cold: no node in reach has their counts, so cold_start applies until a copy comes back", "partitions", cold)
+		p.log.Warn("partitions start cold: no node in reach has their counts, so cold_start applies until a copy comes back", "partitions", cold,
+			trouble.While(p.hasCold), trouble.Alert("Cold"))
 	}
 	p.recalled, p.unlogged = is, 0
 	if is.Restored > was.Restored {
 		p.log.Info("cold partitions have taken copies of their counts", "copies", is.Restored-was.Restored, "buckets", is.Buckets-was.Buckets)
 	}
 	if is.Future > was.Future {
-		p.log.Warn("copies of counts are not used while their time lies in the future: check the clock of this machine", "partitions", is.Future-was.Future)
+		p.log.Warn("copies of counts are not used while their time lies in the future: check the clock of this machine", "partitions", is.Future-was.Future,
+			trouble.While(p.hasCold), trouble.Alert("Cold"))
 	}
 	if is.Refused > was.Refused {
-		p.log.Warn("copies of cold partitions are refused: they are damaged, or bucket_memory has no room for them", "copies", is.Refused-was.Refused)
+		p.log.Warn("copies of cold partitions are refused: they are damaged, or bucket_memory has no room for them", "copies", is.Refused-was.Refused,
+			trouble.While(p.hasCold), trouble.Alert("Cold"))
 	}
 }
+
+func (p *Plane) hasCold() bool { return p.cfg.Store.Cold(p.cfg.Clock.Now()) > 0 }

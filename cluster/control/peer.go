@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/note"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -64,7 +65,7 @@ func (p *Plane) SetPeers(targets []Target, dial func(to event.Process, addr stri
 		}
 		conn, err := dial(t.Process, t.Addr)
 		if err != nil {
-			p.log.Warn("peer cannot be dialled", "peer", id, "err", err)
+			p.log.Warn("peer cannot be dialled", "peer", id, "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
 			continue
 		}
 		ctx, stop := context.WithCancel(p.ctx)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/ring"
 )
@@ -133,10 +135,11 @@ func (p *Plane) Finish(ctx context.Context) {
 func (p *Plane) logUnfinished(unsent, expected int) {
 	if unsent > 0 {
 		p.log.Warn("no owner has counted the hits that were admitted on this node's share: "+
-			"they are lost unless it starts again with its local copy", "buckets", unsent)
+			"they are lost unless it starts again with its local copy", "buckets", unsent, trouble.Event)
 	}
 	if expected > 0 {
-		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected)
+		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected,
+			trouble.Event)
 	}
 }
 
@@ -253,7 +256,8 @@ func (p *Plane) logLosses(before, after rows.Stats) {
 	p.unlogged += int(after.Cold - before.Cold)
 	if after.NoRoom > before.NoRoom {
 		p.noRoom.Do(func() {
-			p.log.Warn("this node has no memory for the copies of other nodes' partitions, so a crash of their owner loses counts: raise bucket_memory")
+			p.log.Warn("this node has no memory for the copies of other nodes' partitions, so a crash of their owner loses counts: raise bucket_memory",
+				trouble.Every(time.Minute), trouble.Alert("MemoryNearlyFull"))
 		})
 	}
 }
@@ -261,19 +265,26 @@ func (p *Plane) logLosses(before, after rows.Stats) {
 // logStanding tells operators what the leader does about a member.
 func (p *Plane) logStanding(j core.Judged) {
 	log := p.log.With("peer", j.Member.ID)
+	lasts := func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return slices.Contains(p.core.Unfit(), j)
+	}
 	switch j.Standing {
 	case core.Fit:
 		log.Info("node may own partitions again")
 	case core.Returned:
 		log.Info("node renews its lease again: it gets partitions if it keeps doing so")
 	case core.ClockOff:
-		log.Warn("node gets no further partitions because its clock is off: check its time service")
+		log.Warn("node gets no further partitions because its clock is off: check its time service",
+			trouble.While(lasts), trouble.Alert("ClockSkew"))
 	case core.ClockWrong:
-		log.Warn("node is drained because its clock is wrong: check its time service")
+		log.Warn("node is drained because its clock is wrong: check its time service", trouble.While(lasts), trouble.Alert("ClockSkew"))
 	case core.Gray:
-		log.Warn("node is drained because it does not answer checks in time: check its processor and network")
+		log.Warn("node is drained because it does not answer checks in time: check its processor and network",
+			trouble.While(lasts), trouble.Alert("SlowNode"))
 	case core.Fenced:
-		log.Warn("slow node has not handed its partitions over: its lease is not renewed")
+		log.Warn("slow node has not handed its partitions over: its lease is not renewed", trouble.While(lasts), trouble.Alert("SlowNode"))
 	}
 }
 
@@ -287,7 +298,8 @@ func (p *Plane) proposeLocked(e core.Propose) {
 		defer cancel()
 		epoch, err := p.cfg.Propose(ctx, e.Change)
 		if err != nil && !errors.Is(err, ring.ErrStaleMembers) && p.ctx.Err() == nil {
-			p.log.Warn("change of the table not committed", "rows", len(e.Change.Rows), "members", len(e.Change.Members), "err", err)
+			p.log.Warn("change of the table not committed", "rows", len(e.Change.Rows), "members", len(e.Change.Members), "err", err,
+				trouble.Repeats, trouble.Alert("NoLeader"))
 		}
 		if e.Plan {
 			p.step(core.Committed{Epoch: epoch})

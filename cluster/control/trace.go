@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-io/weir/cluster/lease"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // traceFile names, in the environment, the file that a process appends its trace to.
@@ -40,7 +41,7 @@ func (t *tracer) note(began int64, p *Plane, l lease.Lease) {
 		if name := os.Getenv(traceFile); name != "" {
 			f, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 			if err != nil {
-				p.log.Error("trace of partitions not written", "err", err)
+				p.log.Error("trace of partitions not written", "err", err, trouble.UntilRestart)
 				return
 			}
 			t.file = f
@@ -61,6 +62,6 @@ func (t *tracer) note(began int64, p *Plane, l lease.Lease) {
 	}
 	t.last = what
 	if _, err := fmt.Fprintf(t.file, "%d %d %d %s\n", began, now, until, hex.EncodeToString(serving)); err != nil {
-		p.log.Error("trace of partitions not written", "err", err)
+		p.log.Error("trace of partitions not written", "err", err, trouble.UntilRestart)
 	}
 }

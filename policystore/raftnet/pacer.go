@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 const (
@@ -115,7 +116,8 @@ func (p *Pacer) warn(id raft.ServerID, args *raft.AppendEntriesRequest, err erro
 		size += len(e.Data)
 	}
 	p.Log.Warn("a follower answers but does not get its log entries: check the link to it, and its disk",
-		"peer", string(id), "entries", len(args.Entries), "bytes", size, "err", err)
+		"peer", string(id), "entries", len(args.Entries), "bytes", size, "err", err,
+		trouble.Repeats, trouble.Alert("PeerUnreachable"))
 }
 
 func (p *Pacer) isLive(id raft.ServerID) bool {
