@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -85,10 +86,21 @@ func (r *Regulator) lead(ctx context.Context, signals []policy.Signal) {
 			next.Loops[s.ID] = is
 		}
 		if is.Condition(s.Settings) == loop.AtMin && was.Condition(s.Settings) != loop.AtMin {
-			r.cfg.Logger.WarnContext(ctx, "adaptive limit is at its minimum and still misses its target", "domain", s.Domain, "signal", s.Settings.Signal, "factor", is.Factor)
+			r.cfg.Logger.WarnContext(ctx, "adaptive limit is at its minimum and still misses its target", "domain", s.Domain, "signal", s.Settings.Signal, "factor", is.Factor,
+				trouble.While(func() bool { return r.atMinimum(s) }))
 		}
 	}
 	gather(ctx, r, topicPublish, next)
+}
+
+// atMinimum reports whether this node leads, and the factor of a signal is at its minimum.
+func (r *Regulator) atMinimum(s policy.Signal) bool {
+	if !r.cfg.Leading() || len(r.cfg.Signals()) == 0 {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.board.state(s.ID).Condition(s.Settings) == loop.AtMin
 }
 
 // collect returns the figures of all nodes that answer, and the newest of their boards.
@@ -114,7 +126,7 @@ func gather[Q, A any](ctx context.Context, r *Regulator, topic ask.Topic[Q, A], 
 	defer cancel()
 	answers, err := topic.Gather(ctx, r.asker, question)
 	if err != nil {
-		r.cfg.Logger.ErrorContext(ctx, "cannot encode adaptive factors", "err", err)
+		r.cfg.Logger.ErrorContext(ctx, "cannot encode adaptive factors", "err", err, trouble.Repeats)
 	}
 	for node, err := range answers.Silent {
 		r.cfg.Logger.DebugContext(ctx, "peer missed a round of adaptive limits", "peer", node, "err", err)

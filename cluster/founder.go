@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/cluster/founding"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // askTimeout bounds one request for admission.
@@ -67,7 +68,8 @@ func (f *founder) wait(e founding.Effects) {
 	switch {
 	case e.Waits == "" || e.Waits == f.missing():
 	case e.Misconfigured:
-		f.log.Warn("this node joins no cluster", "reason", e.Waits)
+		f.log.Warn("this node joins no cluster", "reason", e.Waits,
+			trouble.While(func() bool { return f.missing() == e.Waits }), trouble.Alert("NotReady"))
 	default:
 		f.log.Debug("no cluster yet", "waits_for", e.Waits)
 	}
@@ -153,7 +155,7 @@ func (f *founder) bootstrap(m *founding.Machine, e founding.Effects) {
 	case errors.Is(err, raft.ErrCantBootstrap):
 		err = nil
 	case err != nil:
-		f.log.Warn("new cluster not started", "err", err)
+		f.log.Warn("new cluster not started", "err", err, trouble.Repeats)
 	default:
 		f.log.Info("starting a new cluster: its voters elect a leader", "voters", len(e.Bootstrap))
 	}

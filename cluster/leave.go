@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -42,7 +43,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 	handOn, cancel := context.WithTimeout(ctx, handOnTime+leaveTrips*n.RoundTrip())
 	if err := n.cfg.Proposer.TransferLead(handOn); err != nil {
-		n.log.Warn("leadership transfer failed before the drain", "err", err)
+		n.log.Warn("leadership transfer failed before the drain", "err", err, trouble.Event)
 	}
 	cancel()
 	err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot()})
@@ -50,14 +51,14 @@ func (n *Node) Leave(ctx context.Context) error {
 		err = n.awaitDrained(ctx)
 	}
 	if errors.Is(err, errNoOtherMember) {
-		n.log.Warn("no other node is up to take the partitions: the table still names this node", "err", err)
+		n.log.Warn("no other node is up to take the partitions: the table still names this node", "err", err, trouble.Event)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	if err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot(), Resign: true}); err != nil && !errors.Is(err, errNoOtherMember) {
-		n.log.Warn("if this node is a voter, it stops without a successor", "err", err)
+		n.log.Warn("if this node is a voter, it stops without a successor", "err", err, trouble.Event)
 	}
 	n.awaitPeers(ctx, n.Table().Epoch)
 	return ctx.Err()

@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
 )
@@ -181,7 +182,7 @@ func (n *Node) Start() error {
 
 func (n *Node) serve() {
 	if err := n.server.Serve(n.cfg.Listener.GRPC()); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-		n.log.Error("the peer server stopped", "err", err)
+		n.log.Error("the peer server stopped", "err", err, trouble.UntilRestart)
 	}
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/skew"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -24,6 +26,8 @@ type report struct {
 	log   *slog.Logger
 	self  string
 	table *ring.Table
+	// newest is table, for the goroutines that read the list of troubles.
+	newest atomic.Pointer[ring.Table]
 
 	unanswered map[string]bool // members that do not answer this node, although the table says they are up
 	moved      int             // partitions that changed their owner since the last line about them
@@ -72,6 +76,7 @@ func (n *Node) silent(id string) bool {
 func (r *report) follow(now time.Time, t *ring.Table) {
 	was := r.table
 	r.table = t
+	r.newest.Store(t)
 	if t.MembersEpoch != was.MembersEpoch {
 		r.members(was, t)
 	}
@@ -108,7 +113,8 @@ func (r *report) members(was, t *ring.Table) {
 		}
 		switch m.State {
 		case ring.Silent:
-			r.log.Warn("node is silent: other nodes take its partitions over", "peer", m.ID, "partitions", was.Owned(m.ID))
+			r.log.Warn("node is silent: other nodes take its partitions over", "peer", m.ID, "partitions", was.Owned(m.ID),
+				trouble.While(func() bool { return r.isSilent(m.ID) }), trouble.Alert("NodeDown"))
 		case ring.Leaving:
 			r.log.Info("node is drained: its partitions move to other nodes", "peer", m.ID, "partitions", was.Owned(m.ID))
 		default:
@@ -124,6 +130,13 @@ func (r *report) members(was, t *ring.Table) {
 	}
 }
 
+// isSilent reports whether the table lists a member as silent. Any goroutine may call it.
+func (r *report) isSilent(id string) bool {
+	t := r.newest.Load()
+	place := t.Find(id)
+	return place >= 0 && t.Members[place].State == ring.Silent
+}
+
 // hear logs which members begin or cease to answer this node. Members that the table does not
 // call up are left out: the change of the table was logged.
 func (r *report) hear(silent func(id string) bool) {
@@ -134,7 +147,8 @@ func (r *report) hear(silent func(id string) bool) {
 		}
 		if is {
 			r.unanswered[m.ID] = true
-			r.log.Warn("node does not answer", "peer", m.ID, "addr", m.PeerAddr)
+			r.log.Warn("node does not answer", "peer", m.ID, "addr", m.PeerAddr,
+				trouble.While(func() bool { return silent(m.ID) }), trouble.Alert("PeerUnreachable"))
 			continue
 		}
 		delete(r.unanswered, m.ID)
@@ -148,7 +162,11 @@ func (r *report) hear(silent func(id string) bool) {
 func (r *report) agree(others []string, version bucket.PolicyVersion) {
 	differ := strings.Join(others, ", ")
 	if differ != "" && differ != r.differ {
-		r.log.Error("nodes have other policies than this one at the same version", "peers", differ, "policy_version", version)
+		r.log.Error("nodes have other policies than this one at the same version", "peers", differ, "policy_version", version,
+			trouble.Until(&r.differ), trouble.Alert("PoliciesDiffer"))
+	}
+	if differ == "" {
+		trouble.End(r.log, &r.differ)
 	}
 	r.differ = differ
 }
@@ -158,15 +176,21 @@ func (r *report) compare(clocks skew.Survey) {
 	switch own, _ := clocks.Of(r.self); {
 	case !r.skewed && own.Abs() > skew.Warn:
 		r.skewed = true
-		r.log.Warn("the clock of this node differs from those of the other members: check its time service", "ahead", own.Round(time.Millisecond))
+		r.log.Warn("the clock of this node differs from those of the other members: check its time service", "ahead", own.Round(time.Millisecond),
+			trouble.Until(&r.skewed), trouble.Alert("ClockSkew"))
 	case r.skewed && own.Abs() < skew.Warn/2:
 		r.skewed = false
+		trouble.End(r.log, &r.skewed)
 		r.log.Info("the clock of this node agrees with those of the other members again")
 	}
 	if clocks.Split() && !r.split {
-		r.log.Error("half of the clocks or more are wrong, so no partition is moved because of them: weir cluster members shows the skews", "more_than", skew.Drain)
+		r.log.Error("half of the clocks or more are wrong, so no partition is moved because of them: weir cluster members shows the skews", "more_than", skew.Drain,
+			trouble.Until(&r.split), trouble.Alert("ClockSkew"))
 	}
 	r.split = clocks.Split()
+	if !r.split {
+		trouble.End(r.log, &r.split)
+	}
 }
 
 // lead logs that there has been no leader for some time, once.
@@ -174,9 +198,11 @@ func (r *report) lead(now time.Time, leader string) {
 	switch {
 	case leader != "":
 		r.led, r.leaderless = now, false
+		trouble.End(r.log, &r.leaderless)
 	case !r.leaderless && len(r.table.Members) > 0 && now.Sub(r.led) >= leaderless:
 		r.leaderless = true
-		r.log.Warn("the cluster has no leader: policies and members cannot change until more than half of the voters answer", "since", r.led.UTC().Format(time.RFC3339))
+		r.log.Warn("this node knows no leader: policies and members cannot change until more than half of the voters answer", "since", r.led.UTC().Format(time.RFC3339),
+			trouble.Until(&r.leaderless), trouble.Alert("NoLeader"))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // maxWaiting is how many frames of one stream may wait at once: for a table, a hand-over, a lease or an owner.
@@ -22,7 +23,8 @@ func (n *Node) serveFrames(stream *peer.Stream) {
 	s := &frameServer{node: n, receiver: new(route.Receiver), rules: bucket.RuleReader{Intern: n.stores.Own.Intern}, out: stream}
 	if s.box = n.inboxes.open(stream.Process); s.box == nil {
 		n.control.StreamRefused()
-		n.log.Warn("stream of an earlier process of a node refused", "peer", stream.Process.ID, "boot", stream.Process.Boot)
+		n.log.Warn("stream of an earlier process of a node refused", "peer", stream.Process.ID, "boot", stream.Process.Boot,
+			trouble.Repeats)
 		return
 	}
 	defer n.inboxes.close(s.box)
@@ -39,7 +41,8 @@ func (n *Node) serveFrames(stream *peer.Stream) {
 		}
 		if err != nil {
 			n.control.StreamRefused()
-			n.log.Warn("stream of another node ended: a frame cannot be read", "peer", stream.Process.ID, "err", err)
+			n.log.Warn("stream of another node ended: a frame cannot be read", "peer", stream.Process.ID, "err", err,
+				trouble.Repeats)
 			return
 		}
 		if len(f.Items) == 0 { // it only tells the time

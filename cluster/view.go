@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -129,7 +130,7 @@ func (n *Node) meetLocked(v *view) {
 		if peers[id] == nil && m.PeerAddr != "" {
 			p, err := n.newPeer(m)
 			if err != nil {
-				n.log.Warn("peer cannot be dialled", "peer", id, "err", err)
+				n.log.Warn("peer cannot be dialled", "peer", id, "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
 				continue
 			}
 			peers[id] = p

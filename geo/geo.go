@@ -20,6 +20,7 @@ import (
 	"github.com/oschwald/maxminddb-golang/v2"
 
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policy"
 )
@@ -87,6 +88,7 @@ func (d *Database) refresh() {
 	for _, f := range d.files {
 		info, err := os.Stat(f.path)
 		if !f.state.Mode().IsRegular() || err == nil && filepoll.Same(info, f.state) { // a pipe is read only once
+			trouble.End(d.log, f.path)
 			continue
 		}
 		if filepoll.Irregular(f.path) {
@@ -95,9 +97,11 @@ func (d *Database) refresh() {
 			err = f.read()
 		}
 		if err != nil {
-			d.log.Warn("a geographic database cannot be read again: the one read before stays in use", "file", f.path, "error", err)
+			d.log.Warn("a geographic database cannot be read again: the one read before stays in use", "file", f.path, "error", err,
+				trouble.Until(f.path))
 			continue
 		}
+		trouble.End(d.log, f.path)
 		d.log.Info("read a geographic database again", "file", f.path)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // maxLogged is how many domains one message is logged for in a minute. Callers choose their names.
@@ -28,9 +30,11 @@ type loggedDomains struct {
 func (d *domainLog) unknown(domain string, global bool, now int64) {
 	switch name, due := d.due(domain, now); {
 	case due && global:
-		d.log.Warn("a check names a domain without policies: only those of domain * limit it", "domain", name)
+		d.log.Warn("a check names a domain without policies: only those of domain * limit it", "domain", name,
+			trouble.Every(time.Minute), trouble.Alert("UnknownDomain"))
 	case due:
-		d.log.Warn("a check names a domain without policies: its requests are not limited", "domain", name)
+		d.log.Warn("a check names a domain without policies: its requests are not limited", "domain", name,
+			trouble.Every(time.Minute), trouble.Alert("UnknownDomain"))
 	}
 }
 
@@ -46,7 +50,7 @@ func (l *Limiter) UnknownDomains() []string {
 func (d *domainLog) overridden(domain, attribute string, now int64) {
 	if name, due := d.due(domain, now); due {
 		d.log.Warn("a check sends an attribute that client records or geo_db decide: the check's value is ignored",
-			"domain", name, "attribute", strings.Clone(attribute))
+			"domain", name, "attribute", strings.Clone(attribute), trouble.Every(time.Minute))
 	}
 }
 

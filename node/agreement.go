@@ -50,14 +50,9 @@ func (n *Node) notes() alert.Notes {
 	if !n.started.Load() { // peers are answered before the limiter exists
 		return alert.Notes{}
 	}
-	notes := alert.Notes{DataDir: n.storage.DirFault(), UnknownDomains: n.limiter.UnknownDomains(), Settings: map[string]string{}}
+	notes := alert.Notes{Troubles: n.troubles.All(), UnknownDomains: n.limiter.UnknownDomains(), Settings: map[string]string{}}
 	if err := n.Ready(); err != nil {
 		notes.NotReady = err.Error()
-	}
-	if tokens := n.security.Tokens; tokens != nil {
-		if err := tokens.KeysErr(); err != nil {
-			notes.TokenKeys = err.Error()
-		}
 	}
 	shown := n.cfg.reported()
 	shown["auth"] = authOff
@@ -73,16 +68,19 @@ func (n *Node) notes() alert.Notes {
 var (
 	digestDesc = prometheus.NewDesc("weir_setting_digest",
 		"A keyed hash of a setting in which all nodes must agree.", []string{"setting"}, nil)
-	readyDesc = prometheus.NewDesc("weir_ready", "Whether /readyz succeeds.", nil, nil)
+	readyDesc    = prometheus.NewDesc("weir_ready", "Whether /readyz succeeds.", nil, nil)
+	troublesDesc = prometheus.NewDesc("weir_troubles",
+		"Lasting troubles of this node, by the message that it has logged; at most 16 of each.", []string{"what"}, nil)
 )
 
-// stateMetrics collects whether a node is ready, and the digests of its shared settings.
+// stateMetrics collects whether a node is ready, its lasting troubles, and the digests of its shared settings.
 type stateMetrics struct{ node *Node }
 
 // Describe implements [prometheus.Collector].
 func (stateMetrics) Describe(ch chan<- *prometheus.Desc) {
 	ch <- digestDesc
 	ch <- readyDesc
+	ch <- troublesDesc
 }
 
 // Collect implements [prometheus.Collector]. The digests are keyed with the cluster's secret, so a reader of metrics
@@ -93,6 +91,13 @@ func (m stateMetrics) Collect(ch chan<- prometheus.Metric) {
 		ready = 1
 	}
 	ch <- prometheus.MustNewConstMetric(readyDesc, prometheus.GaugeValue, ready)
+	troubles := map[string]float64{}
+	for _, t := range m.node.troubles.All() {
+		troubles[t.Message]++
+	}
+	for message, count := range troubles {
+		ch <- prometheus.MustNewConstMetric(troublesDesc, prometheus.GaugeValue, count, message)
+	}
 	key := m.node.member.Store.DeriveKey("digests of settings")
 	if key == nil {
 		return

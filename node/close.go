@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/internal/base/connections"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // Close drains the node, answers what it took, leaves the table and stops. It
@@ -21,7 +22,7 @@ func (n *Node) Close(ctx context.Context) error {
 		n.connections.Expire()
 		drain, cancel := context.WithTimeout(ctx, drainTime)
 		if leaveErr := n.member.Leave(drain); leaveErr != nil {
-			n.log.Warn("drain failed: the table still names this node", "err", leaveErr)
+			n.log.Warn("drain failed: the table still names this node", "err", leaveErr, trouble.Event)
 		}
 		cancel()
 		err = n.shutdown(ctx)
@@ -37,7 +38,7 @@ func (n *Node) Kill() {
 		now, cancel := context.WithCancel(context.Background())
 		cancel()
 		if err := n.shutdown(now); err != nil {
-			n.log.Warn("killed", "err", err)
+			n.log.Warn("killed", "err", err, trouble.Event)
 		}
 	})
 	<-n.done
@@ -114,6 +115,6 @@ func stopped(part string, err error) error {
 // cut logs that a server of clients was stopped before its calls had ended.
 func (n *Node) cut(server string, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
-		n.log.Warn("client calls were cancelled at shutdown", "server", server, "err", err)
+		n.log.Warn("client calls were cancelled at shutdown", "server", server, "err", err, trouble.Event)
 	}
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/connections"
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/regions"
 	"github.com/weir-io/weir/internal/subsystem/security"
@@ -37,6 +39,9 @@ type Node struct {
 	cfg  Config
 	log  *slog.Logger
 	addr Addresses
+
+	troubles *trouble.List // is filled by log
+	refusals *noverdict.Tally
 
 	// The subsystems stand in the order in which they are opened. After a failed start, the later ones are nil.
 	sources  *sources.Sources
@@ -75,6 +80,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
+	n.log, n.troubles = trouble.Attach(n.log)
+	n.refusals = noverdict.New(n.log)
 	var system *clock.System
 	if n.cfg.Clock == nil {
 		system = clock.NewSystem()

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/weir-io/weir/internal/base/loopback"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch/profiling"
 	"github.com/weir-io/weir/listen"
 )
@@ -25,11 +26,11 @@ func (n *Node) serveProfiles(ctx context.Context) error {
 	if host, _, _ := net.SplitHostPort(n.cfg.DebugAddr); loopback.Host(host) {
 		n.log.Info("serving profiles", "addr", n.addr.Debug)
 	} else {
-		n.log.Warn("serving profiles beyond loopback, without TLS or credentials", "addr", n.addr.Debug)
+		n.log.Warn("serving profiles beyond loopback, without TLS or credentials", "addr", n.addr.Debug, trouble.UntilRestart)
 	}
 	n.wg.Go(func() {
 		if err := profiling.Serve(ctx, listen.Limit(l, maxDebugConnections)); err != nil {
-			n.log.Warn("profiles are served no longer", "err", err)
+			n.log.Warn("profiles are served no longer", "err", err, trouble.UntilRestart)
 		}
 	})
 	return nil

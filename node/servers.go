@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/api/openapi"
 	"github.com/weir-io/weir/api/resp"
 	"github.com/weir-io/weir/internal/base/fairqueue"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/frontend/authapi"
 	"github.com/weir-io/weir/internal/frontend/gubernator"
 	"github.com/weir-io/weir/internal/frontend/settle"
@@ -73,7 +74,7 @@ func (n *Node) makeServers(bound *listeners) error {
 // makeBudget returns what bounds the memory and the processor time that clients take.
 func (n *Node) makeBudget() *admission.Budget {
 	budget := admission.NewBudget(n.cfg.RequestMemory)
-	budget.Shed, budget.Domains = &n.shed, n.member
+	budget.Shed, budget.Domains, budget.Refusals = &n.shed, n.member, n.refusals
 	budget.Queue = fairqueue.New(fairqueue.Config{
 		Processors: runtime.GOMAXPROCS(0), Memory: n.cfg.RequestMemory / 4, Timeout: n.cfg.CheckTimeout,
 		RoundTrip: n.member.Cluster.RoundTrip, Shed: &n.shed,
@@ -169,6 +170,6 @@ func (n *Node) served(err error) {
 	if err == nil {
 		return
 	}
-	n.log.Error("an API server stopped unexpectedly", "err", err)
+	n.log.Error("an API server stopped unexpectedly", "err", err, trouble.UntilRestart)
 	n.fail(err)
 }

@@ -39,7 +39,7 @@ func (n *Node) securityConfig() security.Config {
 	c := &n.cfg
 	auditFile, accessFile := c.auditFiles()
 	return security.Config{
-		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, GossipKeys: c.GossipKeys, DataKey: c.DataKey,
+		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, GossipKeys: c.GossipKeys, DataKey: c.DataKey, Refusals: n.refusals,
 		TLS: certs.Config{
 			CA: c.TLSCA, Own: certs.Files{Cert: c.TLSCert, Key: c.TLSKey},
 			ClientCA: c.TLSClientCA, Public: certs.Files{Cert: c.PublicCert, Key: c.PublicKey},

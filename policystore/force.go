@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore/inforce"
 	"github.com/weir-io/weir/policystore/probation"
 	"github.com/weir-io/weir/policystore/state"
@@ -32,7 +33,8 @@ func (s *Store) startInForce() error {
 	s.probation = probation.Open(s.cfg.Dir.ProbationFile(), s.log)
 	st, err := readBundle(s.cfg.Dir)
 	if err != nil {
-		s.log.Error("last-good policies are lost: none are in force until the log is read", "err", err)
+		s.log.Error("last-good policies are lost: none are in force until the log is read", "err", err,
+			trouble.While(func() bool { return !s.applied.Load().Founded() }))
 		return nil
 	}
 	if st == nil {
@@ -162,7 +164,8 @@ func (s *Store) enforce(was *inforce.Set, st *state.State) {
 	if now.Snapshot.Hash == was.Snapshot.Hash { // records changed
 		level = slog.LevelDebug
 	}
-	s.log.Log(context.Background(), level, "policies in force", "policy_version", st.Version, "documents", len(now.Docs), "policy_hash", now.Snapshot.Hash)
+	s.log.Log(context.Background(), level, "policies in force", "policy_version", st.Version, "documents", len(now.Docs), "policy_hash", now.Snapshot.Hash,
+		trouble.Event)
 	for _, q := range now.Quarantined {
 		if slices.Contains(was.Quarantined, q) {
 			continue
@@ -171,7 +174,8 @@ func (s *Store) enforce(was *inforce.Set, st *state.State) {
 		if now.Snapshot.Lacking[q.Domain] != nil {
 			follows = "the node is not ready, and refuses checks of the domain"
 		}
-		s.log.Error("a document cannot be put in force here: "+follows, "domain", q.Domain, "version", q.Version, "err", q.Reason)
+		s.log.Error("a document cannot be put in force here: "+follows, "domain", q.Domain, "version", q.Version, "err", q.Reason,
+			trouble.While(func() bool { return slices.Contains(s.force.Load().Quarantined, q) }), trouble.Alert("Quarantined"))
 	}
 	s.tellExpired(was.Emergencies, at, st.Version)
 }
@@ -191,13 +195,16 @@ func (s *Store) keep() {
 		if s.cfg.Dir == nil || !st.Founded() {
 			continue
 		}
+		trouble.End(s.log, &s.unsaved) // what still fails is logged again
 		if err := s.cfg.Dir.SetClusterID(st.Identity.Name()); err != nil {
-			s.log.Error("the cluster's id is not saved: a restart would not notice another cluster's log", "err", err)
+			s.log.Error("the cluster's id is not saved: a restart would not notice another cluster's log", "err", err,
+				trouble.Until(&s.unsaved), trouble.Alert("DataDirUnusable"))
 			continue
 		}
 		if s.mayVote() {
 			if err := s.keepVotes(); err != nil {
-				s.log.Warn("this node votes, but will not after a restart until its log has caught up again", "err", err)
+				s.log.Warn("this node votes, but will not after a restart until its log has caught up again", "err", err,
+					trouble.Until(&s.unsaved), trouble.Alert("DataDirUnusable"))
 			}
 		}
 		began := time.Now()
@@ -206,7 +213,8 @@ func (s *Store) keep() {
 		good.Principals, good.Regions = s.principals.Load(), s.Regions()
 		good.Audit = st.Audit.Bare()
 		if err := writeBundle(s.cfg.Dir, &good); err != nil {
-			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err)
+			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err,
+				trouble.Until(&s.unsaved), trouble.Alert("DataDirUnusable"))
 		}
 		// With many records the bundle is large. Of changes that follow each other closely, the
 		// last one is saved.
@@ -227,7 +235,7 @@ func (s *Store) ours(log state.Identity) bool {
 	}
 	err := fmt.Errorf("the data dir belongs to cluster %s, but the members that this node met to cluster %s: join members of %s or give another --data-dir", s.home, log.Name(), s.home)
 	if s.foreign.Swap(&err) == nil {
-		s.log.Error("nothing of this log is applied", "err", err)
+		s.log.Error("nothing of this log is applied", "err", err, trouble.UntilRestart, trouble.Alert("NotReady"))
 		s.news.Send()
 	}
 	return false

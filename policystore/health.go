@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // How a disk is found to hang or to fail.
@@ -57,7 +58,8 @@ func (s *Store) diskFails(err error) {
 	case err != nil && was == nil:
 		s.disk.Store(&err)
 		s.group.streams.Refuse(true)
-		s.log.Error("raft's connections are closed until the disk takes writes: another voter has to lead", "err", err)
+		s.log.Error("raft's connections are closed until the disk takes writes: another voter has to lead", "err", err,
+			trouble.While(func() bool { return s.disk.Load() != nil }), trouble.Alert("DiskFails"))
 	case err == nil && was != nil:
 		s.disk.Store(nil)
 		s.group.streams.Refuse(false)

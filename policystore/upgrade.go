@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -90,6 +91,7 @@ func (s *Store) watchUpgrade() {
 	await.Loop(s.ctx, time.After, historiesEvery, func() {
 		term := s.Term()
 		if term == doneIn || !s.Leading() || !s.keepsHistory() {
+			trouble.End(s.log, &doneIn)
 			return
 		}
 		switch done, err := s.beginHistories(s.ctx); {
@@ -97,7 +99,8 @@ func (s *Store) watchUpgrade() {
 			doneIn = term
 		case err != nil && s.ctx.Err() == nil && term != warnedIn:
 			warnedIn = term
-			s.log.Warn("the billing periods of records that expire were not stored, and are tried again", "err", err)
+			s.log.Warn("the billing periods of records that expire were not stored, and are tried again", "err", err,
+				trouble.Until(&doneIn))
 		}
 	})
 }

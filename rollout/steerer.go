@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -217,6 +218,6 @@ func (s *Steerer) steer(ctx context.Context, sv *survey) {
 	defer cancel()
 	if _, err := s.propose(ctx, sv, move, state.Origin{Actor: "weir", Reason: reason}); err != nil { // the store logs a move that is made
 		s.cfg.Logger.Warn("rollout could not be moved", "domain", sv.rollout.GetDomain(), "version", sv.rollout.GetVersion(),
-			"reason", reason, "move", weirv1.Word(move), "err", err)
+			"reason", reason, "move", weirv1.Word(move), "err", err, trouble.Repeats)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/ring"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
@@ -125,7 +126,8 @@ func (c *Copier) Close(ctx context.Context) error {
 		// Those that had lost counts are copied only after their replay, which may use up the time.
 		if err := cmp.Or(c.saveState(ctx), c.copyRows(ctx), c.replay(ctx), c.copyRows(ctx), c.unsettled()); err != nil {
 			c.unsaved = err
-			c.log.Warn("the last changes are missing from the snapshot", "err", err, "lag", c.Lag().Round(time.Second))
+			c.log.Warn("the last changes are missing from the snapshot", "err", err, "lag", c.Lag().Round(time.Second),
+				trouble.Event)
 		}
 	}
 	return c.cfg.Store.Close()
@@ -240,13 +242,15 @@ func (c *complaint) about(err error) {
 			c.log.Info("snapshots are written again", "after", now.Sub(c.since).Round(time.Second))
 		}
 		c.since = time.Time{}
+		trouble.End(c.log, c)
 	case err != nil:
 		if c.since.IsZero() {
 			c.since = now
 		}
 		if now.Sub(c.said) >= complaintPause {
 			c.said = now
-			c.log.Warn("the snapshot store fails; checks are not affected", "err", err, "for", now.Sub(c.since).Round(time.Second))
+			c.log.Warn("the snapshot store fails; checks are not affected", "err", err, "for", now.Sub(c.since).Round(time.Second),
+				trouble.Until(c), trouble.Alert("SnapshotStale"))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/snapshot/chunk"
 )
@@ -98,7 +99,8 @@ type replayed struct {
 
 func (r *replayed) report(log *slog.Logger, began time.Time) {
 	if r.refused > 0 {
-		log.Warn("snapshots of partitions are refused: their keys start as cold_start says", "partitions", r.refused, "example", r.example)
+		log.Warn("snapshots of partitions are refused: their keys start as cold_start says", "partitions", r.refused, "example", r.example,
+			trouble.Event)
 	}
 	if r.partitions+r.absent > 0 {
 		if r.buckets > 0 { // a Merger counts them itself

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/internal/base/fairqueue"
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/limiter"
 )
@@ -32,6 +33,8 @@ func BatchCost(size int64) int64 { return min(80*size, 2*size+bounds.MaxItems*20
 type Budget struct {
 	// Shed counts the refusals; nil = nothing does. It is set before the Budget is used.
 	Shed *shed.Counts
+	// Refusals follows the clients that get no verdicts; nil = nothing does. It is set before the Budget is used.
+	Refusals *noverdict.Tally
 	// Queue gives calls their turns; nil = every call runs at once. It is set before the Budget is used.
 	Queue *fairqueue.Queue
 	// Domains tells the queue which domains get a part of the capacity for themselves; nil = none does.

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/security/certs"
 )
 
@@ -38,16 +39,13 @@ func (l listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	ctx, end := context.WithCancel(context.Background())
-	return &conn{c, l.budget.ClientOf(c), ctx, end}, nil
+	return &conn{Conn: c, client: l.budget.ClientOf(c), open: ctx, end: end}, nil
 }
 
 // ClientOf returns the account of a new connection, which is closed if its client stalls. TLS must lie beneath it.
 func (b *Budget) ClientOf(c net.Conn) *Client {
 	client := b.Client(func() { _ = c.Close() }) // its server notices
-	client.host = "localhost"                    // a Unix socket has no address
-	if from, ok := c.RemoteAddr().(*net.TCPAddr); ok {
-		client.host = from.IP.String()
-	}
+	client.host = noverdict.Host(c)
 	if secure, ok := c.(*certs.Conn); ok {
 		client.encrypted, client.certificate = true, secure.Certificate()
 	}
@@ -66,12 +64,20 @@ func (c *Client) Certificate() *x509.Certificate {
 // Encrypted reports whether the client's connection has TLS. c may be nil.
 func (c *Client) Encrypted() bool { return c != nil && c.encrypted }
 
+// NoVerdict records that a check of the client gets no verdict, and why. call names its method or route. c may be nil.
+func (c *Client) NoVerdict(call, reason string) {
+	if c != nil {
+		c.budget.Refusals.Call(c.host, call, reason)
+	}
+}
+
 // A conn is a connection that returns what its client holds when it is closed.
 type conn struct {
 	net.Conn
 	client *Client
 	open   context.Context // ends with Close
 	end    context.CancelFunc
+	begun  bool // its first bytes were read
 }
 
 // All connections that send ahead are together read at intakeRate, in bytes a second.
@@ -88,6 +94,10 @@ func (c *conn) Read(b []byte) (int, error) {
 		return c.Conn.Read(b)
 	}
 	n, err := c.Conn.Read(b[:min(len(b), intakeBurst)])
+	if !c.begun && n > 0 {
+		c.begun = true
+		c.client.budget.Refusals.Plaintext(c.Conn, b[:n])
+	}
 	if n == intakeBurst {
 		runtime.Gosched() // more is coming: the streams that were opened so far ask for memory first
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/noverdict"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/security/usertoken"
 	"github.com/weir-io/weir/limiter"
@@ -46,6 +48,8 @@ type Handler struct {
 	log    *slog.Logger
 	known  atomic.Pointer[snapshotNeeds] // of the policies that were in force last
 	recent questions
+	// invalidTokens counts the invalid tokens since the last valid one.
+	invalidTokens atomic.Int64
 }
 
 // New returns a Handler.
@@ -85,7 +89,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		h.log.Warn("a request to /v1/decide was refused: its query is wrong",
-			"parameter", fmt.Sprintf("%.80s", err.Field), "error", err.Message)
+			"parameter", fmt.Sprintf("%.80s", err.Field), "error", err.Message, trouble.Repeats)
 		problem.Write(w, err)
 		return
 	}
@@ -108,7 +112,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if odd := h.describe(x, q, r, claims); odd != "" {
 		if odd == httpattr.NameHost {
 			h.log.Warn("a request to /v1/decide names different hosts and was refused: let the proxy send one",
-				"domain", q.domain)
+				"domain", q.domain, trouble.Repeats)
 		}
 		q.refuse(w, odd)
 		return
@@ -121,6 +125,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v := &x.batch.Verdicts[0]
 	switch {
 	case v.Err != nil && v.Err.BadCost:
+		noverdict.Report(w, v.Err.Error())
 		q.refuse(w, "cost")
 	case v.Err != nil && v.Err.Code == limiter.InvalidArgument:
 		problem.Write(w, v.Err)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/usertoken"
 )
 
@@ -14,7 +15,9 @@ func (h *Handler) claims(w http.ResponseWriter, r *http.Request, q *question) (_
 	if !q.readsToken {
 		return nil, true
 	}
-	switch claims, fault := h.cfg.Tokens.Verify(r); {
+	claims, fault := h.cfg.Tokens.Verify(r)
+	h.noteToken(r, fault)
+	switch {
 	case fault == usertoken.Valid:
 		return claims, true
 	case fault == usertoken.Repeated:
@@ -25,6 +28,25 @@ func (h *Handler) claims(w http.ResponseWriter, r *http.Request, q *question) (_
 		return nil, false
 	}
 	return nil, true
+}
+
+// manyInvalid is the number of invalid tokens in a row from which the node's settings are in doubt. Single ones are ordinary.
+const manyInvalid = 10
+
+// noteToken warns while no token is valid, as after the secret was changed only at the issuer.
+func (h *Handler) noteToken(r *http.Request, fault usertoken.Fault) {
+	switch fault {
+	case usertoken.Missing, usertoken.Repeated:
+	case usertoken.Valid:
+		if h.invalidTokens.Load() != 0 {
+			h.invalidTokens.Store(0)
+		}
+	default:
+		if inARow := h.invalidTokens.Add(1); inARow >= manyInvalid {
+			h.log.Warn("the tokens of users at /v1/decide are all invalid: compare the jwt settings with the issuer's",
+				"reason", fault.String(), "from", httpattr.Peer(r.RemoteAddr).String(), trouble.Repeats)
+		}
+	}
 }
 
 // method returns the method of the client's request.

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/attribute/needs"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -25,30 +26,31 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 	clientField := httpsource.ClientField(q.sources)
 	for _, s := range q.sources {
 		if s.Ignored() {
-			h.log.Warn("a request to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name)
+			h.log.Warn("a request to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name,
+				trouble.Repeats)
 		}
 	}
 	peer, named := httpattr.Peer(r.RemoteAddr), r.Header[clientField]
 	switch trusted := h.cfg.Proxies.Contains(peer); {
 	case !trusted && first(named) != "":
 		h.log.Warn("a caller of /v1/decide is not in trusted_proxies: all its clients count as one address",
-			"caller", peer.String(), "field", clientField)
+			"caller", peer.String(), "field", clientField, trouble.Repeats)
 	case httpattr.NamesClient(clientField, named):
 	case clientField != httpsource.ForwardedFor || trusted && h.needs(q.domain, byAddress...):
 		h.log.Warn("a request to /v1/decide names no client, so it counts as the caller's address: "+
 			"send the field, or name another with header.client_ip",
-			"domain", q.domain, "caller", peer.String(), "field", clientField)
+			"domain", q.domain, "caller", peer.String(), "field", clientField, trouble.Repeats)
 	}
 	namesAgent := func(s httpsource.Source) bool { return s.Name == httpattr.NameUserAgent || reserved.OfAgent(s.Name) }
 	if h.needs(q.domain, byAgent...) && !slices.ContainsFunc(q.sources, namesAgent) {
 		h.log.Warn("a request to /v1/decide has no user_agent, so agent.class is none: add header.user_agent=User-Agent",
-			"domain", q.domain)
+			"domain", q.domain, trouble.Repeats)
 	}
 	for _, name := range described {
 		has := slices.ContainsFunc(attributes, func(a policy.Attribute) bool { return a.Key == name })
 		if !has && h.needs(q.domain, name) {
 			h.log.Warn("a request to /v1/decide lacks an attribute that policies need: name its field with header.NAME",
-				"domain", q.domain, "attribute", name)
+				"domain", q.domain, "attribute", name, trouble.Repeats)
 		}
 	}
 }

@@ -72,7 +72,8 @@ func (s *Service) callJSON(w http.ResponseWriter, r *http.Request, c *call) ([]b
 	if err != nil {
 		return nil, problem.Of(err)
 	}
-	c.hold = admission.OfHTTP(r).Hold() // for its limits
+	c.client = admission.OfHTTP(r)
+	c.hold = c.client.Hold() // for its limits
 	if wire, bad = s.respond(r.Context(), c); bad != nil {
 		return nil, bad
 	}

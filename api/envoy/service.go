@@ -138,7 +138,8 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		s.reportUndecided(ctx, c)
 		return excessive(c), nil
 	}
-	if slices.ContainsFunc(c.batch.Verdicts, badCost) {
+	if i := slices.IndexFunc(c.batch.Verdicts, badCost); i >= 0 {
+		c.client.NoVerdict(serviceName, c.batch.Verdicts[i].Err.Error())
 		c.refused = true
 		return refusal(c), nil
 	}

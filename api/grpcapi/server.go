@@ -107,8 +107,9 @@ func New(cfg Config) *Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingIdle, Timeout: pingTimeout, MaxConnectionAge: connections.MaxAge}),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.WaitForHandlers(true),
+		grpc.UnknownServiceHandler(handleUnknown),
 	)
-	s.server.RegisterService(protected(s.guard, s.tracer.Service(limiterService())), s)
+	s.server.RegisterService(recordingErrors(protected(s.guard, s.tracer.Service(limiterService()))), s)
 	healthv1.RegisterHealthServer(guarded{s.server, s.guard}, currentHealth{s.health, s.reportHealth})
 	s.files.serve(guarded{s.server, s.guard})
 	s.reportHealth()
@@ -134,7 +135,7 @@ type guarded struct {
 }
 
 func (g guarded) RegisterService(desc *grpc.ServiceDesc, service any) {
-	g.Server.RegisterService(codec.Budgeted(grpccodec.Strict(protected(g.guard, desc), bounds.MaxAdminMessage)), service)
+	g.Server.RegisterService(recordingErrors(codec.Budgeted(grpccodec.Strict(protected(g.guard, desc), bounds.MaxAdminMessage))), service)
 }
 
 // Serve answers the calls that arrive at l until Shutdown, and closes l.

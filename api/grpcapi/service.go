@@ -103,6 +103,7 @@ func (s *Server) decide(ctx context.Context, f *codec.Frame) *limiter.Error {
 	if f.Kind() == codec.Check {
 		return f.Batch.Verdicts[0].Err
 	}
+	recordVerdicts(ctx, f.Batch.Verdicts)
 	return nil
 }
 

@@ -157,6 +157,9 @@ func (s *checkStream) answer(ctx context.Context, f *codec.Frame) {
 	} else if end != nil {
 		end(nil)
 	}
+	if f.Err != nil {
+		recordError(ctx, f.Err)
+	}
 	a, _ := f.Answer() // an error is the answer of a stream
 	s.patience.Reset(admission.AnswerTimeout)
 	defer s.patience.Stop()

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/base/fairqueue"
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -85,6 +86,7 @@ func (s *Server) answerBatch(w http.ResponseWriter, r *http.Request, body []byte
 			x.out = append(x.out, ',')
 		}
 		if err := x.batch.Verdicts[i].Err; err != nil {
+			noverdict.Report(w, err.Error())
 			x.out = appendError(x.out, inJSON(err, x.batch.Requests[i].Attributes))
 		} else {
 			x.out = appendVerdict(x.out, &x.batch, i)

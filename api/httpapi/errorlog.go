@@ -1,10 +1,14 @@
 package httpapi
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // An errorLog takes the messages of net/http and of the fast path. A panic of a handler is an error, and is counted. The
@@ -30,9 +34,17 @@ func (e errorLog) Write(message []byte) (int, error) {
 	text := strings.TrimSpace(string(message))
 	if cause, panicked := strings.CutPrefix(text, "http: panic serving "); panicked {
 		e.panics.Inc()
-		e.log.Error("an HTTP handler panicked: please report this as a bug", "panic", cause)
+		e.log.Error("an HTTP handler panicked: please report this as a bug", "panic", cause, trouble.Repeats)
 	} else {
 		e.log.Debug(text)
 	}
 	return len(message), nil
+}
+
+// A metricsLog takes the errors of the handler of /metrics.
+type metricsLog struct{ log *slog.Logger }
+
+// Println takes one error.
+func (m metricsLog) Println(v ...any) {
+	m.log.Warn("the metrics cannot be served", "err", strings.TrimSpace(fmt.Sprintln(v...)), trouble.Every(time.Minute))
 }

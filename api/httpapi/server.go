@@ -121,7 +121,7 @@ func New(cfg Config) *Server {
 	s.HandleBodiless("/readyz", map[string]http.HandlerFunc{http.MethodGet: s.readyz})
 	s.HandleBodiless("/healthcheck", map[string]http.HandlerFunc{http.MethodGet: s.healthcheck})
 	if cfg.Metrics != nil {
-		metrics := promhttp.HandlerFor(cfg.Metrics, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelWarn)})
+		metrics := promhttp.HandlerFor(cfg.Metrics, promhttp.HandlerOpts{ErrorLog: metricsLog{cfg.Logger}})
 		s.HandleBodiless("/metrics", map[string]http.HandlerFunc{http.MethodGet: metrics.ServeHTTP})
 	}
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -129,6 +129,7 @@ func New(cfg Config) *Server {
 			http.Redirect(w, r, httpsource.Prefix(r)+s.pages, http.StatusSeeOther)
 			return
 		}
+		recordUnrouted(r, "there is nothing at "+r.URL.Path)
 		problem.WriteStatus(w, http.StatusNotFound, "there is nothing at "+r.URL.Path+": the paths are "+strings.Join(s.paths, ", "), "")
 	})
 	return s
@@ -179,6 +180,9 @@ func (s *Server) route(path string, methods map[string]http.HandlerFunc, most in
 			handler = s.cfg.Tracer.Route(method, path, handler)
 		}
 		handler = protected(s.cfg.Guard.Call(method+" "+path), handler)
+		if access.IsCheck(method + " " + path) {
+			handler = recordingErrors(method+" "+path, handler)
+		}
 		if s.private[path] {
 			handler = s.privately(handler)
 		}
@@ -197,6 +201,7 @@ func (s *Server) route(path string, methods map[string]http.HandlerFunc, most in
 	allow := strings.Join(allowed, ", ")
 	s.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", allow)
+		recordUnrouted(r, path+" does not accept "+r.Method)
 		problem.WriteStatus(w, http.StatusMethodNotAllowed, fmt.Sprintf("%s does not accept %s: use %s", path, r.Method, allow), "")
 	})
 }
@@ -209,6 +214,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.inFlight.Done()
 	if why := s.foreignPage(r); why != "" {
+		recordUnrouted(r, why)
 		problem.WriteStatus(w, http.StatusForbidden, why, "")
 		return
 	}

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 )
@@ -69,6 +71,7 @@ func WriteWith(w http.ResponseWriter, e *limiter.Error, v any) {
 // WriteStatus answers an HTTP request with a status that no error of the limiter has. field
 // names what was wrong and may be empty.
 func WriteStatus(w http.ResponseWriter, status int, detail, field string) {
+	noverdict.Report(w, strings.TrimPrefix(field+": "+detail, ": "))
 	if status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", RetryAfter)
 	}

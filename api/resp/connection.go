@@ -35,6 +35,7 @@ type connection struct {
 	large  admission.Hold // of the reader's buffer, if it is not a small one
 	writer writer
 	name   string // by CLIENT SETNAME
+	begun  bool   // its first bytes were read
 	quit   bool   // after the answers to what was read
 
 	domain     string // is that of the client's last check, under which its next commands wait
@@ -99,6 +100,10 @@ func (c *connection) read() error {
 		return net.ErrClosed
 	}
 	n, err := c.conn.Read(free)
+	if budget := c.server.cfg.Budget; !c.begun && n > 0 && budget != nil {
+		c.begun = true
+		budget.Refusals.Plaintext(c.conn, free[:n])
+	}
 	c.reader.end += n
 	if n > 0 {
 		return nil
@@ -181,7 +186,9 @@ func (c *connection) answer() error {
 				return err
 			}
 			if more = ok; ok {
+				said := len(p.text)
 				c.run(p, args)
+				c.recordError(args[0], p.text[said:])
 			}
 		}
 		if err := c.send(p); err != nil {
@@ -209,13 +216,18 @@ func (c *connection) send(p *pipeline) error {
 		case r.request < 0:
 			p.out = append(p.out, p.text[r.from:r.to]...)
 		case refused != nil:
+			c.client.NoVerdict(anyCommand, refused.Error())
 			p.out = appendError(p.out, refused.Error())
 		default:
 			if r.request == first+len(p.batch.Verdicts) {
 				first = r.request
 				c.decide(p, first)
 			}
-			p.out = appendVerdict(p.out, &p.batch.Verdicts[r.request-first])
+			v := &p.batch.Verdicts[r.request-first]
+			if v.Err != nil {
+				c.client.NoVerdict(anyCommand, v.Err.Error())
+			}
+			p.out = appendVerdict(p.out, v)
 		}
 	}
 	if requests := p.batch.Requests; len(requests) > 0 && requests[0].Domain != c.domain {
@@ -231,4 +243,19 @@ func (c *connection) decide(p *pipeline, first int) {
 	b.Requests, b.Partial, b.MaxLimits, b.Memory = all[first:], true, maxLimits, &p.hold
 	c.server.cfg.Limiter.Check(c.server.ctx, b)
 	b.Requests, p.short = all, p.short || b.Shed != nil
+}
+
+// anyCommand names the call in the list of troubles.
+const anyCommand = "Redis protocol"
+
+// recordError records a reply that is an error, if its command is a check or a login for checks.
+func (c *connection) recordError(command, reply []byte) {
+	if len(reply) == 0 || reply[0] != '-' {
+		return
+	}
+	is := func(name string) bool { return strings.EqualFold(view(command), name) }
+	// Clients send HELLO to find out what a server can do. A failed login in HELLO is no such try.
+	if is("CL.THROTTLE") || is("WEIR.CHECK") || is("AUTH") || strings.HasPrefix(view(reply), "-WRONGPASS") {
+		c.client.NoVerdict(anyCommand, strings.TrimSpace(view(reply[1:])))
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // A delegate is a Gossip as memberlist calls it: under the library's lock, so it only
@@ -100,12 +101,14 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	}
 	e.cfg.Met(cluster)
 	if lineage.Supersedes(e.self.ClusterID, cluster) { // no sign of wrong seeds or a wrong directory
-		e.foreign.Warn("former member refused: start it with an empty --data-dir", "cluster", cluster, "addr", foreign.Address())
+		e.foreign.Warn("former member refused: start it with an empty --data-dir", "cluster", cluster, "addr", foreign.Address(),
+			trouble.Every(time.Minute))
 		return errFormer
 	}
 	e.foreignErr = fmt.Errorf("this node belongs to cluster %s, and the nodes that it meets to cluster %s, as %s does: check --join, or give this node its own --data-dir", e.self.ClusterID, cluster, foreign.Address())
 	e.met = time.Now()
-	e.foreign.Warn("nodes of another cluster refused", "cluster", cluster, "addr", foreign.Address(), "own_cluster", e.self.ClusterID)
+	e.foreign.Warn("nodes of another cluster refused", "cluster", cluster, "addr", foreign.Address(), "own_cluster", e.self.ClusterID,
+		trouble.Every(time.Minute))
 	return errForeign
 }
 
@@ -146,7 +149,8 @@ func (e *delegate) hear(n *memberlist.Node) {
 		h.Info, err = nodeinfo.Decode(n.Meta)
 	}
 	if err != nil {
-		e.log.Warn("gossip reports a member that is not a weir node", "name", strconv.QuoteToASCII(n.Name), "addr", n.Address(), "err", err)
+		e.log.Warn("gossip reports a member that is not a weir node", "name", strconv.QuoteToASCII(n.Name), "addr", n.Address(), "err", err,
+			trouble.Until(n.Name))
 		return
 	}
 	h.ID, h.Boot, h.addr = process.ID, process.Boot, n.Address()
@@ -180,6 +184,7 @@ func (e *delegate) NotifyLeave(n *memberlist.Node) {
 		return
 	}
 	defer done()
+	trouble.End(e.log, n.Name)
 	e.mu.Lock()
 	h, known := e.seen[n.Name]
 	delete(e.seen, n.Name)

@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -278,9 +279,10 @@ func (g *Gossip) Update(change func(self *nodeinfo.Info)) {
 	}
 	g.mu.Unlock()
 	if err != nil {
-		g.log.Error("gossip cannot publish this node's metadata", "err", err)
+		g.log.Error("gossip cannot publish this node's metadata", "err", err, trouble.Until(g))
 		return
 	}
+	trouble.End(g.log, g)
 	broadcast.Notify(g.publish)
 	g.cfg.Changed()
 }

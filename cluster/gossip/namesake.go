@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // Several processes may go by one node's id: a restarted node and its predecessor, which gossip
@@ -143,7 +144,7 @@ func (g *Gossip) answered(h heard, lives bool) {
 		g.cfg.Changed()
 	}
 	if ends != nil {
-		g.log.Error("this node stops because of a duplicate node id", "reason", ends)
+		g.log.Error("this node stops because of a duplicate node id", "reason", ends, trouble.Event)
 		g.cfg.Ends(ends)
 	}
 }

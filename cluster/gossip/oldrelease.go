@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // oldRelease remembers that a node of release 0215ba2 was met. Only that release compresses its gossip, and it
@@ -26,7 +28,7 @@ func (o *oldRelease) meet(addr net.Addr, log *slog.Logger) error {
 		"stop all nodes of that release, then start them with this one on their data directories", host)
 	if o.met.Sub(o.said) >= logRepeat {
 		o.said = o.met
-		log.Warn("node of an old release refused", "reason", o.err)
+		log.Warn("node of an old release refused", "reason", o.err, trouble.Every(logRepeat))
 	}
 	return o.err
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // memberlist drops a dead member permanently, so the two sides of a network partition never
@@ -114,7 +116,8 @@ func (g *Gossip) rejoinAll() {
 			if first := errors.Unwrap(err); first != nil {
 				err = first // memberlist's list of one error takes several lines
 			}
-			g.log.Warn("no other node answers: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err)
+			g.log.Warn("no other node answers: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err,
+				trouble.Every(logRepeat), trouble.Alert("NodeDown"))
 		}
 		if !g.searched.Swap(true) {
 			g.cfg.Changed()

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -205,7 +206,8 @@ func (i *Identity) answer(c net.Conn, p purpose, certified string) (from Caller,
 		refusal = i.refusal(&in, out)
 	}
 	if refusal != nil {
-		i.log().Warn("connection of another node refused", "peer", from.Process.ID, "addr", host(c), "reason", refusal)
+		i.log().Warn("connection of another node refused", "peer", from.Process.ID, "addr", host(c), "reason", refusal,
+			trouble.Repeats)
 	} else if i.Refuse != nil {
 		// It may be accepted a moment later, if another process has ended by then.
 		if refusal = i.Refuse(from); refusal != nil {

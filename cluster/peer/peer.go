@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/skew"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -78,7 +79,8 @@ type Peer struct {
 	// overloaded is true if the peer has said so in its newest answer.
 	overloaded atomic.Bool
 	// refuses is true if the newest ping found no connection.
-	refuses atomic.Bool
+	refuses  atomic.Bool
+	lateness lateness
 
 	mu      sync.Mutex
 	breaker exchange.Breaker // guarded by mu
@@ -247,13 +249,16 @@ func (p *Peer) BreakerOpen() bool { return p.tripped.Load() }
 
 // pingAll pings until ctx ends.
 func (p *Peer) pingAll(ctx context.Context) {
+	defer p.lateness.late.Store(false)
 	redialled := time.Now()
 	for {
 		next := clock.Beat(pingEvery)
+		began := time.Now()
 		err := p.pingOnce(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+		p.notePing(time.Since(began), err == nil)
 		if err != nil {
 			p.lost(err)
 			if now := time.Now(); now.Sub(p.lastHeard()) >= redialTime && now.Sub(redialled) >= redialTime {
@@ -346,7 +351,7 @@ func (p *Peer) redial() {
 	p.sender.cut()
 	calls, err := p.cfg.Self.dialCalls(p.cfg.Process, p.cfg.Addr, &p.agreed)
 	if err != nil {
-		p.log.Warn("peer cannot be dialled", "err", err)
+		p.log.Warn("peer cannot be dialled", "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
 		return
 	}
 	if err := p.calls.Swap(calls).Close(); err != nil {

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -58,22 +60,29 @@ func (i *Identity) secureAccepted(raw net.Conn) (c net.Conn, certified string, e
 	switch {
 	case err == nil:
 		return secure, certified, nil
+	case certs.Plaintext(err) && !beginsAsNode(err): // a port scan or a health check
 	case certs.Plaintext(err):
-		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", lacksTLS)
+		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", lacksTLS, trouble.Repeats)
 		var answer bytes.Buffer
 		if writeMessage(&answer, nil, &weirv1.HelloResponse{Refused: needsTLS}) == nil {
 			certs.TurnAway(raw, answer.Bytes())
 		}
 	case !broken(err):
-		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", err)
+		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", err, trouble.Repeats)
 	}
 	return raw, "", err
+}
+
+// beginsAsNode reports whether the plaintext that has failed a handshake begins as every purpose does.
+func beginsAsNode(err error) bool {
+	plaintext, _ := errors.AsType[tls.RecordHeaderError](err)
+	return string(plaintext.RecordHeader[:]) == "weir-"
 }
 
 // logHello logs a connection that began with head instead of a purpose, if that is a handshake of TLS.
 func (i *Identity) logHello(c net.Conn, head []byte) {
 	if i.TLS == nil && bytes.HasPrefix(head, tlsHello) {
-		i.log().Warn("connection of another node refused", "addr", host(c), "reason", needsTLS)
+		i.log().Warn("connection of another node refused", "addr", host(c), "reason", needsTLS, trouble.Repeats)
 	}
 }
 
@@ -90,7 +99,8 @@ func (i *Identity) logTLS(to event.Process, addr string, err error) {
 	default:
 		return
 	}
-	i.log().Warn("no connection to another node", "peer", to.ID, "addr", addr, "reason", reason)
+	i.log().Warn("no connection to another node", "peer", to.ID, "addr", addr, "reason", reason,
+		trouble.Repeats, trouble.Alert("PeerUnreachable"))
 }
 
 // errHungUp is how a node without TLS answers a handshake. A node that stops, or a proxy before one that is down, does the same.

@@ -6,6 +6,8 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // hangups receives SIGHUP, which would otherwise end the process.
@@ -30,8 +32,9 @@ func (h hangups) serve(log *slog.Logger, reload func() error) (stop func()) {
 			case <-h:
 			}
 			if err := reload(); err != nil {
-				log.Error("SIGHUP: a file cannot be used, and its earlier content stays in force", "err", err)
+				log.Error("SIGHUP: a file cannot be used, and its earlier content stays in force", "err", err, trouble.Until(h))
 			} else {
+				trouble.End(log, h)
 				log.Info("SIGHUP: files reloaded; changed settings need a restart")
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/base/systemd"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/node"
 )
@@ -140,9 +141,10 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
+	logger, _ = trouble.Attach(logger) // the node then lists the warnings of this command too
 	cfg.Logger, cfg.Version = logger, version()
 	for _, v := range env.unknown {
-		logger.Warn("unknown variable in the environment", "variable", v.Name, "did_you_mean", v.Meant)
+		logger.Warn("unknown variable in the environment", "variable", v.Name, "did_you_mean", v.Meant, trouble.UntilRestart)
 	}
 	if err := cfg.Validate(); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
@@ -159,7 +161,8 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	stopReloading := signals.serve(logger, n.Reload)
 	defer stopReloading()
 	if err := n.ReportCrashes(); err != nil {
-		logger.Warn("a policy version that crashes this node after its compilation will not be quarantined", "err", err)
+		logger.Warn("a policy version that crashes this node after its compilation will not be quarantined", "err", err,
+			trouble.UntilRestart)
 	}
 	if err := c.announce(s, n.Addresses(), n.Dashboard()); err != nil {
 		return errors.Join(err, stop(n))
@@ -289,7 +292,8 @@ func (c *serveCmd) await(ctx context.Context, n *node.Node, s *console.Streams, 
 		}
 		if time.Since(said) >= notReadyPause {
 			said = time.Now()
-			log.Warn("not ready yet", "missing", err)
+			log.Warn("not ready yet", "missing", err,
+				trouble.While(func() bool { return n.Ready() != nil }), trouble.Alert("NotReady"))
 		}
 		select {
 		case <-tick.C:

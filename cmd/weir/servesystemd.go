@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/base/systemd"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/node"
 )
 
@@ -64,7 +65,7 @@ func tellSystemd(ctx context.Context, n *node.Node, log *slog.Logger) {
 			err = systemd.Status(status)
 		}
 		if shown = status; err != nil {
-			log.Warn("systemd was not told of the node's state", "err", err)
+			log.Warn("systemd was not told of the node's state", "err", err, trouble.Event)
 		}
 		select {
 		case <-time.After(pause):

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
@@ -50,6 +51,7 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 		b.finish(was.Snapshot, was.Snapshot.Hash)
 		return b.now
 	}
+	trouble.End(cp.cfg.Log, cp) // what still fails is logged again
 	var changed []*attempt
 	for _, d := range st.Domains {
 		newest, old := d.Newest(), documentIn(was.Docs, d.Name)
@@ -192,7 +194,8 @@ func (b *builder) add(changed []*attempt) {
 func (b *builder) compile(docs []*document.Document) *policy.Snapshot {
 	snapshot, err := b.laid(docs)
 	if err != nil {
-		b.compiler.cfg.Log.Error("policies that were in force do not compile again: they stay as they were", "err", err)
+		b.compiler.cfg.Log.Error("policies that were in force do not compile again: they stay as they were", "err", err,
+			trouble.Until(b.compiler))
 		return b.was.current
 	}
 	return snapshot
@@ -219,7 +222,8 @@ func (b *builder) laid(docs []*document.Document) (*policy.Snapshot, error) {
 	}
 	snapshot, alone := compile(docs)
 	if alone == nil {
-		b.compiler.cfg.Log.Error("emergencies cannot be put in force with these policies", "policy_version", b.to.Version, "err", err)
+		b.compiler.cfg.Log.Error("emergencies cannot be put in force with these policies", "policy_version", b.to.Version, "err", err,
+			trouble.Until(b.compiler))
 	}
 	return snapshot, alone
 }

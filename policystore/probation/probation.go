@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/smallfile"
 )
@@ -73,7 +74,7 @@ func Open(path string, log *slog.Logger) *List {
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.notes = nil
-		log.Warn("the list of activating policy versions cannot be read: all are trusted", "file", path, "err", err)
+		log.Warn("the list of activating policy versions cannot be read: all are trusted", "file", path, "err", err, trouble.Event)
 	}
 	slices.SortFunc(l.notes, func(a, b note) int { return cmp.Compare(a.Version, b.Version) })
 	blamed, crashed := false, takeCrashReport(path)
@@ -207,7 +208,10 @@ func (l *List) save() {
 		err = atomicfile.Rename(l.path+".tmp", l.path)
 	}
 	if err != nil {
-		l.log.Warn("the list of activating policy versions is not saved", "file", l.path, "err", err)
+		l.log.Warn("the list of activating policy versions is not saved", "file", l.path, "err", err,
+			trouble.Until(l), trouble.Alert("DataDirUnusable"))
+	} else {
+		trouble.End(l.log, l)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -193,7 +194,8 @@ func (j *judge) restore(name string, saved []byte) Detector {
 	d := j.cfg.Detector(cfg)
 	if len(saved) > 0 {
 		if err := d.Restore(saved); err != nil {
-			j.cfg.Logger.Warn("saved baselines cannot be read: the detector learns anew", "domain", name, "err", err)
+			j.cfg.Logger.Warn("saved baselines cannot be read: the detector learns anew", "domain", name, "err", err,
+				trouble.Event)
 			return j.cfg.Detector(cfg)
 		}
 	}
@@ -221,7 +223,7 @@ func (j *judge) shrink() {
 		if sum <= j.cfg.Memory/2 {
 			return
 		}
-		j.cfg.Logger.Warn("the memory of detection is full: a domain keeps only its baselines", "domain", worst)
+		j.cfg.Logger.Warn("the memory of detection is full: a domain keeps only its baselines", "domain", worst, trouble.Repeats)
 		delete(j.domains, worst)
 	}
 }

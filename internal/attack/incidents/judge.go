@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -162,7 +163,8 @@ func (j *judge) detect(ctx context.Context, events map[string][]detect.Event) (r
 		}
 		found, err := j.step(ctx, name, d, events[name])
 		if err != nil && ctx.Err() == nil {
-			j.cfg.Logger.Error("the checks of a domain were not evaluated for attacks", "domain", name, "err", err)
+			j.cfg.Logger.Error("the checks of a domain were not evaluated for attacks", "domain", name, "err", err,
+				trouble.Repeats)
 		}
 		for i := range found {
 			raised = j.note(name, &found[i]) || raised
@@ -171,7 +173,8 @@ func (j *judge) detect(ctx context.Context, events map[string][]detect.Event) (r
 	for _, c := range j.cases {
 		if c.GetState() == Open && j.now.Sub(c.seen) >= lostAfter {
 			c.State, c.found = Ended, nil
-			j.cfg.Logger.Warn("incident ended: its detector has lost it", "incident", c.GetId(), "domain", c.GetDomain())
+			j.cfg.Logger.Warn("incident ended: its detector has lost it", "incident", c.GetId(), "domain", c.GetDomain(),
+				trouble.Event)
 		}
 	}
 	if j.stuck.Load() < maxStuck {
@@ -191,16 +194,16 @@ func (j *judge) note(domain string, in *detect.Incident) (raised bool) {
 		}
 		j.cases[in.ID], raised = c, true
 		j.metrics.incidents.WithLabelValues(m.GetKind()).Inc()
-		report := log.Warn
 		if in.Severity == detect.Info {
-			report = log.Info
+			log.Info("incident began", "subjects", len(in.Subjects))
+		} else {
+			log.Warn("incident began", "subjects", len(in.Subjects), trouble.Event) // the doctor lists open incidents itself
 		}
-		report("incident began", "subjects", len(in.Subjects))
 	case c.GetState() == Dismissed:
 		return false
 	case m.GetSeverity() != c.GetSeverity():
 		c.simulated = time.Time{}
-		log.Warn("incident changed its severity", "was", c.GetSeverity())
+		log.Warn("incident changed its severity", "was", c.GetSeverity(), trouble.Event)
 	case !in.Open && c.GetState() == Open:
 		log.Info("incident ended")
 	}
@@ -266,7 +269,7 @@ func (j *judge) hand(ctx context.Context) {
 	}
 	text, err := json.Marshal(b)
 	if err != nil {
-		j.cfg.Logger.Warn("incidents were not handed to the members", "err", err)
+		j.cfg.Logger.Warn("incidents were not handed to the members", "err", err, trouble.Repeats)
 		return
 	}
 	j.tell(ctx, handTopic, text)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/inforce"
 	"github.com/weir-io/weir/policystore/state"
@@ -109,7 +110,8 @@ func (j *judge) settle(ctx context.Context, c *incident, mode document.Respond) 
 		own = own[min(1, len(own)):]
 	}
 	if _, err := j.end(ctx, own, byDetector(c, "needs this response no more")); err != nil {
-		j.cfg.Logger.Warn("a response was not ended; the next round tries again", "incident", c.GetId(), "err", err)
+		j.cfg.Logger.Warn("a response was not ended; the next round tries again", "incident", c.GetId(), "err", err,
+			trouble.Every(time.Minute))
 		return false
 	}
 	switch was := c.GetProposal().GetState(); {
@@ -172,7 +174,7 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	}
 	if err := j.start(ctx, c, p, left, byDetector(c, "goes on")); err != nil {
 		c.Proposal.Reason = "it could not be applied: " + err.Error()
-		j.cfg.Logger.Warn("a response was not applied", "incident", c.GetId(), "err", err)
+		j.cfg.Logger.Warn("a response was not applied", "incident", c.GetId(), "err", err, trouble.Every(time.Minute))
 	}
 }
 
@@ -185,7 +187,7 @@ func (j *judge) simulate(ctx context.Context, c *incident) *weirv1.Proposal {
 	}
 	var p *weirv1.Proposal
 	if err := j.guard(ctx, d, func() { p = d.recent.Propose(name, in, now) }); err != nil {
-		j.cfg.Logger.Error("a response was not simulated", "incident", in.ID, "err", err)
+		j.cfg.Logger.Error("a response was not simulated", "incident", in.ID, "err", err, trouble.Every(time.Minute))
 		return nil
 	}
 	c.simulated = now
@@ -225,7 +227,8 @@ func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, last
 	}
 	inForce(p, started)
 	c.Proposal, c.covered, c.target, p.Reason = p, len(c.subjects()), c.GetTarget().GetPath(), ""
-	j.cfg.Logger.Warn("response applied", "incident", c.GetId(), "domain", c.GetDomain(), "action", p.GetAction(), "emergency", name)
+	j.cfg.Logger.Warn("response applied", "incident", c.GetId(), "domain", c.GetDomain(), "action", p.GetAction(), "emergency", name,
+		trouble.Event)
 	if gone, _ := j.end(ctx, old, by); gone { // an operator has undone it meanwhile; settle ends whatever is left
 		j.mark(c, undone)
 		j.settle(ctx, c, document.RespondApply)

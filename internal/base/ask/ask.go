@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // A Mux passes the questions that reach this node to the handlers of their topics. A cluster.Node is one.
@@ -148,7 +149,7 @@ func (t Topic[Q, A]) Gather(ctx context.Context, by *Asker, question Q) (Answers
 		a, err := t.answer.Decode(answers[id])
 		if err != nil {
 			by.log.WarnContext(ctx, "a member's answer cannot be read and is left out",
-				"topic", t.name, "peer", id, "err", err)
+				"topic", t.name, "peer", id, "err", err, trouble.Repeats)
 			out.Unreadable[id] = err
 			continue
 		}

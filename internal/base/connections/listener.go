@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // A Listener accepts the connections for which its pool has room.
@@ -52,7 +54,10 @@ func (l *Listener) failed(err error) error {
 	if l.draining.Load() {
 		<-l.closed
 	} else if !errors.Is(err, net.ErrClosed) {
-		l.pool.acceptLog.Do(func() { l.pool.cfg.Logger.Error("a client's connection could not be accepted", "err", err) })
+		l.pool.acceptLog.Do(func() {
+			l.pool.cfg.Logger.Error("a client's connection could not be accepted", "err", err,
+				trouble.Every(time.Minute))
+		})
 	}
 	return err
 }

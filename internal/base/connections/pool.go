@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // MaxAge is after how long a client is asked to reconnect, so that a new or restarted node behind a load balancer gets its
@@ -125,7 +126,7 @@ func (p *Pool) makeRoomLocked(conns int, bytes int64) bool {
 				cause = "file descriptors"
 			}
 			p.cfg.Logger.Warn("connections of clients have reached their bound: the longest idle are closed, or else new ones are refused",
-				"connections", len(p.conns), "bounded_by", cause)
+				"connections", len(p.conns), "bounded_by", cause, trouble.Every(time.Minute))
 		})
 		if !p.evictLocked() {
 			return false

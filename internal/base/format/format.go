@@ -34,6 +34,8 @@ const (
 	Unsent = 1
 	// Heartbeat is the version of the last sign of life in a data directory.
 	Heartbeat = 1
+	// Starts is the version of the times of the latest starts in a data directory.
+	Starts = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.
 	Envelope = 1
 )

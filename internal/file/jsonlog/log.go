@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 const (
@@ -74,7 +75,7 @@ func (l *Log) Close() {
 	case <-l.done:
 	case <-late.C:
 		l.out.close() // ends a write to a named pipe
-		l.cfg.Logger.Warn(l.cfg.Name+" takes no writes: its last lines are lost", "path", l.cfg.Path)
+		l.cfg.Logger.Warn(l.cfg.Name+" takes no writes: its last lines are lost", "path", l.cfg.Path, trouble.Event)
 	}
 }
 
@@ -130,8 +131,9 @@ func (l *Log) write(text []byte) (lost int) {
 	n, err := l.out.write(text)
 	switch {
 	case err != nil && !l.failing:
-		l.cfg.Logger.Error(l.cfg.Name+" cannot be written: its lines are only counted", "err", err)
+		l.cfg.Logger.Error(l.cfg.Name+" cannot be written: its lines are only counted", "err", err, trouble.Until(l))
 	case err == nil && l.failing:
+		trouble.End(l.cfg.Logger, l)
 		l.cfg.Logger.Info(l.cfg.Name + " is written again")
 	}
 	l.failing = err != nil

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 )
@@ -119,6 +120,7 @@ func writeJSON(w http.ResponseWriter, method string, a answer, bad *limiter.Erro
 		}
 		bad = problem.Of(err)
 	}
+	noverdict.Report(w, bad.Error())
 	status := problem.HTTPStatus(bad)
 	switch bad.Code {
 	case outOfRange:

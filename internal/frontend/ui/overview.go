@@ -37,6 +37,9 @@ func (p problemRow) Tone() string { return severityTones[p.GetSeverity()] }
 // Steps returns what to do next, in pairs of a text and the command behind it.
 func (p problemRow) Steps() [][]string { return withCommands(p.GetNext()) }
 
+// Logged returns what the nodes have logged about the problem.
+func (p problemRow) Logged() []string { return alert.TroubleLines(p.ClusterProblem) }
+
 // OfAttack reports whether the page Security has more about the problem.
 func (p problemRow) OfAttack() bool { return alert.OfIncidents(p.ClusterProblem) }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
 )
@@ -87,7 +88,7 @@ func (d *Dashboard) render(q *request, name string, data any) {
 	t := templatesOf(name)
 	var b bytes.Buffer
 	if err := t.Execute(&b, view{q, data, len(t.regions) > 0 && q.r.Method != http.MethodPost}); err != nil {
-		d.cfg.Logger.Error("a page of the dashboard cannot be rendered", "page", name, "err", err)
+		d.cfg.Logger.Error("a page of the dashboard cannot be rendered", "page", name, "err", err, trouble.Repeats)
 		http.Error(q.w, "the page cannot be rendered: the node's log says why", http.StatusInternalServerError)
 		return
 	}

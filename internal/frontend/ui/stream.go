@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/frontend/sse"
 )
 
@@ -75,7 +76,7 @@ func (d *Dashboard) addRegions(ctx context.Context, q *request, out *sse.Writer,
 	for _, name := range regions {
 		b.Reset()
 		if err := t.ExecuteTemplate(&b, name, view{request: q, D: data}); err != nil {
-			d.cfg.Logger.Error("a page of the dashboard cannot be rendered", "page", q.page.template, "err", err)
+			d.cfg.Logger.Error("a page of the dashboard cannot be rendered", "page", q.page.template, "err", err, trouble.Repeats)
 			return false
 		}
 		if sum := maphash.Bytes(regionSeed, b.Bytes()); sum != sent[name] {

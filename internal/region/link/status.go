@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/region/exchange"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -31,11 +32,19 @@ func (k *link) evaluate() bool {
 	k.warned = warn
 	k.mu.Unlock()
 	if warn && !warned {
-		k.of.cfg.Log.Warn("a region is behind: verdicts of global policies are degraded", "region", k.peer.Name, "why", problem)
+		k.of.cfg.Log.Warn("a region is behind: verdicts of global policies are degraded", "region", k.peer.Name, "why", problem,
+			trouble.While(k.isBehind), trouble.Alert("RegionBehind"))
 	} else if warned && !warn {
 		k.of.cfg.Log.Info("a region is in sync again", "region", k.peer.Name)
 	}
 	return st.InSync
+}
+
+// isBehind reports whether the link is still in use, and its lag has been logged.
+func (k *link) isBehind() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.warned && k.of.Behind()
 }
 
 func (k *link) problemLocked() string {

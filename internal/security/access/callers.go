@@ -181,3 +181,6 @@ func (g *Guard) CallerMetrics() prometheus.Collector { return g.callers }
 func (g *Guard) CertificateRefused() {
 	g.callers.refusals.WithLabelValues(unknownCaller, string(badCertificate)).Inc()
 }
+
+// IsCheck reports whether services ask for verdicts by a method, which is named as in [Rule].
+func IsCheck(method string) bool { return checkMethods[method] }

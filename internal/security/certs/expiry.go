@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // An authorityID identifies an authority across renewals that keep its name and key.
@@ -105,9 +107,13 @@ func (s *Store) Unusable() error {
 func (s *Store) logExpiry(of *source) {
 	err := s.checkExpiry(of.expiring(), of.files[0].flag)
 	if err != nil && !of.expired {
-		s.cfg.Logger.Error("a certificate in use has expired: new connections fail", "use", of.use, "file", of.files[0].path, "err", err)
+		s.cfg.Logger.Error("a certificate in use has expired: new connections fail", "use", of.use, "file", of.files[0].path, "err", err,
+			trouble.Until(of), trouble.Alert("CertificateExpires"))
 	}
 	of.expired = err != nil
+	if !of.expired {
+		trouble.End(s.cfg.Logger, of)
+	}
 }
 
 // Uses is [Store.Validities] for the ends alone.

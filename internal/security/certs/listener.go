@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/noverdict"
 )
 
 const (
@@ -43,7 +44,8 @@ var (
 // run the handshakes.
 func (s *Store) Listen(l net.Listener, p Protocol) net.Listener {
 	secure := func(raw net.Conn) (net.Conn, error) { return s.serve(raw, p.alpn) }
-	return listen(l, handshakes{protocol: p, secure: secure, within: handshakeTime, most: maxHandshakes}, s.cfg.Logger)
+	h := handshakes{protocol: p, secure: secure, within: handshakeTime, most: maxHandshakes, refusals: s.Refusals}
+	return listen(l, h, s.cfg.Logger)
 }
 
 // handshakes says how a listener makes TLS connections of those beneath.
@@ -51,7 +53,8 @@ type handshakes struct {
 	protocol Protocol
 	secure   func(raw net.Conn) (net.Conn, error) // runs one handshake
 	within   time.Duration
-	most     int // at a time; one more ends the oldest
+	most     int              // at a time; one more ends the oldest
+	refusals *noverdict.Tally // may be nil
 }
 
 func listen(l net.Listener, h handshakes, log *slog.Logger) net.Listener {
@@ -138,8 +141,12 @@ func (l *listener) open(raw net.Conn) {
 	}
 	place := l.opening.PushBack(raw)
 	l.wg.Go(func() {
-		c, err := l.handshake(raw)
+		opened := &headConn{Conn: raw}
+		c, err := l.handshake(opened)
 		if err != nil {
+			if reason := callerFault(err, opened.head); reason != "" {
+				l.refusals.Connection(raw, reason)
+			}
 			l.refused(raw, err)
 		}
 		l.mu.Lock()
@@ -184,10 +191,13 @@ func (s *Store) serve(raw net.Conn, alpn []string) (*Conn, error) {
 				return nil
 			}
 			err := c.accept(state.PeerCertificates, s.clientCAs, x509.ExtKeyUsageClientAuth)
-			if err != nil && s.ClientRefused != nil {
+			if err == nil {
+				return nil
+			}
+			if s.ClientRefused != nil {
 				s.ClientRefused()
 			}
-			return err
+			return clientCertificateError{err}
 		},
 	})
 	return c.handshake()

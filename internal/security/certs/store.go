@@ -15,6 +15,8 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/noverdict"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/pemfile"
 )
 
@@ -34,6 +36,8 @@ type Config struct {
 type Store struct {
 	// ClientRefused, if it is set before Listen, is called for each client whose certificate is not valid.
 	ClientRefused func()
+	// Refusals, if set before Listen, follows the callers whose handshakes fail.
+	Refusals *noverdict.Tally
 
 	cfg     Config
 	nodeID  string
@@ -99,7 +103,8 @@ func (s *Store) look() {
 	for _, source := range s.sources {
 		switch changed, err := source.look(); {
 		case err != nil:
-			s.cfg.Logger.Warn("TLS file not loaded: the last good one stays in use", "use", source.use, "err", err)
+			s.cfg.Logger.Warn("TLS file not loaded: the last good one stays in use", "use", source.use, "err", err,
+				trouble.While(source.stale.Load))
 		case changed:
 			s.cfg.Logger.Info("TLS file loaded", "use", source.use, "file", source.files[0].path, "not_after", source.notAfter())
 			s.endUntrusted()
@@ -110,11 +115,19 @@ func (s *Store) look() {
 		return
 	}
 	// The authorities count even so: an operator must be able to take out one whose key was stolen.
-	if chain, err := parseChain(s.own.Load()); err == nil {
-		if err := s.checkOwn(chain); err != nil {
-			s.cfg.Logger.Error("other nodes with these authorities refuse this node's certificate", "file", s.cfg.Own.Cert, "err", err)
-		}
+	if err := s.ownRefused(); err != nil {
+		s.cfg.Logger.Error("other nodes with these authorities refuse this node's certificate", "file", s.cfg.Own.Cert, "err", err,
+			trouble.While(func() bool { return s.ownRefused() != nil }))
 	}
+}
+
+// ownRefused returns why the authorities in force refuse this node's certificate, or nil.
+func (s *Store) ownRefused() error {
+	chain, err := parseChain(s.own.Load())
+	if err != nil {
+		return err
+	}
+	return s.checkOwn(chain)
 }
 
 // authorities returns the source of a file of authorities.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/security/keyring"
@@ -61,10 +62,11 @@ func (f *File) reload() {
 	keys, err := f.read()
 	switch {
 	case err == nil:
+		trouble.End(f.log, f)
 		f.useLocked(keys)
 	case err.Error() != f.bad:
 		f.bad = err.Error()
-		f.log.Error("the file of --gossip-keys cannot be used: the last good keys stay in force", "err", err)
+		f.log.Error("the file of --gossip-keys cannot be used: the last good keys stay in force", "err", err, trouble.Until(f))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/jwks"
 )
 
@@ -138,7 +139,8 @@ func (f *CodeFlow) redeem(ctx context.Context, a Attempt, code string) (string, 
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode != "" {
 		return "", fmt.Errorf("the provider issued no token: %.64s %.300s", refusal.ErrorCode, refusal.ErrorDescription)
 	} else if err != nil {
-		p.log.Warn("a login through the OpenID provider failed", "issuer", p.issuer, "err", fmt.Sprintf("%.300s", err.Error()))
+		p.log.Warn("a login through the OpenID provider failed", "issuer", p.issuer, "err", fmt.Sprintf("%.300s", err.Error()),
+			trouble.Every(time.Minute))
 		return "", errors.New("this node got no token from the provider, and its log says why: try again")
 	}
 	token, _ := got.Extra("id_token").(string)

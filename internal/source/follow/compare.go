@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
@@ -12,7 +13,11 @@ import (
 func (f *Follower) compare(context.Context) {
 	settled, fresh := f.read()
 	if fresh && f.now.invalid != nil {
-		f.log.Warn("policy files cannot be compared with the policies in force", "err", f.now.invalid)
+		f.log.Warn("policy files cannot be compared with the policies in force", "err", f.now.invalid,
+			trouble.Until(&f.now.invalid))
+	}
+	if f.now.invalid == nil {
+		trouble.End(f.log, &f.now.invalid)
 	}
 	st := f.cfg.Store.State()
 	if !settled || f.now.invalid != nil || st.Version == 0 { // the seed is on its way
@@ -28,9 +33,12 @@ func (f *Follower) compare(context.Context) {
 			domains = append(domains, doc.Domain)
 		}
 	}
+	if len(domains) == 0 {
+		trouble.End(f.log, &f.diff)
+	}
 	if f.firstTime(f.now.good.digest+some(domains)) && len(domains) > 0 {
 		f.log.Warn("policy files differ from the policies in force, and only seed an empty cluster: "+
-			"run weir policy apply, or set policies_follow", "domains", some(domains))
+			"run weir policy apply, or set policies_follow", "domains", some(domains), trouble.Until(&f.diff))
 	}
 }
 

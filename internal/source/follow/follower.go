@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
@@ -153,7 +154,8 @@ func (f *Follower) follow(ctx context.Context) {
 
 func (f *Follower) reportInvalid() {
 	f.now.errors++
-	f.log.Error("policy files are invalid; the policies in force stay until the files are corrected", "err", f.now.invalid)
+	f.log.Error("policy files are invalid; the policies in force stay until the files are corrected", "err", f.now.invalid,
+		trouble.While(func() bool { return f.view.Load().invalid != nil }), trouble.Alert("PolicyFilesInvalid"))
 }
 
 // read looks at the files, and loads them once they have settled. fresh says that they have other texts than before.
@@ -228,7 +230,8 @@ func (f *Follower) agreed(ctx context.Context, st *state.State) (tally, bool) {
 func (f *Follower) wait(why string) bool {
 	f.now.waiting = why
 	if f.waited++; f.waited >= patienceRounds && f.firstTime(f.now.good.digest+why) {
-		f.log.Warn("policy files of this node are not in force", "domains", some(f.diff.domains()), "why", why)
+		f.log.Warn("policy files of this node are not in force", "domains", some(f.diff.domains()), "why", why,
+			trouble.While(func() bool { return !f.view.Load().inForce }), trouble.Alert("PolicyFilesDiffer"))
 	}
 	return false
 }
@@ -258,10 +261,10 @@ func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
 			"domains", some(f.diff.domains()), "policy_version", res.PolicyVersion)
 		if len(f.diff.emptied) > 0 {
 			f.log.Warn("domains have no policies in the files any more: their requests are not limited",
-				"domains", some(f.diff.emptied))
+				"domains", some(f.diff.emptied), trouble.Event)
 		}
 		for _, w := range f.now.good.warnings {
-			f.log.Warn("a policy of the files may not do what is meant", "warning", w)
+			f.log.Warn("a policy of the files may not do what is meant", "warning", w, trouble.Event)
 		}
 		f.update(f.cfg.Store.State())
 		f.now.inForce = len(f.diff.docs) == 0
@@ -273,7 +276,7 @@ func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
 		if f.firstTime(digest + err.Error()) {
 			f.now.errors++
 			f.log.Error("the cluster refuses the policy files; the policies in force stay, and it is asked again",
-				"err", err)
+				"err", err, trouble.While(f.isRefused), trouble.Alert("PolicyFilesInvalid"))
 		}
 	default:
 		f.wait(err.Error())
@@ -288,4 +291,10 @@ func some(domains []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(domains[:maxNamed], ", "), len(domains)-maxNamed)
 	}
 	return strings.Join(domains, ", ")
+}
+
+// isRefused reports whether the cluster still refuses the files. Any goroutine may call it.
+func (f *Follower) isRefused() bool {
+	v := f.view.Load()
+	return v.refused != nil && !v.inForce
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/retryafter"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/source/listedit"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/policy/records"
@@ -95,12 +96,13 @@ func New(cfg Config) *Follower {
 func (f *Follower) SetFeeds(feeds []Feed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	trouble.End(f.cfg.Logger, f)
 	states := map[string]*state{}
 	for _, feed := range feeds {
 		s := cmp.Or(f.states[feed.key()], &state{})
 		s.feed, states[feed.key()] = feed, s
 		if problem := listedit.UnknownBot(feed.list); problem != "" {
-			f.cfg.Logger.Warn("a feed is named after an unknown bot", "problem", problem)
+			f.cfg.Logger.Warn("a feed is named after an unknown bot", "list", feed.list, "problem", problem, trouble.Until(f))
 		}
 	}
 	f.states = states
@@ -206,11 +208,21 @@ func (f *Follower) try(ctx context.Context, store Store, feed *Feed, last *weirv
 	asked := retryafter.Of(source.header, now, maxRetryAfter)
 	poll.BackOff, poll.RetryAfter = int64(backOff), int64(asked)
 	if len(h.own) > 0 && h.inForce == 0 {
-		log.Error("feed failed, and its entries have passed max_age", "err", err, "retry", max(backOff, asked))
+		log.Error("feed failed, and its entries have passed max_age", "err", err, "retry", max(backOff, asked),
+			trouble.While(func() bool { return f.fails(feed) }), trouble.Alert("FeedFails"))
 	} else {
-		log.Warn("feed failed; its list keeps its entries", "err", err, "retry", max(backOff, asked))
+		log.Warn("feed failed; its list keeps its entries", "err", err, "retry", max(backOff, asked),
+			trouble.While(func() bool { return f.fails(feed) }), trouble.Alert("FeedFails"))
 	}
 	return poll
+}
+
+// fails reports whether this node still reads a feed, and its last try has failed.
+func (f *Follower) fails(feed *Feed) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := f.states[feed.key()]
+	return f.leading && s != nil && s.poll.GetBackOff() > 0
 }
 
 // ifIntact returns last if the list is as the last good read left it, and nil otherwise. Only then can the list stand

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -75,7 +76,8 @@ func (w *Writer) Run(ctx context.Context) {
 			return
 		}
 		if err := w.round(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, policystore.ErrUnknown) {
-			w.cfg.Logger.Warn("a checkpoint of prepaid balances was not written, and is tried again", "err", err)
+			w.cfg.Logger.Warn("a checkpoint of prepaid balances was not written, and is tried again", "err", err,
+				trouble.Repeats, trouble.Alert("NoLeader"))
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/recall"
@@ -131,7 +132,7 @@ func (w *Writer) Lag() time.Duration { return time.Since(*w.copied.Load()) }
 // load gives the node the copies in the file, and reports whether the file may be replaced.
 func (w *Writer) load() bool {
 	slow := time.AfterFunc(stallTime, func() {
-		w.log.Warn("the local copy of counts takes long to read: the node starts without it, and adds it later")
+		w.log.Warn("the local copy of counts takes long to read: the node starts without it, and adds it later", trouble.Event)
 		w.cfg.Node.Loaded(nil)
 	})
 	copies, err := w.cfg.read(func() { slow.Reset(stallTime) })
@@ -142,10 +143,12 @@ func (w *Writer) load() bool {
 	w.cfg.Node.Loaded(copies)
 	switch {
 	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
-		w.log.Warn("the local copy of counts is neither read nor written", "err", err)
+		w.log.Warn("the local copy of counts is neither read nor written", "err", err,
+			trouble.UntilRestart, trouble.Alert("LocalCopyStale"))
 		return false
 	case err != nil:
-		w.log.Warn("the local copy of counts is not read to its end: counts that no other node has may be lost", "err", err, "copies", len(copies))
+		w.log.Warn("the local copy of counts is not read to its end: counts that no other node has may be lost", "err", err, "copies", len(copies),
+			trouble.Event)
 	}
 	return true
 }
@@ -205,7 +208,8 @@ func (w *Writer) round(last bool) time.Duration {
 	began := time.Now()
 	stalled := time.AfterFunc(stallTime, func() {
 		w.out.release()
-		w.log.Warn("the local copy of counts falls behind: the disk is too slow; checks are not affected")
+		w.log.Warn("the local copy of counts falls behind: the disk is too slow; checks are not affected",
+			trouble.Until(w), trouble.Alert("LocalCopyStale"))
 	})
 	defer stalled.Stop()
 	err := w.out.write(last)
@@ -217,6 +221,7 @@ func (w *Writer) round(last bool) time.Duration {
 	if err != nil {
 		return w.fail(err)
 	}
+	trouble.End(w.log, w)
 	w.copied.Store(&began)
 	w.bytes.Store(w.out.size)
 	return max(w.cfg.Interval-time.Since(began), min((costShare-1)*took, maxPause))
@@ -226,10 +231,12 @@ func (w *Writer) round(last bool) time.Duration {
 func (w *Writer) fail(err error) time.Duration {
 	w.out.abandon()
 	if !atomicfile.DiskFull(err) {
-		w.log.Warn("the local copy of counts is not written; checks are not affected", "err", err)
+		w.log.Warn("the local copy of counts is not written; checks are not affected", "err", err,
+			trouble.Until(w), trouble.Alert("LocalCopyStale"))
 		return retryPause
 	}
-	w.log.Warn("the disk is full, so the local copy of counts falls behind: make room; checks are not affected", "err", err)
+	w.log.Warn("the disk is full, so the local copy of counts falls behind: make room; checks are not affected", "err", err,
+		trouble.Until(w), trouble.Alert("LocalCopyStale"))
 	return fullPause
 }
 

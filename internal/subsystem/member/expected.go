@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/subsystem"
@@ -50,7 +51,10 @@ func (m *Member) followExpected(ctx context.Context) {
 			return
 		}
 		if err := m.removeUnexpected(ctx); err != nil && ctx.Err() == nil {
-			warn.Do(func() { m.cfg.Log.Warn("nodes that are not in expected_members are not removed", "err", err) })
+			warn.Do(func() {
+				m.cfg.Log.Warn("nodes that are not in expected_members are not removed", "err", err,
+					trouble.Every(time.Minute))
+			})
 		}
 	})
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore"
 )
 
@@ -22,10 +23,10 @@ func (m *Member) met(name string) {
 		return
 	}
 	m.marking.Go(func() { // gossip and the peer listener, which call met, are closed before the wait
-		m.cfg.Log.Error("this node stops because it is a former member", "reason", why)
+		m.cfg.Log.Error("this node stops because it is a former member", "reason", why, trouble.Event)
 		if dir := m.cfg.Store.Dir; dir != nil {
 			if err := dir.Supersede(name); err != nil {
-				m.cfg.Log.Warn("the data dir is not marked as a former member's: do not start it again", "err", err)
+				m.cfg.Log.Warn("the data dir is not marked as a former member's: do not start it again", "err", err, trouble.Event)
 			}
 		}
 		m.cfg.Fail(why)

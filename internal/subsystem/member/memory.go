@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/ring"
 )
@@ -46,7 +47,8 @@ func (m *Member) tendMemory(ctx context.Context) {
 			domain, name = most.Domain, m.domainName(policies, most.Domain)
 		}
 		log.Warn("bucket memory is full: new keys of the domain that fills it follow their fail_mode; stop the flood or raise bucket_memory",
-			"domain", cmp.Or(name, fmt.Sprintf("unknown (%016x)", domain)), "domain_bytes", most.Bytes, "bucket_memory", m.cfg.BucketMemory)
+			"domain", cmp.Or(name, fmt.Sprintf("unknown (%016x)", domain)), "domain_bytes", most.Bytes, "bucket_memory", m.cfg.BucketMemory,
+			trouble.Repeats, trouble.Alert("MemoryNearlyFull"))
 	}
 }
 

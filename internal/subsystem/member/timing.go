@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // followEvery is how often a node looks at the wall clock and at the round trip to its peers.
@@ -18,16 +19,16 @@ type follower interface {
 func (m *Member) followClock(c follower) {
 	if by := c.Follow(m.Cluster.Majority); by > 0 {
 		m.cfg.Log.Warn("the machine's clock was set forward: windows follow once most members agree, or if it stays so",
-			"by", by.Round(time.Millisecond), "after", clock.Confirmed)
+			"by", by.Round(time.Millisecond), "after", clock.Confirmed, trouble.Event)
 	} else if by < 0 {
 		m.cfg.Log.Warn("the machine's clock was set back: time passes at half speed until windows match the clock again",
-			"by", (-by).Round(time.Millisecond))
+			"by", (-by).Round(time.Millisecond), trouble.Event)
 	}
 }
 
 // followDistance tells raft the round trip between the nodes.
 func (m *Member) followDistance() {
 	if err := m.Store.SetRoundTrip(m.Cluster.RoundTrip()); err != nil {
-		m.cfg.Log.Warn("cannot adapt the election timeout to the round trip between the nodes", "err", err)
+		m.cfg.Log.Warn("cannot adapt the election timeout to the round trip between the nodes", "err", err, trouble.Repeats)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/certs"
@@ -31,6 +32,7 @@ type Config struct {
 	NodeID, DataDir     string
 	TLS                 certs.Config // TLS is off if it names no certificate
 	GossipKeys, DataKey string
+	Refusals            *noverdict.Tally // follows the callers whose handshakes fail; may be nil
 
 	Auth, MetricsOpen   bool
 	OIDC                login.OIDC // Open fills in its Grants and RootCAs
@@ -129,7 +131,7 @@ func (s *Security) Attach(m *member.Member) error {
 	}
 	s.Guard = access.New(guard)
 	if s.Certs != nil {
-		s.Certs.ClientRefused = s.Guard.CertificateRefused
+		s.Certs.ClientRefused, s.Certs.Refusals = s.Guard.CertificateRefused, s.cfg.Refusals
 	}
 	m.Cluster.Handle(audit.Topic, s.Audit.Answer)
 	m.Cluster.Handle(gossipKeysTopic, s.answerGossipKeys)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attribute/needs"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/policy"
 )
@@ -55,7 +56,12 @@ func (s *Sources) warnOfPlaces(ctx context.Context) {
 			for need := range all {
 				if !logged[need] {
 					s.cfg.Log.Warn("geo_db is not set: policies on this attribute apply only to checks that send it",
-						"domain", need.Domain, "attribute", need.Attribute)
+						"domain", need.Domain, "attribute", need.Attribute, trouble.Until(need))
+				}
+			}
+			for need := range logged {
+				if !all[need] {
+					trouble.End(s.cfg.Log, need)
 				}
 			}
 			logged = all

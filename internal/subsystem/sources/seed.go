@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -96,7 +97,7 @@ func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warning
 		case err == nil:
 			s.cfg.Log.Info("empty cluster seeded with policies", "documents", len(docs), "policy_version", res.PolicyVersion)
 			for _, w := range warnings {
-				s.cfg.Log.Warn("a seed policy may not do what is meant", "warning", w)
+				s.cfg.Log.Warn("a seed policy may not do what is meant", "warning", w, trouble.Event)
 			}
 			s.seeded.Store(true)
 			return
@@ -107,11 +108,12 @@ func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warning
 		case early && patience > 0:
 			patience--
 		case errors.Is(err, policystore.ErrInvalid):
-			s.cfg.Log.Error("the cluster refuses the policies that were to seed it", "err", err)
+			s.cfg.Log.Error("the cluster refuses the policies that were to seed it", "err", err,
+				trouble.While(func() bool { return s.member.Store.State().Version == 0 }))
 			s.seeded.Store(true)
 			return
 		case !errors.Is(err, policystore.ErrNoLeader) && ctx.Err() == nil:
-			s.cfg.Log.Warn("seeding policies", "err", err)
+			s.cfg.Log.Warn("seeding policies", "err", err, trouble.Repeats)
 		}
 		select {
 		case <-ctx.Done():

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/control"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/subsystem"
@@ -34,11 +35,11 @@ func (c clockCheck) Loaded(copies []recall.Copy) {
 	switch {
 	case behind > recall.MaxAhead && behind <= maxClockError && settable && len(c.member.Cluster.Table().Members) <= 1:
 		c.env.Log.Warn("the machine's clock is behind the local copy of counts: time goes on from the copy; check the time service",
-			"by", behind.Round(time.Second))
+			"by", behind.Round(time.Second), trouble.Event)
 		system.Advance(behind)
 	case written != 0 && -behind > maxClockError:
 		c.env.Log.Warn("the local copy of counts is old by this machine's clock, so counts may have expired: "+
-			"if the node was not off for so long, check the time service", "age", (-behind).Round(time.Hour))
+			"if the node was not off for so long, check the time service", "age", (-behind).Round(time.Hour), trouble.Event)
 	}
 	if store := c.member.Store; store.Restored() && store.Policies().Metered() {
 		localcopy.Reopen(copies)

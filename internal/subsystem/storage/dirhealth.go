@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/internal/subsystem"
 )
@@ -67,7 +68,8 @@ func (s *Storage) checkDir(ctx context.Context) {
 		}
 		switch before := s.health.fault.Swap(fault); {
 		case fault != nil && before == nil:
-			s.cfg.Log.Error("the data directory is unusable", "err", *fault)
+			s.cfg.Log.Error("the data directory is unusable", "err", *fault,
+				trouble.While(func() bool { return s.DirFault() != "" }), trouble.Alert("DataDirUnusable"))
 		case fault == nil && before != nil:
 			s.cfg.Log.Info("the data directory is usable again")
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/checkpoint"
 	"github.com/weir-io/weir/internal/storage/localcopy"
@@ -148,7 +149,7 @@ func (s *Storage) Start() {
 		s.marker.start(s.unsent.safe, s.localCopy.Lag)
 	} else if s.Dir != nil {
 		if err := localcopy.Remove(s.Dir.CountsFile()); err != nil {
-			s.cfg.Log.Warn("the local copy of counts is turned off, but its file stays", "err", err)
+			s.cfg.Log.Warn("the local copy of counts is turned off, but its file stays", "err", err, trouble.UntilRestart)
 		}
 	}
 	if s.snapshots != nil {
@@ -173,10 +174,14 @@ func (s *Storage) Run(ctx context.Context) {
 		return
 	}
 	wg.Go(func() { s.unsent.run(ctx) })
+	wg.Go(func() { s.recordStart(ctx) })
 	wg.Go(func() { s.checkDir(ctx) })
 	reserve := func() {
 		if err := s.Dir.Reserve(); err != nil {
-			s.cfg.Log.Warn("no disk space is reserved for raft's log: make room in the data directory", "err", err)
+			s.cfg.Log.Warn("no disk space is reserved for raft's log: make room in the data directory", "err", err,
+				trouble.Until(s.Dir), trouble.Alert("DataDirUnusable"))
+		} else {
+			trouble.End(s.cfg.Log, s.Dir)
 		}
 	}
 	reserve()
@@ -187,11 +192,13 @@ func (s *Storage) Run(ctx context.Context) {
 func (s *Storage) warnOfMeters(ctx context.Context) {
 	warned := false
 	subsystem.Every(ctx, time.Second, func() {
-		if !warned && s.member.Store.Policies().Metered() {
-			warned = true
-			s.cfg.Log.Warn("a policy is metered, but this node has no data directory: " +
-				"if all nodes stop, the ledger, balances and client records may be lost; set --data-dir")
+		metered := s.member.Store.Policies().Metered()
+		if metered && !warned {
+			s.cfg.Log.Warn("a policy is metered, but this node has no data directory: "+
+				"if all nodes stop, the ledger, balances and client records may be lost; set --data-dir",
+				trouble.While(func() bool { return s.member.Store.Policies().Metered() }))
 		}
+		warned = metered
 	})
 }
 

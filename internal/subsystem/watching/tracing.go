@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/cluster"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch/tracing"
 )
 
@@ -37,6 +38,6 @@ func (w *Watching) Finish(ctx context.Context) {
 		return
 	}
 	if err := w.Tracer.Close(ctx); err != nil {
-		w.cfg.Log.Warn("the connection to the collector was not closed", "err", err)
+		w.cfg.Log.Warn("the connection to the collector was not closed", "err", err, trouble.Event)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/frontend/watchapi"
 	"github.com/weir-io/weir/internal/security/audit"
@@ -220,7 +221,7 @@ func (w *Watching) Close() {
 	}
 	if w.stats != nil {
 		if err := w.stats.Close(); err != nil {
-			w.cfg.Log.Warn("the latest statistics of checks were not saved", "err", err)
+			w.cfg.Log.Warn("the latest statistics of checks were not saved", "err", err, trouble.Event)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/notify"
@@ -160,6 +161,7 @@ func (a *Alerter) answer(_ context.Context, q *question) (*answer, error) {
 		if a.cfg.Notes != nil {
 			*out.Notes = a.cfg.Notes()
 		}
+		out.Notes.Leader = a.cfg.Leader()
 		return out, nil
 	}
 	out := answer{Leads: a.leads(), Readings: a.read(), Listeners: a.notifier.ListenerStatuses()}
@@ -207,7 +209,7 @@ func (a *Alerter) hand(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	if _, err := handTopic.Gather(ctx, a.asker, s); err != nil {
-		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err)
+		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err, trouble.Repeats)
 	}
 }
 

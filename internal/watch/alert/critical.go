@@ -17,7 +17,7 @@ var criticalRules = []rule{
 		remedy: remedy{
 			atOnce: true, detail: riskDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow SlowNode NodeMissing QuorumAtRisk",
 			effect: "Replicas decide for its keys while most voters are up. Each further failure may lose counts.",
-			next:   "Read the end of its log and start it again. `weir cluster members` shows when it is back.",
+			next:   "If it has stopped, read the end of its log and start it again. If it runs, give its address to `weir doctor`.",
 		},
 	},
 	{
@@ -47,7 +47,7 @@ var criticalRules = []rule{
 			atOnce: true, detail: quorumDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow NodeDown NotReady",
 			cause:  "there is no leader",
 			effect: "Checks go on, but are degraded. Policies cannot be changed.",
-			next:   "Start the missing voters or repair their network. `weir cluster members` shows who answers.",
+			next:   "Start the missing voters. If they run, give their addresses to `weir doctor`: they may have a leader.",
 		},
 	},
 	{

@@ -45,14 +45,15 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	a.mu.Lock()
 	s, silenced := a.state, a.silences
 	a.mu.Unlock()
-	r := &round{now: a.now(), readings: map[string]readings{}, led: leader != "", facts: known, receivers: s.Receivers}
-	r.notes = map[string]*Notes{}
-	for id, said := range answers.Of {
+	r := &round{now: a.now(), readings: map[string]readings{}, notes: map[string]*Notes{}, facts: known, receivers: s.Receivers}
+	for _, id := range answers.Nodes() {
+		said := answers.Of[id]
 		r.readings[id] = said.Readings
 		if said.Notes != nil {
-			r.notes[id] = said.Notes
+			r.notes[id], leader = said.Notes, cmp.Or(leader, said.Notes.Leader) // the leader may not reach this node
 		}
 	}
+	r.led = leader != ""
 	s.Roll.next(r, a.cfg.Table())
 	problems, pending := r.problems(s.Verdict)
 	for _, p := range problems {
@@ -69,10 +70,11 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 		}
 		return &weirv1.DiagnoseResponse{Problems: ranked(slices.DeleteFunc(problems, foreign))}, nil
 	}
-	return &weirv1.DiagnoseResponse{
-		Problems: ranked(problems), Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
-		Promises: r.promises(problems, pending, answers.Missing()),
-	}, nil
+	troubles := &weirv1.ClusterProblem{Name: troubleRule.name, Troubles: r.troubles()} // Merge gives each its place
+	return Merge(&weirv1.DiagnoseResponse{
+		NodeId: a.cfg.NodeID, Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
+		Problems: append(ranked(problems), troubles), Promises: r.promises(problems, pending, answers.Missing()),
+	}), nil
 }
 
 // OfIncidents reports whether a problem tells of open incidents, which have its severity.
@@ -107,8 +109,22 @@ func (a *Alerter) readFresh() readings {
 // diagnosed are the rules that can be problems.
 var diagnosed = slices.DeleteFunc(slices.Concat(rules, doctorRules), func(r rule) bool { return r.severity == info })
 
+// remedyOf returns the remedy of a problem's rule. A node of a later release may report a rule that this one lacks.
 func remedyOf(p *weirv1.ClusterProblem) remedy {
-	return diagnosed[slices.IndexFunc(diagnosed, func(r rule) bool { return r.name == p.GetName() })].remedy
+	if p.GetName() == linksRule.name {
+		return linksRule.remedy
+	}
+	if i := slices.IndexFunc(diagnosed, func(r rule) bool { return r.name == p.GetName() }); i >= 0 {
+		return diagnosed[i].remedy
+	}
+	return remedy{}
+}
+
+// problem returns a problem of a rule that has no condition.
+func (r *rule) problem(cause string) *weirv1.ClusterProblem {
+	return &weirv1.ClusterProblem{
+		Name: r.name, Severity: r.severity, Cause: cause, Effect: r.remedy.effect, Next: r.remedy.next, RunbookUrl: r.runbook(),
+	}
 }
 
 // problems returns the instances whose conditions hold, if they name a cause, have become steady or fire in the last
@@ -147,8 +163,7 @@ func (r *round) problems(last verdict) (all, pending []*weirv1.ClusterProblem) {
 	return all, pending
 }
 
-// ranked leaves out the problems that others explain, and sorts the rest: critical ones first, and among equals causes
-// before symptoms. A cause of something critical is critical.
+// ranked leaves out the problems that others explain, and sorts the rest. A cause of something critical is critical.
 func ranked(all []*weirv1.ClusterProblem) (kept []*weirv1.ClusterProblem) {
 	for _, p := range all {
 		cause := slices.IndexFunc(all, func(other *weirv1.ClusterProblem) bool { return explains(other, p) })
@@ -158,12 +173,17 @@ func ranked(all []*weirv1.ClusterProblem) (kept []*weirv1.ClusterProblem) {
 			all[cause].Severity = critical
 		}
 	}
+	sortProblems(kept)
+	return kept
+}
+
+// sortProblems puts critical problems first, and among equals causes before symptoms.
+func sortProblems(all []*weirv1.ClusterProblem) {
 	place := func(p *weirv1.ClusterProblem) int {
 		severe, atOnce := p.GetSeverity() == critical, remedyOf(p).atOnce
 		return slices.Index([]bool{severe && atOnce, severe, atOnce, true}, true)
 	}
-	slices.SortStableFunc(kept, func(a, b *weirv1.ClusterProblem) int { return cmp.Compare(place(a), place(b)) })
-	return kept
+	slices.SortStableFunc(all, func(a, b *weirv1.ClusterProblem) int { return cmp.Compare(place(a), place(b)) })
 }
 
 // explains reports whether one problem follows from another, or is a milder form of it.

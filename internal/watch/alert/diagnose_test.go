@@ -47,3 +47,39 @@ func TestCausesHideTheirSymptoms(t *testing.T) {
 		}
 	}
 }
+
+func TestMergeBlamesWhatFailingLinksHaveInCommon(t *testing.T) {
+	for failing, want := range map[string]string{
+		"a>c b>c":         "c runs, but its links fail: from a to c; from b to c",
+		"c>a c>b":         "c runs, but its links fail: from c to a, b",
+		"a>b b>a":         "links between running nodes fail: from a to b; from b to a",
+		"a>c b>c d>c a>b": "c runs, but its links fail: from a to c; from b to c; from d to c | links between running nodes fail: from a to b",
+		"a>dead b>dead":   "about dead: silent",
+	} {
+		logged := &weirv1.ClusterProblem{Name: "WeirTrouble"}
+		for one := range strings.FieldsSeq(failing) {
+			from, to, _ := strings.Cut(one, ">")
+			logged.Troubles = append(logged.Troubles, &weirv1.NodeTrouble{NodeId: from, Peer: to, Message: "silent", Alert: "WeirPeerUnreachable"})
+		}
+		view := &weirv1.DiagnoseResponse{NodeId: "a", Nodes: strings.Fields("a b c d"), Leader: "a", Problems: []*weirv1.ClusterProblem{logged}}
+		merged := Merge(Merge(view), view)
+		var got []string
+		for _, p := range merged.GetProblems() {
+			got = append(got, p.GetCause())
+		}
+		if strings.Join(got, " | ") != want || len(TroublesOf(merged)) != len(logged.GetTroubles()) {
+			t.Errorf("%s: got %q with %d troubles, want %q with each trouble once", failing, got, len(TroublesOf(merged)), want)
+		}
+	}
+}
+
+func TestMergeKeepsWhatOnlyOneNodeSees(t *testing.T) {
+	nodes := strings.Fields("a b")
+	merged := Merge(
+		&weirv1.DiagnoseResponse{NodeId: "a", Nodes: nodes, Leader: "a"},
+		&weirv1.DiagnoseResponse{NodeId: "b", Nodes: nodes, Problems: []*weirv1.ClusterProblem{{Name: "WeirNoLeader"}, {Name: "WeirOfALaterRelease"}}},
+	)
+	if got := merged.GetProblems(); len(got) != 1 || got[0].GetName() != "WeirOfALaterRelease" || strings.Join(got[0].GetSeenBy(), " ") != "b" {
+		t.Errorf("got %v, want only b's second problem", got)
+	}
+}

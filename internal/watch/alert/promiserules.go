@@ -38,7 +38,7 @@ var promiseRules = []rule{
 		summary:     "the data directory of {{ $labels.instance }} is unusable",
 		description: "The node goes on, but would not get its vote, policies and counts back after a restart. Its log says why.",
 		remedy: remedy{
-			atOnce: true, detail: dataDirDetail, explains: "LocalCopyStale AuditStopped",
+			atOnce: true, explains: "LocalCopyStale AuditStopped",
 			effect: "None yet. After a restart, the node may have lost its vote, its policies and its counts.",
 			next:   "Repair the mount, the owner or the free space. If files are gone, run `weir snapshot save` first, and then restart the node.",
 		},
@@ -173,7 +173,7 @@ var promiseRules = []rule{
 		summary:     "{{ $labels.instance }} cannot read the keys of users' tokens",
 		description: "The last keys stay in use, and tokens of newer keys are invalid. The node's log says why.",
 		remedy: remedy{
-			atOnce: true, detail: tokenKeysDetail,
+			atOnce: true,
 			effect: "Tokens of keys that the node has not read give no attributes, or get 401 if a token is required.",
 			next:   "Check whether the node reaches the provider. If a jwt setting is wrong, correct it and run `weir serve --check`.",
 		},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -30,7 +31,7 @@ type promise struct {
 
 // promises are what "all is well" means. The last one stands for all rules that the others do not name.
 var promises = []promise{
-	{text: "there is a leader, and every voter and member answers and is ready", rules: "NoLeader NodeDown NodeMissing NotReady"},
+	{text: "there is a leader, and every voter and member answers and is ready", rules: "NoLeader NodeDown NodeMissing NotReady LinksFail"},
 	{
 		text: "the cluster survives one more failure", rules: "NoLeader QuorumAtRisk",
 		needs: spareVoters, otherwise: "it has a single node or voter",
@@ -50,6 +51,7 @@ var promises = []promise{
 		text:  "the nodes agree in their policies and their version",
 		rules: "NodesDisagree PoliciesDiffer PolicyFilesInvalid PolicyFilesDiffer Quarantined VersionsDiffer",
 	},
+	{text: "no node has a lasting trouble", rules: "Trouble"},
 	{text: "no other alert reports a fault"},
 }
 
@@ -84,24 +86,28 @@ func (r *round) promises(problems, pending []*weirv1.ClusterProblem, missing []s
 			all[i].State, all[i].Note = Skipped, p.otherwise
 		}
 	}
-	mark := func(state string, found []*weirv1.ClusterProblem) {
-		for _, p := range slices.Backward(found) { // the first one sets the note
-			for _, i := range promisesOf(p.GetName()) {
-				all[i].State, all[i].Note = state, p.GetCause()
+	markPromises(all, Pending, pending)
+	markPromises(all, Broken, problems)
+	return all
+}
+
+// markPromises gives a state to the promises that some problems break.
+func markPromises(all []*weirv1.ClusterPromise, state string, found []*weirv1.ClusterProblem) {
+	for _, p := range slices.Backward(found) { // the first one sets the note
+		for _, promise := range all {
+			if slices.ContainsFunc(promisesOf(p.GetName()), func(i int) bool { return promises[i].text == promise.GetText() }) {
+				promise.State, promise.Note = state, p.GetCause()
 			}
 		}
 	}
-	mark(Pending, pending)
-	mark(Broken, problems)
-	return all
 }
 
 // Notes are what a node adds to its readings for a diagnosis. They are texts that no label of a metric may hold.
 type Notes struct {
-	NotReady       string   `json:"not_ready,omitempty"`       // what the node lacks
-	DataDir        string   `json:"data_dir,omitempty"`        // what is wrong with it
-	TokenKeys      string   `json:"token_keys,omitempty"`      // why the keys of users' tokens cannot be read
-	UnknownDomains []string `json:"unknown_domains,omitempty"` // some that checks have named lately
+	NotReady       string            `json:"not_ready,omitempty"` // what the node lacks
+	Leader         string            `json:"leader,omitempty"`    // the one that it knows
+	Troubles       []trouble.Trouble `json:"troubles,omitempty"`
+	UnknownDomains []string          `json:"unknown_domains,omitempty"` // some that checks have named lately
 	// Settings has the settings in which the nodes must agree. A value that may be secret is "set", and one that is not
 	// set is "".
 	Settings map[string]string `json:"settings,omitempty"`
@@ -113,10 +119,6 @@ func (r *round) notesOf(pairs map[string]string) *Notes {
 }
 
 func notReadyDetail(r *round, pairs map[string]string) string { return r.notesOf(pairs).NotReady }
-
-func dataDirDetail(r *round, pairs map[string]string) string { return r.notesOf(pairs).DataDir }
-
-func tokenKeysDetail(r *round, pairs map[string]string) string { return r.notesOf(pairs).TokenKeys }
 
 // maxDomainsShown bounds the names in the cause of WeirUnknownDomain.
 const maxDomainsShown = 8

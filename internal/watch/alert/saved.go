@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // saveSoon asks keepSaved to look at the state.
@@ -48,7 +50,7 @@ func (a *Alerter) save() {
 	}
 	content, err := pack(&s)
 	if err != nil {
-		a.cfg.Logger.Warn("the state of alerts was not saved", "err", err)
+		a.cfg.Logger.Warn("the state of alerts was not saved", "err", err, trouble.Repeats)
 	} else if a.file.Save(content) {
 		a.saved = essence
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch/notify"
 	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -100,7 +101,8 @@ func (l *Ledger) due(receivers int) [][]notice {
 				l.cfg.Buckets.NoticeSent(p, &n, bucket.ToldAll)
 			}
 			if receivers == 0 {
-				l.cfg.Logger.Warn("a quota's notice has no receiver: add one of severity info to the file of notify", "notice", l.alertOf(&n).Summary)
+				l.cfg.Logger.Warn("a quota's notice has no receiver: add one of severity info to the file of notify", "notice", l.alertOf(&n).Summary,
+					trouble.Every(time.Minute))
 			}
 			for i := range due {
 				if n.Told>>i&1 == 0 && len(due[i]) < noticesAtOnce {

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // A Listener is a receiver as the target of events of severity info, which any node sends and which are never resolved.
@@ -75,9 +77,10 @@ func (l *Listener) Tell(ctx context.Context, events []Alert) (done int) {
 	l.gone = refusedWith(err, http.StatusGone)
 	switch log := l.notifier.cfg.Logger.With("receiver", l.sender.Name, "alert", events[0].Name, "err", err); {
 	case l.gone:
-		log.Error("a receiver rejected a notification; correct the file of receivers and send SIGHUP")
+		log.Error("a receiver rejected a notification; correct the file of receivers and send SIGHUP",
+			trouble.While(l.fails), trouble.Alert("NotificationsFail"))
 	case l.failures == 0 && ctx.Err() == nil:
-		log.Warn("a notification failed and will be sent again")
+		log.Warn("a notification failed and will be sent again", trouble.While(l.fails), trouble.Alert("NotificationsFail"))
 	}
 	l.failures++
 	l.next = time.Now().Add(pauseAfter(l.failures, err))
@@ -109,7 +112,8 @@ func (l *Listener) offer(ctx context.Context, events []Alert) (done int, _ error
 		done, err = l.offer(ctx, events[half:])
 		return half + done, err
 	}
-	n.cfg.Logger.Error("a receiver rejected a notice, which is not sent again", "receiver", l.sender.Name, "notice", events[0].Summary, "err", err)
+	n.cfg.Logger.Error("a receiver rejected a notice, which is not sent again", "receiver", l.sender.Name, "notice", events[0].Summary, "err", err,
+		trouble.Event)
 	l.setStatus(func(s *Status) { s.Failure, l.rejectedAt = "it rejected a notice of a quota: "+err.Error(), n.now() })
 	return 1, nil
 }
@@ -118,4 +122,9 @@ func (l *Listener) setStatus(change func(*Status)) {
 	l.notifier.mu.Lock()
 	defer l.notifier.mu.Unlock()
 	change(&l.status)
+}
+
+// fails reports whether the receiver is still configured, and does not take notices.
+func (l *Listener) fails() bool {
+	return slices.ContainsFunc(l.notifier.ListenerStatuses(), func(s Status) bool { return s.Name == l.sender.Name })
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // Config is what a Notifier is made of.
@@ -310,13 +311,23 @@ func (n *Notifier) note(s *sender, g group, err error) {
 	switch {
 	case gone, rejected:
 		n.cfg.Logger.Error("a receiver rejected a notification; correct the file of receivers and send SIGHUP",
-			"receiver", s.Name, "alert", g.entries[0].Name, "err", err)
+			"receiver", s.Name, "alert", g.entries[0].Name, "err", err,
+			trouble.While(func() bool { return n.fails(s.Name) }), trouble.Alert("NotificationsFail"))
 	case err != nil && before == "":
-		n.cfg.Logger.Warn("a notification failed and will be sent again", "receiver", s.Name, "alert", g.entries[0].Name, "err", err)
+		n.cfg.Logger.Warn("a notification failed and will be sent again", "receiver", s.Name, "alert", g.entries[0].Name, "err", err,
+			trouble.While(func() bool { return n.fails(s.Name) }), trouble.Alert("NotificationsFail"))
 	case err == nil && before != "":
 		n.cfg.Logger.Info("a receiver takes notifications again", "receiver", s.Name)
 	}
 	if err == nil && n.cfg.Delivered != nil {
 		n.cfg.Delivered()
 	}
+}
+
+// fails reports whether this node sends the alerts, and a receiver does not take them.
+func (n *Notifier) fails(receiver string) bool {
+	failing := slices.ContainsFunc(n.Statuses(), func(s Status) bool { return s.Name == receiver && s.Failure != "" })
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return failing && n.active
 }

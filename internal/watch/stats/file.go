@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -64,10 +65,11 @@ func (f *file) close() error {
 func (f *file) run() (err error) {
 	switch err := f.load(); {
 	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
-		f.log.Warn("the statistics of checks are neither read nor saved", "err", err)
+		f.log.Warn("the statistics of checks are neither read nor saved", "err", err, trouble.UntilRestart)
 		return nil
 	case err != nil:
-		f.log.Warn("the saved statistics of checks cannot be read: they begin anew; limits are not affected", "err", err)
+		f.log.Warn("the saved statistics of checks cannot be read: they begin anew; limits are not affected", "err", err,
+			trouble.Event)
 	}
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
@@ -77,7 +79,10 @@ func (f *file) run() (err error) {
 			return f.save(err != nil)
 		case <-tick.C:
 			if err = f.save(err != nil); err != nil {
-				f.log.Warn("the statistics of checks are not saved; checks are not affected", "err", err)
+				f.log.Warn("the statistics of checks are not saved; checks are not affected", "err", err,
+					trouble.Until(f), trouble.Alert("DataDirUnusable"))
+			} else {
+				trouble.End(f.log, f)
 			}
 		}
 	}

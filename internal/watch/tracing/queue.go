@@ -12,6 +12,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // Bounds of the export.
@@ -85,7 +86,8 @@ func (e exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) err
 		err = e.SpanExporter.ExportSpans(ctx, spans)
 	}
 	if q.failing.Store(err != nil); err != nil {
-		q.log.Warn("spans were not exported", "spans", len(spans), "err", fmt.Sprintf("%.400v", err))
+		q.log.Warn("spans were not exported", "spans", len(spans), "err", fmt.Sprintf("%.400v", err),
+			trouble.While(q.failing.Load))
 		q.failed.Add(float64(len(spans)))
 	} else {
 		q.sent.Add(float64(len(spans)))

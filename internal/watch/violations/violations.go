@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -46,7 +47,7 @@ func New(cfg watch.Config, owner func(bucket.Hash) string) *Tracker {
 		Name: "weir_violations_dropped_total", Help: "Violations and events that were evicted to stay within watch_memory.",
 	}, []string{"where"})
 	if err := cfg.Metrics.Register(dropped); err != nil {
-		cfg.Logger.Warn("dropped violations are missing from the metrics", "err", err)
+		cfg.Logger.Warn("dropped violations are missing from the metrics", "err", err, trouble.UntilRestart)
 	}
 	t := &Tracker{cfg: cfg, owner: owner}
 	t.asker = ask.NewAsker(cfg.Members, cfg.Logger)

@@ -68,10 +68,12 @@ type DiagnoseResponse struct {
 	Nodes []string `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// The ids of the members that did not answer, sorted.
 	Missing []string `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"`
-	// The id of the leader; empty if the asked node knows none.
+	// The id of the leader; empty if no node that answered knows one.
 	Leader string `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
 	// What holds in a healthy cluster, and whether it was seen to hold. Nodes of v0.5.0 send none.
-	Promises      []*ClusterPromise `protobuf:"bytes,40,rep,name=promises,proto3" json:"promises,omitempty"`
+	Promises []*ClusterPromise `protobuf:"bytes,40,rep,name=promises,proto3" json:"promises,omitempty"`
+	// The id of the asked node. Nodes of v0.6.0 send none.
+	NodeId        string `protobuf:"bytes,41,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,6 +141,13 @@ func (x *DiagnoseResponse) GetPromises() []*ClusterPromise {
 		return x.Promises
 	}
 	return nil
+}
+
+func (x *DiagnoseResponse) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
 }
 
 // One thing that holds in a healthy cluster.
@@ -226,7 +235,11 @@ type ClusterProblem struct {
 	// When the alerts first saw it; absent if they have not yet.
 	Since *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`
 	// Its alert is silenced.
-	Silenced      bool `protobuf:"varint,9,opt,name=silenced,proto3" json:"silenced,omitempty"`
+	Silenced bool `protobuf:"varint,9,opt,name=silenced,proto3" json:"silenced,omitempty"`
+	// The ids of the nodes that see it, sorted.
+	SeenBy []string `protobuf:"bytes,10,rep,name=seen_by,json=seenBy,proto3" json:"seen_by,omitempty"`
+	// What the nodes have logged about it.
+	Troubles      []*NodeTrouble `protobuf:"bytes,11,rep,name=troubles,proto3" json:"troubles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,6 +337,120 @@ func (x *ClusterProblem) GetSilenced() bool {
 	return false
 }
 
+func (x *ClusterProblem) GetSeenBy() []string {
+	if x != nil {
+		return x.SeenBy
+	}
+	return nil
+}
+
+func (x *ClusterProblem) GetTroubles() []*NodeTrouble {
+	if x != nil {
+		return x.Troubles
+	}
+	return nil
+}
+
+// A warning or error in a node's log, about a state that still lasts.
+type NodeTrouble struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the node that has logged it.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// critical for an error, or warning.
+	Severity string `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
+	// The message of the log line.
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The other fields of the log line, as key=value.
+	Details string `protobuf:"bytes,4,opt,name=details,proto3" json:"details,omitempty"`
+	// The id of the other node that it is about, if any.
+	Peer string `protobuf:"bytes,5,opt,name=peer,proto3" json:"peer,omitempty"`
+	// The name of the rule that reports the same state or its cause, if any.
+	Alert string `protobuf:"bytes,6,opt,name=alert,proto3" json:"alert,omitempty"`
+	// When it was first logged, by that node's clock.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeTrouble) Reset() {
+	*x = NodeTrouble{}
+	mi := &file_weir_v1_doctor_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeTrouble) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeTrouble) ProtoMessage() {}
+
+func (x *NodeTrouble) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_doctor_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeTrouble.ProtoReflect.Descriptor instead.
+func (*NodeTrouble) Descriptor() ([]byte, []int) {
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *NodeTrouble) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodeTrouble) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *NodeTrouble) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *NodeTrouble) GetDetails() string {
+	if x != nil {
+		return x.Details
+	}
+	return ""
+}
+
+func (x *NodeTrouble) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *NodeTrouble) GetAlert() string {
+	if x != nil {
+		return x.Alert
+	}
+	return ""
+}
+
+func (x *NodeTrouble) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 // Asks for the report of one member.
 type GetNodeReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -335,7 +462,7 @@ type GetNodeReportRequest struct {
 
 func (x *GetNodeReportRequest) Reset() {
 	*x = GetNodeReportRequest{}
-	mi := &file_weir_v1_doctor_proto_msgTypes[4]
+	mi := &file_weir_v1_doctor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +474,7 @@ func (x *GetNodeReportRequest) String() string {
 func (*GetNodeReportRequest) ProtoMessage() {}
 
 func (x *GetNodeReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_doctor_proto_msgTypes[4]
+	mi := &file_weir_v1_doctor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +487,7 @@ func (x *GetNodeReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeReportRequest.ProtoReflect.Descriptor instead.
 func (*GetNodeReportRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetNodeReportRequest) GetNodeId() string {
@@ -387,7 +514,7 @@ type GetNodeReportResponse struct {
 
 func (x *GetNodeReportResponse) Reset() {
 	*x = GetNodeReportResponse{}
-	mi := &file_weir_v1_doctor_proto_msgTypes[5]
+	mi := &file_weir_v1_doctor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +526,7 @@ func (x *GetNodeReportResponse) String() string {
 func (*GetNodeReportResponse) ProtoMessage() {}
 
 func (x *GetNodeReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_doctor_proto_msgTypes[5]
+	mi := &file_weir_v1_doctor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +539,7 @@ func (x *GetNodeReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeReportResponse.ProtoReflect.Descriptor instead.
 func (*GetNodeReportResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_doctor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetNodeReportResponse) GetVersion() string {
@@ -448,17 +575,18 @@ var File_weir_v1_doctor_proto protoreflect.FileDescriptor
 const file_weir_v1_doctor_proto_rawDesc = "" +
 	"\n" +
 	"\x14weir/v1/doctor.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x11\n" +
-	"\x0fDiagnoseRequest\"\xc4\x01\n" +
+	"\x0fDiagnoseRequest\"\xdd\x01\n" +
 	"\x10DiagnoseResponse\x123\n" +
 	"\bproblems\x18\x01 \x03(\v2\x17.weir.v1.ClusterProblemR\bproblems\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x03 \x03(\tR\amissing\x12\x16\n" +
 	"\x06leader\x18\x04 \x01(\tR\x06leader\x123\n" +
-	"\bpromises\x18( \x03(\v2\x17.weir.v1.ClusterPromiseR\bpromises\"N\n" +
+	"\bpromises\x18( \x03(\v2\x17.weir.v1.ClusterPromiseR\bpromises\x12\x17\n" +
+	"\anode_id\x18) \x01(\tR\x06nodeId\"N\n" +
 	"\x0eClusterPromise\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
-	"\x04note\x18\x03 \x01(\tR\x04note\"\xe9\x02\n" +
+	"\x04note\x18\x03 \x01(\tR\x04note\"\xb4\x03\n" +
 	"\x0eClusterProblem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12;\n" +
@@ -469,10 +597,21 @@ const file_weir_v1_doctor_proto_rawDesc = "" +
 	"\vrunbook_url\x18\a \x01(\tR\n" +
 	"runbookUrl\x120\n" +
 	"\x05since\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1a\n" +
-	"\bsilenced\x18\t \x01(\bR\bsilenced\x1a9\n" +
+	"\bsilenced\x18\t \x01(\bR\bsilenced\x12\x17\n" +
+	"\aseen_by\x18\n" +
+	" \x03(\tR\x06seenBy\x120\n" +
+	"\btroubles\x18\v \x03(\v2\x14.weir.v1.NodeTroubleR\btroubles\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"/\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd2\x01\n" +
+	"\vNodeTrouble\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
+	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x18\n" +
+	"\adetails\x18\x04 \x01(\tR\adetails\x12\x12\n" +
+	"\x04peer\x18\x05 \x01(\tR\x04peer\x12\x14\n" +
+	"\x05alert\x18\x06 \x01(\tR\x05alert\x120\n" +
+	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"/\n" +
 	"\x14GetNodeReportRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\xf2\x01\n" +
 	"\x15GetNodeReportResponse\x12\x18\n" +
@@ -501,33 +640,36 @@ func file_weir_v1_doctor_proto_rawDescGZIP() []byte {
 	return file_weir_v1_doctor_proto_rawDescData
 }
 
-var file_weir_v1_doctor_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_weir_v1_doctor_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_weir_v1_doctor_proto_goTypes = []any{
 	(*DiagnoseRequest)(nil),       // 0: weir.v1.DiagnoseRequest
 	(*DiagnoseResponse)(nil),      // 1: weir.v1.DiagnoseResponse
 	(*ClusterPromise)(nil),        // 2: weir.v1.ClusterPromise
 	(*ClusterProblem)(nil),        // 3: weir.v1.ClusterProblem
-	(*GetNodeReportRequest)(nil),  // 4: weir.v1.GetNodeReportRequest
-	(*GetNodeReportResponse)(nil), // 5: weir.v1.GetNodeReportResponse
-	nil,                           // 6: weir.v1.ClusterProblem.LabelsEntry
-	nil,                           // 7: weir.v1.GetNodeReportResponse.SettingsEntry
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
+	(*NodeTrouble)(nil),           // 4: weir.v1.NodeTrouble
+	(*GetNodeReportRequest)(nil),  // 5: weir.v1.GetNodeReportRequest
+	(*GetNodeReportResponse)(nil), // 6: weir.v1.GetNodeReportResponse
+	nil,                           // 7: weir.v1.ClusterProblem.LabelsEntry
+	nil,                           // 8: weir.v1.GetNodeReportResponse.SettingsEntry
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
 }
 var file_weir_v1_doctor_proto_depIdxs = []int32{
 	3, // 0: weir.v1.DiagnoseResponse.problems:type_name -> weir.v1.ClusterProblem
 	2, // 1: weir.v1.DiagnoseResponse.promises:type_name -> weir.v1.ClusterPromise
-	6, // 2: weir.v1.ClusterProblem.labels:type_name -> weir.v1.ClusterProblem.LabelsEntry
-	8, // 3: weir.v1.ClusterProblem.since:type_name -> google.protobuf.Timestamp
-	7, // 4: weir.v1.GetNodeReportResponse.settings:type_name -> weir.v1.GetNodeReportResponse.SettingsEntry
-	0, // 5: weir.v1.Doctor.Diagnose:input_type -> weir.v1.DiagnoseRequest
-	4, // 6: weir.v1.Doctor.GetNodeReport:input_type -> weir.v1.GetNodeReportRequest
-	1, // 7: weir.v1.Doctor.Diagnose:output_type -> weir.v1.DiagnoseResponse
-	5, // 8: weir.v1.Doctor.GetNodeReport:output_type -> weir.v1.GetNodeReportResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	7, // 2: weir.v1.ClusterProblem.labels:type_name -> weir.v1.ClusterProblem.LabelsEntry
+	9, // 3: weir.v1.ClusterProblem.since:type_name -> google.protobuf.Timestamp
+	4, // 4: weir.v1.ClusterProblem.troubles:type_name -> weir.v1.NodeTrouble
+	9, // 5: weir.v1.NodeTrouble.since:type_name -> google.protobuf.Timestamp
+	8, // 6: weir.v1.GetNodeReportResponse.settings:type_name -> weir.v1.GetNodeReportResponse.SettingsEntry
+	0, // 7: weir.v1.Doctor.Diagnose:input_type -> weir.v1.DiagnoseRequest
+	5, // 8: weir.v1.Doctor.GetNodeReport:input_type -> weir.v1.GetNodeReportRequest
+	1, // 9: weir.v1.Doctor.Diagnose:output_type -> weir.v1.DiagnoseResponse
+	6, // 10: weir.v1.Doctor.GetNodeReport:output_type -> weir.v1.GetNodeReportResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_doctor_proto_init() }
@@ -541,7 +683,7 @@ func file_weir_v1_doctor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_doctor_proto_rawDesc), len(file_weir_v1_doctor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,7 +31,7 @@ type Doctor struct {
 
 // Help is shown by --help.
 func (Doctor) Help() string {
-	return `Asks all members, and prints only what is wrong, the worst first: its cause, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node does not answer. Give several addresses, in case one node hangs.
+	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node does not answer. Give the addresses of all nodes, since each may see something else.
 
 The bundle has versions, settings, members, alerts, metrics and goroutines. It has no secrets or keys, and numbers stand for the names of domains, policies, lists and callers. It does have the ids and addresses of the nodes.
 
@@ -65,9 +65,10 @@ func (c *Doctor) Run(ctx context.Context, s *console.Streams) error {
 	return err
 }
 
-// diagnose asks all addresses at once, so that a node that hangs delays nothing. It returns the best answer, and the
-// flags that reach its node. If no node can be reached, that is the problem, and the flags are nil.
-func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, via *nodes.Flags, _ error) {
+// diagnose asks all addresses at once, so that a node that hangs delays nothing. It returns what their nodes see
+// together, and the flags that reach a node which has heard most of them. If no node can be reached, that is the
+// problem, and the flags are nil.
+func (c *Doctor) diagnose(ctx context.Context) (found *weirv1.DiagnoseResponse, via *nodes.Flags, _ error) {
 	if err := c.Load(); err != nil {
 		return nil, nil, err
 	}
@@ -82,15 +83,15 @@ func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, v
 		})
 	}
 	asking.Wait()
-	for i, answer := range answers {
-		if errs[i] == nil && (best == nil || better(answer, best)) {
-			best, via = answer, &each[i]
+	if cluster := largestCluster(answers); len(cluster) > 0 {
+		found, via = c.merge(answers, cluster), &each[cluster[0]]
+		found.Problems = append(found.Problems, unreached(errs, found)...)
+		for i, answer := range answers {
+			if answer != nil && !slices.Contains(cluster, i) {
+				found.Problems = append(found.Problems, stranger(c.Addr[i], answer, found))
+			}
 		}
-	}
-	if best != nil {
-		best.Problems = append(best.Problems, unreached(errs, best)...)
-		best.Problems = append(best.Problems, strangers(c.Addr, answers, best)...)
-		return best, via, nil
+		return found, via, nil
 	}
 	all := errors.Join(errs...)
 	for i, err := range errs {
@@ -110,10 +111,44 @@ func (c *Doctor) diagnose(ctx context.Context) (best *weirv1.DiagnoseResponse, v
 	}}}, nil, nil
 }
 
-// better reports whether an answer is of more nodes than another, or of as many with a leader that the other lacks.
-func better(a, b *weirv1.DiagnoseResponse) bool {
-	more := len(a.GetNodes()) - len(b.GetNodes())
-	return more > 0 || (more == 0 && a.GetLeader() != "" && b.GetLeader() == "")
+// largestCluster returns the places of the answers that come from the cluster of which most nodes have answered. The first
+// one has heard most nodes. An address that gave no answer has nil.
+func largestCluster(answers []*weirv1.DiagnoseResponse) (places []int) {
+	var first *weirv1.DiagnoseResponse
+	for i, answer := range answers {
+		if answer != nil && (first == nil || weight(answer) > weight(first)) {
+			first, places = answer, []int{i}
+		}
+	}
+	for i, answer := range answers {
+		if answer != nil && answer != first && knows(answer, first) && knows(first, answer) {
+			places = append(places, i)
+		}
+	}
+	return places
+}
+
+// weight tells a cluster from a node that waits to join one: it counts the nodes of an answer, and then its leader.
+func weight(answer *weirv1.DiagnoseResponse) int {
+	return 2*len(answer.GetNodes()) + min(len(answer.GetLeader()), 1)
+}
+
+// knows reports whether some node of another answer is a member by this one. A caller that is limited to domains gets no nodes.
+func knows(answer, other *weirv1.DiagnoseResponse) bool {
+	members := slices.Concat(answer.GetNodes(), answer.GetMissing())
+	return len(members) == 0 || slices.ContainsFunc(other.GetNodes(), func(id string) bool { return slices.Contains(members, id) })
+}
+
+// merge returns what the answers at some places say together.
+func (c *Doctor) merge(answers []*weirv1.DiagnoseResponse, places []int) *weirv1.DiagnoseResponse {
+	var views []*weirv1.DiagnoseResponse
+	for _, i := range places {
+		if view := answers[i]; view.GetNodeId() == "" && len(view.GetNodes()) > 0 { // it runs an earlier release
+			view.NodeId = c.Addr[i]
+		}
+		views = append(views, answers[i])
+	}
+	return alert.Merge(views...)
 }
 
 // unreached returns a problem for each address that gave no answer, unless members that are missing may explain them
@@ -134,27 +169,20 @@ func unreached(errs []error, found *weirv1.DiagnoseResponse) (problems []*weirv1
 	return problems
 }
 
-// strangers returns a problem for each address whose node shares no member with the best answer. The members do not know
-// of a node that could not join, or that has founded a cluster of its own.
-func strangers(addrs []string, answers []*weirv1.DiagnoseResponse, best *weirv1.DiagnoseResponse) (problems []*weirv1.ClusterProblem) {
-	isMember := func(id string) bool { return slices.Contains(best.GetNodes(), id) }
-	for i, answer := range answers {
-		if len(answer.GetNodes()) == 0 || slices.ContainsFunc(answer.GetNodes(), isMember) {
-			continue
-		}
-		why := "it belongs to a cluster that " + answer.GetLeader() + " leads"
-		if answer.GetLeader() == "" && len(answer.GetProblems()) > 0 {
-			why = answer.GetProblems()[0].GetCause()
-		}
-		problems = append(problems, &weirv1.ClusterProblem{
-			Name: "WeirNodeMissing", Severity: "critical",
-			Cause:  fmt.Sprintf("the node at %s is apart from %s: %s", addrs[i], strings.Join(best.GetNodes(), ", "), why),
-			Effect: "Clients that ask it get no verdicts, or verdicts by other policies and counts.",
-			Next: "Compare its join, keys and certificates with the members', and run `weir doctor --addr " + addrs[i] + "`. " +
-				"A node that has founded its own cluster needs an empty data directory to join.",
-		})
+// stranger returns the problem of a node that is no member of the cluster. The members do not know of a node that could not
+// join, or that has founded a cluster of its own.
+func stranger(addr string, answer, cluster *weirv1.DiagnoseResponse) *weirv1.ClusterProblem {
+	why := "it belongs to a cluster that " + answer.GetLeader() + " leads"
+	if answer.GetLeader() == "" && len(answer.GetProblems()) > 0 {
+		why = answer.GetProblems()[0].GetCause()
 	}
-	return problems
+	return &weirv1.ClusterProblem{
+		Name: "WeirNodeMissing", Severity: "critical", Troubles: alert.TroublesOf(answer),
+		Cause:  fmt.Sprintf("the node at %s is apart from %s: %s", addr, strings.Join(cluster.GetNodes(), ", "), why),
+		Effect: "Clients that ask it get no verdicts, or verdicts by other policies and counts.",
+		Next: "Compare its join, keys and certificates with the members', and run `weir doctor --addr " + addr + "`. " +
+			"A node that has founded its own cluster needs an empty data directory to join.",
+	}
 }
 
 // printPromises lists what was checked.
@@ -191,6 +219,12 @@ func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 		}
 		s.Printf("%s: %s\n", printable.Text(p.GetSeverity()), printable.Text(p.GetCause()))
 		line := func(name, text string) { s.Printf("  %-8s %s\n", name, printable.Text(text)) }
+		if len(p.GetSeenBy()) > 0 && len(found.GetNodes()) > 1 {
+			line("seen by", strings.Join(p.GetSeenBy(), ", "))
+		}
+		for _, logged := range alert.TroubleLines(p) {
+			line("log", logged)
+		}
 		line("effect", p.GetEffect())
 		line("next", p.GetNext())
 		if p.GetSince() != nil {
