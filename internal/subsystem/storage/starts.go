@@ -36,7 +36,10 @@ func (s *Storage) recordStart(ctx context.Context) {
 	record := starts{file: dir.File("starts", format.Starts)}
 	record.begin(time.Unix(0, s.cfg.Clock.Now()), s.cfg.Log)
 	<-ctx.Done()
-	record.save(s.member.Draining())
+	// A write may delay the stop, so it is left out if the next start would not read it or the disk hangs.
+	if s.member.Draining() && len(record.Times) >= manyRestarts && s.member.Store.Status().Disk == nil {
+		record.save(true)
+	}
 }
 
 // begin records that the node starts, and logs if it keeps restarting.

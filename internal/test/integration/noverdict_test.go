@@ -207,3 +207,14 @@ func testRefusedCredentialsAreTroubles(t *testing.T) {
 		t.Errorf("the metrics lack %s:\n%s", want, got)
 	}
 }
+
+func TestDashboardShowsTroublesAsText(t *testing.T) { bubble.Run(t, testDashboardShowsTroublesAsText) }
+
+func testDashboardShowsTroublesAsText(t *testing.T) {
+	at := nodetest.Start(t, 1, func(c *node.Config) { c.Watch = true }).Nodes[0].Addresses().HTTP
+	callForAMinute([]failingCaller{{call: func() { sendBytes(t, at, nil, httpRequest("POST /v1/check", "", `{"<em>": 1}`)) }}})
+	page := sendBytes(t, at, nil, "GET /ui/ HTTP/1.0\r\nHost: localhost\r\n\r\n")
+	if !strings.Contains(page, "a caller steadily gets no verdict (caller=127.0.0.1") || !strings.Contains(page, "&lt;em&gt;") {
+		t.Errorf("the overview lacks the trouble, or its reason as text:\n%s", page)
+	}
+}
