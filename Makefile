@@ -168,6 +168,10 @@ swarm-tours: ## Faults: the swarm with fixed sequences: every kind of event, the
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
 	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"
 
+.PHONY: half-failed
+half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m
+	$(GO) test -tags slow ./cmd/weir -count=1 -v -run='TestHalfFailedNode/$(CASES)' -timeout=0 -args -half-failed=$(or $(LASTS),1h)
+
 LIVES ?= 1000
 
 .PHONY: lives

@@ -15,14 +15,25 @@ import (
 
 // observed returns what pings and checks have shown of the peers.
 func (n *Node) observed() (o core.Observed) {
+	overloaded := n.cfg.Overloaded()
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	o.Leases = make(map[event.Process]bool, len(n.peers))
 	for _, p := range n.peers {
 		if s, ok := p.Clocks(); ok {
 			o.Clocks = append(o.Clocks, s)
 		}
 		if p.Slow() {
 			o.Slow = append(o.Slow, p.Process())
+		}
+		if p.Delayed(overloaded) { // fewer owners would make an overload worse
+			p.ForgetMisses()
+		}
+		if p.Failing() {
+			o.Failing = append(o.Failing, p.Process())
+		}
+		if s := p.State(); s.SaysLeased {
+			o.Leases[p.Process()] = s.Leased
 		}
 		if p.State().Answers && p.Protocol() >= format.HandIn {
 			o.Recalls = append(o.Recalls, p.Process())

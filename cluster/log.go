@@ -46,6 +46,10 @@ type Founder interface {
 	ClusterID() string
 }
 
+// An abstainer is a Proposer that can give up the lead without the network. Proposer is released, so it cannot gain the
+// method.
+type abstainer interface{ Abstain(on bool) }
+
 // A Proposer is the part of the replicated log that serves requests from other nodes.
 type Proposer interface {
 	// ProposeLocal appends an encoded command if this node leads, and returns

@@ -133,7 +133,7 @@ func New(cfg Config) (*Node, error) {
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
 		Raft: n.leadership, Alive: n.answering, Candidates: n.candidates, Propose: cfg.Log.ChangeTable,
-		Observed: n.observed, Served: n.tables.Send, Sender: peer.CheckSender, Logger: cfg.Logger,
+		Observed: n.observed, Served: n.tables.Send, Abstain: n.abstain, Sender: peer.CheckSender, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -257,6 +257,12 @@ func (n *Node) CanAnswer() error {
 
 // sinceBegan returns a time as the exchange with peers counts it.
 func (n *Node) sinceBegan(t time.Time) time.Duration { return t.Sub(n.began) }
+
+func (n *Node) abstain(on bool) {
+	if log, ok := n.cfg.Proposer.(abstainer); ok {
+		log.Abstain(on)
+	}
+}
 
 func (n *Node) leader() string {
 	id, _ := n.cfg.Proposer.Leader()

@@ -109,6 +109,10 @@ func (s *Store) change(ctx context.Context, start func(timeout time.Duration) ra
 	return err
 }
 
+// Abstain makes this node step down and ask for no votes, or lets it stand for election again. Unlike TransferLead, it
+// needs no network and returns at once.
+func (s *Store) Abstain(on bool) { s.group.voting.Abstain(on) }
+
 // TransferLead transfers leadership to another voter and returns once this node no longer leads. It
 // returns at once if this node does not lead, and fails if it is the only voter.
 func (s *Store) TransferLead(ctx context.Context) error {

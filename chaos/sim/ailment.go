@@ -20,6 +20,12 @@ const (
 	stuck  ailment = "stuck" // it is gray, and hands no row over
 )
 
+// These ailments cost a node its lease, while raft, pings and checks go on. See runHalfFailed.
+const (
+	deaf ailment = "deaf" // it gets no notes
+	mute ailment = "mute" // its notes are lost
+)
+
 // ailments lists every ailment.
 var ailments = []ailment{skewed, gray, stuck}
 

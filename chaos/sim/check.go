@@ -157,6 +157,7 @@ func (n *node) end(call *route.Call, c *caller) {
 	}
 	answered, missed := call.Score(&n.routing, c.ended != nil)
 	p.breaker.Note(n.since(), answered, missed)
+	p.misses.Add(n.since(), answered, missed)
 	for i := range call.Items {
 		it := &call.Items[i]
 		switch {

@@ -6,6 +6,6 @@
 // A world steps one event after the other. After each it checks that no partition has two owners that
 // decide, and that no right has two holders. A ledger accounts for every hit: what clients were admitted
 // must be what the last owner counts, less what was lost within its bound. The trials are runPlanned,
-// runOutage, runAilment, runInterrupted, runWindows, runSide, runRecall, runSilences, runStopped, runRemoval,
-// runReelected, runFull and runFaulty. The package starts no goroutine and reads no clock.
+// runOutage, runAilment, runHalfFailed, runInterrupted, runWindows, runSide, runRecall, runSilences, runStopped,
+// runRemoval, runReelected, runFull and runFaulty. The package starts no goroutine and reads no clock.
 package sim

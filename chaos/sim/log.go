@@ -35,7 +35,7 @@ func (l *log) elect(w *world) {
 	var best *node
 	for _, id := range l.voters {
 		n := w.find(id)
-		if n == nil || n.dead || n.paused || !l.quorum(w, id) || best != nil && n.applied <= best.applied {
+		if n == nil || n.dead || n.paused || n.abstains || !l.quorum(w, id) || best != nil && n.applied <= best.applied {
 			continue
 		}
 		best = n
@@ -86,6 +86,27 @@ func (l *log) gone(w *world, id string) {
 		if l.leader == "" {
 			l.elect(w)
 		}
+	})
+}
+
+// stepDown is how long raft keeps a leader whose heartbeats fail.
+const stepDown = 490 * time.Millisecond
+
+// resign ends the lead of a node, which then stays out of elections.
+func (l *log) resign(n *node, reason string) {
+	w, term := n.w, n.led
+	if w.cfg.Broken == noResignation {
+		return
+	}
+	w.note("%v resigns: %s", n.self, reason)
+	w.reach(leaderResigned)
+	n.abstains = true
+	n.after(stepDown, func() {
+		if n.led != term {
+			return
+		}
+		n.led = 0
+		l.gone(w, n.self.ID)
 	})
 }
 

@@ -42,7 +42,7 @@ const (
 	askedIsOwner         mutant = "a receiver acts as the owner because it was asked"
 	clocksNotCompared    mutant = "pings do not compare clocks"
 	rowTimeNotKept       mutant = "a partition takes the time of its new owner"
-	slowNotReported      mutant = "open breakers are not reported to the leader"
+	slowNotReported      mutant = "peers that miss checks are not reported to the leader"
 	sideNotReported      mutant = "members do not tell each other who is silent"
 	tenureNotCompared    mutant = "a new lease taken for the one that a decision began with"
 	stopNotAnnounced     mutant = "a process that stops accepts hand-overs"
@@ -51,6 +51,8 @@ const (
 	heardUntilSilent     mutant = "an owner counts as heard until it is declared silent"
 	firstCopyIsCurrent   mutant = "the first copy ends the cold state"
 	baseForgotten        mutant = "a newer copy merged without the older one"
+	noResignation        mutant = "a leader that gives no leases keeps the lead"
+	leaseNotTold         mutant = "pings do not say who holds a lease"
 )
 
 // mutants lists every mutant.
@@ -58,7 +60,7 @@ var mutants = []mutant{
 	leaseReadOnce, answerWithoutEpoch, noQuorum, noWait, noCompareAndSet, newBootIsTheOld, noCut, lostUpdate, idleKeysNotFilled, staleAck,
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
 	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
-	noRecall, roundTripNotMeasured, heardUntilSilent, firstCopyIsCurrent, baseForgotten,
+	noRecall, roundTripNotMeasured, heardUntilSilent, firstCopyIsCurrent, baseForgotten, noResignation, leaseNotTold,
 }
 
 // message breaks what a node sends, and reports whether it is sent.

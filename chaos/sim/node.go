@@ -54,6 +54,7 @@ type node struct {
 	stopping bool    // it is paused in the middle of its next decision
 	paused   bool
 	alone    bool     // it gives itself its leases
+	abstains bool     // it has resigned, and asks for no votes
 	ticking  bool     // its core is being stepped with a tick
 	woke     int64    // virtual time at which its last pause ended
 	slept    int64    // for how long its monotonic clock stood still
@@ -156,7 +157,7 @@ func (n *node) tick() {
 	if n.paused {
 		return
 	}
-	tick := core.Tick{Raft: n.w.log.leadership(n)}
+	tick := core.Tick{Raft: n.w.log.leadership(n), Observed: core.Observed{Leases: map[event.Process]bool{}}}
 	pings := n.w.now-n.pinged >= int64(pingEvery)
 	for _, o := range n.w.nodes { // which are in order of their ids
 		if o == n {
@@ -173,8 +174,14 @@ func (n *node) tick() {
 		if !p.silent() && p.clocks.Of == o.self && n.w.cfg.Broken != heardUntilSilent {
 			tick.Observed.Clocks = append(tick.Observed.Clocks, p.clocks)
 		}
-		if p.breaker.Failing(n.since(), p.silent()) && n.w.cfg.Broken != slowNotReported {
+		if p.breaker.Failing(n.since(), p.silent()) {
 			tick.Observed.Slow = append(tick.Observed.Slow, o.self)
+		}
+		if p.misses.Failing(n.since()) && n.w.cfg.Broken != slowNotReported {
+			tick.Observed.Failing = append(tick.Observed.Failing, o.self)
+		}
+		if n.w.cfg.Broken != leaseNotTold && n.w.cfg.Broken != heardUntilSilent {
+			tick.Observed.Leases[o.self] = p.leased
 		}
 	}
 	tick.Observed.Recalls = tick.Alive
@@ -205,6 +212,10 @@ func (n *node) step(ev core.Event) {
 			}
 		case core.Propose:
 			w.log.propose(n, e)
+		case core.Resign:
+			w.log.resign(n, e.Reason)
+		case core.Stand:
+			n.abstains = false
 		}
 	}
 	if n.core.Deposed() > 0 {
@@ -224,6 +235,9 @@ func (n *node) sendNote(s core.Send) {
 	w := n.w
 	if r, ok := s.Message.(*core.Renewed); ok && w.find(s.To.ID).ails == stuck {
 		r.HandOver = nil
+	}
+	if n.ails == mute || w.find(s.To.ID).ails == deaf {
+		return
 	}
 	b, err := proto.Marshal(note.Encode(s.Message))
 	if err != nil {

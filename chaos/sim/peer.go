@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/skew"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/base/missrate"
 )
 
 // How a node finds out whether a peer is there, as in package peer.
@@ -22,7 +23,9 @@ type peer struct {
 	from, to *node
 	missed   int         // pings
 	clocks   skew.Sample // of the newest answer
+	leased   bool        // as the newest answer said
 	breaker  exchange.Breaker
+	misses   missrate.Window
 	out      *exchange.Outbox
 	in       exchange.Inbox // in the memory of to
 	stream   int            // rises when the stream breaks
@@ -33,10 +36,17 @@ type peer struct {
 var _ route.Peer = (*peer)(nil)
 
 func (p *peer) Process() event.Process { return p.to.self }
-func (p *peer) Reachable() bool        { return !p.silent() && p.breaker.Pass(p.from.since()) }
 func (p *peer) MayReach() bool         { return !p.silent() && p.breaker.MayPass(p.from.since()) }
 func (p *peer) Steady() bool           { return p.breaker.Steady(p.from.since()) }
 func (p *peer) silent() bool           { return p.missed >= silentAfter+p.from.w.cfg.LatePings }
+
+func (p *peer) Reachable() bool {
+	reachable := !p.silent() && p.breaker.Pass(p.from.since())
+	if !reachable {
+		p.misses.Add(p.from.since(), 0, 1)
+	}
+	return reachable
+}
 
 // peer returns how the node talks to a process.
 func (n *node) peer(to *node) *peer {
@@ -63,7 +73,7 @@ func (p *peer) ping() {
 	case p.to.dead:
 		p.missed = silentAfter + p.from.w.cfg.LatePings
 	default:
-		p.missed = 0
+		p.missed, p.leased = 0, p.to.leased()
 		if cfg := &p.from.w.cfg; cfg.Drift == 0 && cfg.Broken != clocksNotCompared {
 			here, there := p.from.clock(), p.to.clock()
 			p.clocks = p.from.w.overTheWay(skew.Sample{Of: p.to.self, Sent: here, Received: here, Wall: there.Wall, Now: there.Now})

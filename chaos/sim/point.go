@@ -23,6 +23,7 @@ const (
 	leaseBroke         point = "a lease ended between decision and answer"
 	nodeBehind         point = "a node applied a table late, after its rows could have moved"
 	changeRefused      point = "a change came late and was refused, because its row had changed"
+	leaderResigned     point = "a leader resigned"
 	lateLeader         point = "a leader that stood still went on after another one was elected"
 	wallClockBack      point = "a wall clock was moved back"
 	itemRedirected     point = "a check was redirected"
@@ -54,7 +55,7 @@ const (
 
 // points lists every point.
 var points = []point{
-	itemParked, cutTakenBack, rowSentAnew, takenWarm, takenCold, leaseBroke, nodeBehind, changeRefused, lateLeader, wallClockBack,
+	itemParked, cutTakenBack, rowSentAnew, takenWarm, takenCold, leaseBroke, nodeBehind, changeRefused, leaderResigned, lateLeader, wallClockBack,
 	itemRedirected, receiverBehind, answeredFromMemory, cancelLost, cancelBeforeTake, loanRefused, borrowerSilent, actedWithoutQuorum,
 	passedOn, chunkResent, healedBothSides, overlayFull, rowTimeBehind, askedTwice, fillTakenBack, takenOutOfSync, flushPaced,
 	ownerFull, replicaFull, leaseCameBack, stoppedInHandOver, peekDenied, shadowOverLimit, partitionCold, countsCameBack,

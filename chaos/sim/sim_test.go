@@ -102,6 +102,9 @@ func trials() []trial {
 	for _, a := range ailments {
 		add(string(a), func(w *world) (runResult, error) { return runAilment(w, a) })
 	}
+	for _, a := range []ailment{deaf, mute} {
+		add(string(a), func(w *world) (runResult, error) { return runHalfFailed(w, a) })
+	}
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
 	add("side", runSide)
@@ -224,6 +227,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
 		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped", noRecall: "recall",
 		roundTripNotMeasured: "far", heardUntilSilent: "silences", firstCopyIsCurrent: "total-stop", baseForgotten: "stale-replica",
+		noResignation: "deaf", leaseNotTold: "mute",
 	}
 	all := trials()
 	for _, m := range mutants {

@@ -49,6 +49,9 @@ type Config struct {
 	// Served is called when the process decides again for rows that it could not decide
 	// for. It must not block, nor call the Plane.
 	Served func()
+	// Abstain is called with true when this node must stop leading and asking for votes, and with false when it may again.
+	// It must not block, nor call the Plane. nil = the node never resigns.
+	Abstain func(bool)
 	// Sender returns a gRPC error if a call does not come from the node that it names. nil = every name is believed.
 	Sender func(call context.Context, id string) error
 	Logger *slog.Logger
@@ -234,6 +237,11 @@ func (p *Plane) step(ev core.Event) {
 			p.proposeLocked(e)
 		case core.Judged:
 			p.logStanding(e)
+		case core.Resign:
+			p.log.Warn("this node resigns as the leader: check its processor and its network", "reason", e.Reason)
+			p.abstain(true)
+		case core.Stand:
+			p.abstain(false)
 		}
 	}
 	p.tracer.note(began, p, l)
@@ -245,6 +253,12 @@ func (p *Plane) step(ev core.Event) {
 	}
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
+	}
+}
+
+func (p *Plane) abstain(on bool) {
+	if p.cfg.Abstain != nil {
+		p.cfg.Abstain(on)
 	}
 }
 

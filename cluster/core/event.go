@@ -24,6 +24,10 @@ type Tick struct {
 type Observed struct {
 	Clocks []skew.Sample   // the newest one of each peer that answers
 	Slow   []event.Process // peers whose circuit breaker is open
+	// Failing are the peers that keep missing checks. The leader is told of them.
+	Failing []event.Process
+	// Leases says whether a peer held a lease at its newest answer. It lacks peers of releases that do not tell.
+	Leases map[event.Process]bool
 	// Recalls are the peers that answer and know the messages of package recall, sorted.
 	Recalls []event.Process
 }
@@ -82,8 +86,14 @@ type Received struct {
 // table's after it, 0 if the change was refused or may not have been made.
 type Committed struct{ Epoch ring.Epoch }
 
-// An Effect is what the caller is to do: a [Send], a [Propose] or a [Judged].
+// An Effect is what the caller is to do: a [Send], a [Propose], a [Judged], a [Resign] or a [Stand].
 type Effect any
+
+// Resign asks that this node stops leading and asks for no votes, until a [Stand]. It goes on voting and following.
+type Resign struct{ Reason string }
+
+// Stand asks that this node stands for election again.
+type Stand struct{}
 
 // Judged asks for operators to be told of a member's new standing.
 type Judged struct {
@@ -115,8 +125,9 @@ type Renew struct {
 	Number  lease.Number
 	Epoch   ring.Epoch
 	Leased  bool
-	Slow    []event.Process // peers whose circuit breaker is open at the sender
+	Slow    []event.Process // peers that keep missing the sender's checks
 	Lagging []event.Process // replicas and targets of the sender's rows that stay out of sync
+	CutOff  []event.Process // members whose link to the sender works, and whose link to the leader does not
 }
 
 // Renewed grants the lease that a Renew asked for. Epoch is of the leader's newest applied

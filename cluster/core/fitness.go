@@ -31,20 +31,25 @@ func (s Standing) String() string {
 func (s Standing) drains() bool { return s >= ClockWrong }
 
 const (
-	returnWait = 10 * time.Second // a member that was silent renews for so long before it gets rows
+	returnWait = 10 * time.Second // a member that was silent renews for so long before it gets rows, at first
 	skewWait   = time.Second      // a clock is wrong for so long before its member is drained
 	lagWait    = 5 * time.Second  // after an outage, replicas have so long to catch up before their lag counts
 	apartFor   = 30 * time.Second // an owner sends no copies to a member that did not keep up
 
 	grayReporters = 2                // so many peers report a member as slow,
-	grayWait      = 5 * time.Second  // for so long, before it is gray
+	grayWait      = 3 * time.Second  // for so long, before it is gray
 	fenceWait     = 10 * time.Second // a gray member has so long to hand its rows over
 	reportLasts   = 2 * time.Second  // a report counts for so long, unless the next renewal replaces it
+	renewalLasts  = 4 * time.Second  // a member whose last renewal is older is about to be silent, and not gray
 
 	// A member without rows gets no checks, so only new rows show whether it has recovered. It gets them
-	// after grayRest, which doubles each time that the member is found gray again.
-	grayRest    = 30 * time.Second
-	maxGrayRest = 8 * time.Minute
+	// after a rest. The first rest of a gray member is grayRest, and that of a silent one returnWait.
+	grayRest = 30 * time.Second
+	// A rest grows by restFactor each time that the member loses its rows again, up to maxRest.
+	restFactor = 4
+	maxRest    = 32 * time.Minute
+	// forgiveAfter is how long a member must be fit for its next rest to be the first again.
+	forgiveAfter = 10 * time.Minute
 )
 
 // A streak measures for how long a condition has held without a break.
@@ -69,18 +74,24 @@ type record struct {
 	since    int64 // from when on this leader has seen it renew
 
 	slow     []event.Process         // the peers that this member reported in its latest renewal
+	cutOff   []event.Process         // the members that it reported as cut off from the leader
 	reported int64                   // when that renewal came
 	apart    map[event.Process]int64 // until when this member sends no copies to a peer
 
-	wrong, accused, gray streak
-	grayUntil, heldUntil int64
-	rest                 time.Duration // of the latest time that the member was gray
+	wrong, accused, gray, fit streak
+	grayUntil, heldUntil      int64
+	rest                      time.Duration // of the latest time that the member lost its rows
+	owned                     bool          // it owned rows when it was last judged
 }
 
 // A fitness has a record for each member. It is not replicated: a new leader begins without records,
 // and learns from pings and renewals within seconds what still holds.
 type fitness struct {
 	records []*record // in the order of the list of members that was judged last
+
+	// owns is the result of owners for table.
+	table *ring.Table
+	owns  map[string]bool
 }
 
 // find returns the record of a process, nil if it is no member.
@@ -98,7 +109,7 @@ func (f *fitness) report(now event.Time, from event.Process, m *Renew) {
 	if r == nil || !m.Leased {
 		return
 	}
-	r.slow, r.reported = m.Slow, now.Mono
+	r.slow, r.cutOff, r.reported = m.Slow, m.CutOff, now.Mono
 	for _, p := range m.Lagging {
 		if o := f.find(p); o != nil && now.Mono-max(r.since, o.since) > int64(lagWait) {
 			r.apart[p] = now.Mono + int64(apartFor)
@@ -119,13 +130,17 @@ func (f *fitness) judge(now event.Time, members []ring.Member, t *ring.Table, cl
 	if clocks.Split() {
 		clocks = skew.Survey{}
 	}
-	standings, takers := make([]Standing, len(members)), false
+	standings, takers, owns := make([]Standing, len(members)), false, f.owners(t)
 	for i, r := range records {
 		if members[i].State == ring.Silent {
 			f.silence(now, r)
 		}
-		f.accuse(now, r, members[i].State != ring.Silent)
+		r.owned = members[i].State != ring.Silent && owns[r.who.ID]
+		f.accuse(now, r)
 		standings[i] = r.judge(now, t, clocks)
+		if r.fit.lasted(now, standings[i] == Fit, forgiveAfter) {
+			r.rest = 0
+		}
 		takers = takers || members[i].State == ring.Up && !standings[i].drains()
 	}
 	for i, r := range records {
@@ -142,7 +157,10 @@ func (f *fitness) judge(now event.Time, members []ring.Member, t *ring.Table, cl
 
 // silence notes that a member has lost its lease. That explains why copies from and to it fell behind.
 func (f *fitness) silence(now event.Time, r *record) {
-	r.since, r.heldUntil = now.Mono, now.Mono+int64(returnWait)
+	if r.owned && now.Mono >= r.grayUntil { // a gray member has its rest already
+		r.lengthenRest(returnWait)
+	}
+	r.since, r.heldUntil = now.Mono, now.Mono+int64(max(returnWait, r.rest))
 	clear(r.apart)
 	for _, o := range f.records {
 		delete(o.apart, r.who)
@@ -151,7 +169,7 @@ func (f *fitness) silence(now event.Time, r *record) {
 
 // accuse makes a member gray if enough peers have reported it for long enough. Only one member is gray at
 // a time: if many are slow, the cluster is overloaded, and fewer owners would make that worse.
-func (f *fitness) accuse(now event.Time, r *record, renews bool) {
+func (f *fitness) accuse(now event.Time, r *record) {
 	reporters, taken := 0, false
 	for _, o := range f.records {
 		if o != r && now.Mono-o.reported < int64(reportLasts) && slices.Contains(o.slow, r.who) {
@@ -159,10 +177,35 @@ func (f *fitness) accuse(now event.Time, r *record, renews bool) {
 		}
 		taken = taken || now.Mono < o.grayUntil
 	}
-	if r.accused.lasted(now, renews && reporters >= grayReporters, grayWait) && !taken {
-		r.rest = min(max(grayRest, 2*r.rest), maxGrayRest)
+	renews := now.Mono-r.reported < int64(renewalLasts)
+	accused := r.accused.lasted(now, r.owned && renews && reporters >= grayReporters, grayWait)
+	if accused && !taken {
+		r.lengthenRest(grayRest)
 		r.grayUntil = now.Mono + int64(r.rest)
 	}
+}
+
+// lengthenRest sets the rest that follows a loss of the member's rows.
+func (r *record) lengthenRest(first time.Duration) {
+	r.rest = min(max(first, restFactor*r.rest), maxRest)
+}
+
+// owners returns the ids of the members that own rows in a table.
+func (f *fitness) owners(t *ring.Table) map[string]bool {
+	if f.table != t {
+		f.table, f.owns = t, map[string]bool{}
+		for _, m := range t.Members {
+			f.owns[m.ID] = t.Owned(m.ID) > 0
+		}
+	}
+	return f.owns
+}
+
+// reportsBrokenLink reports whether a voter has lately reported a member that is cut off from this leader.
+func (f *fitness) reportsBrokenLink(now event.Time, voters []string) bool {
+	return slices.ContainsFunc(f.records, func(r *record) bool {
+		return len(r.cutOff) > 0 && now.Mono-r.reported < int64(reportLasts) && slices.Contains(voters, r.who.ID)
+	})
 }
 
 // judge returns the worst standing that applies to the member.

@@ -71,7 +71,7 @@ func TestStandingOfAGrayOwner(t *testing.T) {
 	p.says[3].Slow = p.who[:1]
 	p.after(20) // one reporter may be at fault itself
 	p.says[4].Slow = p.who[:1]
-	p.after(5)
+	p.after(3)
 	p.after(1, Gray)
 	p.after(9, Gray)
 	p.after(1, Fenced)
@@ -80,10 +80,40 @@ func TestStandingOfAGrayOwner(t *testing.T) {
 	p.after(1)
 
 	p.says[4].Slow = p.who[:1]
-	p.after(6, Gray)
+	p.after(10) // the reports are about rows that it no longer owns
+	for _, rest := range []int{2 * 60, 8 * 60, 32 * 60, 32 * 60} {
+		p.relapse(rest)
+	}
 	p.says[4].Slow = nil
-	p.after(59, Gray) // twice as long
+	p.after(10*60 + 1)
+	p.relapse(30)
+}
+
+// relapse gives the first member rows, has it reported, and expects it to rest for some seconds.
+func (p *panel) relapse(seconds int) {
+	p.t.Helper()
+	p.table, p.says[4].Slow = ring.Place(p.members), p.who[:1]
+	p.after(4, Gray)
+	p.table = ring.Place(p.members[1:])
+	p.after(seconds-1, Gray)
 	p.after(1)
+}
+
+func TestRestGrowsWithEachLostLease(t *testing.T) {
+	p := newPanel(t)
+	for _, rest := range []int{10, 40, 160, 640, 32 * 60} {
+		p.table = ring.Place(p.members)
+		p.after(1)
+		p.members[0].State, p.table = ring.Silent, ring.Place(p.members[1:])
+		p.after(1)
+		p.members[0].State = ring.Up
+		p.after(5, Returned)
+		p.members[0].State = ring.Silent // it has no rows to lose, so the rest only begins again
+		p.after(1)
+		p.members[0].State = ring.Up
+		p.after(rest-1, Returned)
+		p.after(1)
+	}
 }
 
 func TestOneMemberIsGrayAtATime(t *testing.T) {

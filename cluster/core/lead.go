@@ -158,7 +158,8 @@ func (n *Node) plan(now event.Time) {
 	})
 	members := n.members(now)
 	n.effects = append(n.effects, l.fitness.judge(now, members, n.table, l.clocks)...)
-	l.book.Bar(l.fitness.fenced())
+	fenced := append(l.fitness.fenced(), n.ownersWithoutLease(now)...)
+	l.book.Bar(fenced)
 	placed, avoid := l.fitness.restrict(now, takers(members))
 	if l.want == nil || !slices.Equal(l.want.Members, placed) {
 		l.want, l.steady = ring.Place(placed), nil
@@ -174,10 +175,21 @@ func (n *Node) plan(now event.Time) {
 		return
 	}
 	l.planned = now.Mono
-	l.book.Bar(append(l.fitness.fenced(), n.taken(members)...))
+	l.book.Bar(append(fenced, n.taken(members)...))
 	plan.Change.Term = l.book.Term()
 	l.committing, l.listing = true, plan.Change.Members != nil
 	n.effects = append(n.effects, Propose{Change: plan.Change, Plan: true})
+}
+
+// ownersWithoutLease returns the owners that keep asking for a lease, and never get the answers. They decide nothing, so
+// they must lose their rows as a silent owner does.
+func (n *Node) ownersWithoutLease(now event.Time) (owners []event.Process) {
+	for _, m := range n.table.Members {
+		if n.lead.book.MissesAnswers(now, processOf(m)) && n.table.Owned(m.ID) > 0 {
+			owners = append(owners, processOf(m))
+		}
+	}
+	return owners
 }
 
 // takers returns the members as placement is to see them. If none is up, those that leave count as up

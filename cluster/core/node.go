@@ -56,6 +56,8 @@ type Node struct {
 	seen    Observed
 	far     distance
 
+	candidacy candidacy
+
 	local   []Received // messages to this node itself
 	effects []Effect
 }
@@ -136,8 +138,13 @@ func (n *Node) tick(now event.Time, t Tick) {
 	n.follow(now, t.Raft)
 	n.alive, n.lead.candidates = t.Alive, t.Candidates
 	for _, p := range t.Alive {
-		n.rows.Heard(t.Observed.answered(now, p), p)
+		answered := t.Observed.answered(now, p)
+		n.rows.Heard(answered, p)
+		if leased, told := t.Observed.Leases[p]; told {
+			n.rows.HeardLease(answered, p, leased)
+		}
 	}
+	n.rows.SetLeased(n.holder.Lease().Good(now, &n.t))
 	n.seen = t.Observed
 	n.t.RoundTrip = n.far.measure(now, n.seen.Clocks)
 	for i := range n.seen.Clocks {
@@ -155,6 +162,7 @@ func (n *Node) tick(now event.Time, t Tick) {
 	for _, v := range voters {
 		n.send(event.Process{ID: v}, &Confirm{Round: round})
 	}
+	n.reviewLead(now)
 }
 
 func (n *Node) apply(now event.Time, t *ring.Table) {
@@ -207,7 +215,8 @@ func (n *Node) renew(now event.Time) {
 	}
 	n.renewed, n.told, n.hurry = now, leased, false
 	n.send(event.Process{ID: n.raft.Leader}, &Renew{
-		Number: n.holder.Renew(now), Epoch: n.table.Epoch, Leased: leased, Slow: n.seen.Slow, Lagging: n.rows.Lagging(now),
+		Number: n.holder.Renew(now), Epoch: n.table.Epoch, Leased: leased, Slow: n.seen.Failing, Lagging: n.rows.Lagging(now),
+		CutOff: n.cutOffFromLeader(),
 	})
 }
 

@@ -187,9 +187,9 @@ func TestGrayLeaderFencesItself(t *testing.T) {
 		after        time.Duration
 		leased, owns bool
 	}{
-		{14 * time.Second, true, true},          // gray after 5 s, and asked to hand over
-		{19500 * time.Millisecond, false, true}, // not renewed from 15 s on
-		{22 * time.Second, true, false},
+		{12 * time.Second, true, true},          // gray after 3 s, and asked to hand over
+		{17500 * time.Millisecond, false, true}, // not renewed from 13 s on
+		{20 * time.Second, true, false},
 	} {
 		for ; now.Mono < afterRenewal(tt.after).Mono; now.Mono += int64(100 * time.Millisecond) {
 			step(tick)

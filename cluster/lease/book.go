@@ -3,6 +3,7 @@ package lease
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/ring"
@@ -14,10 +15,11 @@ type Book struct {
 	t    *event.Timings
 	self string
 
-	term    uint64 // 0 = this node does not lead
-	voters  []string
-	since   int64 // monotonic time from which on answers are known
-	stepped int64 // of the latest Tick
+	term      uint64 // 0 = this node does not lead
+	voters    []string
+	since     int64 // monotonic time from which on answers are known
+	stepped   int64 // of the latest Tick
+	confirmed int64 // of the latest round that a majority confirmed; 0 = none
 
 	heard   []heard         // by process
 	barred  []event.Process // being moved by force: they get no answer
@@ -35,6 +37,8 @@ type heard struct {
 	who    event.Process
 	at     int64 // monotonic time of the latest answer
 	leased bool  // an earlier answer had reached it then
+	// unleasedSince is the monotonic time of the first answer in a row that it has asked for without a lease.
+	unleasedSince int64
 }
 
 type epochAt struct {
@@ -153,7 +157,10 @@ func (b *Book) Answers(now event.Time) []Renewal {
 	if !b.open || 2*len(b.agreed) <= len(b.voters) {
 		return nil
 	}
-	b.open = false
+	if !b.isConfirmed(now) {
+		b.since = now.Mono // renewals may have been lost in the same way as the confirmations
+	}
+	b.open, b.confirmed = false, now.Mono
 	answers := slices.DeleteFunc(b.asking, func(r Renewal) bool {
 		return slices.Contains(b.barred, r.From) || b.behind(now, r.Epoch)
 	})
@@ -163,10 +170,26 @@ func (b *Book) Answers(now event.Time) []Renewal {
 		if !found {
 			b.heard = slices.Insert(b.heard, i, heard{who: r.From})
 		}
-		b.heard[i].at, b.heard[i].leased = now.Mono, r.Leased
+		h := &b.heard[i]
+		if !found || h.leased || now.Mono-h.at > int64(b.maxGap()) {
+			h.unleasedSince = now.Mono
+		}
+		h.at, h.leased = now.Mono, r.Leased
 	}
 	return answers
 }
+
+// maxGap is the longest time between two confirmed rounds at a healthy leader, which begins one for each of its own
+// renewals.
+func (b *Book) maxGap() time.Duration { return 2*b.t.Renew + b.t.Stall }
+
+// isConfirmed reports whether most voters have lately confirmed the term. A sole voter needs no confirmation.
+func (b *Book) isConfirmed(now event.Time) bool {
+	return len(b.voters) == 1 || now.Mono-max(b.since, b.confirmed) <= int64(b.maxGap())
+}
+
+// ConfirmedAt returns the monotonic time at which a majority last confirmed a round of this term, or 0 if none has.
+func (b *Book) ConfirmedAt() int64 { return b.confirmed }
 
 func (b *Book) find(p event.Process) (int, bool) {
 	return slices.BinarySearchFunc(b.heard, p, func(h heard, p event.Process) int {
@@ -180,17 +203,33 @@ func (b *Book) Renews(now event.Time, p event.Process) bool {
 	return found && b.heard[i].leased && now.Mono-b.heard[i].at < int64(b.t.Lease)
 }
 
-// Lost reports whether no lease of a process can be good any more, neither one that this
-// leader gave nor one of an earlier leader.
-func (b *Book) Lost(now event.Time, p event.Process) bool {
-	if b.term == 0 {
+// MissesAnswers reports whether a process that is not lost has been answered for half a lease, and still had none.
+func (b *Book) MissesAnswers(now event.Time, p event.Process) bool {
+	i, found := b.find(p)
+	if !found || b.heard[i].leased {
 		return false
+	}
+	return b.heard[i].at-b.heard[i].unleasedSince >= int64(b.t.Lease/2) && b.Unanswered(now, p) <= b.t.Wait
+}
+
+// Lost reports whether no lease of a process can be good any more, neither one that this
+// leader gave nor one of an earlier leader. It reports false while most voters do not confirm the term, because this
+// leader is then more likely at fault than the process.
+func (b *Book) Lost(now event.Time, p event.Process) bool {
+	return b.Unanswered(now, p) > b.t.Wait && b.isConfirmed(now)
+}
+
+// Unanswered returns for how long this leader has not answered a process. It counts from the election at most, and from
+// the end of the last stall or gap in the confirmations. It returns 0 if this node does not lead.
+func (b *Book) Unanswered(now event.Time, p event.Process) time.Duration {
+	if b.term == 0 {
+		return 0
 	}
 	last := b.since
 	if i, found := b.find(p); found {
 		last = max(last, b.heard[i].at)
 	}
-	return now.Mono-last > int64(b.t.Wait)
+	return time.Duration(now.Mono - last)
 }
 
 // Bar keeps processes from getting an answer while their rows are moved by force; it

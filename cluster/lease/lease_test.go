@@ -178,3 +178,58 @@ func TestBookRefusesNodesThatAreBehind(t *testing.T) {
 		t.Error("answered although entry 11, the newest, is old too")
 	}
 }
+
+// run ticks a book, and has voter n2 confirm a round for a renewal every 500 ms if confirmed is set.
+func run(b *lease.Book, from, to time.Duration, r lease.Renewal, confirmed bool) {
+	for now := from; now < to; now += timings.Renew {
+		b.Tick(at(now))
+		b.Arrived(r)
+		round, _ := b.Confirm(at(now))
+		if confirmed {
+			b.Confirmed("n2", round, 1)
+		}
+		b.Answers(at(now))
+	}
+}
+
+func TestBookLosesNoNodeWithoutConfirmations(t *testing.T) {
+	b := lease.NewBook("n1", &timings)
+	b.Lead(at(0), 1, []string{"n1", "n2", "n3"})
+	own, n3 := lease.Renewal{From: event.Process{ID: "n1", Boot: 1}, Leased: true}, event.Process{ID: "n3", Boot: 1}
+	const s = time.Second
+	run(b, 0, 10*s, own, false)
+	if b.Lost(at(10*s), n3) {
+		t.Error("lost although no voter confirms the term")
+	}
+	run(b, 10*s, 15*s, own, true)
+	if b.Lost(at(15*s), n3) {
+		t.Error("lost before a whole wait with confirmations")
+	}
+	run(b, 15*s, 16*s, own, true)
+	if !b.Lost(at(16*s), n3) {
+		t.Error("not lost after 6 s with confirmations")
+	}
+}
+
+func TestBookFindsNodesThatMissItsAnswers(t *testing.T) {
+	b := lease.NewBook("n1", &timings)
+	b.Lead(at(0), 1, []string{"n1", "n2", "n3"})
+	n3 := event.Process{ID: "n3", Boot: 1}
+	const s = time.Second
+	for _, tt := range []struct {
+		from, to                time.Duration
+		leased, confirmed, want bool
+	}{
+		{0, 5 * s, true, true, false},
+		{5 * s, 7 * s, false, true, false},
+		{7 * s, 10 * s, false, false, false}, // it gets no answer, which is not its fault
+		{10 * s, 12 * s, false, true, false},
+		{12 * s, 14 * s, false, true, true},
+		{14 * s, 15 * s, true, true, false},
+	} {
+		run(b, tt.from, tt.to, lease.Renewal{From: n3, Leased: tt.leased}, tt.confirmed)
+		if got := b.MissesAnswers(at(tt.to), n3); got != tt.want {
+			t.Errorf("after %+v: MissesAnswers = %t", tt, got)
+		}
+	}
+}

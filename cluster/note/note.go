@@ -23,6 +23,7 @@ func Encode(m core.Message) *weirv1.Note {
 	case *core.Renew:
 		return &weirv1.Note{Kind: &weirv1.Note_Renew{Renew: &weirv1.Renew{
 			Number: uint64(m.Number), Epoch: uint64(m.Epoch), Leased: m.Leased, Slow: each(m.Slow, EncodeProcess), Lagging: each(m.Lagging, EncodeProcess),
+			CutOff: each(m.CutOff, EncodeProcess),
 		}}}
 	case *core.Renewed:
 		out := &weirv1.Renewed{Number: uint64(m.Number), Epoch: uint64(m.Epoch)}
@@ -98,6 +99,7 @@ func Decode(n *weirv1.Note) (core.Message, error) {
 		return &core.Renew{
 			Number: lease.Number(k.Renew.GetNumber()), Epoch: ring.Epoch(k.Renew.GetEpoch()), Leased: k.Renew.GetLeased(),
 			Slow: each(k.Renew.GetSlow(), DecodeProcess), Lagging: each(k.Renew.GetLagging(), DecodeProcess),
+			CutOff: each(k.Renew.GetCutOff(), DecodeProcess),
 		}, nil
 	case *weirv1.Note_Renewed:
 		m := &core.Renewed{Number: lease.Number(k.Renewed.GetNumber()), Epoch: ring.Epoch(k.Renewed.GetEpoch())}

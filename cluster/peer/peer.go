@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/cluster/exchange"
 	"github.com/weir-io/weir/cluster/skew"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/base/missrate"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -45,6 +46,8 @@ type State struct {
 	Filling       uint32               // copies of partitions that it has begun to get
 	ReplicaLag    uint32               // how old the newest counts are that its replicas have, in ms and steps of 500
 	Outages       int                  // how often it answered again after its connections had to be made anew
+	Leased        bool                 // it holds a lease
+	SaysLeased    bool                 // it tells Leased
 }
 
 // A Config says which process a peer is and what this node tells it.
@@ -82,6 +85,7 @@ type Peer struct {
 
 	mu      sync.Mutex
 	breaker exchange.Breaker // guarded by mu
+	misses  missrate.Window  // guarded by mu
 	tripped atomic.Bool      // stored under mu: the breaker is open. Every forwarded item reads it
 
 	stop context.CancelFunc
@@ -189,17 +193,20 @@ func (p *Peer) Silent() bool {
 }
 
 // Reachable reports whether an item may be sent to the peer now. If its circuit breaker is
-// open, the item for which it returns true is the breaker's try.
+// open, the item for which it returns true is the breaker's try. An item that may not be sent counts as missed.
 func (p *Peer) Reachable() bool {
-	if p.Silent() {
-		return false
-	}
-	if !p.tripped.Load() {
+	silent := p.Silent()
+	if !silent && !p.tripped.Load() {
 		return true
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.breaker.Pass(p.out.now())
+	now := p.out.now()
+	reachable := !silent && p.breaker.Pass(now)
+	if !reachable {
+		p.misses.Add(now, 0, 1)
+	}
+	return reachable
 }
 
 // MayReach reports what Reachable would, and leaves the breaker's try to another item.
@@ -216,8 +223,24 @@ func (p *Peer) MayReach() bool {
 func (p *Peer) Note(answered, missed int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.breaker.Note(p.out.now(), answered, missed)
+	now := p.out.now()
+	p.breaker.Note(now, answered, missed)
+	p.misses.Add(now, answered, missed)
 	p.tripped.Store(p.breaker.Open())
+}
+
+// Failing reports whether the peer has kept missing a share of its items for several seconds.
+func (p *Peer) Failing() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.misses.Failing(p.out.now())
+}
+
+// ForgetMisses makes [Peer.Failing] ignore all items so far.
+func (p *Peer) ForgetMisses() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.misses = missrate.Window{}
 }
 
 // Slow reports whether items keep failing at the peer.
@@ -296,6 +319,7 @@ func (p *Peer) pingOnce(ctx context.Context) error {
 		Agrees: true, Answers: true, Epoch: ring.Epoch(res.GetEpoch()), PolicyVersion: bucket.PolicyVersion(res.GetPolicyVersion()), PolicyHash: res.GetPolicyHash(),
 		Kinds: res.GetCommandKinds(), Quarantined: res.GetQuarantined(), Cold: res.GetCold(), SaysCold: res.Cold != nil,
 		SnapshotLag: lag, Filling: res.GetFilling(), ReplicaLag: res.GetReplicaLagMillis(), Version: res.GetVersion(), Outages: p.outages,
+		Leased: res.GetLeased(), SaysLeased: res.Leased != nil,
 	})
 	return nil
 }

@@ -55,6 +55,11 @@ func (m Map) Replaced(id string) bool {
 	return slices.ContainsFunc(m, func(h heard) bool { return slices.Contains(h.Replaced, id) })
 }
 
+// ReachesReplaced reports whether one member has said that it reaches another, whose partitions were moved by force.
+func (m Map) ReachesReplaced(from, to string) bool {
+	return slices.ContainsFunc(m, func(h heard) bool { return h.from == from && slices.Contains(h.Replaced, to) })
+}
+
 // A Machine makes the reports of one node and keeps those of the others. The zero Machine is ready.
 type Machine struct {
 	known  Map

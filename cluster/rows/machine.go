@@ -37,17 +37,18 @@ type ledgerStore interface {
 
 // A Machine is one node's part in replicating and moving rows.
 type Machine struct {
-	self    event.Process
-	t       *event.Timings
-	store   Store
-	table   *ring.Table
-	rows    [ring.Partitions]row
-	links   []*link    // to nodes that replicate rows of this one, by process
-	from    []*inbound // from owners of rows that this node replicates, by process
-	cuts    uint64     // number of the newest hand-over of a row
-	ending  bool       // see End
-	stats   Stats
-	changes []byte // memory in which the entries of a frame grow
+	self     event.Process
+	t        *event.Timings
+	store    Store
+	table    *ring.Table
+	rows     [ring.Partitions]row
+	links    []*link    // to nodes that replicate rows of this one, by process
+	from     []*inbound // from owners of rows that this node replicates, by process
+	cuts     uint64     // number of the newest hand-over of a row
+	ending   bool       // see End
+	unleased bool       // see SetLeased
+	stats    Stats
+	changes  []byte // memory in which the entries of a frame grow
 }
 
 // A role is a node's function for a row.
@@ -187,7 +188,7 @@ func (m *Machine) own(now event.Time, p int, first bool) {
 	case first:
 		m.stats.Born++
 		m.store.Clear(p)
-	case r.role == shadow && (m.handed(m.table, p) || r.filled && m.fresh(p)):
+	case r.role == shadow && (m.handed(m.table, p) || r.filled && m.warm(p)):
 		m.stats.Warm++
 		if held, ok := m.Held(now, p); ok && !m.handed(m.table, p) {
 			copiedUntil = held.AsOf

@@ -17,6 +17,9 @@ type inbound struct {
 	at              int64         // monotonic time of it
 	alive           int64         // monotonic time at which the owner was heard last
 	ahead           time.Duration // of the owner's clock from this node's, when they were compared last
+	// tellsLease is set if the owner says whether it holds a lease. leased is the monotonic time at which it last said yes.
+	tellsLease bool
+	leased     int64
 }
 
 func (m *Machine) inbound(from event.Process) *inbound {
@@ -39,6 +42,15 @@ func (m *Machine) Heard(now event.Time, p event.Process) {
 	}
 	if l := m.linked(p); l != nil {
 		m.reached(now, l)
+	}
+}
+
+// HeardLease notes that a process said at a time whether it holds a lease.
+func (m *Machine) HeardLease(now event.Time, p event.Process, leased bool) {
+	in := m.inbound(p)
+	in.tellsLease = true
+	if leased {
+		in.leased = max(in.leased, now.Mono)
 	}
 }
 
@@ -85,6 +97,17 @@ func (m *Machine) fresh(p int) bool {
 		return r.heir.alive-r.keptAt < int64(m.t.Sync)
 	}
 	return r.stream != nil && r.stream.alive-r.stream.at < int64(m.t.Sync)
+}
+
+// warm reports whether the copy of a row lacks at most the hits of one lease, as it may after a clean cut. An owner that
+// answers pings without a lease admits nothing, so that time does not count.
+func (m *Machine) warm(p int) bool {
+	r := &m.rows[p]
+	in, flushed := r.heir, r.keptAt
+	if r.stream != nil {
+		in, flushed = r.stream, r.stream.at
+	}
+	return m.fresh(p) || (in != nil && in.tellsLease && in.leased-flushed <= int64(m.t.Lease+m.t.Sync))
 }
 
 // Received takes a flush of an owner and returns its acknowledgement, nil if it is of an

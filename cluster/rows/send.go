@@ -135,11 +135,16 @@ func (m *Machine) again(now event.Time, p, i int) {
 // their way even if the receiver keeps up.
 func (m *Machine) window() int { return maxOpen + int(m.t.RoundTrip/max(m.t.Flush, 1)) }
 
+// SetLeased says whether this process holds a lease. Without one it does not send rows again merely because their
+// acknowledgements are missing. The receiver would discard its complete copies just before it takes the rows over.
+func (m *Machine) SetLeased(leased bool) { m.unleased = !leased }
+
 // Flushes returns what is to be sent now.
 func (m *Machine) Flushes(now event.Time) []Send {
 	var sends []Send
 	for _, l := range m.links {
-		if len(l.open) > 0 && now.Mono-l.heard > int64(m.t.Lost) && now.Mono-l.open[0].at > int64(m.t.Lost) {
+		lost := len(l.open) > 0 && now.Mono-l.heard > int64(m.t.Lost) && now.Mono-l.open[0].at > int64(m.t.Lost)
+		if lost && !m.unleased {
 			m.restart(now, l)
 		}
 		for len(l.open) < m.window() && (l.pass.left > 0 || l.pass.due(now, m.t, len(m.links))) {

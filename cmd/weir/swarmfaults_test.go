@@ -38,6 +38,8 @@ var (
 	dropResponses = &memnet.Fault{Drop: true, Direction: memnet.Responses}
 	stallLarge    = &memnet.Fault{StallAbove: 1400}
 	lateResponses = &memnet.Fault{Delay: 400 * time.Millisecond, Direction: memnet.Responses, Network: memnet.TCP}
+	someLoss      = &memnet.Fault{Loss: 0.1}
+	heavyLoss     = &memnet.Fault{Loss: 0.3}
 	// jitter keeps a round trip below the 200 ms beyond which nothing is promised.
 	jitter = &memnet.Fault{Delay: 10 * time.Millisecond, Jitter: 60 * time.Millisecond}
 )
@@ -59,6 +61,8 @@ var peerFaults = []partialFault{
 	{name: "dead-connections", damage: lossy, accepted: dropOpen, dialled: dropOpen},
 	{name: "large-writes", damage: lossy, accepted: stallLarge, dialled: stallLarge},
 	{name: "late-responses", damage: lossy, accepted: lateResponses},
+	{name: "some-loss", damage: lossy, accepted: someLoss, dialled: someLoss},
+	{name: "heavy-loss", damage: lossy, accepted: heavyLoss, dialled: heavyLoss},
 }
 
 // callerFaults lie between the callers and a node, which is the leader in half of the cases.

@@ -84,22 +84,28 @@ func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 // newSwarm starts the cluster and its traffic at noon, so that a month ends within the days of its events.
 // If a release's binary is to join, the swarm starts at the machine's time instead.
 func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
-	s := &swarm{
-		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
-		bills: map[string][]billRow{}, gate: make(gate, workers),
-		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
-	}
+	s := stoppedSwarm(t, seed)
 	now := time.Now().UTC()
 	if clearOfMidnight := now.Hour() > 0 && now.Hour() < 23; names[0] != releaseEvent || !clearOfMidnight {
 		s.shift.Store(int64(time.Until(time.Date(now.Year(), now.Month()-1, -s.random.IntN(len(names)), 12, 0, 0, 0, time.UTC))))
 	}
-	s.configure()
 	s.start(usualNodes...)
 	s.settle()
 	s.apply()
 	s.run("policy", "apply", "--yes", s.file(otherDomain))
 	s.tighten()
 	s.startTraffic(seed)
+	return s
+}
+
+// stoppedSwarm returns a swarm whose nodes are configured, and not started.
+func stoppedSwarm(t *testing.T, seed uint64) *swarm {
+	s := &swarm{
+		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
+		bills: map[string][]billRow{}, gate: make(gate, workers),
+		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
+	}
+	s.configure()
 	return s
 }
 

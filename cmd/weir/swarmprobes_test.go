@@ -76,14 +76,7 @@ func (s *swarm) awaitExact(what string, key func(number int) string, limit int, 
 // evaluateFault begins a fault, and requires that the healthy members work normally once they have had some time to adapt.
 // It then ends the fault, after which all members must be exact again.
 func (s *swarm) evaluateFault(healthy []int, adapt time.Duration, begin func() (end func())) {
-	s.applyProbeLimit(probeLimit)
-	for i := range probeKeys {
-		v, err := s.probe(healthy[i%len(healthy)], spentKey(i), probeLimit)
-		if err != nil || !v.GetAllowed() || v.GetDegraded() {
-			s.t.Fatalf("before the fault, %s gets %v, %v; want an exact allow", spentKey(i), v, err)
-		}
-	}
-	time.Sleep(time.Second)
+	s.spendKeys(healthy)
 	endFault, stopBatches := sync.OnceFunc(begin()), s.sendBatches(healthy[0])
 	defer endFault()
 	defer stopBatches()
@@ -97,6 +90,18 @@ func (s *swarm) evaluateFault(healthy []int, adapt time.Duration, begin func() (
 	s.settle()
 	s.applyProbeLimit(lowerLimit) // the change may have failed
 	s.awaitExact("spent keys after the fault", spentKey, lowerLimit, false)
+}
+
+// spendKeys uses up the limit of probeKeys keys at some members, and returns a second later.
+func (s *swarm) spendKeys(places []int) {
+	s.applyProbeLimit(probeLimit)
+	for i := range probeKeys {
+		v, err := s.probe(places[i%len(places)], spentKey(i), probeLimit)
+		if err != nil || !v.GetAllowed() || v.GetDegraded() {
+			s.t.Fatalf("before the fault, %s gets %v, %v; want an exact allow", spentKey(i), v, err)
+		}
+	}
+	time.Sleep(time.Second)
 }
 
 // sendBatches changes the counts of 200 keys at once, every 2 s until stop is called, so that the members exchange large

@@ -5,6 +5,7 @@ package raftnet
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -27,6 +28,8 @@ type Voting struct {
 	out     chan raft.RPC
 	stop    chan struct{}
 	wg      sync.WaitGroup
+
+	abstains atomic.Bool // see Abstain
 
 	mu   sync.Mutex
 	ends map[raft.ServerID]logEnd // guarded by mu; as each voter told it last
@@ -51,6 +54,8 @@ func (e logEnd) before(o logEnd) bool {
 
 var errNoVote = errors.New("this node asks for no vote: its log was emptied or restored and has not caught up")
 
+var errResigned = errors.New("this node has resigned as the leader")
+
 // NewVoting returns a transport that votes as far as trust allows. others returns the voters but for
 // this node. appends is from [NewAppends]. End ends the transport.
 func NewVoting(t, appends *raft.NetworkTransport, trust func() Trust, others func() []raft.ServerID) *Voting {
@@ -58,6 +63,11 @@ func NewVoting(t, appends *raft.NetworkTransport, trust func() Trust, others fun
 	v.wg.Go(v.pass)
 	return v
 }
+
+// Abstain makes all appends and requests for votes of this node fail, or lets them pass again. A leader then steps down
+// within its lease, which raft has no call for. The node still votes and follows. It also stands again if a leader
+// transfers the lead to it.
+func (v *Voting) Abstain(on bool) { v.abstains.Store(on) }
 
 // supports reports whether this node may help to elect a candidate, which may be itself.
 func (v *Voting) supports(candidate logEnd) bool {
@@ -91,6 +101,9 @@ func (v *Voting) pass() {
 		case rpc := <-v.NetworkTransport.Consumer():
 			if _, follows := rpc.Command.(*raft.AppendEntriesRequest); follows {
 				v.appends.CloseStreams() // idle ones, from the time when this node led or asked for votes
+			}
+			if _, transfer := rpc.Command.(*raft.TimeoutNowRequest); transfer {
+				v.Abstain(false)
 			}
 			if v.refuse(rpc) {
 				continue
@@ -132,6 +145,9 @@ func (v *Voting) refuse(rpc raft.RPC) bool {
 
 // AppendEntries sends entries or a heartbeat to a follower.
 func (v *Voting) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if v.abstains.Load() {
+		return errResigned
+	}
 	return v.appends.AppendEntries(id, target, args, resp)
 }
 
@@ -140,6 +156,9 @@ func (v *Voting) RequestVote(id raft.ServerID, target raft.ServerAddress, args *
 	if !v.supports(logEnd{args.LastLogTerm, args.LastLogIndex}) {
 		return errNoVote
 	}
+	if v.abstains.Load() {
+		return errResigned
+	}
 	return v.appends.RequestVote(id, target, args, resp)
 }
 
@@ -147,6 +166,9 @@ func (v *Voting) RequestVote(id raft.ServerID, target raft.ServerAddress, args *
 func (v *Voting) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if v.trust() == Emptied {
 		return errNoVote
+	}
+	if v.abstains.Load() {
+		return errResigned
 	}
 	err := v.appends.RequestPreVote(id, target, args, resp)
 	resp.Granted = resp.Granted && v.supports(logEnd{args.LastLogTerm, args.LastLogIndex})

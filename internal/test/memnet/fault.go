@@ -43,7 +43,13 @@ type Fault struct {
 	Delay time.Duration
 	// Jitter is the most that is added to Delay at random. It reorders datagrams, but not the writes of a connection.
 	Jitter time.Duration
+	// Loss is the share of packets that are lost, below 1. A connection sends a lost write again after 200 ms, and waits twice
+	// as long after each further loss.
+	Loss float64
 }
+
+// retransmit is TCP's shortest wait before it sends a segment again.
+const retransmit = 200 * time.Millisecond
 
 // A fault is a Fault that is in force.
 type fault struct {
@@ -130,5 +136,15 @@ func (n *Network) latency(traffic flow) time.Duration {
 			total += f.Delay + time.Duration(n.random.Int64N(int64(f.Jitter)+1))
 		}
 	}
+	for wait := retransmit; traffic.network == TCP && n.loses(traffic); wait = min(2*wait, time.Minute) {
+		total += wait
+	}
 	return total
+}
+
+// loses draws whether a packet is lost. The caller holds n.mu.
+func (n *Network) loses(traffic flow) bool {
+	return slices.ContainsFunc(n.faults, func(f *fault) bool {
+		return f.Loss > 0 && f.selects(traffic) && n.random.Float64() < f.Loss
+	})
 }

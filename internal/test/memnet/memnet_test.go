@@ -144,6 +144,36 @@ func TestDials(t *testing.T) {
 	})
 }
 
+func TestLossDelaysWritesAndDropsDatagrams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const sent = 100
+		n := memnet.New()
+		echo(t, n, "127.0.1.2:1")
+		stream := dial(t, n, hostA, "127.0.1.2:1")
+		from, to := must(n.ListenPacket("udp", "127.0.1.1:1")), must(n.ListenPacket("udp", "127.0.1.2:1"))
+		n.Add(memnet.Fault{Loss: 0.3, Direction: memnet.Requests})
+		late, buffer := 0, make([]byte, 1)
+		for range sent {
+			began := time.Now()
+			must(from.WriteTo(buffer, to.LocalAddr()))
+			must(stream.Write(buffer))
+			must(stream.Read(buffer))
+			if time.Since(began) >= 200*time.Millisecond {
+				late++
+			}
+		}
+		lost := sent
+		for err := to.SetReadDeadline(time.Now().Add(time.Second)); err == nil; {
+			if _, _, err = to.ReadFrom(buffer); err == nil {
+				lost--
+			}
+		}
+		if min(late, lost) < 10 || max(late, lost) > 55 {
+			t.Errorf("of %d, %d writes were late and %d datagrams lost, want about 30 each", sent, late, lost)
+		}
+	})
+}
+
 func TestJitterReordersOnlyDatagrams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const sent = "abcdefghijklmnop"

@@ -233,7 +233,8 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 		from = netip.AddrPortFrom(Loopback, from.Port())
 	}
 	traffic := flow{network: UDP, client: from.Addr(), server: to}
-	if receiver := boundAt(p.net.packets, to); receiver != nil && !p.net.blocks(traffic, len(b)) {
+	lost := p.net.blocks(traffic, len(b)) || p.net.loses(traffic)
+	if receiver := boundAt(p.net.packets, to); receiver != nil && !lost {
 		receiver.receive(message{bytes.Clone(b), from, time.Now().Add(p.net.latency(traffic))})
 	}
 	return len(b), nil

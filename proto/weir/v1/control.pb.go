@@ -767,10 +767,12 @@ type Renew struct {
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The sender has a lease already.
 	Leased bool `protobuf:"varint,3,opt,name=leased,proto3" json:"leased,omitempty"`
-	// Peers whose circuit breaker is open at the sender.
+	// Peers that keep missing the sender's checks. Up to v0.6.0, those whose circuit breaker is open.
 	Slow []*NodeBoot `protobuf:"bytes,4,rep,name=slow,proto3" json:"slow,omitempty"`
 	// Replicas and targets of the sender's rows that have been out of sync for 5 s.
-	Lagging       []*NodeBoot `protobuf:"bytes,5,rep,name=lagging,proto3" json:"lagging,omitempty"`
+	Lagging []*NodeBoot `protobuf:"bytes,5,rep,name=lagging,proto3" json:"lagging,omitempty"`
+	// Members without a lease whose link to the sender works, and whose link to the leader does not.
+	CutOff        []*NodeBoot `protobuf:"bytes,6,rep,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -836,6 +838,13 @@ func (x *Renew) GetSlow() []*NodeBoot {
 func (x *Renew) GetLagging() []*NodeBoot {
 	if x != nil {
 		return x.Lagging
+	}
+	return nil
+}
+
+func (x *Renew) GetCutOff() []*NodeBoot {
+	if x != nil {
+		return x.CutOff
 	}
 	return nil
 }
@@ -2237,13 +2246,14 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\x06sender\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\x06sender\x12-\n" +
 	"\breceiver\x18\x02 \x01(\v2\x11.weir.v1.NodeBootR\breceiver\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xa1\x01\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xcd\x01\n" +
 	"\x05Renew\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06leased\x18\x03 \x01(\bR\x06leased\x12%\n" +
 	"\x04slow\x18\x04 \x03(\v2\x11.weir.v1.NodeBootR\x04slow\x12+\n" +
-	"\alagging\x18\x05 \x03(\v2\x11.weir.v1.NodeBootR\alagging\"d\n" +
+	"\alagging\x18\x05 \x03(\v2\x11.weir.v1.NodeBootR\alagging\x12*\n" +
+	"\acut_off\x18\x06 \x03(\v2\x11.weir.v1.NodeBootR\x06cutOff\"d\n" +
 	"\aRenewed\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12+\n" +
@@ -2417,24 +2427,25 @@ var file_weir_v1_control_proto_depIdxs = []int32{
 	26, // 20: weir.v1.NoteStart.receiver:type_name -> weir.v1.NodeBoot
 	26, // 21: weir.v1.Renew.slow:type_name -> weir.v1.NodeBoot
 	26, // 22: weir.v1.Renew.lagging:type_name -> weir.v1.NodeBoot
-	9,  // 23: weir.v1.Renewed.hand_over:type_name -> weir.v1.RowAt
-	13, // 24: weir.v1.MoveRows.moves:type_name -> weir.v1.MoveRow
-	9,  // 25: weir.v1.MoveRow.row:type_name -> weir.v1.RowAt
-	26, // 26: weir.v1.MoveRow.owner:type_name -> weir.v1.NodeBoot
-	26, // 27: weir.v1.MoveRow.replica:type_name -> weir.v1.NodeBoot
-	15, // 28: weir.v1.Flush.parts:type_name -> weir.v1.RowPart
-	17, // 29: weir.v1.FlushAck.refused:type_name -> weir.v1.RefusedRow
-	21, // 30: weir.v1.Delivery.chunks:type_name -> weir.v1.HealChunk
-	22, // 31: weir.v1.HealChunk.tallies:type_name -> weir.v1.Tally
-	23, // 32: weir.v1.Tally.deferred:type_name -> weir.v1.Deferred
-	25, // 33: weir.v1.Delivered.results:type_name -> weir.v1.HealResult
-	1,  // 34: weir.v1.Control.Notes:input_type -> weir.v1.Note
-	0,  // 35: weir.v1.Control.Notes:output_type -> weir.v1.NotesResponse
-	35, // [35:36] is the sub-list for method output_type
-	34, // [34:35] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	26, // 23: weir.v1.Renew.cut_off:type_name -> weir.v1.NodeBoot
+	9,  // 24: weir.v1.Renewed.hand_over:type_name -> weir.v1.RowAt
+	13, // 25: weir.v1.MoveRows.moves:type_name -> weir.v1.MoveRow
+	9,  // 26: weir.v1.MoveRow.row:type_name -> weir.v1.RowAt
+	26, // 27: weir.v1.MoveRow.owner:type_name -> weir.v1.NodeBoot
+	26, // 28: weir.v1.MoveRow.replica:type_name -> weir.v1.NodeBoot
+	15, // 29: weir.v1.Flush.parts:type_name -> weir.v1.RowPart
+	17, // 30: weir.v1.FlushAck.refused:type_name -> weir.v1.RefusedRow
+	21, // 31: weir.v1.Delivery.chunks:type_name -> weir.v1.HealChunk
+	22, // 32: weir.v1.HealChunk.tallies:type_name -> weir.v1.Tally
+	23, // 33: weir.v1.Tally.deferred:type_name -> weir.v1.Deferred
+	25, // 34: weir.v1.Delivered.results:type_name -> weir.v1.HealResult
+	1,  // 35: weir.v1.Control.Notes:input_type -> weir.v1.Note
+	0,  // 36: weir.v1.Control.Notes:output_type -> weir.v1.NotesResponse
+	36, // [36:37] is the sub-list for method output_type
+	35, // [35:36] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_control_proto_init() }

@@ -679,7 +679,9 @@ type PingResponse struct {
 	// Partitions that it owns and in which a limit supposes lost counts; unset by nodes of protocol 3.
 	Cold *uint32 `protobuf:"varint,37,opt,name=cold,proto3,oneof" json:"cold,omitempty"`
 	// Calls of its clients have to wait for their turn, so its answers may be late.
-	Overloaded    bool `protobuf:"varint,38,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	Overloaded bool `protobuf:"varint,38,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// It holds a lease; unset up to v0.6.0.
+	Leased        *bool `protobuf:"varint,39,opt,name=leased,proto3,oneof" json:"leased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -808,6 +810,13 @@ func (x *PingResponse) GetCold() uint32 {
 func (x *PingResponse) GetOverloaded() bool {
 	if x != nil {
 		return x.Overloaded
+	}
+	return false
+}
+
+func (x *PingResponse) GetLeased() bool {
+	if x != nil && x.Leased != nil {
+		return *x.Leased
 	}
 	return false
 }
@@ -2358,7 +2367,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06sender\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\x06sender\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
 	"\n" +
-	"wall_nanos\x18\x03 \x01(\x03R\twallNanos\"\x9c\x04\n" +
+	"wall_nanos\x18\x03 \x01(\x03R\twallNanos\"\xc4\x04\n" +
 	"\fPingResponse\x12-\n" +
 	"\breceiver\x18\x01 \x01(\v2\x11.weir.v1.NodeBootR\breceiver\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
@@ -2377,9 +2386,11 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x04cold\x18% \x01(\rH\x01R\x04cold\x88\x01\x01\x12\x1e\n" +
 	"\n" +
 	"overloaded\x18& \x01(\bR\n" +
-	"overloadedB\x17\n" +
+	"overloaded\x12\x1b\n" +
+	"\x06leased\x18' \x01(\bH\x02R\x06leased\x88\x01\x01B\x17\n" +
 	"\x15_snapshot_lag_secondsB\a\n" +
-	"\x05_cold\"\x91\x02\n" +
+	"\x05_coldB\t\n" +
+	"\a_leased\"\x91\x02\n" +
 	"\rFramesRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1d\n" +
