@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/note"
 	"github.com/weir-io/weir/internal/base/await"
@@ -75,9 +74,9 @@ func (p *Plane) SetPeers(targets []Target, dial func(to event.Process, addr stri
 }
 
 // put queues a note. One that finds no room is lost, as any note may be.
-func (n *peer) put(m core.Message) {
+func (n *peer) put(m *weirv1.Note) {
 	select {
-	case n.queue <- note.Encode(m):
+	case n.queue <- m:
 	default:
 	}
 }

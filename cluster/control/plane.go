@@ -231,7 +231,7 @@ func (p *Plane) step(ev core.Event) {
 		switch e := effect.(type) {
 		case core.Send:
 			if to := p.peers[e.To.ID]; to != nil && (e.To.Boot == 0 || e.To.Boot == to.process.Boot) {
-				to.put(e.Message)
+				to.put(p.encodeLocked(now, e.Message))
 			}
 		case core.Propose:
 			p.proposeLocked(e)

@@ -127,7 +127,7 @@ type Renew struct {
 	Leased  bool
 	Slow    []event.Process // peers that keep missing the sender's checks
 	Lagging []event.Process // replicas and targets of the sender's rows that stay out of sync
-	CutOff  []event.Process // members whose link to the sender works, and whose link to the leader does not
+	CutOff  []event.Process // members without a lease that talk with the sender, and that another leader may serve
 }
 
 // Renewed grants the lease that a Renew asked for. Epoch is of the leader's newest applied

@@ -113,8 +113,8 @@ func (n *Node) stoppedRenewing(now event.Time, d time.Duration) (stopped int) {
 	return stopped
 }
 
-// cutOffFromLeader returns the members that have lost their partitions over a broken link to the leader, and whose links
-// to this node work in both directions.
+// cutOffFromLeader returns the members that have lost their partitions and have no lease, although their links to this
+// node work in both directions. A single one may be at fault itself, so it counts only if its link to the leader is broken.
 func (n *Node) cutOffFromLeader() (cutOff []event.Process) {
 	reports, leader := n.reach.Map(), n.raft.Leader
 	if leader == n.self.ID {
@@ -124,11 +124,12 @@ func (n *Node) cutOffFromLeader() (cutOff []event.Process) {
 		if m.State != ring.Silent || reports.Leased(m.ID) {
 			continue
 		}
-		linkedHere := slices.Contains(n.alive, processOf(m)) && reports.Reaches(m.ID, n.self.ID)
-		linkedToLeader := reports.Reaches(m.ID, leader) && reports.ReachesReplaced(leader, m.ID)
-		if linkedHere && !linkedToLeader {
+		if slices.Contains(n.alive, processOf(m)) && reports.Reaches(m.ID, n.self.ID) {
 			cutOff = append(cutOff, processOf(m))
 		}
+	}
+	if len(cutOff) == 1 && reports.Reaches(cutOff[0].ID, leader) && reports.ReachesReplaced(leader, cutOff[0].ID) {
+		return nil
 	}
 	return cutOff
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -94,9 +95,10 @@ func (h halfFailure) play(t *testing.T) {
 	s.requirePolicyChange(healthy, probeLimit-1)
 
 	endFault()
-	for ended := time.Now(); s.owned(healthy[0], faulty) == 0; time.Sleep(5 * time.Second) {
+	rests := func(place int) bool { return s.owned(healthy[0], place) == 0 }
+	for ended := time.Now(); slices.ContainsFunc(s.members(), rests); time.Sleep(5 * time.Second) {
 		if time.Since(ended) > longestRest+time.Minute {
-			t.Fatal("the node has recovered, but gets no partitions")
+			t.Fatal("the fault has ended, but a member gets no partitions")
 		}
 	}
 	s.settle()

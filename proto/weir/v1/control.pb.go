@@ -80,7 +80,9 @@ type Note struct {
 	//	*Note_Delivered
 	//	*Note_AskCopies
 	//	*Note_OfferCopies
-	Kind          isNote_Kind `protobuf_oneof:"kind"`
+	Kind isNote_Kind `protobuf_oneof:"kind"`
+	// Zeros that make the note larger than a packet. The receiver ignores them.
+	Padding       []byte `protobuf:"bytes,22,opt,name=padding,proto3" json:"padding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +255,13 @@ func (x *Note) GetOfferCopies() *OfferCopies {
 		if x, ok := x.Kind.(*Note_OfferCopies); ok {
 			return x.OfferCopies
 		}
+	}
+	return nil
+}
+
+func (x *Note) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
 	}
 	return nil
 }
@@ -771,7 +780,7 @@ type Renew struct {
 	Slow []*NodeBoot `protobuf:"bytes,4,rep,name=slow,proto3" json:"slow,omitempty"`
 	// Replicas and targets of the sender's rows that have been out of sync for 5 s.
 	Lagging []*NodeBoot `protobuf:"bytes,5,rep,name=lagging,proto3" json:"lagging,omitempty"`
-	// Members without a lease whose link to the sender works, and whose link to the leader does not.
+	// Members without a lease that talk with the sender, and that another leader may serve.
 	CutOff        []*NodeBoot `protobuf:"bytes,6,rep,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2197,7 +2206,7 @@ var File_weir_v1_control_proto protoreflect.FileDescriptor
 const file_weir_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"\x15weir/v1/control.proto\x12\aweir.v1\x1a\x12weir/v1/peer.proto\"\x0f\n" +
-	"\rNotesResponse\"\xb7\x05\n" +
+	"\rNotesResponse\"\xd1\x05\n" +
 	"\x04Note\x12*\n" +
 	"\x05start\x18\x01 \x01(\v2\x12.weir.v1.NoteStartH\x00R\x05start\x12&\n" +
 	"\x05renew\x18\x02 \x01(\v2\x0e.weir.v1.RenewH\x00R\x05renew\x12,\n" +
@@ -2215,7 +2224,8 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\tdelivered\x18\r \x01(\v2\x12.weir.v1.DeliveredH\x00R\tdelivered\x123\n" +
 	"\n" +
 	"ask_copies\x18\x14 \x01(\v2\x12.weir.v1.AskCopiesH\x00R\taskCopies\x129\n" +
-	"\foffer_copies\x18\x15 \x01(\v2\x14.weir.v1.OfferCopiesH\x00R\vofferCopiesB\x06\n" +
+	"\foffer_copies\x18\x15 \x01(\v2\x14.weir.v1.OfferCopiesH\x00R\vofferCopies\x12\x18\n" +
+	"\apadding\x18\x16 \x01(\fR\apaddingB\x06\n" +
 	"\x04kind\"\x8d\x01\n" +
 	"\tAskCopies\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
