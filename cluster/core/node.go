@@ -221,6 +221,7 @@ func (n *Node) renew(now event.Time) {
 }
 
 func (n *Node) receive(now event.Time, r Received) {
+	n.heal.Noted(now, r.From.ID)
 	switch m := r.Message.(type) {
 	case *Renew:
 		n.lead.book.Arrived(lease.Renewal{From: r.From, Number: m.Number, Epoch: m.Epoch, Leased: m.Leased})

@@ -11,6 +11,7 @@ package heal
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 
 const (
 	resendAfter = 500 * time.Millisecond // without an acknowledgement
+	linkWait    = 5 * time.Second        // for a note of the owner, before a chunk is sent without one
 	maxCells    = 4096                   // a Delivery that has so many gets no further chunk
 	stepTallies = 1 << 14                // that one Step closes: leases and loans wait for it
 	sweepRows   = 16                     // partitions of the overlay that one Sweep looks at
@@ -76,6 +78,8 @@ type Machine struct {
 	stats    Stats
 	quickest []arrival // one for each recent sender
 	stopping bool
+	// noted has the monotonic time of each node's newest note, by id.
+	noted map[string]int64
 	// inherited has, for each partition, the chunks that an earlier process has left, in their order. It is
 	// nil if there are none.
 	inherited map[int][]*bucket.Chunk
@@ -84,13 +88,16 @@ type Machine struct {
 // A closed is a chunk that no owner has acknowledged.
 type closed struct {
 	chunk *bucket.Chunk
+	at    int64         // monotonic time at which it was closed
 	to    event.Process // where it was sent last
 	due   int64         // monotonic time at which it is sent there again
 	told  string        // the owner by a newer table than this node's
 }
 
 // New returns a machine that empties an overlay and adds to a store.
-func New(store Store, o *overlay.Overlay) *Machine { return &Machine{store: store, overlay: o} }
+func New(store Store, o *overlay.Overlay) *Machine {
+	return &Machine{store: store, overlay: o, noted: map[string]int64{}}
+}
 
 // Stats returns what became of chunks so far.
 func (m *Machine) Stats() Stats { return m.stats }
@@ -150,6 +157,7 @@ func (m *Machine) close(now event.Time, partition int, own bool) *bucket.Chunk {
 // leased reports whether another member has a lease: one without would count nothing.
 func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string) bool) (sends []Send) {
 	m.budget = stepTallies
+	maps.DeleteFunc(m.noted, func(id string, _ int64) bool { return s.Table.Find(id) < 0 })
 	for p := range m.due() {
 		to, ok := receiver(s, leased, p, "")
 		if !ok {
@@ -157,7 +165,7 @@ func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string
 		}
 		if i, found := m.find(p); !found {
 			if c := m.close(now, p, to == s.Self); c != nil {
-				m.open = slices.Insert(m.open, i, &closed{chunk: c})
+				m.open = slices.Insert(m.open, i, &closed{chunk: c, at: now.Mono})
 			}
 		}
 	}
@@ -168,7 +176,7 @@ func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string
 			m.countOwn(now, s, c)
 			continue
 		}
-		if !ok || now.Mono < c.due {
+		if !ok || now.Mono < c.due || !m.canAcknowledge(now, to, c) {
 			continue
 		}
 		i := slices.IndexFunc(sends, func(s Send) bool { return s.To == to })
@@ -192,6 +200,16 @@ func (m *Machine) Step(now event.Time, s *event.Situation, leased func(id string
 	}
 	m.open = slices.DeleteFunc(m.open, func(c *closed) bool { return c.chunk == nil })
 	return sends
+}
+
+// Noted records that a note of another node has arrived.
+func (m *Machine) Noted(now event.Time, from string) { m.noted[from] = now.Mono }
+
+// canAcknowledge reports whether the notes of an owner have arrived since a chunk was closed. The fault that caused the hits
+// may also lose the acknowledgement. The next owner would then count the chunk again, and later add the first one's copy.
+func (m *Machine) canAcknowledge(now event.Time, owner event.Process, c *closed) bool {
+	noted, known := m.noted[owner.ID]
+	return !known || noted > c.at || m.stopping || now.Mono-c.at > int64(linkWait)
 }
 
 // receiver returns the process that can count the hits of a partition now. told is its owner by

@@ -102,6 +102,21 @@ func TestChunkIsSentUntilItIsAcknowledged(t *testing.T) {
 	}
 }
 
+func TestChunkWaitsForANoteOfItsOwner(t *testing.T) {
+	sender, owner := newNode(0, 1), newNode(1, 1)
+	sender.Noted(at(0), owner.Self.ID)
+	sender.admit(key(1))
+	if sender.step(300) != nil || sender.step(2000) != nil {
+		t.Error("a chunk is sent to an owner whose notes have stopped")
+	}
+	sender.Noted(at(2010), owner.Self.ID)
+	sender.Acknowledged(owner.Self, sender.deliver(t, 2050, owner))
+	sender.admit(key(1))
+	sender.step(3000)
+	sender.deliver(t, 8050, owner) // an owner that is still there after a failover's time may have nothing to say
+	owner.wantCount(t, key(1), 2)
+}
+
 func TestNextProcessDeliversWhatIsLeftOnce(t *testing.T) {
 	sender, owner := newNode(0, 1), newNode(1, 1)
 	sender.admit(key(1))
