@@ -33,7 +33,7 @@ const eventsPerSeed = 6
 // allTours in place of the seeds plays the tours.
 const allTours = "tours"
 
-// tours are fixed sequences, each with its number as its seed. Together they have every kind of event that seeds draw. A
+// tours are fixed sequences, each with its number as its seed. Together they have every kind of event. A
 // sequence that has found a fault is added here.
 var tours = []string{
 	// A cancel by id did nothing to a reservation that had met the failover of a crash or of a total stop.
@@ -48,10 +48,15 @@ var tours = []string{
 	"inbound-lost-at-follower,jitter-at-leader,one-link-at-follower",
 	"dead-connections-at-leader,gossip-port-at-leader,flapping-at-follower",
 	"dead-connections-at-follower,peer-port-at-follower,jitter-at-follower",
+	"peer-port-at-leader,cannot-dial-at-follower",
+	// A replica sent its bookings to an owner whose acknowledgements were lost, and counted them again as the next owner.
+	"outbound-lost-at-leader,cannot-dial-at-leader,one-link-at-leader",
+	"large-writes-at-leader,short-stalls-at-follower,late-responses-at-leader,some-loss-at-follower,heavy-loss-at-leader",
+	"large-writes-at-follower,short-stalls-at-leader,late-responses-at-follower,some-loss-at-leader,heavy-loss-at-follower",
 }
 
 // shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, and partial failures.
-var shortTours = []uint64{1, 2, 7, 8}
+var shortTours = []uint64{1, 2, 7, 12}
 
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
 // books of the clients. Each seed draws a few kinds of event, so that rare pairs meet and repeat.
@@ -110,9 +115,6 @@ func playSeed(t *testing.T, seed uint64, names []string, possible []event) {
 		if i < 0 {
 			t.Fatalf("this run cannot play %q; it can play %s", name, strings.Join(namesOf(possible), ", "))
 		}
-		if symptom := failing[name]; symptom != "" {
-			t.Logf("%s is known to fail: %s", name, symptom)
-		}
 		s.play(&possible[i])
 	}
 	s.logStrictness()
@@ -126,15 +128,10 @@ func namesOf(events []event) (names []string) {
 	return names
 }
 
-// drawnEvents returns the names of the events that seeds draw from.
-func drawnEvents() []string {
-	return slices.DeleteFunc(namesOf(events), func(name string) bool { return failing[name] != "" })
-}
-
 // eventsOf returns the names of the events that a seed plays, in their order.
 func eventsOf(seed uint64) (names []string) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	drawn := drawnEvents()
+	drawn := namesOf(events)
 	kinds := random.Perm(len(drawn))[:3+random.IntN(eventsPerSeed-2)]
 	for i := range eventsPerSeed {
 		names = append(names, drawn[kinds[i%len(kinds)]])
@@ -150,14 +147,9 @@ func eventsOf(seed uint64) (names []string) {
 
 func TestSwarmToursHaveEveryEvent(t *testing.T) {
 	played := strings.Split(strings.Join(tours, ","), ",")
-	for _, name := range drawnEvents() {
+	for _, name := range namesOf(events) {
 		if !slices.Contains(played, name) {
 			t.Errorf("no tour has the event %s", name)
-		}
-	}
-	for name := range failing {
-		if slices.Contains(played, name) || !slices.Contains(namesOf(events), name) {
-			t.Errorf("%s is listed as failing, so it must be an event that no tour has", name)
 		}
 	}
 }

@@ -75,32 +75,6 @@ var callerFaults = []partialFault{
 	{name: "caller-late-responses", damage: calm, accepted: lateResponses},
 }
 
-// The symptoms of the events that fail.
-const (
-	staysCold       = "the node's partitions stay cold, so about a third of the checks are degraded"
-	staysLeader     = "the leader stays, so all checks are degraded and a policy change fails; spent keys may have room again"
-	keepsPartitions = "the node keeps its partitions, so 2 % of the checks are degraded"
-	noPolicyChange  = "a policy change fails at the follower that cannot reach the leader"
-	countsTwice     = "at times a check that timed out at its owner is billed twice, although its verdict is not degraded"
-	quotaTooLow     = "at times a reservation from the fault's first second is in the ledger, but not in its quota"
-)
-
-// failing has the events that weir does not pass yet, with their symptoms. No seed draws them and no tour has them, but
-// EVENTS can name them.
-var failing = map[string]string{
-	"outbound-lost-at-leader":    quotaTooLow,
-	"cannot-dial-at-leader":      staysCold,
-	"cannot-dial-at-follower":    staysCold,
-	"peer-port-at-leader":        staysLeader,
-	"one-link-at-leader":         noPolicyChange,
-	"short-stalls-at-leader":     keepsPartitions,
-	"short-stalls-at-follower":   keepsPartitions,
-	"large-writes-at-leader":     staysLeader,
-	"large-writes-at-follower":   staysCold,
-	"late-responses-at-leader":   countsTwice,
-	"late-responses-at-follower": countsTwice,
-}
-
 // adaptTime is how long a fault between members may last before the healthy ones must work normally.
 const adaptTime = time.Minute
 

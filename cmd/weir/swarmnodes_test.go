@@ -231,7 +231,12 @@ func (s *swarm) anyNode() int { return s.members()[0] }
 // settle waits until the members that run have all partitions in place.
 func (s *swarm) settle() {
 	s.t.Helper()
-	s.run("cluster", "wait", "--members", fmt.Sprint(len(s.members())), "--timeout", "2m")
+	s.settleWithin(2 * time.Minute)
+}
+
+func (s *swarm) settleWithin(d time.Duration) {
+	s.t.Helper()
+	s.run("cluster", "wait", "--members", fmt.Sprint(len(s.members())), "--timeout", d.String())
 }
 
 // play gives an event a day of traffic, checks that the cluster has recovered and that the invariants hold,
