@@ -38,8 +38,9 @@ type Extra struct {
 	Unused  bool
 	Skipped time.Duration
 
-	// turn is the time until the turn of a charge with MaxWait. The store sets it in its own copy.
-	turn time.Duration
+	// turn is the time until the turn of a charge with MaxWait. The store sets it and hasTurn in its own copy.
+	turn    time.Duration
+	hasTurn bool
 }
 
 // once reports whether a charge has an effect only once.

@@ -35,7 +35,7 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 		*status = Status{Limit: c.Rule.Limit.Most()} // its caller has given up, so this is no denial of the limit
 		return
 	}
-	if c.Extra != nil && c.Extra.turn > 0 && s.askTurn(status, p, at, c, n, take) {
+	if c.Extra != nil && c.Extra.hasTurn && s.askTurn(status, p, at, c, n, take) {
 		return
 	}
 	if c.Leave != 0 && s.yields(status, p, at, c, n, take) {

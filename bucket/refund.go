@@ -51,6 +51,9 @@ func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt 
 // refund gives the hits of a charge back to one bucket. A settlement also ends the limit's own block, which began while
 // its hits were only reserved. A pause stays.
 func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt Receipt) (back bool) {
+	if p.returnsTurn(now, name, c) {
+		return p.returnTurn(now, c, by, receipt)
+	}
 	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 		valid := l.Algorithm == Concurrency || stampedBy(receipt, sl.Gen)
 		if c.Extra != nil && c.Extra.Unused && l.Drains() {
@@ -145,6 +148,7 @@ func (s *Store) Reset(now int64, c *Charge) PartitionState {
 		p.links.Reset(c.Bucket(), now)
 	}
 	p.books.Reset(c.Bucket(), c.Rule)
+	p.turns.Reset(c.Bucket(), now)
 	startsUsed := p.Cold().Affects(c.Rule, now) || p.LostSpending(c.Bucket(), c.Rule) > 0
 	if !p.Has(c.Bucket()) && startsUsed && p.Room(now) {
 		p.Add(c.Bucket(), c.Rule) // or it would start cold

@@ -30,6 +30,7 @@ func (s *Store) SetState(partition int, to PartitionState) {
 	if to != p.State() {
 		p.books.Leave()
 		p.links.Unlink()
+		p.turns.Clear()
 	}
 	p.SetState(to)
 }

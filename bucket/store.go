@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/region"
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/internal/turns"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -21,13 +22,14 @@ type Config struct {
 	Seed uint64
 }
 
-// A partition is the buckets of one slice of the key space, with their ledger and their links to other regions. The
-// table's lock guards all three. A partition fills whole cache lines, so that partitions share none.
+// A partition is the buckets of one slice of the key space, with their ledger, their links to other regions and their
+// free turns. The table's lock guards all of them. A partition fills whole cache lines, so that partitions share none.
 type partition struct {
 	slots.Table
 	books ledger.Books
 	links region.Links
-	_     [40]byte
+	turns turns.Schedule
+	_     [56]byte
 }
 
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.
@@ -68,6 +70,7 @@ func NewStore(cfg Config) *Store {
 		p.Init(s.commons, budget, pool)
 		p.links.Init(&p.Table, s.regions)
 		p.books.Init(&p.Table, &p.links, recent)
+		p.turns.Init(&p.Table)
 	}
 	for i := range s.partitions {
 		prepare(&s.partitions[i], s.budget, rules.PoolOwn)
@@ -89,6 +92,7 @@ func (s *Store) Clear(partition int) {
 	p.Clear()
 	p.books.Leave()
 	p.links.Unlink()
+	p.turns.Clear()
 }
 
 // Live returns how many buckets a partition has.

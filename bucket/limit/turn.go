@@ -10,7 +10,10 @@ func (l *Limit) Book(s *Status, st *State, now, n int64, wait time.Duration) {
 		skipped = turn - max(l.arrival(st), now)
 		*st = State{A: turn}
 	}
-	l.Report(st, nil, now, n)
+	if n > 0 {
+		l.Report(st, nil, now, n)
+		*st = State{A: l.arrival(st)} // in whole nanoseconds, the time that a turn frees fits another of its size
+	}
 	l.stepGCRA(s, st, now, 0, false)
 	s.Allowed, s.RetryAfter, s.Wait, s.Skipped = true, 0, wait, time.Duration(skipped)
 	if n > 0 {

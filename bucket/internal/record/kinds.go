@@ -45,6 +45,7 @@ const (
 	givenKind
 	acceptanceKind
 	lateKind
+	queueKind
 	senderKind
 )
 
@@ -91,6 +92,8 @@ var kinds = [...]kind{
 	// A reservation counts from its take, and a credit is needed while its limit counts those hits.
 	reservationKind: {tag: firstTag + 14, merge: takeNewer, outlasts: ReservationTime + Day},
 	creditKind:      {tag: firstTag + 15, merge: takeNewer},
+	// A queue is needed until its last turn, and callers may give that turn back a little later.
+	queueKind: {tag: firstTag + 19, merge: takeNewer, outlasts: int64(time.Minute)},
 	// What a region has given back is needed while a copy may come.
 	givenKind: {tag: firstTag + 16},
 	// A total is needed until its bucket has drained.

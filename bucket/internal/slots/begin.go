@@ -76,12 +76,24 @@ func (t *Table) adopt(i int, rule *rules.Rule, now int64) {
 	t.change(i, func(s *Slot, has *rules.Rule) bool {
 		s.Last = at // converting forgets what is over by then
 		divided := rule.Limit.Span.Inherits && has.Limit.Calendar == limit.Month && s.State.A < rule.Limit.Span.From
+		before := s.State
 		if rules.Convert(has, rule, &s.State, &limit.Place{Heap: &t.heap}, at, t.commons.permit) {
 			if divided && t.known != nil && has.Meter.Days != 0 && rule.Limit.Count != 0 {
 				s.State.B = min(s.State.B, t.known.UsedInSpan(s.name, has, rule, at))
+			}
+			if t.converter != nil {
+				t.converter.Converted(s.name, has, rule, before, &s.State, at)
 			}
 			t.setRule(s, rule)
 		}
 		return true
 	})
 }
+
+// A Converter may correct the state st that a bucket has got from a new rule. It must not add a slot.
+type Converter interface {
+	Converted(bucket rules.Hash, was, is *rules.Rule, before limit.State, st *limit.State, now int64)
+}
+
+// SetConverter sets the table's converter.
+func (t *Table) SetConverter(c Converter) { t.converter = c }

@@ -37,6 +37,8 @@ type Table struct {
 	commons *Commons
 	watcher Watcher
 	known   Known
+	// converter may be nil.
+	converter Converter
 	// hand is the next slot that sweep looks at.
 	hand int32
 }
