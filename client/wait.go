@@ -56,6 +56,9 @@ const (
 	longestPoll = 160 * time.Millisecond
 	// longestTurn is how far ahead nodes book a turn.
 	longestTurn = 10 * time.Minute
+	// latestStart is how long after its time a turn is still used if a call had to be repeated. Otherwise all turns
+	// of an outage would begin together at its end.
+	latestStart = 250 * time.Millisecond
 )
 
 // Wait returns when it is the request's turn, and has taken its hits then. The token and leaky buckets of one policy
@@ -65,8 +68,8 @@ const (
 // the background, unless the client is closed first. Each call to a node is bounded as [Client.Check] is.
 //
 // The error wraps [ErrDenied] at once, without a sleep, if the hits never fit or if the context's deadline would
-// pass before they do. It wraps [ErrNoNode] if no node answers, whatever [WithNoAnswer] says. For concurrency limits,
-// use [Client.WaitAcquire].
+// pass before they do. It wraps [ErrNoNode] if no node answers, whatever [WithNoAnswer] says. Once it has had a
+// verdict, it first repeats a failed call for up to 15 s. For concurrency limits, use [Client.WaitAcquire].
 func (c *Client) Wait(ctx context.Context, r Request) (Verdict, error) {
 	v, kept, err := c.wait(ctx, r)
 	kept.stop()
@@ -98,8 +101,18 @@ func (c *Client) wait(ctx context.Context, r Request) (Verdict, *renewal, error)
 	if err := r.malformed(); err != nil {
 		return Verdict{}, nil, fmt.Errorf("wait: %w", err)
 	}
-	for poll := leastPause; ; poll = min(2*poll, longestPoll) {
-		v, err := c.book(ctx, r)
+	var v Verdict
+	book := func() (err error) {
+		v, err = c.book(ctx, r)
+		return err
+	}
+	for poll, first := leastPause, true; ; poll, first = min(2*poll, longestPoll), false {
+		var err error
+		if first {
+			err = book()
+		} else {
+			_, err = c.repeatInWait(ctx, book)
+		}
 		if err != nil {
 			return Verdict{}, nil, err
 		}
@@ -196,7 +209,8 @@ func sleepDenial(ctx context.Context, v *Verdict, poll time.Duration) error {
 	return nil
 }
 
-// awaitTurn sleeps until the turn of an allowed request, and reports false if its key was paused meanwhile.
+// awaitTurn sleeps until the turn of an allowed request, and reports false if its key was paused meanwhile, or if
+// the turn has passed while no node answered.
 func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable bool, _ error) {
 	if err := sleepTurn(ctx, v); err != nil {
 		return false, err
@@ -206,11 +220,35 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 	}
 	call, done := callContext(ctx)
 	defer done()
-	paused, err := c.askPause(call, r, "", 0)
+	turn := time.Now()
+	var paused time.Duration
+	repeated, err := c.repeatInWait(ctx, func() (err error) {
+		paused, err = c.askPause(call, r, "", 0)
+		return waitError(ctx, err)
+	})
 	if needsUpgrade(err) {
 		return true, nil
 	}
-	return err == nil && paused == 0, waitError(ctx, err)
+	missed := repeated && time.Since(turn) > latestStart
+	return err == nil && paused == 0 && !missed, err
+}
+
+// repeatInWait makes a call of a wait that has had a verdict, and repeats it for up to repeatTime while no node answers.
+func (c *Client) repeatInWait(ctx context.Context, call func() error) (repeated bool, _ error) {
+	end := time.Now().Add(repeatTime)
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+		err := call()
+		unanswered := errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)
+		sleep := backoff/2 + mathrand.N(backoff)
+		tooLate := time.Until(end) < sleep || passes(ctx, sleep)
+		if !unanswered || tooLate || c.life.ctx.Err() != nil {
+			return repeated, err
+		}
+		if err := pause(ctx, sleep); err != nil {
+			return repeated, fmt.Errorf("wait: %w", err)
+		}
+		repeated = true
+	}
 }
 
 // sleepTurn sleeps for the wait of an allowed request, unless the deadline would pass first.

@@ -100,6 +100,15 @@ def test_wait_fails_instead_of_passing(weir, key):
     assert [weir.wait(Limit(key, "5/s", algorithm="leaky_bucket")).allowed for _ in range(2)] == [True, True]
 
 
+def test_a_wait_repeats_failed_calls_and_books_a_missed_turn_again(relay, weir, key):
+    weir.report({"second": key}, 2)
+    relay.faults = ["", *["overloaded"] * 4, "", "", "overloaded"]  # the question for a pause, and the next booking
+    with Client(relay.url, domain="out", timeout=10) as other:
+        assert other.wait({"second": key, "payer": key})
+    assert sum("max_wait" in call for call in relay.calls) == 3
+    assert weir.peek({"payer": key}).remaining == 99
+
+
 def test_wait_at_older_nodes(relay, key):
     relay.faults = ["no turns"]
     with Client(relay.url, domain="out", timeout=10) as weir:

@@ -59,6 +59,16 @@ test("wait fails instead of passing, and works at older nodes", async () => {
   await assert.rejects(connect(relay).pause(subject, "slow", 1), /finish the upgrade/);
 });
 
+test("a wait repeats failed calls, and books a missed turn again", async () => {
+  const [weir, key] = [connect(), randomUUID()];
+  await weir.report({ second: key }, { hits: 2 });
+  const faults = ["", ...Array(4).fill("overloaded"), "", "", "overloaded"]; // the question for a pause, and the next booking
+  await (await fetch(relay, { method: "PUT", body: JSON.stringify(faults) })).text();
+  assert((await connect(relay).wait({ second: key, payer: key })).allowed);
+  assert.equal((await (await fetch(relay)).json()).filter((call) => "max_wait" in call).length, 3);
+  await budgetBecomes(weir, key, 99);
+});
+
 test("send reads responses", async () => {
   const [weir, date] = [connect(), new Date(Date.now() + 600000).toUTCString()];
   for (const [status, field, least, most] of [

@@ -166,7 +166,8 @@ export class BaseClient {
 
   /**
    * Resolves when it is the request's turn, and has counted it then. It throws Denied at once if the hits never fit or
-   * the turn is beyond the timeout, and Unavailable if no node answers. For concurrency limits, use withPermit with wait.
+   * the turn is beyond the timeout, and Unavailable if no node answers. Once it has had a verdict, it first repeats a
+   * failed call for up to 15 s. For concurrency limits, use withPermit with wait.
    */
   wait(subject: Subject, options: WaitOptions = {}): Promise<Verdict> {
     return this.waitFor(subject, options, {}, options.timeout ?? Infinity);

@@ -7,7 +7,7 @@ import type { Json } from "./verdict.js";
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
 const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
 const MAX_PROBES = 30; // after which calls try the node again
-const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
+export const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
 export const OVERLOADED = "overloaded: "; // begins the message of a call that was refused and had no effect
 /** The degraded reasons that another node may not have. */
 export const CUT_OFF = new Set(["unleased", "replica", "own_right", "open", "closed"]);

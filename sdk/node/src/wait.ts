@@ -1,6 +1,7 @@
 // Waiting for a turn, and pauses that all callers of someone else's API share.
 
-import { BadRequest, Denied } from "./errors.js";
+import { REPEAT_TIME } from "./cluster.js";
+import { BadRequest, Denied, Unavailable } from "./errors.js";
 import { sleep } from "./node.js";
 import { Json, Verdict } from "./verdict.js";
 
@@ -8,6 +9,7 @@ import { Json, Verdict } from "./verdict.js";
 const LEAST_SLEEP = 10;
 const LONGEST_POLL = 160; // between two attempts to get a permit, whose release no verdict can predict
 const LONGEST_TURN = 600_000; // nodes book no further ahead
+const LATEST_START = 250; // after its time, at which a turn is still used if a call had to be repeated
 const LONGEST_PAUSE = 3_600_000;
 const DEFAULT_PAUSE = 1000; // after a status 429 without a Retry-After that can be read
 
@@ -26,11 +28,12 @@ export async function waitForTurn(steps: Steps, timeout: number, signal?: AbortS
   if (typeof timeout !== "number" || !(timeout >= 0)) throw new BadRequest("give a time to wait from 0 milliseconds on");
   const deadline = performance.now() + timeout;
   let [poll, books] = [LEAST_SLEEP, true];
+  const maxWait = () => Math.min(Math.max(deadline - performance.now(), 0.001), LONGEST_TURN) / 1000;
+  const book = () => steps.ask(books ? { max_wait: maxWait() } : {});
+  let verdict: Verdict | undefined;
   for (;;) {
-    const maxWait = Math.min(Math.max(deadline - performance.now(), 0.001), LONGEST_TURN) / 1000;
-    let verdict: Verdict;
     try {
-      verdict = await steps.ask(books ? { max_wait: maxWait } : {});
+      verdict = await (verdict ? repeat(book, deadline, signal) : book());
     } catch (error) {
       if (!books || !(error instanceof BadRequest && error.message.startsWith("max_wait: "))) throw error;
       books = false; // a node runs v0.5.0 or earlier
@@ -39,13 +42,27 @@ export async function waitForTurn(steps: Steps, timeout: number, signal?: AbortS
     if (!verdict.allowed) {
       await sleep(timeToRetry(verdict, poll, deadline), signal);
       poll = Math.min(2 * poll, LONGEST_POLL);
-    } else if (!books && verdict.wait > maxWait) {
+    } else if (!books && verdict.wait > maxWait()) {
       await steps.giveBack(verdict);
       throw new Denied(verdict);
     } else {
       await steps.awaitTurn(verdict);
-      if (verdict.wait <= 0 || !books || await isUsable(steps, verdict)) return verdict;
+      if (verdict.wait <= 0 || !books || await isUsable(steps, verdict, deadline, signal)) return verdict;
     }
+  }
+}
+
+/** Repeats a call of a wait that has had a verdict while no node answers, for up to REPEAT_TIME. */
+async function repeat<T>(call: () => Promise<T>, deadline: number, signal?: AbortSignal): Promise<T> {
+  const end = Math.min(performance.now() + REPEAT_TIME, deadline);
+  for (let backoff = 50; ; backoff = Math.min(2 * backoff, 1000)) {
+    const time = backoff * (0.5 + Math.random());
+    try {
+      return await call();
+    } catch (error) {
+      if (!(error instanceof Unavailable) || performance.now() + time > end) throw error;
+    }
+    await sleep(time, signal);
   }
 }
 
@@ -59,11 +76,21 @@ function timeToRetry(verdict: Verdict, poll: number, deadline: number): number {
   return time > LONGEST_TURN ? Math.min(time - LONGEST_TURN, 2 ** 31 - 1) : time; // by then the turn can be booked
 }
 
-/** Gives a turn back and reports false if its key was paused, or its permit lost, while its caller slept. */
-async function isUsable(steps: Steps, verdict: Verdict): Promise<boolean> {
-  let usable = false;
+/**
+ * Gives a turn back and reports false if its key was paused, or its permit lost, while its caller slept. It also does so
+ * if the turn has passed while no node answered, or all turns of an outage would begin together.
+ */
+async function isUsable(steps: Steps, verdict: Verdict, deadline: number, signal?: AbortSignal): Promise<boolean> {
+  const turn = performance.now();
+  let [usable, attempts] = [false, 0];
+  const isPaused = () => {
+    attempts++;
+    return steps.isPaused();
+  };
   try {
-    usable = !(await steps.isPaused()) && !verdict.lost?.aborted;
+    const paused = await repeat(isPaused, deadline, signal);
+    const missed = attempts > 1 && performance.now() - turn > LATEST_START;
+    usable = !(paused || missed || verdict.lost?.aborted);
   } finally {
     if (!usable) await steps.giveBack(verdict);
   }

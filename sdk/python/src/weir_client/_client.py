@@ -121,7 +121,8 @@ class Client(BaseClient):
         """Returns when it is the request's turn, and has counted it then. It never passes without a node's answer.
 
         It raises Denied at once if the hits never fit or the turn is more than timeout seconds away, and Unavailable if
-        no node answers. For concurrency limits, use permit with wait.
+        no node answers. Once it has had a verdict, it first repeats a failed call for up to 15 s. For concurrency
+        limits, use permit with wait.
         """
         return run(_wait.wait(self._core, subject, hits, False, timeout))
 

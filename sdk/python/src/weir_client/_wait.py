@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable
 from email.utils import parsedate_to_datetime
 from typing import TypeVar
 
-from ._cluster import Call
+from ._cluster import REPEAT_TIME, Call
 from ._core import Core
-from ._errors import BadRequest, Denied, WeirError
+from ._errors import BadRequest, Denied, Unavailable, WeirError
 from ._request import Attributes, Limit, Subject, encode_attributes, to_json
 from ._verdict import Verdict
 
@@ -20,6 +20,7 @@ T = TypeVar("T")
 LEAST_SLEEP = 0.01
 LONGEST_POLL = 0.16  # between two attempts to get a permit, whose release no verdict can predict
 LONGEST_TURN = 600  # nodes book no further ahead
+LATEST_START = 0.25  # after its time, at which a turn is still used if a call had to be repeated
 LONGEST_PAUSE = 3600
 DEFAULT_PAUSE = 1  # after a status 429 without a Retry-After that can be read
 
@@ -38,10 +39,15 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
     if not timeout >= 0:
         raise BadRequest(f"the time to wait is {timeout!r:.40}: give seconds from 0 on")
     deadline, poll, books = time.monotonic() + timeout, LEAST_SLEEP, True
-    while True:
+    verdict: Verdict | None = None
+
+    def book() -> Awaitable[Verdict]:
         max_wait = min(max(deadline - time.monotonic(), 1e-6), LONGEST_TURN) if books else 0
+        return core.book(subject, hits, {"reserve": reserve, "max_wait": max_wait})
+
+    while True:
         try:
-            verdict = await core.book(subject, hits, {"reserve": reserve, "max_wait": max_wait})
+            verdict = await (book() if verdict is None else repeat(core, book, deadline))
         except BadRequest as error:
             if not books or not str(error).startswith("max_wait: "):
                 raise
@@ -55,8 +61,22 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
             raise Denied(verdict)
         else:
             await core.await_turn(verdict, on_lost)
-            if verdict.wait <= 0 or not books or await is_usable(core, subject, verdict):
+            if verdict.wait <= 0 or not books or await is_usable(core, subject, verdict, deadline):
                 return verdict
+
+
+async def repeat(core: Core, call: Callable[[], Awaitable[T]], deadline: float) -> T:
+    """Repeats a call of a wait that has had a verdict while no node answers, for up to REPEAT_TIME."""
+    end, backoff = min(time.monotonic() + REPEAT_TIME, deadline), 0.05
+    while True:
+        sleep = backoff * random.uniform(0.5, 1.5)
+        try:
+            return await call()
+        except Unavailable:
+            if time.monotonic() + sleep > end:
+                raise
+        await core.io.sleep(sleep)
+        backoff = min(2 * backoff, 1)
 
 
 def time_to_retry(verdict: Verdict, poll: float, deadline: float) -> float:
@@ -70,13 +90,24 @@ def time_to_retry(verdict: Verdict, poll: float, deadline: float) -> float:
     return sleep - LONGEST_TURN if sleep > LONGEST_TURN else sleep  # by then the turn can be booked
 
 
-async def is_usable(core: Core, subject: Subject, verdict: Verdict) -> bool:
-    """Gives a turn back and reports False if its key was paused, or its permit lost, while its caller slept."""
-    usable = False
+async def is_usable(core: Core, subject: Subject, verdict: Verdict, deadline: float) -> bool:
+    """Gives a turn back and reports False if its key was paused, or its permit lost, while its caller slept.
+
+    It also does so if the turn has passed while no node answered, or all turns of an outage would begin together.
+    """
+    usable, turn, attempts = False, time.monotonic(), 0
+
+    async def is_paused() -> bool:
+        nonlocal attempts
+        attempts += 1
+        if isinstance(subject, Limit):
+            return False
+        return bool((await core.cluster.call(core.io, pause_call(core, subject, "", 0)))["paused"])
+
     try:
-        paused = 0 if isinstance(subject, Limit) else (
-            await core.cluster.call(core.io, pause_call(core, subject, "", 0)))["paused"]
-        usable = paused == 0 and not verdict.lost
+        paused = await repeat(core, is_paused, deadline)
+        missed = attempts > 1 and time.monotonic() - turn > LATEST_START
+        usable = not (paused or missed or verdict.lost)
     finally:
         if not usable:
             await core.abandon(verdict)
