@@ -47,14 +47,46 @@ func (w *world) wantAnswers(t *testing.T, what string, r limiter.Request, want s
 func TestBorrowingLeavesHalfOfTheCap(t *testing.T) {
 	w := newWorld(t, sharedCap)
 	w.wantAnswers(t, "the loud tenant", ofTenant("loud"), "oobbbTT")
-	if v := w.check(t, ofTenant("loud")); v.Limits[v.Deciding].RetryAfter != time.Minute || !v.Limits[1].Allowed {
-		t.Errorf("a denial has the limits %+v, want the guarantee's retry time, and no refusal of the cap", v.Limits)
+	if v := w.check(t, ofTenant("loud")); v.Limits[v.Deciding].RetryAfter != 6*time.Second || !v.Limits[1].Allowed {
+		t.Errorf("a denial has the limits %+v, want the time until the cap can lend, and no refusal of the cap", v.Limits)
 	}
 	w.wantAnswers(t, "a quiet tenant", ofTenant("a"), "ooT")
 	w.wantAnswers(t, "another", ofTenant("b"), "ooT")
 	w.wantAnswers(t, "one more than the cap holds", ofTenant("c"), "oS")
 	w.local.Time.Add(int64(time.Minute))
 	w.wantAnswers(t, "a minute later, without debt", ofTenant("loud"), "obbbbT")
+}
+
+// A borrower is denied just before its retry time, and passes at it.
+func TestADeniedBorrowerIsToldTheEarlierTime(t *testing.T) {
+	for _, c := range []struct {
+		name, cap string
+		debt      int64
+		want      time.Duration
+	}{
+		{"the cap lends first", "10/m", 0, 6 * time.Second},
+		{"the guarantee has room first", "10/h", 0, time.Minute},
+		{"the guarantee is in debt", "10/m", 1, time.Minute},
+	} {
+		w := newWorld(t, strings.Replace(sharedCap, "10/m", c.cap, 1))
+		w.wantAnswers(t, c.name, ofTenant("loud"), "oobbb")
+		if c.debt > 0 {
+			report := ofTenant("loud")
+			report.Intent, report.Hits = bucket.Report, c.debt
+			w.check(t, report)
+		}
+		if got := retryAfter(w.check(t, ofTenant("loud"))); got != c.want {
+			t.Errorf("%s: retry after %v, want %v", c.name, got, c.want)
+		}
+		w.local.Time.Add(int64(c.want - ms))
+		if got := retryAfter(w.check(t, ofTenant("loud"))); got != ms {
+			t.Errorf("%s: retry after %v, want 1ms", c.name, got)
+		}
+		w.local.Time.Add(int64(ms))
+		if !w.check(t, ofTenant("loud")).Allowed {
+			t.Errorf("%s: denied at its retry time", c.name)
+		}
+	}
 }
 
 func TestBorrowingExcusesNothingElse(t *testing.T) {

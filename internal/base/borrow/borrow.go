@@ -17,6 +17,7 @@ package borrow
 
 import (
 	"slices"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
@@ -130,6 +131,9 @@ func (r Request) Again(second []bucket.Charge) (_ []bucket.Charge, ok bool) {
 	o := r.outcome()
 	borrows, insists := o.short && !o.yielded && !o.degraded, o.yielded && !o.short
 	if o.final || (!borrows && !insists) {
+		if o.yielded && !o.degraded {
+			r.advanceRetry(r.Statuses)
+		}
 		for i, part := range r.Parts {
 			if s := &r.Statuses[i]; part.role == lender && !s.Allowed && s.Degraded == 0 {
 				s.Allowed, s.RetryAfter = true, 0
@@ -160,10 +164,38 @@ func (r Request) Finish(allowed bool, second []bucket.Status) {
 				r.Statuses[i] = second[i]
 			}
 		}
+		r.advanceRetry(second)
 		return
 	}
 	for i := range r.Parts {
 		r.Parts[i].Borrowed = r.Parts[i].role == guarantee && !r.Statuses[i].Allowed
 	}
 	copy(r.Statuses, second)
+}
+
+// advanceRetry gives the guarantees that have denied a request the time at which it could borrow, if that is earlier than
+// their own. last has the statuses of the last round. Nothing changes if borrowing was not what that round refused.
+func (r Request) advanceRetry(last []bucket.Status) {
+	var wait time.Duration
+	for i, part := range r.Parts {
+		s := &last[i]
+		switch {
+		case part.role == other:
+		case s.Degraded != 0 || s.Paused || s.RetryAfter == bucket.Never:
+			return
+		case part.role == lender:
+			wait = max(wait, s.RetryAfter)
+		default: // a guarantee must be out of debt
+			wait = max(wait, s.Reset-r.Charges[i].Rule.Limit.Window(0))
+		}
+	}
+	if wait == 0 {
+		return
+	}
+	wait = (wait + time.Microsecond - 1).Truncate(time.Microsecond)
+	for i, part := range r.Parts {
+		if s := &r.Statuses[i]; part.role == guarantee && !s.Allowed {
+			s.RetryAfter = min(s.RetryAfter, wait)
+		}
+	}
 }
