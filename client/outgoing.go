@@ -49,8 +49,8 @@ func (c *Client) askPause(ctx context.Context, r Request, policy string, d time.
 // [Client.WaitAcquire] does, sends it by base, and holds its permits until the response's body is closed. A nil base is
 // [http.DefaultTransport].
 //
-// After a status 429, or a 503 with Retry-After, it pauses the request's key in policy for all processes. It returns that
-// response like any other, and does not repeat the request. A pause that fails is logged to [log/slog.Default].
+// After a status 429, or any error status with Retry-After, it pauses the request's key in policy for all processes.
+// It returns that response like any other, and does not repeat the request. A pause that fails is logged to [log/slog.Default].
 func (c *Client) Transport(base http.RoundTripper, policy string, request func(*http.Request) Request) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -94,7 +94,7 @@ func (t *transport) RoundTrip(out *http.Request) (*http.Response, error) {
 
 // pauseAfter returns for how long a response asks its callers to pause, or 0.
 func pauseAfter(resp *http.Response, now time.Time) time.Duration {
-	if resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode != http.StatusServiceUnavailable {
+	if resp.StatusCode < http.StatusBadRequest {
 		return 0
 	}
 	field := resp.Header.Get("Retry-After")

@@ -168,6 +168,7 @@ func (at waiters) transport(t *testing.T) {
 		least, most   time.Duration
 	}{
 		{"200", "60", 0, 0}, {"503", "", 0, 0}, {"429", "soon", 0, time.Second},
+		{"403", "60", 30 * time.Second, time.Minute}, {"529", "60", 30 * time.Second, time.Minute}, {"403", "", 0, 0},
 		{"429", "60", 30 * time.Second, time.Minute}, {"503", "1e99", 59 * time.Minute, time.Hour},
 		{"429", time.Now().Add(10 * time.Minute).UTC().Format(http.TimeFormat), 9 * time.Minute, 10 * time.Minute},
 	} {

@@ -125,14 +125,20 @@ def test_pause_at_an_older_node_fails_at_once(relay, key):
 def test_send_reads_responses(weir):
     date = format_datetime(datetime.now(timezone.utc) + timedelta(minutes=10), usegmt=True)
     for status, field, least, most in [(200, "60", 0, 0), (503, None, 0, 0), (429, "nan", 0, 1), (429, "60", 30, 60),
-                                       (503, "1e99", 3500, 3600), (429, date, 500, 600)]:
-        subject, response = {"slow": uuid.uuid4()}, SimpleNamespace(status=status, headers={"Retry-After": field})
+                                       (503, "1e99", 3500, 3600), (429, date, 500, 600), (403, "60", 30, 60),
+                                       (529, "60", 30, 60), (403, None, 0, 0)]:
+        subject, response = {"slow": uuid.uuid4()}, SimpleNamespace(status=status, headers={"retry-AFTER": field})
         assert weir.send(subject, lambda sent=response: sent, policy="slow") is response
         assert least <= weir.pause(subject, "", 0) <= most + 0.001, (status, field)
     subject = {"slow": uuid.uuid4()}
     with provider(closes_at=1, closed_for=60) as api, pytest.raises(urllib.error.HTTPError):
         weir.send(subject, lambda: urllib.request.urlopen(api.url, b'{"tokens":1}'), policy="slow")
     assert weir.pause(subject, "", 0) > 30
+
+
+def test_send_holds_its_permit_until_the_function_returns(weir, key):
+    assert not weir.send({"job": key}, lambda: weir.peek({"job": key}), policy="jobs")
+    assert weir.peek({"job": key})
 
 
 def test_a_permit_lasts_as_long_as_the_work(node, weir, key):

@@ -73,7 +73,7 @@ test("send reads responses", async () => {
   const [weir, date] = [connect(), new Date(Date.now() + 600000).toUTCString()];
   for (const [status, field, least, most] of [
     [200, "60", 0, 0], [503, "", 0, 0], [429, "-5", 0, 1], [429, "60", 30, 60], [503, "99999", 3500, 3600],
-    [429, date, 500, 600],
+    [429, date, 500, 600], [403, "60", 30, 60], [529, "60", 30, 60], [403, "", 0, 0],
   ]) {
     const subject = { slow: randomUUID() };
     const response = new Response("", { status, headers: { "Retry-After": field } });
@@ -81,10 +81,16 @@ test("send reads responses", async () => {
     const paused = await weir.pause(subject, "", 0);
     assert(least <= paused && paused <= most + 0.001, `${status} ${field}: ${paused}`);
   }
-  const [subject, response] = [{ slow: randomUUID() }, { status: 429, headers: { "retry-after": "60" } }];
+  const [subject, response] = [{ slow: randomUUID() }, { status: 429, headers: { "Retry-After": "60" } }];
   const fails = () => Promise.reject(Object.assign(new Error(), { response }));
   await assert.rejects(weir.send(subject, fails, { policy: "slow" }));
   assert(await weir.pause(subject, "", 0) > 30);
+});
+
+test("send holds its permit until the function returns", async () => {
+  const [weir, subject] = [connect(), { job: randomUUID() }];
+  assert(!(await weir.send(subject, () => weir.peek(subject), { policy: "jobs" })).allowed);
+  assert((await weir.peek(subject)).allowed);
 });
 
 test("a permit lasts as long as the work", async () => {

@@ -180,8 +180,9 @@ export class BaseClient {
   }
 
   /**
-   * Waits as wait does, and returns what call returns: an HTTP response of someone else's API. After a status 429, or a
-   * 503 with Retry-After, it pauses the key in the policy. It does not repeat the call.
+   * Waits as wait does, and returns what call returns: an HTTP response of someone else's API. After a status 429, or any
+   * error status with Retry-After, it pauses the key in the policy. It does not repeat the call. Permits are held until
+   * call returns, so read a streamed body inside it.
    */
   async send<T>(attributes: Attributes, call: () => Promise<T>, options: WaitOptions & { policy: string }): Promise<T> {
     if (!options?.policy) throw new BadRequest("give the policy whose key is to pause after a status 429");

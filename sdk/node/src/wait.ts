@@ -100,8 +100,9 @@ async function isUsable(steps: Steps, verdict: Verdict, deadline: number, signal
 /** Returns for how many milliseconds a response of fetch, axios or node:http asks its callers to pause, or 0. */
 export function pauseAfter(response: unknown): number {
   const { statusCode, status = statusCode, headers } = (response ?? {}) as Json;
-  if (status !== 429 && status !== 503) return 0;
-  const field = String((typeof headers?.get === "function" ? headers.get("retry-after") : headers?.["retry-after"]) ?? "");
+  if (!(status >= 400)) return 0;
+  const listed = () => Object.entries(headers ?? {}).find(([name]) => name.toLowerCase() === "retry-after")?.[1];
+  const field = String((typeof headers?.get === "function" ? headers.get("retry-after") : listed()) ?? "");
   const date = field.endsWith("GMT") ? Date.parse(field) - Date.now() : NaN;
   const time = /^\d+(\.\d+)?$/.test(field) ? 1000 * Number(field) : date;
   if (Number.isNaN(time)) return status === 429 ? DEFAULT_PAUSE : 0;

@@ -134,7 +134,8 @@ class Client(BaseClient):
              timeout: float = math.inf) -> T:
         """Waits as wait does, and returns what call returns: an HTTP response of someone else's API.
 
-        After a status 429, or a 503 with Retry-After, it pauses the key in policy. It does not repeat the call.
+        After a status 429, or any error status with Retry-After, it pauses the key in policy. It does not repeat the
+        call. Permits are held until call returns, so read a streamed body inside it.
         """
 
         async def blocking_call() -> T:

@@ -130,9 +130,11 @@ async def pause(core: Core, attributes: Attributes, policy: str, seconds: float)
 def pause_after(response: object) -> float:
     """Returns for how long a response of requests, httpx, aiohttp or urllib asks its callers to pause, or 0."""
     status = getattr(response, "status_code", None) or getattr(response, "status", None)
-    if status not in (429, 503):
+    if not isinstance(status, int) or status < 400:
         return 0
-    field = (getattr(response, "headers", None) or {}).get("Retry-After") or ""
+    headers = getattr(response, "headers", None)
+    fields = headers.items() if headers is not None and hasattr(headers, "items") else ()
+    field = next((str(value) for name, value in fields if str(name).lower() == "retry-after"), "")
     with contextlib.suppress(ValueError):
         if float(field) >= 0:
             return min(float(field), LONGEST_PAUSE)
