@@ -75,10 +75,13 @@ func (p *CompiledPolicy) describe(client string, attributes []Attribute) applied
 
 // describeSpec describes the key and the conditions of a policy. Derived attributes keep their names.
 func describeSpec(spec *document.Policy) applied.Policy {
-	p := applied.Policy{Name: spec.Name, Match: map[string]string{}}
+	p := applied.Policy{Name: spec.Name, Match: map[string]string{}, Steps: map[string]string{}}
 	for _, part := range spec.Key {
 		derived := reserved.Name(part.Attribute) && part.Attribute != document.DomainAttribute
 		p.Key, p.Normalized = append(p.Key, part.Attribute), p.Normalized || derived || !part.Canon.None()
+		if !part.Canon.None() {
+			p.Steps[part.Attribute] = part.Canon.String()
+		}
 		if derived { // the policy applies only if the attribute has a value
 			p.DependsOn = append(p.DependsOn, part.Attribute)
 		}
@@ -131,6 +134,7 @@ func (l *CompiledLimit) describe(place int, now int64) applied.Limit {
 	numbers := &l.Rule.Limit
 	out := applied.Limit{
 		Place: uint32(place), Limit: uint64(numbers.Most()), Window: numbers.Window(now).Seconds(), Prepaid: numbers.IsBalance(),
+		Metered: l.Rule.Meter.Days != 0,
 	}
 	switch {
 	case l.Cost.Fixed:

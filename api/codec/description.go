@@ -17,11 +17,12 @@ func appendDescription(b []byte, d *applied.Description) []byte {
 	for _, p := range d.Policies {
 		policy := &weirv1.AppliedPolicy{
 			Name: p.Name, Group: p.Group, Rank: p.Rank, Key: p.Key, Normalized: p.Normalized, Match: p.Match,
-			Partial: p.Partial, DependsOn: p.DependsOn, Access: p.Access,
+			Partial: p.Partial, DependsOn: p.DependsOn, Access: p.Access, Steps: p.Steps,
 		}
 		for _, l := range p.Limits {
 			policy.Limits = append(policy.Limits, &weirv1.AppliedLimit{
 				Place: l.Place, Limit: l.Limit, Window: l.Window, Prepaid: l.Prepaid, FixedCost: l.FixedCost, Weights: l.Weights,
+				Metered: l.Metered,
 			})
 		}
 		out.Policies = append(out.Policies, policy)

@@ -1013,6 +1013,7 @@ components:
         depends_on: {type: array, items: {type: string}, description: The attributes that those conditions read.}
         access: {type: string, enum: [allow, block]}
         limits: {type: array, items: {$ref: "#/components/schemas/AppliedLimit"}}
+        steps: {type: object, additionalProperties: {type: string}, description: The steps that normalise attributes of the key.}
     AppliedLimit:
       description: "A limit of a described policy, with the numbers of a client without overrides or grants."
       type: object
@@ -1022,6 +1023,7 @@ components:
         limit: {type: integer, format: int64, minimum: 0}
         window: {type: number}
         prepaid: {type: boolean}
+        metered: {type: boolean}
         fixed_cost: {type: integer, format: int64, minimum: 0}
         weights: {type: object, additionalProperties: {type: number}, description: The price of each attribute of the cost.}
     LimitStatus:

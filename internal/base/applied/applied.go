@@ -19,6 +19,7 @@ type Policy struct {
 	DependsOn  []string          `json:"depends_on,omitempty"`
 	Access     string            `json:"access,omitempty"`
 	Limits     []Limit           `json:"limits,omitempty"`
+	Steps      map[string]string `json:"steps,omitempty"`
 }
 
 // A Limit is one limit of a policy.
@@ -29,4 +30,5 @@ type Limit struct {
 	Prepaid   bool               `json:"prepaid,omitempty"`
 	FixedCost *uint64            `json:"fixed_cost,omitempty"`
 	Weights   map[string]float64 `json:"weights,omitempty"`
+	Metered   bool               `json:"metered,omitempty"`
 }

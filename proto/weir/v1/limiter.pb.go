@@ -960,7 +960,9 @@ type AppliedPolicy struct {
 	// allow or block, for a record or a list.
 	Access string `protobuf:"bytes,9,opt,name=access,proto3" json:"access,omitempty"`
 	// Empty for an unlimited policy.
-	Limits        []*AppliedLimit `protobuf:"bytes,10,rep,name=limits,proto3" json:"limits,omitempty"`
+	Limits []*AppliedLimit `protobuf:"bytes,10,rep,name=limits,proto3" json:"limits,omitempty"`
+	// The steps that normalise attributes of the key, as "trim, lower" or "ipv6/64".
+	Steps         map[string]string `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1065,6 +1067,13 @@ func (x *AppliedPolicy) GetLimits() []*AppliedLimit {
 	return nil
 }
 
+func (x *AppliedPolicy) GetSteps() map[string]string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 // One limit of a described policy.
 type AppliedLimit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1079,7 +1088,9 @@ type AppliedLimit struct {
 	// Set if each request costs this, whatever its hits.
 	FixedCost *uint64 `protobuf:"varint,5,opt,name=fixed_cost,json=fixedCost,proto3,oneof" json:"fixed_cost,omitempty"`
 	// A request that has one of these attributes costs their weighted sum, rounded up, in place of its hits.
-	Weights       map[string]float64 `protobuf:"bytes,6,rep,name=weights,proto3" json:"weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	Weights map[string]float64 `protobuf:"bytes,6,rep,name=weights,proto3" json:"weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// The ledger keeps its hits.
+	Metered       bool `protobuf:"varint,7,opt,name=metered,proto3" json:"metered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1154,6 +1165,13 @@ func (x *AppliedLimit) GetWeights() map[string]float64 {
 		return x.Weights
 	}
 	return nil
+}
+
+func (x *AppliedLimit) GetMetered() bool {
+	if x != nil {
+		return x.Metered
+	}
+	return false
 }
 
 // An answer to a denied request over HTTP. Unset fields are as in the usual answer.
@@ -2658,7 +2676,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x04turn\x18\x19 \x01(\fR\x04turn\x12\x1a\n" +
 	"\bborrowed\x18\x1e \x01(\bR\bborrowed\"A\n" +
 	"\vDescription\x122\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xf2\x02\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xe5\x03\n" +
 	"\rAppliedPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -2673,11 +2691,16 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"depends_on\x18\b \x03(\tR\tdependsOn\x12\x16\n" +
 	"\x06access\x18\t \x01(\tR\x06access\x12-\n" +
 	"\x06limits\x18\n" +
-	" \x03(\v2\x15.weir.v1.AppliedLimitR\x06limits\x1a8\n" +
+	" \x03(\v2\x15.weir.v1.AppliedLimitR\x06limits\x127\n" +
+	"\x05steps\x18\v \x03(\v2!.weir.v1.AppliedPolicy.StepsEntryR\x05steps\x1a8\n" +
 	"\n" +
 	"MatchEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"StepsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x02\n" +
 	"\fAppliedLimit\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
@@ -2685,7 +2708,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\aprepaid\x18\x04 \x01(\bR\aprepaid\x12\"\n" +
 	"\n" +
 	"fixed_cost\x18\x05 \x01(\x04H\x00R\tfixedCost\x88\x01\x01\x12<\n" +
-	"\aweights\x18\x06 \x03(\v2\".weir.v1.AppliedLimit.WeightsEntryR\aweights\x1a:\n" +
+	"\aweights\x18\x06 \x03(\v2\".weir.v1.AppliedLimit.WeightsEntryR\aweights\x12\x18\n" +
+	"\ametered\x18\a \x01(\bR\ametered\x1a:\n" +
 	"\fWeightsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01B\r\n" +
@@ -2855,7 +2879,7 @@ func file_weir_v1_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_weir_v1_limiter_proto_goTypes = []any{
 	(Reason)(0),                  // 0: weir.v1.Reason
 	(Algorithm)(0),               // 1: weir.v1.Algorithm
@@ -2891,10 +2915,11 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*ReportSignalRequest)(nil),  // 31: weir.v1.ReportSignalRequest
 	(*ReportSignalResponse)(nil), // 32: weir.v1.ReportSignalResponse
 	nil,                          // 33: weir.v1.AppliedPolicy.MatchEntry
-	nil,                          // 34: weir.v1.AppliedLimit.WeightsEntry
-	nil,                          // 35: weir.v1.Response.HeadersEntry
-	nil,                          // 36: weir.v1.SettleCosts.HitsEntry
-	nil,                          // 37: weir.v1.SettleCosts.DecimalsEntry
+	nil,                          // 34: weir.v1.AppliedPolicy.StepsEntry
+	nil,                          // 35: weir.v1.AppliedLimit.WeightsEntry
+	nil,                          // 36: weir.v1.Response.HeadersEntry
+	nil,                          // 37: weir.v1.SettleCosts.HitsEntry
+	nil,                          // 38: weir.v1.SettleCosts.DecimalsEntry
 }
 var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.CheckRequest.attributes:type_name -> weir.v1.Attribute
@@ -2910,47 +2935,48 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	9,  // 10: weir.v1.Description.policies:type_name -> weir.v1.AppliedPolicy
 	33, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
 	10, // 12: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
-	34, // 13: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
-	35, // 14: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
-	1,  // 15: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
-	2,  // 16: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
-	3,  // 17: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
-	5,  // 18: weir.v1.CheckBatchRequest.requests:type_name -> weir.v1.CheckRequest
-	7,  // 19: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
-	5,  // 20: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
-	7,  // 21: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
-	13, // 22: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
-	4,  // 23: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
-	20, // 24: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
-	4,  // 25: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
-	28, // 26: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
-	28, // 27: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
-	36, // 28: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
-	37, // 29: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
-	30, // 30: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
-	5,  // 31: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	14, // 32: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	16, // 33: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	18, // 34: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	21, // 35: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	23, // 36: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
-	25, // 37: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
-	27, // 38: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	31, // 39: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
-	7,  // 40: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	15, // 41: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	17, // 42: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	19, // 43: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	22, // 44: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	24, // 45: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
-	26, // 46: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
-	29, // 47: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	32, // 48: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
-	40, // [40:49] is the sub-list for method output_type
-	31, // [31:40] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	34, // 13: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
+	35, // 14: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
+	36, // 15: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
+	1,  // 16: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
+	2,  // 17: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
+	3,  // 18: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
+	5,  // 19: weir.v1.CheckBatchRequest.requests:type_name -> weir.v1.CheckRequest
+	7,  // 20: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
+	5,  // 21: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
+	7,  // 22: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
+	13, // 23: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
+	4,  // 24: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
+	20, // 25: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
+	4,  // 26: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
+	28, // 27: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
+	28, // 28: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
+	37, // 29: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
+	38, // 30: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
+	30, // 31: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	5,  // 32: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
+	14, // 33: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	16, // 34: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	18, // 35: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	21, // 36: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	23, // 37: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
+	25, // 38: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
+	27, // 39: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	31, // 40: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	7,  // 41: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
+	15, // 42: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	17, // 43: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	19, // 44: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	22, // 45: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	24, // 46: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
+	26, // 47: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
+	29, // 48: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	32, // 49: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	41, // [41:50] is the sub-list for method output_type
+	32, // [32:41] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_limiter_proto_init() }
@@ -2965,7 +2991,7 @@ func file_weir_v1_limiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_limiter_proto_rawDesc), len(file_weir_v1_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
